@@ -1,3 +1,4 @@
+import { fstatSync } from "node:fs";
 import type { NodeId } from "@quorate/contracts";
 import { type Logger, pino } from "pino";
 import { dateOfWhatIsTold } from "./afterwards.ts";
@@ -10,7 +11,7 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 
 /**
  * JSON lines to stdout: `level` (word), `time` (ISO 8601 UTC), `service`, `node`, `message`, further fields.
- * Written at once: a line that was logged before a crash is there. A line that cannot be written is given up, and
+ * A line that was logged before the process ends by itself is there. A line that cannot be written is given up, and
  * said with the next one that can.
  */
 export function createLogger(options: { service: string; node: NodeId; level?: LogLevel }): Logger {
@@ -27,8 +28,21 @@ export function createLogger(options: { service: string; node: NodeId; level?: L
       timestamp: () => `,"time":"${new Date(dateOfWhatIsTold().wallMs).toISOString()}"`,
       formatters: { level: (label) => ({ level: label }) },
     },
-    new LogOutput(1, lostLine),
+    destinationOf(new LogOutput(1, lostLine)),
   );
+}
+
+/** A file is on a disk, which may hang. */
+function destinationOf(output: LogOutput): { write(line: string): void } {
+  if (!fstatSync(1).isFile()) return output;
+  let isUsed = false;
+  return {
+    write(line) {
+      if (!isUsed) process.once("exit", () => output.flush());
+      isUsed = true;
+      output.writeAside(line);
+    },
+  };
 }
 
 /** Lets one in `perMs` through and counts the rest: for what a stranger can cause as often as he likes. */

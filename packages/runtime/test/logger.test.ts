@@ -49,3 +49,42 @@ describe("a log line that cannot be written", () => {
     expect(new Set(said)).toEqual(new Set(["EBADF"]));
   });
 });
+
+describe("a log in a file", () => {
+  it("is not written by the thread that logs, and is whole and in order when the process has ended", async () => {
+    const script = `
+      import { fstatSync } from "node:fs";
+      import { createLogger } from ${JSON.stringify(join(import.meta.dirname, "../src/logger.ts"))};
+      const logger = createLogger({ service: "test", node: 2 });
+      logger.info("first");
+      logger.info("bytes by then: " + fstatSync(1).size);
+      while (fstatSync(1).size === 0) await new Promise(setImmediate);
+      logger.info("last");
+      process.exit(0);
+    `;
+    const path = join(folder, "log");
+    const file = openSync(path, "a");
+    const child = spawn(process.execPath, ["--input-type=module", "--eval", script], {
+      stdio: ["ignore", file, "inherit"],
+      timeout: 20_000,
+    });
+    closeSync(file);
+    await new Promise((resolve) => child.once("exit", resolve));
+    expect(readFileSync(path, "utf8").match(/(?<="message":")[^"]*/g)).toEqual([
+      "first",
+      "bytes by then: 0",
+      "last",
+    ]);
+  });
+
+  it("keeps a megabyte for a disk that takes nothing, and counts the rest", () => {
+    const path = join(folder, "log");
+    const file = openSync(path, "a");
+    const output = new LogOutput(file, (count) => `lost ${count}\n`);
+    const line = `${"x".repeat(1023)}\n`;
+    for (let count = 0; count < 1030; count += 1) output.writeAside(line);
+    output.flush();
+    closeSync(file);
+    expect(readFileSync(path, "utf8").slice(1024 * line.length)).toBe("lost 6\n");
+  });
+});
