@@ -1,6 +1,9 @@
 /** The wire has 48 bits for it; a clock in milliseconds fills them in the year 10889. */
 export const INCARNATION_MAX = 2 ** 48 - 1;
 
+/** A lift leaps by this, and by up to as much again as the clock has it: two lifts from one number end apart. */
+const LEAP = 1_000_003;
+
 /** A clock beyond this (year 6429) is not believed: it would use up the numbers for ever. */
 const CLOCK_MAX_MS = 2 ** 47 - 1;
 
@@ -18,6 +21,8 @@ export function nextIncarnation(persisted: number | null, wallClockMs: number): 
 }
 
 /** Above the one that a peer knows of us; null when there is no room left. */
-export function liftedIncarnation(known: number): number | null {
-  return known < INCARNATION_MAX ? known + 1 : null;
+export function liftedIncarnation(known: number, nowUs: number): number | null {
+  // Not the next one: another peer may know that of an earlier life, would refuse it, and has no higher one to tell us of.
+  const leap = LEAP + (Math.floor(nowUs) % LEAP);
+  return known < INCARNATION_MAX ? Math.min(known + leap, INCARNATION_MAX) : null;
 }

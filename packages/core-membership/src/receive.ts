@@ -208,7 +208,7 @@ function liftIfOutdated(state: MembershipState, nowUs: number, heartbeat: Heartb
   const about = heartbeat.hears.find((hears) => hears.node === state.self);
   if (about === undefined || about.incarnation <= state.incarnation) return unchanged(state);
   const lifts = state.lifts.filter((atUs) => nowUs - atUs <= state.config.timing.memoryUs);
-  const lifted = liftedIncarnation(about.incarnation);
+  const lifted = liftedIncarnation(about.incarnation, nowUs);
   if (lifts.length >= LIFTS_MAX || lifted === null)
     return duplicateNode(state, heartbeat.node, about.incarnation);
   const next = counted({ ...state, incarnation: lifted, lifts: [...lifts, nowUs] }, "incarnation_lifted");

@@ -64,6 +64,24 @@ describe("incarnation", () => {
     expect(world.host(2).persisted).toBe(world.host(2).state.incarnation);
   });
 
+  it("is heard by peers that know different earlier lives of it", () => {
+    const world = new World([1, 2, 3]);
+    world.run(T);
+    world.kill(2);
+    world.cut(2, 1);
+    world.start(2, { wallClockMs: 5 });
+    world.run(5 * T);
+    world.kill(2);
+    world.heal();
+    // Node 1, which missed the last life, is the first to say what it knows.
+    world.cut(3, 2);
+    world.start(2, { lose: true, wallClockMs: 5, boot: 7 });
+    world.run(2 * T);
+    world.heal();
+    world.run(T);
+    expect(world.seen(3, 2).state).toBe("joined");
+  });
+
   it("stops lifting and names the trouble when another machine uses its id", () => {
     const world = new World([1, 2]);
     world.run(T);
