@@ -283,18 +283,21 @@ export const QUORUM_DECISIONS = {
   },
   DISK_SLOW: {
     weight: "important",
+    headline: 63,
     rule: "A disk that needs longer than a token (1 s by default) for one small write is treated like one that refuses writes.",
     otherwise: "After three quick writes in a row the disk counts as good again.",
   },
   MEMORY_LOW: {
     weight: "important",
+    headline: 63,
     rule: "A master whose host has less than 64 MB or 3 % of its memory left hands over, because the kernel is about to end processes.",
     otherwise:
       "If more memory had been available, or no other host had been healthy, the role would have stayed where it was.",
   },
   CPU_SHORT: {
     weight: "important",
-    rule: "A master that waited for a CPU for longer than half a token (and 0.25 s), three times in a minute, hands over before such a wait costs it the lease.",
+    headline: 63,
+    rule: "A master that waited for a CPU for 0.15 of a token (and 0.1 s) eight times in 10 s, or for half a token three times in a minute, hands over before a longer wait costs it the lease.",
     otherwise:
       "If the host had had more CPU time, or no other host had been healthy, the role would have stayed where it was.",
   },

@@ -5,9 +5,10 @@ export class LoopClock {
   readonly nowUs = monotonicUs;
   readonly #woke: ((dueUs: number) => void) | undefined;
   #timer: NodeJS.Timeout | undefined;
+  #dueUs = Number.POSITIVE_INFINITY;
   #stopped = false;
 
-  /** `woke`: the timer fired that was due then. */
+  /** `woke`: the timer fired that was due then, or would have by now. */
   constructor(woke?: (dueUs: number) => void) {
     this.#woke = woke;
   }
@@ -18,8 +19,13 @@ export class LoopClock {
     clearTimeout(this.#timer);
     if (this.#stopped) return;
     const delayMs = Math.max(1, Math.ceil(delayUs / 1000));
-    const dueUs = monotonicUs() + delayMs * 1000;
+    const nowUs = monotonicUs();
+    // After a stall the messages that came meanwhile may be read first, and the timer that would have shown it never fires.
+    if (nowUs > this.#dueUs) this.#woke?.(this.#dueUs);
+    const dueUs = nowUs + delayMs * 1000;
+    this.#dueUs = dueUs;
     this.#timer = setTimeout(() => {
+      this.#dueUs = Number.POSITIVE_INFINITY;
       this.#woke?.(dueUs);
       wake();
     }, delayMs);

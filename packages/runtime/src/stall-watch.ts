@@ -4,6 +4,8 @@ import { monotonicUs } from "./clock.ts";
 
 /** Shorter lateness is everyday life on a busy host. */
 const STALL_US = 250_000;
+/** Waits for a CPU are counted from here on: many of them cost a lease as well as a long one. */
+const WAIT_US = 100_000;
 /** The figures of the scheduler are read so often, to know what they were before a stall. */
 const READING_EVERY_US = 1_000_000;
 /** One of two explanations has to cover this part of the stall. */
@@ -23,30 +25,34 @@ interface Reading {
  */
 export class StallWatch {
   readonly #onStall: (reason: Reason) => void;
+  readonly #onWait: ((forUs: number) => void) | undefined;
   #before: Reading | null = read();
 
-  constructor(onStall: (reason: Reason) => void) {
+  /** `onWait` hears of every wait for a CPU, also of those that are too short to be told. */
+  constructor(onStall: (reason: Reason) => void, onWait?: (forUs: number) => void) {
+    this.#onWait = onWait;
     this.#onStall = onStall;
   }
 
   /** To be called where a timer fires, with the instant at which it should have. Costs nothing but once a second. */
   woke(dueUs: number): void {
-    const lateUs = monotonicUs() - dueUs;
-    if (lateUs >= STALL_US) this.stalled(lateUs);
-    else this.breathe();
+    this.stalled(monotonicUs() - dueUs);
   }
 
   /** A stall that was noticed in another way. */
   stalled(lateUs: number): void {
-    if (lateUs < STALL_US) return this.breathe();
+    if (lateUs < WAIT_US) return this.breathe();
     const before = this.#before;
     const now = read();
     this.#before = now;
-    const seconds = (us: number) => `${(us / 1e6).toFixed(1)} s`;
-    const facts = { lateMs: Math.round(lateUs / 1000), ...pressures() };
     const waitedUs = before === null || now === null ? 0 : now.waitedUs - before.waitedUs;
     const ranUs = before === null || now === null ? 0 : now.ranUs - before.ranUs;
-    if (waitedUs >= lateUs * EXPLAINS) {
+    const hasWaited = waitedUs >= lateUs * EXPLAINS;
+    if (hasWaited) this.#onWait?.(lateUs);
+    if (lateUs < STALL_US) return;
+    const seconds = (us: number) => `${(us / 1e6).toFixed(1)} s`;
+    const facts = { lateMs: Math.round(lateUs / 1000), ...pressures() };
+    if (hasWaited) {
       const message = `This process did not run for ${seconds(lateUs)}: it waited for a CPU; the host is overloaded.`;
       this.#onStall({ code: "PROCESS_STARVED", message, facts });
     } else if (ranUs >= lateUs * EXPLAINS) {

@@ -83,10 +83,10 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
   const stateFile = new StateInSlots(join(stateDir, EVALUATOR_STATE_FILE));
   const boottime = new BoottimeJumpDetector();
   const cpuWaits = new CpuWaits();
-  const stalls = new StallWatch((reason) => {
-    decisions?.record({ reason });
-    cpuWaits.note(reason, monotonicUs());
-  });
+  const stalls = new StallWatch(
+    (reason) => decisions?.record({ reason }),
+    (forUs) => cpuWaits.note(forUs, monotonicUs()),
+  );
   recordBus(bus, decisions);
   const clock = new LoopClock((dueUs) => stalls.woke(dueUs));
   const afterwards = new Afterwards();

@@ -1,34 +1,43 @@
-import type { Reason } from "@quorate/contracts";
 import type { HostTrouble } from "@quorate/core-quorum";
 
-/** A wait as long as this part of a token may cost the master its lease the next time. */
-const LONG_TOKENS = 0.5;
-const WITHIN_US = 60_000_000;
-/** Once may be chance. */
-const TOO_OFTEN = 3;
+/**
+ * A wait is known by a timer that came late, and began up to a quarter of a token before that was due. So one of half a token
+ * has often cost the lease already: the warning is in shorter ones that keep coming.
+ */
+const SHORT_TOKENS = 0.15;
+const KEPT_US = 60_000_000;
+const TOO_OFTEN = [
+  { tokens: SHORT_TOKENS, times: 8, withinUs: 10_000_000 },
+  { tokens: 0.5, times: 3, withinUs: KEPT_US },
+];
 
 /** Counts how often the host let this process wait for a CPU for so long that leases are in danger. Pure. */
 export class CpuWaits {
   #waits: { atUs: number; forUs: number }[] = [];
-  #isShort = false;
+  #shortAtUs = Number.NEGATIVE_INFINITY;
 
-  /** What was noticed of this process's own stalls; only waits for a CPU count. */
-  note({ code, facts }: Reason, nowUs: number): void {
-    if (code === "PROCESS_STARVED")
-      this.#waits.push({ atUs: nowUs, forUs: Number(facts?.["lateMs"]) * 1000 });
+  note(forUs: number, nowUs: number): void {
+    this.#waits.push({ atUs: nowUs, forUs });
   }
 
-  /** It ends after a minute without such a wait. */
+  /** It ends a minute after the last wait that was one too many. */
   trouble(nowUs: number, tokenUs: number): HostTrouble | null {
-    this.#waits = this.#waits.filter(({ atUs }) => nowUs - atUs < WITHIN_US);
-    const times = this.#waits.filter(({ forUs }) => forUs >= LONG_TOKENS * tokenUs).length;
-    this.#isShort = times >= (this.#isShort ? 1 : TOO_OFTEN);
-    if (!this.#isShort) return null;
+    this.#waits = this.#waits.filter(({ atUs }) => nowUs - atUs < KEPT_US);
+    const longerThan = (tokens: number) => this.#waits.filter(({ forUs }) => forUs >= tokens * tokenUs);
+    for (const { tokens, times, withinUs } of TOO_OFTEN) {
+      const instants = longerThan(tokens).flatMap(({ atUs }) => (nowUs - atUs < withinUs ? atUs : []));
+      if (instants.length >= times) this.#shortAtUs = Math.max(this.#shortAtUs, ...instants);
+    }
+    if (nowUs - this.#shortAtUs >= KEPT_US) return null;
     return {
       code: "CPU_SHORT",
-      message: "This host has too little CPU time: Quorate often waits for longer than half a token.",
+      message:
+        "This host has too little CPU time: Quorate waits for it so often that its leases are in danger.",
       refusesWrites: false,
-      facts: { times, remedy: "Find what takes it (top), or move VMs to other hosts." },
+      facts: {
+        times: longerThan(SHORT_TOKENS).length,
+        remedy: "Find what takes it (top), or move VMs to other hosts.",
+      },
     };
   }
 }

@@ -3,7 +3,7 @@ import { CpuWaits } from "../src/cpu-waits.ts";
 
 const TOKEN_US = 1_000_000;
 const atUs = (seconds: number) => seconds * 1_000_000;
-const starved = (lateMs: number) => ({ code: "PROCESS_STARVED", message: "", facts: { lateMs } });
+const starved = (lateMs: number) => lateMs * 1000;
 
 it("tells of a host that keeps the CPU from us after three long waits in a minute, until a minute has none", () => {
   const waits = new CpuWaits();
@@ -16,12 +16,23 @@ it("tells of a host that keeps the CPU from us after three long waits in a minut
   expect(waits.trouble(atUs(121), TOKEN_US)).toBeNull();
 });
 
-it("counts neither short waits nor other stalls", () => {
+it("measures a wait by the token", () => {
   const waits = new CpuWaits();
   for (const at of [1, 2, 3, 4]) {
     waits.note(starved(499), atUs(at));
-    waits.note({ code: "PROCESS_FROZEN", message: "", facts: { lateMs: 900 } }, atUs(at));
   }
   expect(waits.trouble(atUs(5), TOKEN_US)).toBeNull();
   expect(waits.trouble(atUs(5), TOKEN_US / 2)).toMatchObject({ code: "CPU_SHORT" });
+});
+
+it("tells of waits that are too short to cost a lease, when eight come within ten seconds", () => {
+  const waits = new CpuWaits();
+  for (const at of [1, 4, 5, 6, 7, 8, 10, 13, 13.5]) {
+    expect(waits.trouble(atUs(at), TOKEN_US)).toBeNull();
+    waits.note(starved(160), atUs(at));
+  }
+  expect(waits.trouble(atUs(13.6), TOKEN_US)).toMatchObject({ code: "CPU_SHORT" });
+  waits.note(starved(160), atUs(50));
+  expect(waits.trouble(atUs(73), TOKEN_US)).not.toBeNull();
+  expect(waits.trouble(atUs(74), TOKEN_US)).toBeNull();
 });
