@@ -211,6 +211,30 @@ describe("quorate why names the cause", () => {
       /got no CPU for 1\.2 s .* the host is overloaded; pressure on the host: CPU 94 %/,
     ],
     [
+      "it gave the role away for DISK_SLOW",
+      [...MASTER, [58_000, Q, "DISK_SLOW", "The disk hangs."], ...LOST],
+      "disk-slow",
+      /because the disk hangs/,
+    ],
+    [
+      "it gave the role away for MEMORY_LOW",
+      [...MASTER, [58_000, Q, "MEMORY_LOW", "The memory is used up."], ...LOST],
+      "memory-low",
+      /because the memory is used up/,
+    ],
+    [
+      "it gave the role away for CPU_SHORT",
+      [...MASTER, [58_000, Q, "CPU_SHORT", "The CPU is taken."], ...LOST],
+      "host-overloaded",
+      /because the CPU is taken/,
+    ],
+    [
+      "it gave the role away for SERVICE_SLOW",
+      [...MASTER, [58_000, A, "SERVICE_SLOW", "The start outlasts start_timeout."], ...LOST],
+      "service-slow",
+      /because the start outlasts start_timeout/,
+    ],
+    [
       "the kernel stood still",
       [...MASTER, [60_900, Q, "HOST_WAS_SUSPENDED", "Suspended.", { facts: { pauseMs: 7000 } }], ...LOST],
       "kernel-paused",

@@ -52,6 +52,29 @@ describe("why a VM", () => {
     );
   });
 
+  it("was moved: not because a new master asked where it runs, unless that still waits for the answer", () => {
+    const waits: Told = [
+      61_000,
+      A,
+      "VM_WAITS_FOR_ANSWER",
+      "vm1 waits: node 2 has not reported yet.",
+      of("vm1"),
+    ];
+    const found: Told = [61_010, A, "VM_RECOGNISED", "vm1 belongs to node 2.", of("vm1")];
+    const master = journal(4, [
+      waits,
+      found,
+      [61_020, A, "VM_MOVING", "vm1 is moved live, because it cannot be reached on vmbr0.", of("vm1")],
+      [64_020, A, "VM_REACHABLE", "vm1 is reachable here.", of("vm1")],
+    ]);
+    const host = journal(2, [BEFORE]);
+    expect(why(host, master)).toMatch(
+      /is moved live, because it cannot be reached on vmbr0\. vm1 runs on node 4/,
+    );
+    expect(why(host, journal(4, [waits, found]))).not.toContain("waits");
+    expect(why(host, journal(4, [waits]))).toContain("vm1 waits");
+  });
+
   it("stands still: because the storage of the host that it runs on does not answer", () => {
     const gone: Told = [
       70_000,

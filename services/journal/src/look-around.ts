@@ -7,18 +7,27 @@ const STEP_LIMIT_MS = 500;
 /** Tells a step of the wall clock from time passing: by the difference to the monotonic clock. */
 export class ClockWatch {
   #offsetMs: number | null = null;
+  #wallMs: number | null = null;
+  #stands = false;
 
   /** Null, or what the wall clock did since the last look. */
   look(wallMs: number, monoMs: number): Reason | null {
     const offsetMs = wallMs - monoMs;
     const before = this.#offsetMs;
     this.#offsetMs = offsetMs;
-    if (before === null || Math.abs(offsetMs - before) < STEP_LIMIT_MS) return null;
+    const isStep = before !== null && Math.abs(offsetMs - before) >= STEP_LIMIT_MS;
+    const stood = this.#stands;
+    this.#stands = wallMs === this.#wallMs && (isStep || stood);
+    this.#wallMs = wallMs;
+    // One that stands still falls back at each look: that is said once.
+    if (!isStep || (stood && this.#stands)) return null;
     const stepMs = Math.round(offsetMs - before);
     const way = stepMs > 0 ? "forward" : "back";
     return {
       code: "CLOCK_STEPPED",
-      message: `The wall clock of this host was set ${way} by ${inWords(Math.abs(stepMs))}.`,
+      message: this.#stands
+        ? "The wall clock of this host stands still."
+        : `The wall clock of this host was set ${way} by ${inWords(Math.abs(stepMs))}.`,
       facts: { stepMs, wasMs: Math.round(wallMs - stepMs) },
     };
   }

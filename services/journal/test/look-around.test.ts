@@ -2,6 +2,16 @@ import { describe, expect, it } from "vitest";
 import { ClockWatch, SupervisorWatch, RoomWatch } from "../src/look-around.ts";
 
 describe("what the journal sees by itself", () => {
+  it("is a wall clock that stands still, once", () => {
+    const clock = new ClockWatch();
+    expect([0, 2000, 4000].map((monoMs) => clock.look(1_000_000, monoMs)?.message)).toEqual([
+      undefined,
+      "The wall clock of this host stands still.",
+      undefined,
+    ]);
+    expect(clock.look(1_006_000, 6000)?.message).toContain("set forward by 4.0 s");
+  });
+
   it("is a wall clock that was set, whichever way, and not one that is slewed", () => {
     const clock = new ClockWatch();
     expect(clock.look(1_000_000, 0)).toBeNull();

@@ -13,6 +13,9 @@ const ADVICE: Readonly<Record<string, string>> = {
   "kernel-paused":
     "A host that is itself a VM must not be paused or moved live. A hardware watchdog protects against other pauses.",
   "disk-refused": "Free space, or repair the disk: `findmnt -T /var/lib/quorate`, `dmesg`.",
+  "disk-slow": "Find out what the disk of the state folder waited for: `dmesg`, `iostat -x`.",
+  "memory-low": "Find what takes the memory (`ps aux --sort=-rss`), or move VMs to other hosts.",
+  "service-slow": "If the service needs that long, raise `start_timeout` in `managed_service`.",
   "disk-full": "Free space where the state folder is. Logs and VM images belong on another file system.",
   "process-killed":
     "If nobody did it by hand, the kernel may have, for want of memory: `journalctl -k | grep -i oom`.",

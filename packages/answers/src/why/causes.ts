@@ -1,6 +1,16 @@
 import type { JournalRow } from "@quorate/journal-file";
 import { type Cause, lower, NOTICED_LATE_US } from "./cause.ts";
-import { carrier, clockStep, crashed, disk, killed, operator, ownTrouble, service } from "./own-troubles.ts";
+import {
+  carrier,
+  clockStep,
+  crashed,
+  disk,
+  killed,
+  operator,
+  ownTrouble,
+  service,
+  unwell,
+} from "./own-troubles.ts";
 import { everybodyGone, ofOldMaster, ofOthers, ofPeer } from "./peer-troubles.ts";
 import { clock } from "./phrases.ts";
 import {
@@ -92,7 +102,7 @@ function ofItself(near: readonly JournalRow[], headline: JournalRow): Cause | nu
     case "DISK_NEARLY_FULL":
       return { kind: "disk-full", phrase: lower(headline.message), rows: [headline] };
     default:
-      return null;
+      return unwell([headline]);
   }
 }
 

@@ -35,7 +35,7 @@ export function machineStory(journals: readonly Journal[], wanted: string): Tell
     wanted,
   );
   if (name === undefined) return null;
-  const about = aboutMachine(journals, name);
+  const about = aboutMachine(journals, name).filter((_, index, all) => !isRollCall(all, index));
   const notable = about.filter(({ row }) => row.weight !== "detail");
   const story = lastStory(notable.length > 0 ? notable : about);
   const causes = story.filter(({ row }) => !isConsequence(row));
@@ -64,6 +64,19 @@ function aboutMachine(journals: readonly Journal[], name: string): Told[] {
     }
     return true;
   });
+}
+
+/**
+ * Every new master waits for a moment to hear where each VM runs. That is news only while it lasts, or when nothing else
+ * explains the start that follows.
+ */
+function isRollCall(about: readonly Told[], index: number): boolean {
+  if (about[index]?.row.code !== "VM_WAITS_FOR_ANSWER") return false;
+  const later = about
+    .slice(index)
+    .map(({ row }) => row.code)
+    .filter((code) => code !== "VM_WAITS_FOR_ANSWER");
+  return later.length > 0 && later.find((code) => code !== "VM_RECOGNISED") !== "VM_PLACED";
 }
 
 /** All since the VM was last well, however long that is ago: it may wait for a power device, or for somebody. */

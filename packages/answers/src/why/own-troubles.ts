@@ -23,6 +23,7 @@ export function ownTrouble(near: readonly JournalRow[], headline: JournalRow): C
     besides(disk(near), dead) ??
     crashed(near) ??
     dead ??
+    unwell(near) ??
     stopped(near, LONG_STALL_MS) ??
     busAway(near) ??
     filter(near) ??
@@ -141,6 +142,22 @@ export function disk(near: readonly JournalRow[]): Cause | null {
   const rows = near.filter(({ code }) => code === "DISK_REFUSED" || code === "DISK_FULL");
   const row = rows.find(({ service }) => service === "quorum-evaluator") ?? rows[0];
   return row === undefined ? null : { kind: "disk-refused", phrase: lower(row.message), rows };
+}
+
+const AILMENTS: Readonly<Record<string, string>> = {
+  DISK_SLOW: "disk-slow",
+  MEMORY_LOW: "memory-low",
+  CPU_SHORT: "host-overloaded",
+  SERVICE_SLOW: "service-slow",
+};
+
+/** Nothing has failed yet: the host found that it serves badly, or soon would. */
+export function unwell(near: readonly JournalRow[]): Cause | null {
+  for (const row of near) {
+    const kind = AILMENTS[row.code];
+    if (kind !== undefined) return { kind, phrase: lower(row.message), rows: [row] };
+  }
+  return null;
 }
 
 /** A service that ended itself: a fault of ours. */
