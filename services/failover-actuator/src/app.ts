@@ -22,7 +22,7 @@ import { ClosedFile } from "./closed-file.ts";
 import { ConfigIntake } from "./config-intake.ts";
 import type { Drivers } from "./drivers.ts";
 import { MachinesPart } from "./machines/machines-part.ts";
-import { eventMeter, exportMetrics } from "./metrics.ts";
+import { eventMeter, exportMetrics, exportStorages } from "./metrics.ts";
 import { createRealDrivers } from "./real-drivers.ts";
 
 /** A clean stop ends the managed service, which may take its time. */
@@ -82,12 +82,13 @@ export async function startFailoverActuator(
     onReason: (reason) => decisions?.record({ reason }),
     woke: (dueUs) => stalls.woke(dueUs),
     publishReport: (report) => void bus.publishLocal("report", machines.withMachines(report)),
-    publishEvent(event) {
-      meter(event);
-      events.publish("failover", event.name, formOf(event));
-      if (event.name === "foreign_claim_seen") void tellClaimant(event.reason.facts ?? {});
-    },
+    publishEvent,
   });
+  function publishEvent(event: FailoverEvent): void {
+    meter(event);
+    events.publish("failover", event.name, formOf(event));
+    if (event.name === "foreign_claim_seen") void tellClaimant(event.reason.facts ?? {});
+  }
   async function tellClaimant({ address, mac }: NonNullable<Reason["facts"]>): Promise<void> {
     const claim = { address: String(address), mac: String(mac) };
     const reason = await findClaimant(claim, running, bus);
@@ -100,6 +101,7 @@ export async function startFailoverActuator(
       bus,
       drivers: drivers.machines,
       logger,
+      publishEvent,
       reportChanged: () => actuator.loop.repeatReport(),
     },
     config,
@@ -123,6 +125,7 @@ export async function startFailoverActuator(
     drivers.gate,
     () => Object.keys(machines.room?.machines.relocator.blocked ?? {}).length,
   );
+  exportStorages(metrics, () => machines.room?.parts.storages.reached ?? []);
 
   bus.subscribeLocal("grant", (grant) => actuator.loop.input({ kind: "grant", grant }));
   const intake = new ConfigIntake({

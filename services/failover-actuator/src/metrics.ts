@@ -61,3 +61,15 @@ export function eventMeter(metrics: Metrics): (event: FailoverEvent) => void {
     if (event.name === "gate_opened" && typeof took === "number") opening.observe(took / 1000);
   };
 }
+
+export function exportStorages(metrics: Metrics, reached: () => [storage: string, answers: boolean][]): void {
+  metrics.gauge(
+    "quorate_storage_reached",
+    "0 while a storage that VMs need does not answer this host, else 1",
+    ["storage"],
+    (gauge) => {
+      gauge.reset();
+      for (const [storage, answers] of reached()) gauge.set({ storage }, answers ? 1 : 0);
+    },
+  );
+}

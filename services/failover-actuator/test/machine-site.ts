@@ -213,7 +213,10 @@ export class MachineHost {
       return pausedUs;
     };
     const options = { context, bus, drivers, logger: context.logger, reportChanged, kernelPauseUs };
-    this.part = new MachinesPart(options, this.config);
+    this.part = new MachinesPart(
+      { ...options, publishEvent: ({ name, reason }) => void this.logged.push(`${name} ${reason.code}`) },
+      this.config,
+    );
     await this.part.configure(this.config);
   }
 

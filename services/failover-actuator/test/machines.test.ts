@@ -167,6 +167,7 @@ describe("a storage that does not answer", () => {
     expect(problems).toMatchObject([
       { code: "STORAGE_GONE", message: expect.stringContaining(`${SAN} does not answer`) },
     ]);
+    expect(host.room.storages.reached).toEqual([[SAN, false]]);
     // The host is not to blame: nothing is killed, paused or shut for it.
     expect(host.isOpen(1)).toBe(true);
     expect(host.state("vm1")).toBe("running");
@@ -174,7 +175,7 @@ describe("a storage that does not answer", () => {
     await until("it is back", () => goneAt(host).length === 0);
     expect((await host.ask()).problems).toEqual([]);
     const told = host.logged.join("\n");
-    expect(told).toMatch(/STORAGE_GONE[^]*STORAGE_BACK/);
+    expect(told).toMatch(/problem_found STORAGE_GONE[^]*problem_gone STORAGE_BACK/);
   });
 
   it("is looked at by hosts that have no machine there yet, and keeps machines from them", async () => {

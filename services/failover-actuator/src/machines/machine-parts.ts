@@ -7,7 +7,7 @@ import {
   VmReportSchema,
   VmStatementSchema,
 } from "@quorate/contracts";
-import { MachinesLoop, type MachinesSettings } from "@quorate/core-failover";
+import { MachinesLoop, type MachinesSettings, type FailoverEvent } from "@quorate/core-failover";
 import type { MachineGate } from "@quorate/host";
 import type { Bus, Logger, ServiceContext } from "@quorate/runtime";
 import { BoottimeJumpDetector, monotonicUs } from "@quorate/runtime";
@@ -36,6 +36,8 @@ export interface MachineRoomOptions {
   readonly drivers: MachineDrivers;
   readonly logger: Logger;
   reportChanged(): void;
+  /** It is logged and kept in the journal too. */
+  publishEvent(event: FailoverEvent): void;
   /** In a test, in the place of the kernel's clocks. */
   kernelPauseUs?(): number;
 }
@@ -160,7 +162,15 @@ export function assembleParts(
       machines.toHost({ kind: "storage", gone });
       served.follow(gone);
     },
-    tell: (reasons) => reasons.forEach(tell),
+    tell: (reasons) => {
+      for (const reason of reasons) {
+        if (reason.code === "STORAGE_GONE")
+          options.publishEvent({ name: "problem_found", old: null, new: reason.code, reason });
+        else if (reason.code === "STORAGE_BACK")
+          options.publishEvent({ name: "problem_gone", old: "STORAGE_GONE", new: null, reason });
+        else tell(reason);
+      }
+    },
   });
   const inForce = new SettingsInForce(nodeId, (next) => {
     holdConfigured(next);

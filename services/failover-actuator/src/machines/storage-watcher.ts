@@ -47,6 +47,10 @@ export class StorageWatcher {
     });
   }
 
+  get reached(): [storage: string, answers: boolean][] {
+    return Object.entries(this.#state.storages).map(([storage, { gone }]) => [storage, !gone]);
+  }
+
   /** What is wrong with the storages, or with looking at them; by name. */
   get problems(): Reason[] {
     return Object.entries(this.#state.storages)
