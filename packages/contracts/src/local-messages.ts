@@ -251,6 +251,8 @@ export const QuorumMessageSchema = z.object({
   disarmedUntil: z.string().nullable(),
   /** At the master: nodes that lost their state. A new committed version (content unchanged) re-admits them. */
   readmit: z.array(NodeIdSchema),
+  /** At the master: hosts that say that they are unwell, and whether their disk still takes a new file. Absent: none does. */
+  unwell: z.array(z.object({ node: NodeIdSchema, writes: z.boolean() })).optional(),
   /** What is wrong or unusual, worst first. */
   problems: z.array(ReasonSchema),
   reason: ReasonSchema,

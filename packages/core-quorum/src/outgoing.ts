@@ -16,7 +16,7 @@ import { DRAINED } from "./health.ts";
 import { runningPromise } from "./promise.ts";
 import { countVotes, electorateNodes } from "./quorum.ts";
 import { setBackReason } from "./set-back.ts";
-import { costOfDisks } from "./spare-hosts.ts";
+import { costOfDisks, unwellHosts } from "./spare-hosts.ts";
 import { electoratesOf, leaseElectoratesOf, promiseTiming, type QuorumState } from "./state.ts";
 import { standingToOther } from "./two-hosts.ts";
 import { isClean, quarantines } from "./view.ts";
@@ -241,6 +241,7 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
             .map((peer) => peer.ballot.node)
             .toSorted((left, right) => left - right)
         : [],
+    ...unwellHosts(state),
     problems: problems(state, nowUs),
     reason: roleReason(state, nowUs),
   };

@@ -1,4 +1,4 @@
-import type { NodeId, Reason } from "@quorate/contracts";
+import type { NodeId, QuorumMessage, Reason } from "@quorate/contracts";
 import { freshPeer } from "./election.ts";
 import { mayPromise } from "./health.ts";
 import { isQuorum } from "./quorum.ts";
@@ -6,6 +6,24 @@ import { electoratesOf, type QuorumState } from "./state.ts";
 
 /** Of these a host says that it can write nothing down: it has no vote to give. */
 const WITHOUT_A_VOTE: readonly string[] = ["DISK_REFUSED", "DISK_SLOW"];
+
+const WITHOUT_A_DISK = [...WITHOUT_A_VOTE, "DISK_FULL"];
+const UNWELL = [...WITHOUT_A_DISK, "MEMORY_LOW", "CPU_SHORT"];
+
+/** For who places machines. A host's last word counts, however old: one that is short of CPU time is often late. */
+export function unwellHosts({
+  durable,
+  peers,
+  trouble,
+  wonTerm,
+}: QuorumState): Pick<QuorumMessage, "unwell"> {
+  if (wonTerm !== durable.term) return {};
+  const unwell = durable.view.members.flatMap(({ node }) => {
+    const code = (node === durable.node ? trouble : peers.get(node)?.ballot.able)?.code ?? "";
+    return UNWELL.includes(code) ? { node, writes: !WITHOUT_A_DISK.includes(code) } : [];
+  });
+  return unwell.length === 0 ? {} : { unwell };
+}
 
 function hasDiskTrouble(state: QuorumState, node: NodeId, nowUs: number): boolean {
   if (node === state.durable.node) return !mayPromise(state);

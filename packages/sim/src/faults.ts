@@ -64,6 +64,10 @@ export function applyFault(world: World, action: FaultAction): boolean {
       return lasting(world, action.node, action.forUs, (host, on) => {
         host.disk.isFull = on;
       });
+    case "unwell":
+      return onHost(world, action.node, (host) => {
+        host.unwell = { ailment: action.ailment, fromUs: world.nowUs, untilUs: world.nowUs + action.forUs };
+      });
     case "disk-slow":
       return lasting(world, action.node, action.forUs, (host, on) => {
         host.disk.slowUpToUs = on ? action.upToUs : 0;
@@ -110,6 +114,14 @@ export function applyFault(world: World, action: FaultAction): boolean {
       return lasting(world, action.node, action.forUs, (host, on) => {
         host.serviceBroken = on;
       });
+    case "service-slow":
+      return lasting(world, action.node, action.forUs, (host, on) => {
+        host.serviceSlowUs = on ? action.startUs : 0;
+      });
+    case "wall-stop":
+      return lasting(world, action.node, action.forUs, (host, on) => {
+        host.wallStoppedAtUs = on ? world.nowUs : null;
+      });
     case "wall-step":
       return onHost(world, action.node, (host) => {
         host.wallStepMs += action.byMs;
@@ -152,7 +164,7 @@ export function applyFault(world: World, action: FaultAction): boolean {
     case "expect":
       return expect(world, action);
     case "expect-reached":
-      return expectReached(world);
+      return expectReached(world, action.notAt);
     case "remove-node":
       return onHost(world, action.node, (host) => {
         const via = anyUp(world, host);
@@ -176,6 +188,9 @@ export function healFaults(world: World): void {
     host.kernelSlowUpToUs = 0;
     host.busSlowUpToUs = 0;
     host.serviceBroken = false;
+    host.serviceSlowUs = 0;
+    host.unwell = null;
+    host.wallStoppedAtUs = null;
     if (!host.kernel.carrier) setCarrier(world, host, true);
     if (!listed.includes(host.id)) continue;
     // Also those of a host without power: what was to strike them must not do so after the end.
@@ -222,7 +237,9 @@ function expect(world: World, { holder, members }: Extract<FaultAction, { kind: 
   return true;
 }
 
-function expectReached(world: World): boolean {
+function expectReached(world: World, notAt: NodeRef | undefined): boolean {
+  if (notAt !== undefined && resolve(world, notAt)?.answers === true)
+    world.checker.violate("LIVENESS", `node ${notAt} should have given the address away by now`);
   const up = [...world.hosts.values()].filter((host) => host.up);
   const reaches = (one: Node, other: Node) =>
     world.network.carries(one.id, other.id, 0) && world.network.carries(other.id, one.id, 0);

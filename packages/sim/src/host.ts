@@ -11,7 +11,7 @@ import type { ClusterSetup, RecorderOf } from "./options.ts";
 import type { Process, Surroundings } from "./process.ts";
 import { Random } from "./random.ts";
 import type { Routes } from "./routes.ts";
-import { PROCESS_NAMES, type ProcessName } from "./schedule.ts";
+import { type Ailment, PROCESS_NAMES, type ProcessName } from "./schedule.ts";
 import type { Timeline } from "./timeline.ts";
 import { VmKernel } from "./vm-kernel.ts";
 import type { SharedStorage } from "./vm-storage.ts";
@@ -68,12 +68,16 @@ export abstract class Host {
   /** The announcer listens for others' claims. */
   watching = false;
   serviceBroken = false;
+  /** The managed service takes this much longer to answer. */
+  serviceSlowUs = 0;
+  unwell: { ailment: Ailment; fromUs: number; untilUs: number } | null = null;
   /** What CLOCK_MONOTONIC did not see of this boot. */
   suspendedForUs = 0;
   suspendedUntilUs = 0;
   /** Until then a process that judges others stood still, or will. */
   stillUntilUs = 0;
   wallStepMs = 0;
+  wallStoppedAtUs: number | null = null;
   kernelSlowUpToUs = 0;
   busSlowUpToUs = 0;
   private readonly streams = new Map<string, Random>();
@@ -135,7 +139,13 @@ export abstract class Host {
   }
 
   wallClockMs(): number {
-    return WALL_CLOCK_MS + Math.floor(this.world.nowUs / 1000) + this.wallStepMs;
+    return WALL_CLOCK_MS + Math.floor((this.wallStoppedAtUs ?? this.world.nowUs) / 1000) + this.wallStepMs;
+  }
+
+  /** How long a write takes that begins now. */
+  writeCostUs(): number {
+    const hangsUs = this.unwell?.ailment === "DISK_SLOW" ? this.unwell.untilUs - this.world.nowUs : 0;
+    return this.disk.writeCostUs() + Math.max(0, hangsUs);
   }
 
   /** Whether automation is off by this host's own wall clock. */

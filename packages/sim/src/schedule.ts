@@ -8,6 +8,10 @@ import type { NodeId } from "@quorate/contracts";
 export const PROCESS_NAMES = ["membership", "evaluator", "actuator", "distributor"] as const;
 export type ProcessName = (typeof PROCESS_NAMES)[number];
 
+/** With the first, every write hangs until it is over. The others are warnings of the host, and hinder nothing yet. */
+export const AILMENTS = ["DISK_SLOW", "MEMORY_LOW", "CPU_SHORT"] as const;
+export type Ailment = (typeof AILMENTS)[number];
+
 /**
  * A node by its id, or by what it is when the action comes: `master:a` is whoever answers for the address then (or
  * did last), `slave:a` the lowest other one that is up. The letter binds: every action of one schedule that says
@@ -68,6 +72,7 @@ export type FaultKind =
   /** Local messages take up to this much longer, in order per pair of processes. */
   | { kind: "bus-slow"; node: NodeRef; upToUs: number; forUs: number }
   | { kind: "disk-full"; node: NodeRef; forUs: number }
+  | { kind: "unwell"; node: NodeRef; ailment: Ailment; forUs: number }
   /** A write takes up to this much longer. */
   | { kind: "disk-slow"; node: NodeRef; upToUs: number; forUs: number }
   /**
@@ -92,6 +97,10 @@ export type FaultKind =
   | { kind: "service-crash"; node: NodeRef }
   /** The managed service cannot be started. */
   | { kind: "service-broken"; node: NodeRef; forUs: number }
+  /** The managed service answers only so long after its start. */
+  | { kind: "service-slow"; node: NodeRef; startUs: number; forUs: number }
+  /** The wall clock of one host stands still, and is right again afterwards. */
+  | { kind: "wall-stop"; node: NodeRef; forUs: number }
   /** The wall clock of one host is stepped; only incarnations look at it. */
   | { kind: "wall-step"; node: NodeRef; byMs: number }
   /** A machine's guest ends, wherever it runs. Machines are named vm1, vm2, … */
@@ -120,7 +129,7 @@ export type FaultKind =
    */
   | { kind: "expect"; holder: NodeRef; members: NodeRef[] }
   /** No fault either: whoever holds the address has as many hosts on his side of its network as anybody. */
-  | { kind: "expect-reached" }
+  | { kind: "expect-reached"; notAt?: NodeRef }
   /** Nor this: the machine is served by network and storage, and was started so many times within the last `withinUs`. */
   | { kind: "expect-started"; vm: string; times: number; withinUs: number };
 

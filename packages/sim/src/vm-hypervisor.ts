@@ -95,6 +95,12 @@ export class Hypervisor {
     other.actuator.machinesChanged();
   }
 
+  /** As QEMU does, called off or not: its last writes wait until the storage answers or the connection is reset. */
+  migrationHangs(vm: string): boolean {
+    const migration = this.kernel.copies.get(vm)?.migration ?? null;
+    return migration !== null && migration.lostStorage !== true && this.host.storageGone === "silent";
+  }
+
   /** At its end: the target has everything and waits, paused; or the source runs on. */
   private migrated(vm: string, to: NodeId): VmOutcome {
     const { host, kernel } = this;

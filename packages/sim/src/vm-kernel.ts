@@ -5,7 +5,7 @@ import type { Lineage } from "./vm-storage.ts";
 export type GuestCopy = {
   state: SeenCopy["state"];
   lineage: Lineage | null;
-  migration: { to: NodeId; cancelled: boolean } | null;
+  migration: { to: NodeId; cancelled: boolean; lostStorage?: true } | null;
 };
 
 export type VmKernelSurroundings = {
@@ -98,6 +98,8 @@ export class VmKernel {
   resetStorage(vm: string): boolean {
     if (this.isOpen(vm, "storage")) return false;
     this.sockets.delete(vm);
+    const migration = this.copies.get(vm)?.migration ?? null;
+    if (migration !== null) migration.lostStorage = true;
     return true;
   }
 }

@@ -43,7 +43,7 @@ export function carryOutVm(
       return command(() => (kernel.resetStorage(step.vm) ? DONE : failed("GATE_OPEN")));
     case "save-records":
       return actuator.begun(life, step.kind, () => {
-        host.world.at(host.nowUs() + host.disk.writeCostUs(), () => {
+        host.world.at(host.nowUs() + host.writeCostUs(), () => {
           // What a crash interrupts is not there; the file is replaced as a whole.
           if (actuator.life !== life) return;
           if (host.disk.isFull) return answer(failed("DISK_FULL"));
@@ -76,9 +76,13 @@ export function carryOutVm(
           host.world.at(fromUs, () => {
             if (host.up && host.boot === boot) hypervisor.migrationBegins(step.vm, step.to);
           });
-        host.world.at(fromUs + random.between(leastUs, mostUs), () => {
-          if (host.up && host.boot === boot) finish(hypervisor.carryOut(step));
-        });
+        const end = (): void => {
+          if (!host.up || host.boot !== boot) return;
+          if (step.kind === "migrate-copy" && hypervisor.migrationHangs(step.vm))
+            host.world.at(host.nowUs() + LOOK_AGAIN_US, end);
+          else finish(hypervisor.carryOut(step));
+        };
+        host.world.at(fromUs + random.between(leastUs, mostUs), end);
       });
     }
     case "cancel-migration":

@@ -1,6 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import { type Entry, type RelocatorTurn } from "./relocator-state.ts";
-import { candidateNodes, lacksNetwork, lacksStorage } from "./place.ts";
+import { candidateNodes, lacksDisk, lacksNetwork, lacksStorage } from "./place.ts";
 import { STOP_PATIENCE_US, targetOf } from "./review.ts";
 import {
   answered,
@@ -89,6 +89,7 @@ function whyNotLive(
   if (newest.record.storage === "local") return "its disk is on that host only";
   if (newest.record.move === "restart" && entry.owner !== null && isBackSoon(turn, entry.owner))
     return "it is set to restart when it moves";
+  if (lacksDisk(turn, entry.owner)) return "the disk of that host takes no writes";
   if (entry.moveBroken) return turn.reign.refusals[vm]?.why ?? "its live move failed";
   if (turn.state.blocked[vm]?.code === "VM_MOVE_WAITS" || targetOf(turn, entry, newest) !== null) return null;
   if (entry.owner !== null && mayStillBeTaken(turn, entry.owner, entry, newest.record)) return null;

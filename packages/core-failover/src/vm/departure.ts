@@ -59,9 +59,12 @@ export function departureOf(
 
 /** Once the others know that this node comes back to it; a disk that refuses holds up nobody. */
 function mayStay(host: VmHostState, facts: VmFacts): boolean {
+  const isRefused = host.troubles["records/save-records"] !== undefined;
+  // That it was shut down cannot be written: it starts elsewhere only when this node has gone and is fenced.
+  if (isRefused && facts.copy === null && facts.record?.released?.to === null) return true;
   if (!staysBehind(host, facts)) return false;
   const isNoted = facts.record?.returns !== true || facts.saved?.returns === true;
-  return isNoted || host.troubles["records/save-records"] !== undefined;
+  return isNoted || isRefused;
 }
 
 /** Where a machine that was moved off this host still stands still: who moves it may be this host's own master. */

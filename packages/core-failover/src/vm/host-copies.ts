@@ -298,7 +298,11 @@ function retire(turn: VmTurn, facts: VmFacts): void {
   if (facts.copy === null) return;
   if (samePlacement(facts.confirmed, facts.copy.placement)) facts.confirmed = null;
   if (!isGateShut(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
-  if (facts.copy.state === "migrating") cancel(turn, facts);
+  if (facts.copy.state === "migrating") {
+    cancel(turn, facts);
+    // A move that waits for a silent storage heeds nothing until that connection has ended.
+    if (facts.storage === "dirty" && turn.state.unserved[facts.vm] !== undefined) resetStorage(turn, facts);
+  }
   if (turn.state.flights[key(facts)] !== undefined) return;
   if (!facts.destroyed) {
     orderStep(turn, key(facts), { kind: "destroy-copy", vm: facts.vm });

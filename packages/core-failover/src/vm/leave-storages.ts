@@ -35,8 +35,9 @@ export function leaveStorages(turn: RelocatorTurn): void {
     if (entry.isStranded) continue;
     const target = placed.get(vm);
     const reason = left.get(vm);
+    // First: while half of it is at the target of a live move, no host can receive it.
+    if (target !== undefined && entry.moving !== null) breakOff(turn, entry, "its disk stands still");
     if (target !== undefined && canReceive(turn, entry, newest.record, target)) {
-      if (entry.moving !== null) breakOff(turn, entry, "its disk stands still");
       entry.leavingFor = target;
       entry.isStranded = true;
       entry.retryAtUs = turn.nowUs;

@@ -269,6 +269,7 @@ export class MachinesLoop {
         members: quorum.view.members.filter(isHost).map(({ node }) => node),
         fences: quorum.fences.filter(isHost),
         disarmed: grant.disarmed,
+        ...(quorum.unwell === undefined ? {} : { unwell: quorum.unwell }),
       },
     });
   }

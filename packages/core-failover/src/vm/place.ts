@@ -90,12 +90,12 @@ function mayBePlaced(turn: RelocatorTurn, entry: Entry, newest: { node: NodeId; 
   return true;
 }
 
-/** Hosts that are members, have answered, are neither fenced nor being stopped, and whose hypervisor answers. */
+/** Hosts that are members, have answered, are neither fenced nor being stopped, and whose hypervisor and disk answer. */
 export function candidateNodes(turn: RelocatorTurn): PlanNode[] {
   return turn.judgement.members.flatMap((node) => {
     const report = reportOf(turn, node);
     if (report === null || report.hypervisorSilent === true || isFenced(turn, node)) return [];
-    if (isLeaving(turn, node)) return [];
+    if (isLeaving(turn, node) || lacksDisk(turn, node)) return [];
     return [{ node, memoryMib: report.memoryMib, vcpus: report.vcpus }];
   });
 }
@@ -146,9 +146,14 @@ export function planVmOf(
     only: only.length === nodes.length ? null : only,
     avoid:
       entry.leavingFor === null
-        ? [...entry.tries, ...entry.refusedBy]
+        ? [...entry.tries, ...entry.refusedBy, ...(turn.judgement.unwell ?? []).map(({ node }) => node)]
         : nodes.filter((node) => node !== entry.leavingFor),
   };
+}
+
+/** It can write down neither that it has a machine nor that it has given one up. */
+export function lacksDisk({ judgement }: RelocatorTurn, node: NodeId | null): boolean {
+  return judgement.unwell?.some((host) => host.node === node && !host.writes) === true;
 }
 
 export function lacksStorage(turn: RelocatorTurn, node: NodeId, record: VmRecord): boolean {
@@ -183,6 +188,8 @@ export function blame(turn: RelocatorTurn, vm: PlanVm, message: string): [string
   const notes = without.map(({ node }) => ` Node ${node} does not reach its storage.`);
   const silent = turn.judgement.members.filter((node) => reportOf(turn, node)?.hypervisorSilent === true);
   notes.push(...silent.map((node) => ` The hypervisor of node ${node} does not answer.`));
+  const diskless = turn.judgement.members.filter((node) => lacksDisk(turn, node));
+  notes.push(...diskless.map((node) => ` The disk of node ${node} takes no writes.`));
   const leavers = turn.judgement.members.filter((node) => isLeaving(turn, node));
   notes.push(...leavers.map((node) => ` Node ${node} is being stopped.`));
   const unwatched = candidates.filter(

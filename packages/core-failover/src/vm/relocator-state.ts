@@ -42,6 +42,8 @@ export interface Judgement {
   fences: { node: NodeId; verdict: "yes" | "pending"; atUs: number | null }[];
   /** Automation is off: nothing is given to anybody anew. */
   disarmed: boolean;
+  /** Hosts that are short of disk, memory or CPU time. */
+  unwell?: { node: NodeId; writes: boolean }[];
 }
 
 export interface Moving {

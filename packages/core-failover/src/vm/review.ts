@@ -1,7 +1,15 @@
 import { issuedBy, type Issuer, type NodeId } from "@quorate/contracts";
 import { lookEveryUs, samePlacement } from "./host-state.ts";
 import { plan, type PlanVm } from "./planner.ts";
-import { candidateNodes, fixedVms, isFreeBut, lacksStorage, lacksWatchdog, planVmOf } from "./place.ts";
+import {
+  candidateNodes,
+  fixedVms,
+  isFreeBut,
+  lacksDisk,
+  lacksStorage,
+  lacksWatchdog,
+  planVmOf,
+} from "./place.ts";
 import { block, type Entry, type RelocatorTurn } from "./relocator-state.ts";
 import {
   copyAt,
@@ -224,6 +232,8 @@ export function beginMoves(turn: RelocatorTurn): void {
     const asked = reign.moves[vm];
     if (asked?.to === entry.owner) delete reign.moves[vm];
     else if (asked !== undefined && isRefused(turn, entry, newest, asked)) continue;
+    // It would stand still between the two hosts until that disk is repaired.
+    if (lacksDisk(turn, entry.owner)) continue;
     const leaves = isLeaving(turn, entry.owner);
     if (leaves && (entry.moveBroken || isHandingOver(turn))) continue;
     const lost = unreachedAt(turn, entry, newest.record);
@@ -309,6 +319,8 @@ function whyNotMoved(
   const { record } = newest;
   if (record.storage === "local") return "its disk is on its host only";
   if (!isMovable(turn, entry, record)) return "it is not running, or Quorate did not start it";
+  const diskless = [entry.owner, to].find((node) => lacksDisk(turn, node));
+  if (diskless !== undefined) return `the disk of node ${diskless} takes no writes`;
   if (turn.nowUs < entry.retryAtUs) return "its last move has just failed";
   const nodes = candidateNodes(turn).filter(({ node }) => node === to);
   if (nodes.length === 0) return "that node takes no VMs at present";

@@ -1,6 +1,7 @@
 import type { Generator } from "./generator.ts";
 import { narrowDisks } from "./narrow-disks.ts";
 import { narrowGates } from "./narrow-gates.ts";
+import { narrowHealth } from "./narrow-health.ts";
 import { narrowMachines } from "./narrow-machines.ts";
 import { narrowPromises } from "./narrow-promises.ts";
 import { narrowQuiet } from "./narrow-quiet.ts";
@@ -20,4 +21,5 @@ export const narrow: readonly Generator[] = [
   ...narrowMachines,
   ...narrowReach,
   ...narrowDisks,
+  ...narrowHealth,
 ];

@@ -119,7 +119,7 @@ export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
       return actuator.begun(life, step.kind, () => useDevice(step));
     case "check-readiness":
       return command(() => {
-        const warmUs = host.localUs() - kernel.serviceStartedLocalUs;
+        const warmUs = host.localUs() - kernel.serviceStartedLocalUs - host.serviceSlowUs;
         const ready = kernel.service === "running" && warmUs >= SERVICE_WARM_UP_US && kernel.answers;
         return { kind: "readiness-seen", ready, message: ready ? "" : "connection refused" };
       });

@@ -118,7 +118,7 @@ export class DistributorProcess extends LoopProcess {
     const { host, life } = this;
     const take = this.answered(answer);
     this.onItsWay = document;
-    host.world.at(host.nowUs() + host.disk.writeCostUs(), () => {
+    host.world.at(host.nowUs() + host.writeCostUs(), () => {
       if (this.life !== life) return;
       this.onItsWay = null;
       if (!host.disk.isFull) {

@@ -9,6 +9,7 @@ import {
 } from "@quorate/contracts";
 import {
   amnesicState,
+  type HostTrouble,
   type QuorumInput,
   QuorumLoop,
   type QuorumLoopInput,
@@ -25,6 +26,21 @@ import { LoopProcess } from "./loop-process.ts";
 const NO_SPACE = "No space is left.";
 const DISK_LOOK_US = 1_000_000;
 const DISK_LOOK_AGAIN_US = 250_000;
+
+const TROUBLES = {
+  DISK_SLOW: { message: "The disk has not completed a write for a second.", refusesWrites: true },
+  MEMORY_LOW: { message: "This host has little memory left.", refusesWrites: false },
+  CPU_SHORT: { message: "This host has too little CPU time.", refusesWrites: false },
+};
+
+/** An ailment shows when it has lasted from one look to the next. */
+function troubleOf(host: Host): HostTrouble | null {
+  const { disk, unwell } = host;
+  if (disk.isFull) return { code: "DISK_REFUSED", message: NO_SPACE, refusesWrites: true };
+  if (unwell === null || host.nowUs() < unwell.fromUs + DISK_LOOK_US || host.nowUs() >= unwell.untilUs)
+    return null;
+  return { code: unwell.ailment, ...TROUBLES[unwell.ailment] };
+}
 
 /** The loop of services/quorum-evaluator, on a simulated bus and disk. */
 export class EvaluatorProcess extends LoopProcess {
@@ -70,8 +86,7 @@ export class EvaluatorProcess extends LoopProcess {
     const mostUs = this.state?.trouble === null ? DISK_LOOK_US : DISK_LOOK_AGAIN_US;
     host.world.at(host.nowUs() + host.random("disk watch").between(mostUs / 2, mostUs), () => {
       if (this.life !== life) return;
-      const trouble = { code: "DISK_REFUSED", message: NO_SPACE, refusesWrites: true };
-      this.deliver(() => this.loop?.health(host.disk.isFull ? trouble : null));
+      this.deliver(() => this.loop?.health(troubleOf(host)));
       this.lookAfterDisk(life);
     });
   }
@@ -122,7 +137,7 @@ export class EvaluatorProcess extends LoopProcess {
           host.disk.evaluator = state;
           checker.noteEvaluatorSaved(host, state);
         };
-        this.act("persist", write, () => host.disk.writeCostUs());
+        this.act("persist", write, () => host.writeCostUs());
       },
       keepForBoot: (state) =>
         this.act("keep", () => {

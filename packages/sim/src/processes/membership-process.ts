@@ -64,7 +64,7 @@ export class MembershipProcess extends LoopProcess {
           this.write(newer);
           this.counters.clear();
         };
-        this.act("persist", write, () => host.disk.writeCostUs());
+        this.act("persist", write, () => host.writeCostUs());
       },
       retryPersist: () => {
         if (this.unwritten !== null) this.write(this.unwritten);

@@ -93,7 +93,7 @@ export class WitnessProcess extends LoopProcess {
           host.disk.evaluator = state;
           checker.noteEvaluatorSaved(host, state);
         };
-        this.act("persist", write, () => host.disk.writeCostUs());
+        this.act("persist", write, () => host.writeCostUs());
       },
       keep: ({ ref, text }) => {
         writes();
@@ -101,7 +101,7 @@ export class WitnessProcess extends LoopProcess {
           const reason = { code: "TOLD", message: "The witness was told of it." };
           host.disk.document = { ref, text, from: null, reason, stickinessDue: false };
         };
-        this.act("persist", write, () => host.disk.writeCostUs());
+        this.act("persist", write, () => host.writeCostUs());
       },
       readNote: ({ text }) => configOf(text),
       // Judged as a host's: when it is said, not with each heartbeat that brings it along until there is a newer one.

@@ -222,6 +222,26 @@ export function deedOf(world: World, step: ScriptStep): Deed | null {
         node,
         forUs: step.for,
       });
+    case "service-slow":
+      return fault(`The managed service needs ${said(step.start)} to start on ${name}.`, {
+        kind: "service-slow",
+        node,
+        startUs: step.start,
+        forUs: step.for,
+      });
+    case "unwell":
+      return fault(`The host of ${name} is unwell (${step.ailment}) for ${said(step.for)}.`, {
+        kind: "unwell",
+        node,
+        ailment: step.ailment,
+        forUs: step.for,
+      });
+    case "wall-stop":
+      return fault(`The wall clock of ${name} stands still for ${said(step.for)}.`, {
+        kind: "wall-stop",
+        node,
+        forUs: step.for,
+      });
     case "wall-step":
       return fault(`The wall clock of ${name} is stepped by ${step.bySeconds} s.`, {
         kind: "wall-step",

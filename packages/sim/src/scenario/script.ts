@@ -1,6 +1,6 @@
 import { PRIO_MAXIMUM, QuorateError } from "@quorate/contracts";
 import { z } from "zod";
-import { PROCESS_NAMES } from "../schedule.ts";
+import { AILMENTS, PROCESS_NAMES } from "../schedule.ts";
 import { closestNames } from "./closest.ts";
 import { lineOfPath } from "./json-place.ts";
 
@@ -70,6 +70,7 @@ const stepSchema = z.discriminatedUnion(
     deed("bus-loss", { node, ...lasting }),
     deed("bus-slow", { node, upTo: duration, ...lasting }),
     deed("disk-full", { node, ...lasting }),
+    deed("unwell", { node, ailment: z.enum(AILMENTS), ...lasting }),
     deed("lose-state", { node, what: z.enum(["evaluator", "register", "incarnation"]), ...lasting }),
     deed("make-anew", lasting),
     deed("kernel-slow", { node, upTo: duration, ...lasting }),
@@ -83,6 +84,8 @@ const stepSchema = z.discriminatedUnion(
     deed("storage-gone", { node: z.union([node, z.literal("all")]), ...lasting }),
     deed("service-crash", { node }),
     deed("service-broken", { node, ...lasting }),
+    deed("service-slow", { node, start: duration, ...lasting }),
+    deed("wall-stop", { node, ...lasting }),
     deed("wall-step", { node, bySeconds: z.int() }),
     deed("move", { node }),
     deed("drain", { node, ...lasting }),
