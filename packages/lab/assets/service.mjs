@@ -1,6 +1,7 @@
 // The lab's managed service: answers every GET with the name of the host it runs on.
 // A bare TCP server and not node:http, because it is asked 200 times a second and has to stay small.
 // Usage: node service.mjs [--port 1500]
+import { existsSync, readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { hostname } from "node:os";
 
@@ -10,6 +11,11 @@ const body = `${hostname()}\n`;
 const response = Buffer.from(
   `HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: ${body.length}\r\nConnection: close\r\n\r\n${body}`,
 );
+
+// Chaos makes it a service that takes its time.
+const DELAY_FILE = "/run/service-delay";
+if (existsSync(DELAY_FILE))
+  await new Promise((done) => setTimeout(done, Number(readFileSync(DELAY_FILE, "utf8"))));
 
 createServer((socket) => {
   socket.on("error", () => socket.destroy());

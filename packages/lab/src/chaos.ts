@@ -137,7 +137,7 @@ class Chaos {
 
   #tell(bench: BenchLab, fault: Fault, sample: ChaosSample, round: number): void {
     const missed = missedBy(fault, sample);
-    if (missed.length > 0) {
+    if (missed.length > 0 || sample.cause?.isRight === false) {
       const folder = join(ROOT, ".lab", "chaos-evidence", this.#build, `${fault.name}-${round + 1}`);
       keepEvidence(bench.lab, sample, folder, missed, this.#recordings);
     }
@@ -152,7 +152,10 @@ class Chaos {
       "lateness_ms",
       ...(this.#options.vms === true ? GUEST_VALUES : []),
     ];
-    const shown = values.map((name) => `${name} ${Math.round(sample.values[name] ?? -1)}`).join(", ");
+    const own = fault.reach.map(({ value }) => value).filter((name) => name in sample.values);
+    const shown = [...new Set([...values, ...own])]
+      .map((name) => `${name} ${Math.round(sample.values[name] ?? -1)}`)
+      .join(", ");
     const still = stoodStillText(sample, CHAOS_TOKEN_MS);
     const notes = [
       ...missed.map((text) => `MISSED ${text}`),

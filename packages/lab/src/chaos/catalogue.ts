@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/contracts";
 import type { Fault } from "./fault.ts";
+import { HEALTH_FAULTS } from "./faults-health.ts";
 import { HOST_FAULTS } from "./faults-host.ts";
 import { LOCAL_FAULTS } from "./faults-local.ts";
 import { MACHINES_FAULTS } from "./faults-machines.ts";
@@ -9,6 +10,7 @@ import { PEOPLES_FAULTS } from "./faults-people.ts";
 export const FAULTS: readonly Fault[] = [
   ...HOST_FAULTS,
   ...LOCAL_FAULTS,
+  ...HEALTH_FAULTS,
   ...NETWORK_FAULTS,
   ...PEOPLES_FAULTS,
   ...MACHINES_FAULTS,

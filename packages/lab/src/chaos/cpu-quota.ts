@@ -3,8 +3,9 @@ import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "n
 import { join } from "node:path";
 
 const ROOT = "/sys/fs/cgroup";
-/** The longest that the kernel takes. */
-const PERIOD_US = 1_000_000;
+
+/** The kernel takes no period longer than a second. */
+type Quota = { runUs: number; periodUs: number };
 
 /** Of cgroups' second version everything is in one tree. */
 function isUnified(): boolean {
@@ -12,17 +13,17 @@ function isUnified(): boolean {
 }
 
 /**
- * For so much of each second, in one piece, the processes run; for the rest they stand still. Answers with what ends it. What
+ * For so much of each period, in one piece, the processes run; for the rest they stand still. Answers with what ends it. What
  * they start meanwhile is held like them.
  */
-export function limitCpu(name: string, pids: readonly number[], runUs: number): () => void {
+export function limitCpu(name: string, pids: readonly number[], { runUs, periodUs }: Quota): () => void {
   const tree = isUnified() ? ROOT : join(ROOT, "cpu");
   const group = join(tree, name);
   if (isUnified()) writeFileSync(join(tree, "cgroup.subtree_control"), "+cpu");
   mkdirSync(group, { recursive: true });
-  if (isUnified()) writeFileSync(join(group, "cpu.max"), `${runUs} ${PERIOD_US}`);
+  if (isUnified()) writeFileSync(join(group, "cpu.max"), `${runUs} ${periodUs}`);
   else {
-    writeFileSync(join(group, "cpu.cfs_period_us"), String(PERIOD_US));
+    writeFileSync(join(group, "cpu.cfs_period_us"), String(periodUs));
     writeFileSync(join(group, "cpu.cfs_quota_us"), String(runUs));
   }
   for (const pid of pids) move(pid, group);

@@ -36,6 +36,10 @@ export function onMaster(family: string, draft: Draft, excuse: Excuse = "failove
   return build(`${family}-master`, "master", draft, excuse);
 }
 
+export function onSlave(family: string, draft: Draft, excuse: Excuse): Fault {
+  return build(`${family}-slave`, "slave", draft, excuse);
+}
+
 export function onAll(name: string, draft: Draft, excuse: Excuse): Fault {
   return build(name, "all", draft, excuse);
 }

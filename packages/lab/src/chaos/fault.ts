@@ -20,9 +20,10 @@ export type Excuse = "nothing" | "view" | "failover" | "anything";
 
 /**
  * How the hosts are made. faketime: our processes' wall clock can be stepped. small-disk: 64 MB of state folder.
- * two-rings: a second network between the hosts, which does not carry the address.
+ * own-disk: the state folder is a file system that can be frozen. dual-stack: a cluster address of IPv6 too.
+ * All but the plain ones have a second network between them, which does not carry the address.
  */
-export type HostKind = "plain" | "faketime" | "small-disk" | "two-rings";
+export type HostKind = "plain" | "faketime" | "small-disk" | "two-rings" | "own-disk" | "dual-stack";
 
 /** A value of every sample that must not exceed the limit. */
 export type Reach = { value: string; limit: number };

@@ -9,6 +9,9 @@ import type { Injection } from "./injection.ts";
 export const NOT_A_GAP: Reach = { value: "lost_ms", limit: 0 };
 /** A token: a guest that is paused, started anew or shut off from its disk is silent for longer. */
 export const GUESTS_GO_ON: Reach = { value: "guest_silence_ms", limit: CHAOS_TOKEN_MS };
+export const GUESTS_KEEP_MEMORY: Reach = { value: "guest_restarts", limit: 0 };
+/** The role went by the clean way: whoever waits for a lease to end takes longer. */
+export const HANDED_OVER: Reach = { value: "vip_gap_ms", limit: CHAOS_TOKEN_MS / 2 };
 /** A thawed node that answers before it has learnt the term. */
 const NO_STALE_ANSWER: Reach = { value: "stale_answers", limit: 0 };
 
@@ -29,7 +32,7 @@ const powerCut: Draft = {
 const spareNothing = (): boolean => false;
 
 /** What is not the product's, and would go on when everything of ours stands still. */
-function isNotOurs(process: HostProcess): boolean {
+export function isNotOurs(process: HostProcess): boolean {
   return isManagedService(process) || isHypervisor(process);
 }
 

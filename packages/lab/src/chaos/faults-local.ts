@@ -53,6 +53,20 @@ function clockStep(offset: string): Draft {
   };
 }
 
+const clockStopped: Draft = {
+  ...clockStep("+0"),
+  title: "wall clock stands still for 10 s",
+  expectedCause: { asked: "struck", kind: /^clock-stepped: .*stands still/ },
+  inject: async (injection) => {
+    injection.began();
+    // A date without a sign is one that stays.
+    await injection.shell(`date '+%F %T' > ${FAKETIME_FILE}`);
+    await injection.wait(10_000);
+    await injection.shell(`echo '+0' > ${FAKETIME_FILE}`);
+    injection.ended();
+  },
+};
+
 const FULL_MS = 5000;
 const FILLER = "/var/lib/quorate/filler";
 
@@ -163,7 +177,10 @@ const starved: Draft = {
   inject: async (injection) => {
     const pids = processesOfHost(injection.initPid).map(({ pid }) => pid);
     injection.began();
-    const end = limitCpu(`quorate-${injection.lab.record().name}`, pids, RUN_US);
+    const end = limitCpu(`quorate-${injection.lab.record().name}`, pids, {
+      runUs: RUN_US,
+      periodUs: 1_000_000,
+    });
     try {
       await injection.wait(STARVED_MS);
     } finally {
@@ -178,6 +195,7 @@ export const LOCAL_FAULTS: readonly Fault[] = [
   onMaster("address-removed", addressRemoved, "nothing"),
   ...onBoth("clock-forward", clockStep("+1h"), "nothing"),
   ...onBoth("clock-back", clockStep("-1h"), "nothing"),
+  onMaster("clock-stopped", clockStopped, "nothing"),
   ...onBoth("disk-full", diskFull),
   ...onBoth("disk-full-kill", diskFullKill),
   onAll("disk-full-election", diskFullElection, "failover"),

@@ -1,7 +1,8 @@
 /** Faults of virtual machines and of their storage: `npm run chaos -- --vms`. */
-import { guestOfProcess, processesOfHost } from "../processes.ts";
-import { type Draft, onMaster, onAll } from "./draft.ts";
+import { guestOfProcess, nameProcess, processesOfHost, waitUntil } from "../processes.ts";
+import { type Draft, onAll, onMaster, onSlave } from "./draft.ts";
 import type { Fault } from "./fault.ts";
+import { GUESTS_KEEP_MEMORY } from "./faults-host.ts";
 import type { Injection } from "./injection.ts";
 
 const NO_GAP = { value: "lost_ms", limit: 0 } as const;
@@ -87,7 +88,30 @@ const STRANDED_MS = 45_000;
 
 const stranded: Draft = {
   ...storageAway(`a host does not reach the VMs' storage for ${STRANDED_MS / 1000} s`, false, STRANDED_MS),
+  hosts: "two-rings",
   expectedCause: { asked: "other", kind: /^(VM_STRANDED|VM_PLACED|STORAGE_GONE): / },
+};
+
+const PORT_DEAD_MS = 75_000;
+
+/** The network is missed first, so a live move begins, which cannot end. The VM must not wait for the port. */
+const portDead: Draft = {
+  title: "the port of address, VMs and storage is silent until 12 s after the VM has left",
+  hosts: "two-rings",
+  samplesPerLab: 3,
+  reach: [{ value: "guest_stayed", limit: 0 }],
+  expectedCause: { asked: "other", kind: /^(VM_STRANDED|STORAGE_GONE): / },
+  inject: async (injection) => {
+    const { lab, node } = injection;
+    const { pid } = guestHere(injection);
+    injection.began();
+    await lab.partition([node], 0);
+    const hasLeft = await waitUntil(() => nameProcess(pid) === null, PORT_DEAD_MS, 500);
+    injection.values["guest_stayed"] = hasLeft ? 0 : 1;
+    await injection.wait(STORAGE_MS);
+    await lab.heal();
+    injection.ended();
+  },
 };
 
 const NETWORK_MS = 25_000;
@@ -98,7 +122,7 @@ const networkGone: Draft = {
   hosts: "two-rings",
   group: "vm-network",
   samplesPerLab: 3,
-  reach: [{ value: "guest_restarts", limit: 0 }],
+  reach: [GUESTS_KEEP_MEMORY],
   expectedCause: { asked: "struck", kind: /^not-reached: / },
   inject: async (injection) => {
     guestHere(injection);
@@ -112,12 +136,27 @@ const networkGone: Draft = {
   },
 };
 
+/** The same where the role is not, and asked of the VM. */
+const vlanMissing: Draft = {
+  ...networkGone,
+  title: `a slave's switch port carries the storage's VLAN and not the VMs' for ${NETWORK_MS / 1000} s`,
+  reach: [NO_GAP, GUESTS_KEEP_MEMORY],
+  expectedCause: { asked: "other", kind: /^VM_MOVING: .*cannot be reached/ },
+  inject: async (injection) => {
+    const { name } = guestHere(injection);
+    await networkGone.inject(injection);
+    injection.about = name;
+  },
+};
+
 export const MACHINES_FAULTS: readonly Fault[] = [
   onMaster("vm-killed", killed, "nothing"),
   onMaster("vm-destroyed", destroyed, "nothing"),
   onMaster("vm-suspended", suspended, "nothing"),
   onMaster("storage-away", storageAway("a host does not reach the VMs' storage for 12 s", false), "nothing"),
+  onMaster("port-dead", portDead),
   onMaster("storage-gone", stranded, "nothing"),
   onMaster("vm-network-gone", networkGone),
+  onSlave("vlan-missing", vlanMissing, "nothing"),
   onAll("storage-away-everywhere", storageAway("no host reaches the VMs' storage for 12 s", true), "nothing"),
 ].map((fault) => ({ ...fault, needsGuests: true }));

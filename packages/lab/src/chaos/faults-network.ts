@@ -1,11 +1,13 @@
 /** Faults of cables and of the switch, and of who else is plugged in. */
 import { inNamespaces, tryCommand } from "../command.ts";
 import { readStatus } from "../converged.ts";
-import { holdNetwork, ipBatch } from "../switch.ts";
+import { guestOfProcess, processesOfHost, waitUntil } from "../processes.ts";
+import { bridgeOf, holdNetwork, ipBatch } from "../switch.ts";
 import { type Draft, onAll, onBoth, onMaster } from "./draft.ts";
 import { CHAOS_TOKEN_MS, type ExpectedCause, type Fault } from "./fault.ts";
-import { NOT_A_GAP } from "./faults-host.ts";
+import { GUESTS_KEEP_MEMORY, NOT_A_GAP } from "./faults-host.ts";
 import type { Injection } from "./injection.ts";
+import { withRouter } from "./router.ts";
 
 const CUT_MS = 4000;
 
@@ -67,7 +69,7 @@ function addressAway(
     ...lasting(title, expectedCause, begin, ADDRESS_AWAY_MS),
     hosts: "two-rings",
     group: "address-away",
-    reach: [{ value: "gap_ms", limit: limitMs }],
+    reach: [{ value: "vip_gap_ms", limit: limitMs }, GUESTS_KEEP_MEMORY],
   };
 }
 
@@ -84,6 +86,59 @@ const carrierLost = addressAway(
   { asked: "struck", kind: /^(no-carrier|not-reached): / },
   ({ lab, node }) => lab.cut(node, 0),
 );
+
+/** No host would do better, so the role stays. The storage has a VLAN of its own, which lives. */
+const ringDead: Draft = {
+  title: "ring 0 dead between all hosts; the configuration is changed twice, and a VM moved live",
+  hosts: "two-rings",
+  reach: [{ value: "orders_failed", limit: 0 }, GUESTS_KEEP_MEMORY],
+  expectedCause: null,
+  inject: async (injection) => {
+    const { bench, lab, node, others } = injection;
+    const [slave = node] = others;
+    const guests = processesOfHost(injection.initPid).flatMap((process) => guestOfProcess(process) ?? []);
+    const moves = guests.slice(0, 1).map((guest) => ["vm", "move", guest, String(slave)]);
+    injection.began();
+    for (const id of bench.ids) await lab.leaveOnlyStorage(id);
+    await injection.wait(CUT_MS);
+    injection.values["orders_failed"] = 0;
+    for (const order of [["disarm", "--for", "1m"], ["arm"], ...moves]) {
+      const { code, stdout, stderr } = await lab.exec(slave, [...lab.record().quorate, ...order], 60_000);
+      injection.details.push(`${order.join(" ")}: ${stdout}${stderr}`);
+      if (code !== 0) injection.values["orders_failed"] += 1;
+    }
+    await lab.heal();
+    injection.ended();
+  },
+};
+
+const ROUTER_LIMIT_MS = 10_000;
+
+const routerAstray: Draft = {
+  title: "a router that keeps its entries for four hours is cut off with the master for 8 s; IPv4 and IPv6",
+  hosts: "dual-stack",
+  samplesPerLab: 4,
+  reach: [{ value: "router_back_ms", limit: ROUTER_LIMIT_MS }],
+  expectedCause: { asked: "struck", kind: /^cut-off: / },
+  inject: (injection) =>
+    withRouter(injection.lab, async (router) => {
+      const { bench, lab, node } = injection;
+      const findsAll = () =>
+        waitUntil(async () => (await router.reached()) === lab.record().vips.length, 2 * ROUTER_LIMIT_MS, 50);
+      await router.plugInto(bridgeOf(0));
+      if (!(await findsAll())) throw bench.stuck("the router does not reach the address before the fault");
+      injection.began();
+      await lab.partition([node]);
+      await router.plugInto(lab.host(node).ports[0]?.bridge ?? "");
+      await injection.wait(ADDRESS_AWAY_MS);
+      if ((await router.reached()) > 0) throw bench.stuck("the router reaches the address across the split");
+      await lab.heal();
+      await router.plugInto(bridgeOf(0));
+      injection.ended();
+      await findsAll();
+      injection.values["router_back_ms"] = Date.now() - injection.toMs;
+    }),
+};
 
 const LOSS_MS = 60_000;
 
@@ -170,6 +225,8 @@ const foreignClaim: Draft = {
 export const NETWORK_FAULTS: readonly Fault[] = [
   onMaster("port-silent", portSilent),
   onMaster("carrier-lost", carrierLost),
+  onAll("ring-0-dead", ringDead, "nothing"),
+  onMaster("router-astray", routerAstray),
   ...onBoth("link-cut", linkCut),
   ...onBoth("partition", partition),
   ...onBoth("one-way-out", oneWayOut),

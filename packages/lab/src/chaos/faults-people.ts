@@ -2,7 +2,8 @@
 import { isManagedService, processesOfHost, waitUntil } from "../processes.ts";
 import { type Draft, onAll, onBoth, onMaster } from "./draft.ts";
 import type { Fault } from "./fault.ts";
-import { GUESTS_GO_ON, NOT_A_GAP } from "./faults-host.ts";
+import { GUESTS_GO_ON, GUESTS_KEEP_MEMORY, HANDED_OVER, NOT_A_GAP } from "./faults-host.ts";
+import type { Injection } from "./injection.ts";
 
 const serviceKilled: Draft = {
   title: "kill -9 of the managed service",
@@ -13,6 +14,31 @@ const serviceKilled: Draft = {
     if (service === undefined) throw injection.bench.stuck(`node-${injection.node} runs no service`);
     injection.began();
     process.kill(service.pid, "SIGKILL");
+    injection.ended();
+  },
+};
+
+/** Read by the lab's service when it starts: so many milliseconds pass before it listens. */
+const DELAY_FILE = "/run/service-delay";
+/** Longer than `start_timeout`. */
+const SLOW_START_MS = 35_000;
+
+/** The next host has twice the time, and is not given up. */
+const serviceSlow: Draft = {
+  title: `the managed service is killed, and needs ${SLOW_START_MS / 1000} s to start on any host`,
+  n: 3,
+  hosts: "two-rings",
+  samplesPerLab: 1,
+  reach: [HANDED_OVER, GUESTS_GO_ON, { value: "service_gap_ms", limit: 2 * SLOW_START_MS }],
+  expectedCause: { asked: "struck", kind: /start_timeout/ },
+  inject: async (injection) => {
+    const { bench, node } = injection;
+    for (const id of bench.ids) await injection.shell(`echo ${SLOW_START_MS} > ${DELAY_FILE}`, id);
+    await serviceKilled.inject(injection);
+    await bench.observer.waitFor(({ host }) => host !== node, 2 * SLOW_START_MS);
+    injection.askedMs = Date.now();
+    await bench.observer.waitFor(({ kind }) => kind === "http", 2 * SLOW_START_MS);
+    for (const id of bench.ids) await injection.shell(`rm ${DELAY_FILE}`, id);
     injection.ended();
   },
 };
@@ -51,31 +77,35 @@ const nodeStopped: Draft = {
 const RENEWED_LIMIT_MS = 180_000;
 
 /** As `systemctl restart quorate` does it: each next supervisor replaces what ran on, and the hosts take turns. */
-const allRestarted: Draft = {
-  title: "Quorate restarted on all hosts at once",
-  samplesPerLab: 2,
-  reach: [NOT_A_GAP, GUESTS_GO_ON],
-  expectedCause: null,
-  inject: async (injection) => {
-    const { bench, lab } = injection;
-    const runningOn = (id: number) => {
-      const processes = processesOfHost(lab.host(id).init?.pid ?? 0);
-      return processes
-        .filter(({ command }) => /\/services\/[a-z-]+\/dist\//.test(command))
-        .map(({ pid }) => pid);
-    };
-    const old = bench.ids.flatMap(runningOn);
-    injection.began();
-    await Promise.all(bench.ids.map((id) => lab.signalNamed(id, "supervisor", "SIGUSR2")));
-    const isRenewed = () => {
-      const now = bench.ids.flatMap(runningOn);
-      return now.length === old.length && !now.some((pid) => old.includes(pid));
-    };
-    if (!(await waitUntil(isRenewed, RENEWED_LIMIT_MS, 500)))
-      throw bench.stuck("not all processes were replaced");
-    injection.ended();
-  },
-};
+function restarted(title: string, whom: (injection: Injection) => readonly number[]): Draft {
+  return {
+    title,
+    hosts: "two-rings",
+    samplesPerLab: 2,
+    reach: [NOT_A_GAP, GUESTS_GO_ON, GUESTS_KEEP_MEMORY],
+    expectedCause: null,
+    inject: async (injection) => {
+      const { bench, lab } = injection;
+      const runningOn = (id: number) => {
+        const processes = processesOfHost(lab.host(id).init?.pid ?? 0);
+        return processes
+          .filter(({ command }) => /\/services\/[a-z-]+\/dist\//.test(command))
+          .map(({ pid }) => pid);
+      };
+      const ids = whom(injection);
+      const old = ids.flatMap(runningOn);
+      injection.began();
+      await Promise.all(ids.map((id) => lab.signalNamed(id, "supervisor", "SIGUSR2")));
+      const isRenewed = () => {
+        const now = ids.flatMap(runningOn);
+        return now.length === old.length && !now.some((pid) => old.includes(pid));
+      };
+      if (!(await waitUntil(isRenewed, RENEWED_LIMIT_MS, 500)))
+        throw bench.stuck("not all processes were replaced");
+      injection.ended();
+    },
+  };
+}
 
 const looseCable: Draft = {
   title: "the cable loses its carrier four times within 4 s",
@@ -95,8 +125,18 @@ const looseCable: Draft = {
 
 export const PEOPLES_FAULTS: readonly Fault[] = [
   onMaster("service-killed", serviceKilled, "nothing"),
+  onMaster("service-slow", serviceSlow),
   onMaster("role-moved", masterMoved),
   ...onBoth("node-stopped", nodeStopped),
   ...onBoth("loose-cable", looseCable),
-  onAll("restart-all", allRestarted, "nothing"),
+  ...onBoth(
+    "restart",
+    restarted("Quorate restarted", ({ node }) => [node]),
+    "nothing",
+  ),
+  onAll(
+    "restart-all",
+    restarted("Quorate restarted on all hosts at once", ({ bench }) => bench.ids),
+    "nothing",
+  ),
 ];

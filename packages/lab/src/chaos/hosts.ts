@@ -16,19 +16,33 @@ const FAKETIME_LIBRARIES = ["x86_64", "aarch64"].map(
 const PERL_WITH_REAL_TIME = `set -e; printf '#!/bin/sh\\nunset LD_PRELOAD\\nexec %s "$@"\\n' /usr/bin/perl5.*.* > /etc/quorate/perl
 chmod 755 /etc/quorate/perl; mount --bind /etc/quorate/perl /usr/bin/perl`;
 
-const SMALL_DISK = "64m";
+export const STATE_FOLDER = "/var/lib/quorate";
+/** A file in a state folder that is a file system of this host alone. */
+export const OWN_DISK_MARK = "lost+found/own-disk";
+
+const SMALL_DISK = `mount -t tmpfs -o size=64m,mode=0700 tmpfs ${STATE_FOLDER}`;
+
+/** The loop device goes with the host's mounts. A host with guests has a /dev without any. */
+const OWN_DISK = `mount -t tmpfs tmpfs ${STATE_FOLDER}; mkfs.ext4 -q ${STATE_FOLDER}/image 128M
+lent=; test -e /dev/loop-control || { mount -t devtmpfs devtmpfs /dev; lent=yes; }
+mount -o loop ${STATE_FOLDER}/image ${STATE_FOLDER}
+test -z "$lent" || umount /dev
+chmod 700 ${STATE_FOLDER}; touch ${STATE_FOLDER}/${OWN_DISK_MARK}`;
 
 export function planOf(kind: HostKind, root: string, name: string, guests: number): LabPlan {
-  const rings = kind === "two-rings" ? 2 : 1;
-  const plan = quoratePlan(root, name, { ...DEFAULT_TOPOLOGY, rings, guests });
+  const rings = kind === "plain" ? 1 : 2;
+  const plan = quoratePlan(root, name, { ...DEFAULT_TOPOLOGY, rings, guests, ipv6: kind === "dual-stack" });
   switch (kind) {
     case "plain":
     case "two-rings":
+    case "dual-stack":
       return plan;
+    case "own-disk":
+      return { ...plan, hosts: plan.hosts.map((host) => withDisk(host, OWN_DISK)) };
     case "faketime":
       return { ...plan, hosts: plan.hosts.map(withFakeTime) };
     case "small-disk":
-      return { ...plan, hosts: plan.hosts.map(withSmallDisk) };
+      return { ...plan, hosts: plan.hosts.map((host) => withDisk(host, SMALL_DISK)) };
     default:
       return assertNever(kind);
   }
@@ -65,7 +79,7 @@ function withFakeTime(host: HostPlan): HostPlan {
 }
 
 /** A power cut would lose it: no fault on such hosts does that. */
-function withSmallDisk(host: HostPlan): HostPlan {
-  const mount = ["mount", "-t", "tmpfs", "-o", `size=${SMALL_DISK},mode=0700`, "tmpfs", "/var/lib/quorate"];
+function withDisk(host: HostPlan, script: string): HostPlan {
+  const mount = ["sh", "-ec", script];
   return { ...host, program: { ...host.program, prepare: [mount, ...host.program.prepare] } };
 }
