@@ -97,7 +97,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     default: "30000",
     meaning: "How long the service may take until it answers on its ports.",
     tradeOff:
-      "Shorter notices a hanging start sooner. Shorter than a real start takes, other nodes are tried first, each with twice the time of the one before; a start that lasts is not broken off where no other node is left to try.",
+      "Shorter notices a hanging start sooner. Shorter than a real start takes, other nodes are tried first, each with twice the time of the one before; the last one begins anew after four times this, and gives each further start twice as long.",
   },
   {
     section: "managed_service",
