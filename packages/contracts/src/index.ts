@@ -10,6 +10,7 @@ export * from "./issuer.ts";
 export * from "./local-messages.ts";
 export * from "./loop-world.ts";
 export * from "./machine-messages.ts";
+export * from "./memoized.ts";
 export * from "./printable.ts";
 export * from "./requests.ts";
 export * from "./same-json.ts";

@@ -1,12 +1,20 @@
 /** Whether both would be written the same as JSON, in whatever order. What they share is not looked into. */
 export function isSameJson(left: unknown, right: unknown): boolean {
-  if (left === right) return true;
-  if (!isObject(left) || !isObject(right) || Array.isArray(left) !== Array.isArray(right)) return false;
-  const keys = Object.keys(left);
-  return (
-    keys.length === Object.keys(right).length &&
-    keys.every((key) => key in right && isSameJson(left[key], right[key]))
-  );
+  return left === right || (isObject(left) && isObject(right) && haveSameParts(left, right));
+}
+
+function haveSameParts(left: Record<string, unknown>, right: Record<string, unknown>): boolean {
+  if (Array.isArray(left) || Array.isArray(right)) {
+    if (!Array.isArray(left) || !Array.isArray(right) || left.length !== right.length) return false;
+    return left.every((item, index) => isSameJson(item, right[index]));
+  }
+  let keys = 0;
+  for (const key in left) {
+    const value = right[key];
+    if (!isSameJson(left[key], value) || (value === undefined && !(key in right))) return false;
+    keys += 1;
+  }
+  return keys === Object.keys(right).length;
 }
 
 function isObject(value: unknown): value is Record<string, unknown> {

@@ -199,6 +199,6 @@ export function stepRegister(
   }
   converge(draft);
   const { effects } = draft;
-  const reasons = effects.flatMap((effect) => (effect.kind === "event" ? effect.reason : []));
+  const reasons = effects.filter((effect) => effect.kind === "event").map(({ reason }) => reason);
   return { state: draft.state, effects, reasons, wakeAtUs: nowUs + tickUs(draft.state, nowUs) };
 }

@@ -1,3 +1,4 @@
+import { memoized } from "@quorate/contracts";
 import {
   hungAfterUs,
   hungStartUs,
@@ -69,16 +70,15 @@ function planWanted(turn: Turn, term: number): void {
   orderStep(turn, "service", { kind: "start-service" });
 }
 
-export function readinessTargets(state: FailoverState): { address: string; port: number }[] {
-  const { clusterIps, ports } = state.config;
+const readinessTargets = memoized(({ clusterIps, ports }: FailoverState["config"]) => {
   const addresses = clusterIps.length === 0 ? ["127.0.0.1"] : clusterIps.map(({ address }) => address);
   return addresses.flatMap((address) => ports.map((port) => ({ address, port })));
-}
+});
 
 function planReadiness(turn: Turn): void {
   const { state, nowUs, timing } = turn;
   const { service } = state;
-  const targets = readinessTargets(state);
+  const targets = readinessTargets(state.config);
   if (targets.length === 0) {
     noteReadiness(turn, true, "");
     return;

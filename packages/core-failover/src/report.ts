@@ -29,16 +29,16 @@ export function reportOf(state: FailoverState, verdict: Verdict, nowUs: number):
     stampUs: nowUs,
     term: newest?.term ?? 0,
     generation: newest?.generation ?? 0,
-    ...(heard === null ? {} : { heard: { term: heard.term, generation: heard.generation } }),
     gate: gateNow(state, nowUs),
     shutConfirmed: state.shutConfirmed,
-    ...provedOffOf(state),
     able,
     cleanUnderTerm: cleanUnderTerm(state, verdict, nowUs),
     address: addressOf(state),
     service: serviceOf(state, verdict),
     problems: problemsOf(state, verdict, able, nowUs),
     guarantees: guaranteesOf(state),
+    ...(heard === null ? {} : { heard: { term: heard.term, generation: heard.generation } }),
+    ...provedOffOf(state),
   };
 }
 

@@ -1,10 +1,11 @@
-import type {
-  ClusterIp,
-  EventData,
-  EventName,
-  GrantMessage,
-  Reason,
-  ReportMessage,
+import {
+  memoized,
+  type ClusterIp,
+  type EventData,
+  type EventName,
+  type GrantMessage,
+  type Reason,
+  type ReportMessage,
 } from "@quorate/contracts";
 import { type FailoverConfig, type Timing, timingOf } from "./config.ts";
 import { type WitnessFacts, witnessesOf } from "./witness.ts";
@@ -264,7 +265,8 @@ export function isConfigured(state: FailoverState, address: string): boolean {
 }
 
 export function sortedAddresses(state: FailoverState): AddressFacts[] {
-  return Object.values(state.addresses).sort((left, right) => (left.ip.address < right.ip.address ? -1 : 1));
+  const all = Object.values(state.addresses);
+  return all.length < 2 ? all : all.sort((left, right) => (left.ip.address < right.ip.address ? -1 : 1));
 }
 
 /** What the tables must hold: the configured addresses and those not yet gone. */
@@ -278,8 +280,10 @@ export function addressKey(address: string): string {
 }
 
 export function ipsKey(ips: readonly ClusterIp[]): string {
-  return ips.map((ip) => `${ip.address}/${ip.prefixLength}@${ip.device}`).join(" ");
+  return ips.reduce((key, ip) => (key === "" ? ipKey(ip) : `${key} ${ipKey(ip)}`), "");
 }
+
+const ipKey = memoized((ip: ClusterIp) => `${ip.address}/${ip.prefixLength}@${ip.device}`);
 
 export type FailoverFlight = Flight<Step>;
 
@@ -310,8 +314,8 @@ function copyState(state: FailoverState): FailoverState {
     files: { lock: { ...state.files.lock }, marker: { ...state.files.marker } },
     service: { ...state.service, failures: [...state.service.failures] },
     power: { ...state.power },
-    ...copyOrderBook(state),
     reported: { ...state.reported },
+    ...copyOrderBook(state),
   };
 }
 

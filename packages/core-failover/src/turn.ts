@@ -102,15 +102,19 @@ export function orderStep<Step extends Named>(
 
 /** Takes the step off the book that was answered by this id; null: nobody waits for the answer any more. */
 export function land<Step extends Named>(
-  { flights }: OrderBook<Step>,
+  book: OrderBook<Step>,
   id: number,
 ): { key: string; flight: Flight<Step> } | null {
-  for (const [key, flight] of Object.entries(flights)) {
-    if (flight.id !== id) continue;
-    delete flights[key];
-    return { key, flight };
+  // Made anew: an object from which a key was deleted is slow to read and to copy.
+  const others: OrderBook<Step>["flights"] = {};
+  let landed = null;
+  for (const key in book.flights) {
+    const flight = book.flights[key];
+    if (flight?.id === id) landed = { key, flight };
+    else if (flight !== undefined) others[key] = flight;
   }
-  return null;
+  book.flights = others;
+  return landed;
 }
 
 /** Each failure in a row doubles the wait until it is tried again; the first one is told. */
@@ -133,7 +137,7 @@ export function troubleOf<Step extends Named>(
   key: string,
   kind: Step["kind"],
 ): Trouble | undefined {
-  return troubles[`${key}/${kind}`];
+  return isEmpty(troubles) ? undefined : troubles[`${key}/${kind}`];
 }
 
 export function clearTrouble<Step extends Named>(
@@ -141,7 +145,13 @@ export function clearTrouble<Step extends Named>(
   key: string,
   kind: Step["kind"],
 ): void {
-  delete troubles[`${key}/${kind}`];
+  if (!isEmpty(troubles)) delete troubles[`${key}/${kind}`];
+}
+
+/** Troubles are asked for a dozen times in a turn. Mostly there are none, and to put a name together costs most. */
+function isEmpty(record: object): boolean {
+  for (const _key in record) return false;
+  return true;
 }
 
 export function count({ state }: { state: { counters: Record<string, number> } }, name: string): void {

@@ -30,6 +30,18 @@ export function judgeLink(state: MembershipState, link: LinkState, nowUs: number
   return { ring: link.ring, hearsUs, heardUs, hears: hearsUs <= limitUs, heard: heardUs <= limitUs };
 }
 
+/** As nearly always: there is nothing to judge, and nothing to put into words. */
+export function isJoinedAsBefore(state: MembershipState, peer: PeerRecord, nowUs: number): boolean {
+  if (peer.state !== "joined" || peer.saidGoodbye) return false;
+  let rings = "";
+  for (const link of peer.links) {
+    const { hears, heard } = judgeLink(state, link, nowUs);
+    if (link.up !== (hears && heard)) return false;
+    if (link.up) rings += rings === "" ? link.ring : `,${link.ring}`;
+  }
+  return peer.reason.facts?.["rings"] === rings;
+}
+
 export interface Verdict {
   readonly state: PeerState;
   readonly reason: Reason;
@@ -76,9 +88,6 @@ function left(peer: PeerRecord): Verdict {
 }
 
 function joined(peer: PeerRecord, rings: readonly number[]): Verdict {
-  // Nearly always it was so before, and nothing has to be put into words.
-  if (peer.state === "joined" && peer.reason.facts?.["rings"] === rings.join(","))
-    return { state: "joined", reason: peer.reason };
   return {
     state: "joined",
     reason: {

@@ -7,25 +7,30 @@ import type { Instant, MembershipState } from "./state.ts";
  */
 export function nextTickUs(state: MembershipState, nowUs: number): number {
   const { timing } = state.config;
-  const { blindUs, patience } = state.health;
-  const limitsUs = [timing.suspectUs * patience, timing.deadUs * patience];
   let nextUs = nowUs + timing.lookUs;
-  const consider = (atUs: number): void => {
-    if (atUs > nowUs && atUs < nextUs) nextUs = atUs;
-  };
-  const considerSilence = (since: Instant | null): void => {
-    if (since === null) return;
-    for (const limitUs of limitsUs) consider(Math.ceil(since.atUs + (blindUs - since.blindUs) + limitUs) + 1);
-  };
-  if (!state.leaving) consider(Math.ceil(sendDueUs(state)));
-  if (state.waitingBallot !== null) consider(state.budget.filledAtUs + timing.refillUs);
-  for (const { sinceUs } of state.partings) consider(sinceUs + timing.partedUs);
-  for (const peer of state.peers) {
-    considerSilence(peer.watched);
-    for (const link of peer.links) {
-      considerSilence(link.heard);
-      considerSilence(link.confirmed);
-    }
+  if (!state.leaving) nextUs = Math.min(nextUs, ahead(Math.ceil(sendDueUs(state)), nowUs));
+  if (state.waitingBallot !== null)
+    nextUs = Math.min(nextUs, ahead(state.budget.filledAtUs + timing.refillUs, nowUs));
+  for (const { sinceUs } of state.partings)
+    nextUs = Math.min(nextUs, ahead(sinceUs + timing.partedUs, nowUs));
+  for (const { watched, links } of state.peers) {
+    nextUs = Math.min(nextUs, nextLimitUs(state, watched, nowUs));
+    for (const { heard, confirmed } of links)
+      nextUs = Math.min(nextUs, nextLimitUs(state, heard, nowUs), nextLimitUs(state, confirmed, nowUs));
   }
   return Math.max(nextUs, nowUs + timing.tickUs);
+}
+
+/** When a silence that began then passes its next limit. */
+function nextLimitUs({ config, health }: MembershipState, since: Instant | null, nowUs: number): number {
+  if (since === null) return Infinity;
+  const fromUs = since.atUs + (health.blindUs - since.blindUs);
+  const suspectUs = Math.ceil(fromUs + config.timing.suspectUs * health.patience) + 1;
+  if (suspectUs > nowUs) return suspectUs;
+  return ahead(Math.ceil(fromUs + config.timing.deadUs * health.patience) + 1, nowUs);
+}
+
+/** What is past never comes. */
+function ahead(atUs: number, nowUs: number): number {
+  return atUs > nowUs ? atUs : Infinity;
 }

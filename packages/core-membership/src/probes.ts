@@ -11,14 +11,14 @@ import { type CounterName, counted, type MembershipState, replaced } from "./sta
 
 /** Whether both name the same ways of learning whom somebody reaches. */
 export function sameWays(left: readonly Observed[], right: readonly Observed[]): boolean {
-  return left.length === right.length && left.every((each, index) => wayOf(each) === wayOf(right[index]));
+  return left.length === right.length && left.every((each, index) => isSameWay(each, right[index]));
 }
 
-function wayOf(observed: Observed | undefined): string {
-  if (observed === undefined) return "";
-  return "ring" in observed
-    ? `${observed.device} ring ${observed.ring}`
-    : `${observed.device} ${observed.address}`;
+function isSameWay(left: Observed, right: Observed | undefined): boolean {
+  if (left.device !== right?.device) return false;
+  return "ring" in left
+    ? "ring" in right && left.ring === right.ring
+    : "address" in right && left.address === right.address;
 }
 
 /** How this node learns whom it reaches, of the networks that it is asked for. */
@@ -42,6 +42,7 @@ export function observationsOf(state: MembershipState, nowUs: number): Observati
 /** They ride on heartbeats, at the pace of calm ones. */
 export function probesDue(state: MembershipState, nowUs: number): MembershipEffect[] {
   if (nowUs - state.lastProbedUs < state.config.timing.calmUs * 0.9) return [];
+  if (state.observes.every((observed) => "ring" in observed)) return [];
   return observesOn(state).flatMap((observed): MembershipEffect[] => {
     const { device } = observed;
     if ("ring" in observed) return [];

@@ -1,4 +1,4 @@
-import type { Peer, PeersMessage } from "@quorate/contracts";
+import { isSameJson, type Peer, type PeersMessage } from "@quorate/contracts";
 import { judgeLink } from "./judge.ts";
 import type { Outcome } from "./outcome.ts";
 import { lossPercent } from "./replay-window.ts";
@@ -12,8 +12,7 @@ function peerOf(state: MembershipState, peer: PeerRecord, nowUs: number): Peer {
     lastHeardUs: peer.lastHeardUs,
     bootId: peer.bootId,
     incarnation: peer.incarnation,
-    // The witness has heard of the configuration, and has none to give.
-    config: peer.node === state.config.witness ? null : peer.config,
+    config: peer.config,
     links: peer.links.map((link) => {
       const { hears, heard } = judgeLink(state, link, nowUs);
       return { ring: link.ring, hears, heard, lossPercent: hears ? lossPercent(link.window) : 100 };
@@ -28,36 +27,45 @@ function peerOf(state: MembershipState, peer: PeerRecord, nowUs: number): Peer {
  * thawed node would take its own unread queue for the death of everybody.
  */
 export function peersMessage(state: MembershipState, nowUs: number): PeersMessage {
+  return messageOf(
+    state,
+    state.peers.map((peer) => peerOf(state, peer, nowUs)),
+  );
+}
+
+function messageOf(state: MembershipState, peers: readonly Peer[]): PeersMessage {
   return {
     stampUs: state.health.lastTickUs,
     node: state.self,
     bootId: state.bootId,
     incarnation: state.incarnation,
     patience: Math.round(state.health.patience * 1000) / 1000,
-    peers: state.peers.map((peer) => peerOf(state, peer, nowUs)),
+    // The witness has heard of the configuration, and has none to give.
+    peers: peers.map((peer) => (peer.node === state.config.witness ? { ...peer, config: null } : peer)),
     networks: [...state.networks],
   };
 }
 
-/** What of a peer is news when it differs; ages and loss are not. */
-export function toldOf(state: MembershipState, peer: PeerRecord, nowUs: number): string {
-  const { config } = peer;
-  let told = `${peer.state}|${peer.sinceUs}|${peer.reason.code}|${peer.incarnation}|${peer.bootId}`;
-  if (config !== null) told += `|${config.term}.${config.version}.${config.digest}`;
-  for (const link of peer.links) {
+/** Whether a peer differs from what was told of it; ages and loss are no news. */
+export function isNews(state: MembershipState, peer: PeerRecord, nowUs: number): boolean {
+  const { told } = peer;
+  if (told === null || told.state !== peer.state || told.sinceUs !== peer.sinceUs) return true;
+  if (told.incarnation !== peer.incarnation || told.bootId !== peer.bootId) return true;
+  if (told.reason.code !== peer.reason.code || !isSameJson(told.config, peer.config)) return true;
+  // Other rings come with a configuration, and that is always told.
+  return peer.links.some((link, index) => {
     const { hears, heard } = judgeLink(state, link, nowUs);
-    told += `|${link.ring}${hears ? "h" : "-"}${heard ? "H" : "-"}`;
-  }
-  return told;
+    return hears !== told.links[index]?.hears || heard !== told.links[index].heard;
+  });
 }
 
 /** Tells the other services everything, now. */
 export function publish(state: MembershipState, nowUs: number): Outcome {
-  const peers = state.peers.map((peer) => ({ ...peer, told: toldOf(state, peer, nowUs) }));
+  const peers = state.peers.map((peer) => ({ ...peer, told: peerOf(state, peer, nowUs) }));
   const next = { ...state, peers, lastPublishedUs: nowUs };
-  return {
-    state: next,
-    effects: [{ kind: "publish-peers", message: peersMessage(next, nowUs) }],
-    reasons: [],
-  };
+  const message = messageOf(
+    next,
+    peers.map(({ told }) => told),
+  );
+  return { state: next, effects: [{ kind: "publish-peers", message }], reasons: [] };
 }

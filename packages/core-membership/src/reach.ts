@@ -14,16 +14,13 @@ import type { Instant, MembershipState, PeerRecord, Parting } from "./state.ts";
  * they notice one after the other that a switch is gone, and the last to notice is not better off.
  */
 export function judgeNetworks(state: MembershipState, nowUs: number): Outcome {
-  const effects: MembershipEffect[] = [];
+  const effects: Extract<MembershipEffect, { kind: "reach-changed" }>[] = [];
   const partings: Parting[] = [];
   const networks = state.config.networks.map((network): Network => {
     const { device } = network;
     const known = state.networks.find((each) => each.device === device);
-    const seen: Network = {
-      ...network,
-      addresses: [...network.addresses],
-      ...groupsOn(state, device, nowUs),
-    };
+    const { ring, sides, unknown } = groupsOn(state, device, nowUs);
+    const seen: Network = { device, addresses: [...network.addresses], ring, sides, unknown };
     if (!isShared(seen, known)) return { ...seen, sides: [], unknown: everybody(seen) };
     const text = sidesText(seen);
     const before = known === undefined ? null : sidesText(known);
@@ -41,7 +38,7 @@ export function judgeNetworks(state: MembershipState, nowUs: number): Outcome {
   return {
     state: { ...state, partings, networks },
     effects,
-    reasons: effects.flatMap((effect) => (effect.kind === "reach-changed" ? [effect.reason] : [])),
+    reasons: effects.map(({ reason }) => reason),
   };
 }
 
@@ -76,7 +73,7 @@ function reasonOf(network: Network): Reason {
   };
 }
 
-type Witness = { readonly node: NodeId; readonly hears: ReadonlySet<NodeId> };
+type Witness = { readonly node: NodeId; readonly hears: (node: NodeId) => boolean };
 
 function groupsOn(
   state: MembershipState,
@@ -90,7 +87,7 @@ function groupsOn(
   if (own === undefined || isNew(state, state.observesSinceUs, nowUs)) {
     return { ring, sides: [], unknown: [self, ...present.map(({ node }) => node)].sort((a, b) => a - b) };
   }
-  const witnesses: Witness[] = [{ node: self, hears: ownHearing(state, own, nowUs) }];
+  const witnesses: Witness[] = [];
   const unknown: NodeId[] = [];
   for (const peer of present) {
     const theirs = peer.observes.find((each) => each.device === device);
@@ -100,6 +97,8 @@ function groupsOn(
       unknown.push(peer.node);
     else witnesses.push({ node: peer.node, hears: hearingOf(state, peer, theirs, nowUs) });
   }
+  const before = witnesses.findLastIndex(({ node }) => node < self);
+  witnesses.splice(before + 1, 0, { node: self, hears: ownHearing(state, own, nowUs) });
   return { ring, sides: sidesOf(witnesses), unknown };
 }
 
@@ -119,11 +118,11 @@ function ownHearing(state: MembershipState, own: Observed, nowUs: number): Witne
     "ring" in own
       ? (links.find(({ ring }) => ring === own.ring)?.heard ?? null)
       : (probes.find(({ device }) => device === own.device)?.heard ?? null);
-  const heard = state.peers.filter((peer) => {
-    const instant = heardOf(peer);
+  return (node) => {
+    const peer = state.peers.find((each) => each.node === node);
+    const instant = peer === undefined ? null : heardOf(peer);
     return instant !== null && silenceSince(instant, nowUs, state) <= limitUs;
-  });
-  return new Set(heard.map(({ node }) => node));
+  };
 }
 
 /** Whom a peer has heard there within a token, by its newest heartbeat. */
@@ -134,28 +133,34 @@ function hearingOf(
   nowUs: number,
 ): Witness["hears"] {
   const limitUs = state.config.timing.deadUs * state.health.patience;
-  const saidUs = Math.min(
-    ...peer.links.map(({ heard }) => (heard === null ? Infinity : silenceSince(heard, nowUs, state))),
-  );
-  const heard =
-    "ring" in theirs
-      ? peer.hears.map(({ node, links }) => ({
-          node,
-          ageUs: links.find(({ ring }) => ring === theirs.ring)?.ageUs ?? Infinity,
-        }))
-      : theirs.hears;
-  return new Set(heard.filter(({ ageUs }) => ageUs + saidUs <= limitUs).map(({ node }) => node));
+  let saidUs = Infinity;
+  for (const { heard } of peer.links)
+    if (heard !== null) saidUs = Math.min(saidUs, silenceSince(heard, nowUs, state));
+  return (node) => {
+    const said =
+      "ring" in theirs
+        ? peer.hears.find((each) => each.node === node)?.links.find(({ ring }) => ring === theirs.ring)
+        : theirs.hears.find((each) => each.node === node);
+    return said !== undefined && said.ageUs + saidUs <= limitUs;
+  };
 }
 
-/** Groups of those who hear each other both ways, directly or through others of the group. */
+function hearEachOther(one: Witness, other: Witness): boolean {
+  return one.hears(other.node) && other.hears(one.node);
+}
+
+/** Groups of those who hear each other both ways, directly or through others of the group. All come sorted by node. */
 function sidesOf(witnesses: readonly Witness[]): NodeId[][] {
-  let left = witnesses.toSorted((one, other) => one.node - other.node);
+  const [first] = witnesses;
+  if (first !== undefined && witnesses.every((other) => other === first || hearEachOther(first, other)))
+    return [witnesses.map(({ node }) => node)];
+  let left = witnesses;
   const sides: NodeId[][] = [];
   while (left.length > 0) {
     const side: Witness[] = left.slice(0, 1);
     left = left.slice(1);
     for (const member of side) {
-      const reached = left.filter((other) => member.hears.has(other.node) && other.hears.has(member.node));
+      const reached = left.filter((other) => hearEachOther(member, other));
       side.push(...reached);
       left = left.filter((other) => !reached.includes(other));
     }

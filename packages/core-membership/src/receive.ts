@@ -165,7 +165,7 @@ function wasBroken(
 ): boolean {
   if (peer.state !== "joined") return false;
   const confirmedUs = (of: readonly LinkState[]) =>
-    Math.max(...of.map(({ confirmed }) => confirmed?.atUs ?? 0));
+    of.reduce((newestUs, { confirmed }) => Math.max(newestUs, confirmed?.atUs ?? 0), -Infinity);
   const unheardUs = cameAtUs - (peer.lastHeardUs ?? cameAtUs);
   const unconfirmedUs = confirmedUs(links) - confirmedUs(peer.links);
   return Math.max(unheardUs, unconfirmedUs) > state.config.timing.tokenUs;

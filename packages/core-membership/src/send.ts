@@ -40,9 +40,9 @@ function compose(
     goodbye,
     config: state.storedConfig,
     hears: hearsOf(state, nowUs),
+    ballot,
     ...(networks.length === 0 ? {} : { networks }),
     ...noteForWitness(state, nowUs),
-    ballot,
   };
 }
 

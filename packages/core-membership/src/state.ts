@@ -4,6 +4,7 @@ import type {
   ConfigRef,
   Network,
   NodeId,
+  Peer,
   PeerState,
   Reason,
 } from "@quorate/contracts";
@@ -67,8 +68,8 @@ export interface PeerRecord {
   readonly refused: { readonly code: string; readonly atUs: number } | null;
   /** Sorted by ring. */
   readonly links: readonly LinkState[];
-  /** What of this record the other services were last told; another one is told at once. */
-  readonly told: string;
+  /** What the other services were last told of it. */
+  readonly told: Peer | null;
 }
 
 /** Judged apart: since when, in the eyes of this node, and not told before that has lasted. */
@@ -152,7 +153,9 @@ export function noCounters(): Counters {
 }
 
 export function counted(state: MembershipState, name: CounterName): MembershipState {
-  return { ...state, counters: { ...state.counters, [name]: state.counters[name] + 1 } };
+  const counters = { ...state.counters };
+  counters[name] += 1;
+  return { ...state, counters };
 }
 
 export function replaced(state: MembershipState, peer: PeerRecord): MembershipState {

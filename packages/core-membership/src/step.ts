@@ -2,11 +2,11 @@ import type { CarriedBallot, NodeId, Reason, Stepped } from "@quorate/contracts"
 import { assertNever, compareConfigRefs } from "@quorate/contracts";
 import type { MembershipConfig } from "./configuration.ts";
 import type { Envelope, Heartbeat, Observed, WitnessNote } from "./heartbeat.ts";
-import { judgeLink, judgePeer } from "./judge.ts";
+import { isJoinedAsBefore, judgeLink, judgePeer } from "./judge.ts";
 import { nextTickUs } from "./look.ts";
 import { healthyAt, type OwnHealth, tickHealth } from "./own-health.ts";
 import { type MembershipEffect, type Outcome, andThen, unchanged } from "./outcome.ts";
-import { publish, toldOf } from "./publish.ts";
+import { isNews, publish } from "./publish.ts";
 import { onProbe, sameWays } from "./probes.ts";
 import { judgeNetworks } from "./reach.ts";
 import { onDatagram } from "./receive.ts";
@@ -111,11 +111,14 @@ export function stepMembership(
   return stepped(take(state, input, nowUs), nowUs);
 }
 
-function stepped(outcome: Outcome, nowUs: number): Stepped<MembershipState, MembershipEffect> {
-  const { health, waitingBallot, config } = outcome.state;
+function stepped(
+  { state, effects, reasons }: Outcome,
+  nowUs: number,
+): Stepped<MembershipState, MembershipEffect> {
+  const { health, waitingBallot, config } = state;
   // A ballot that waits for the send budget came after the tick was agreed on.
   const wakeAtUs = waitingBallot === null ? health.nextTickUs : nowUs + config.timing.refillUs;
-  return { ...outcome, wakeAtUs };
+  return { state, effects, reasons, wakeAtUs };
 }
 
 function take(state: MembershipState, input: MembershipInput, nowUs: number): Outcome {
@@ -245,7 +248,7 @@ function strangerAt(state: MembershipState, node: NodeId, nowUs: number): PeerRe
     losses: [],
     refused: null,
     links: [],
-    told: "",
+    told: null,
   };
 }
 
@@ -267,6 +270,7 @@ const LOSSES_MAX = 16;
 function judgeOne(state: MembershipState, node: NodeId, nowUs: number): Outcome {
   const peer = state.peers.find((candidate) => candidate.node === node);
   if (peer === undefined) return unchanged(state);
+  if (isJoinedAsBefore(state, peer, nowUs)) return unchanged(state);
   return andThen(judgeLinks(state, peer, nowUs), (now) => judgeState(now, node, nowUs));
 }
 
@@ -347,8 +351,6 @@ function publishNews(outcome: Outcome, nowUs: number, only?: NodeId): Outcome {
   const news =
     due ||
     outcome.effects.some(({ kind }) => kind === "reach-changed") ||
-    state.peers.some(
-      (peer) => (only === undefined || only === peer.node) && toldOf(state, peer, nowUs) !== peer.told,
-    );
+    state.peers.some((peer) => (only === undefined || only === peer.node) && isNews(state, peer, nowUs));
   return news ? andThen(outcome, (now) => publish(now, nowUs)) : outcome;
 }

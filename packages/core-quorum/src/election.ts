@@ -425,7 +425,7 @@ export function tryWin(state: QuorumState, nowUs: number, resumed = false): Reas
   }
   state.wonTerm = durable.term;
   state.committed = null;
-  state.fencing.clear();
+  state.fencing = new Map();
   const by = votes.length === 0 ? "its own vote" : `${votes.length + 1} nodes`;
   const elected: Reason = {
     code: "ELECTED",

@@ -1,6 +1,6 @@
 import { type Ballot, compareViews, type NodeId, type Reason } from "@quorate/contracts";
 import { electorateNodes, quorumValue } from "./quorum.ts";
-import { electoratesOf, promiseTiming, type QuorumState } from "./state.ts";
+import { electoratesOf, promiseTiming, type Fencing, type QuorumState, withEntry } from "./state.ts";
 
 /**
  * At the master: collects, for every node outside the view, when each adopter of this view granted it for the
@@ -17,16 +17,18 @@ export function collectFenceReports(state: QuorumState, ballot: Ballot, received
     if (ballot.node === node) {
       // The node itself says that it is out, and its actuator that it holds nothing.
       const clean = ballot.clean;
-      fencing.ownReport ||=
+      const isClean =
         ballot.out &&
         clean !== null &&
         clean.term === durable.term &&
         compareViews({ term: clean.viewTerm, number: clean.viewNumber }, durable.view) === 0;
+      if (isClean) changeFencing(state, node, { ownReport: true });
     }
     const echo = ballot.echoes.find((entry) => entry.node === node);
     // Without an echo the adopter has never heard of the node: nothing granted since it started.
     if (echo === undefined || fencing.reports.has(ballot.node)) continue;
-    fencing.reports.set(ballot.node, receivedAtUs - echo.sinceLastGrantUs);
+    const reports = withEntry(fencing.reports, ballot.node, receivedAtUs - echo.sinceLastGrantUs);
+    changeFencing(state, node, { reports });
   }
 }
 
@@ -34,7 +36,7 @@ export function collectFenceReports(state: QuorumState, ballot: Ballot, received
 export function judgeFences(state: QuorumState, nowUs: number): Reason[] {
   const { durable } = state;
   if (state.wonTerm !== durable.term) {
-    state.fencing.clear();
+    if (state.fencing.size > 0) state.fencing = new Map();
     return [];
   }
   // A thawed master whose lease has lapsed judges nobody.
@@ -51,7 +53,7 @@ export function judgeFences(state: QuorumState, nowUs: number): Reason[] {
     });
     const fenceUs = lastGrantUs + promiseTiming(state).fenceUs;
     if (!fencing.ownReport && nowUs < fenceUs) continue;
-    fencing.fencedAtUs = nowUs;
+    changeFencing(state, node, { fencedAtUs: nowUs });
     reasons.push({
       code: "NODE_FENCED",
       message: fencing.ownReport
@@ -65,9 +67,9 @@ export function judgeFences(state: QuorumState, nowUs: number): Reason[] {
 
 /** When the next verdict may fall, for the clock. */
 export function nextFenceUs(state: QuorumState): number {
-  return [...state.fencing.values()].some((fencing) => fencing.fencedAtUs === null)
-    ? promiseTiming(state).heartbeatUs
-    : Number.POSITIVE_INFINITY;
+  for (const { fencedAtUs } of state.fencing.values())
+    if (fencedAtUs === null) return promiseTiming(state).heartbeatUs;
+  return Number.POSITIVE_INFINITY;
 }
 
 export function absentNodes(state: QuorumState): NodeId[] {
@@ -77,11 +79,15 @@ export function absentNodes(state: QuorumState): NodeId[] {
   );
 }
 
-function fencingOf(state: QuorumState, node: NodeId) {
+function changeFencing(state: QuorumState, node: NodeId, change: Partial<Fencing>): void {
+  state.fencing = withEntry(state.fencing, node, { ...fencingOf(state, node), ...change });
+}
+
+function fencingOf(state: QuorumState, node: NodeId): Fencing {
   let fencing = state.fencing.get(node);
   if (fencing === undefined) {
     fencing = { reports: new Map<NodeId, number>(), fencedAtUs: null, ownReport: false };
-    state.fencing.set(node, fencing);
+    state.fencing = withEntry(state.fencing, node, fencing);
   }
   return fencing;
 }

@@ -69,6 +69,6 @@ export function takeBack(state: QuorumState, saved: EvaluatorState): void {
   const isNewer = state.committed !== null && compareConfigRefs(state.committed, saved.stored) > 0;
   if (state.wonTerm !== null && (isNewer || wasAlone)) state.committed = null;
   state.lastBallot = null;
-  state.lastGrantContent = "";
-  state.lastQuorumContent = "";
+  state.isGrantLost = true;
+  state.lastQuorumKey = null;
 }

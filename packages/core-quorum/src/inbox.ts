@@ -7,14 +7,12 @@ import { promiseTiming, type QuorumState } from "./state.ts";
  */
 export function judgesBySilence(state: QuorumState, nowUs: number): boolean {
   if (!isJudge(state)) return false;
-  const isLong = (sinceUs: number) => nowUs - sinceUs > promiseTiming(state).tokenUs / 2;
-  const unheard = state.peers.size < state.durable.voters.nodes.length - 1;
-  return (
-    unheard ||
-    isLong(reportedAtUs(state)) ||
-    [...state.peers.values()].some((peer) => isLong(peer.receivedAtUs)) ||
-    [...state.peerStates.values()].some((peer) => peer.state === "one-way")
-  );
+  const longAgoUs = nowUs - promiseTiming(state).tokenUs / 2;
+  if (state.peers.size < state.durable.voters.nodes.length - 1 || reportedAtUs(state) < longAgoUs)
+    return true;
+  for (const peer of state.peers.values()) if (peer.receivedAtUs < longAgoUs) return true;
+  for (const peer of state.peerStates.values()) if (peer.state === "one-way") return true;
+  return false;
 }
 
 /** Whether the actuator has been silent for a token, and nothing of it lies unread. */
@@ -28,8 +26,10 @@ export function isActuatorSilent(state: QuorumState, drainedUs: number): boolean
  */
 export function silencesEndUs(state: QuorumState): number[] {
   if (!isJudge(state)) return [];
-  const heardAtUs = [reportedAtUs(state), ...[...state.peers.values()].map((peer) => peer.receivedAtUs)];
-  return heardAtUs.map((atUs) => atUs + promiseTiming(state).tokenUs + 1);
+  const silenceUs = promiseTiming(state).tokenUs + 1;
+  const endsUs = [reportedAtUs(state) + silenceUs];
+  for (const { receivedAtUs } of state.peers.values()) endsUs.push(receivedAtUs + silenceUs);
+  return endsUs;
 }
 
 /** Whether somebody who has been read until `beforeUs` has reached a silence of a token by `untilUs`: no time to lose. */

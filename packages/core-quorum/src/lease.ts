@@ -1,5 +1,5 @@
 import type { Ballot, NodeId } from "@quorate/contracts";
-import { leaseElectoratesOf, leaseTiming, type QuorumState } from "./state.ts";
+import { leaseElectoratesOf, leaseTiming, type QuorumState, withEntry } from "./state.ts";
 import { quorumValue } from "./quorum.ts";
 import { timingOf } from "./timing.ts";
 
@@ -15,9 +15,10 @@ export function takeAcknowledgements(state: QuorumState, ballot: Ballot): void {
   // When resuming: the voter's clock tells what this host's may have slept through.
   const tooOld = state.resuming && (echo.received?.ageUs ?? 0) > 2 * leaseTiming(state).tokenUs;
   if (follows && !tooOld && isOwnName(state, echo.received)) {
-    raise(state.receivedBy, ballot.node, echo.received.atUs + leaseUs);
+    state.receivedBy = raised(state.receivedBy, ballot.node, echo.received.atUs + leaseUs);
   }
-  if (isOwnName(state, echo.granted)) raise(state.grantedBy, ballot.node, echo.granted.atUs + leaseUs);
+  if (isOwnName(state, echo.granted))
+    state.grantedBy = raised(state.grantedBy, ballot.node, echo.granted.atUs + leaseUs);
 }
 
 function isOwnName(
@@ -27,9 +28,9 @@ function isOwnName(
   return name !== null && name.bootId === state.bootId && name.atUs >= state.voidBeforeUs;
 }
 
-function raise(ends: Map<NodeId, number>, node: NodeId, endUs: number): void {
+function raised(ends: ReadonlyMap<NodeId, number>, node: NodeId, endUs: number): ReadonlyMap<NodeId, number> {
   const present = ends.get(node);
-  if (present === undefined || endUs > present) ends.set(node, endUs);
+  return present === undefined || endUs > present ? withEntry(ends, node, endUs) : ends;
 }
 
 /** Whether this node's adopted view has this boot of it as a member. */

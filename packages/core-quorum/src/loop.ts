@@ -176,7 +176,7 @@ export class QuorumLoop {
 
   #decide(input: QuorumLoopInput): Reason | null {
     const nowUs = this.#world.nowUs();
-    const whole = { ...input, drainedUs: this.#drainedUs };
+    const whole = { drainedUs: this.#drainedUs, ...input };
     const result = this.#world.recorder.run(this.#state, { input: whole, nowUs }, () =>
       stepQuorum(this.#state, whole, nowUs),
     );

@@ -47,9 +47,9 @@ function endMastership(state: QuorumState): void {
   state.candidacy = null;
   state.closing = null;
   state.masterLeaseEndUs = 0;
-  state.receivedBy.clear();
+  state.receivedBy = new Map();
   state.committed = null;
-  state.fencing.clear();
+  state.fencing = new Map();
 }
 
 /** What the clock ends: a lapsed lease, a resumption that found nothing, an order to shut that ran out. */
@@ -252,7 +252,7 @@ export function considerHandOver(state: QuorumState, nowUs: number, drainedUs: n
   const ability = ownAbility(state, nowUs);
   if (ability.ok) {
     state.ableSinceUs ??= nowUs;
-    if (nowUs - state.ableSinceUs >= FORGIVE_US) state.handedTo.clear();
+    if (state.handedTo.size > 0 && nowUs - state.ableSinceUs >= FORGIVE_US) state.handedTo = new Set();
     return null;
   }
   state.ableSinceUs = null;
@@ -339,8 +339,8 @@ export function considerLeaving(state: QuorumState, nowUs: number): Reason | nul
 export function voidLeases(state: QuorumState, nowUs: number, jumpUs: number): void {
   const { wonTerm, masterLeaseEndUs } = state;
   state.voidBeforeUs = nowUs;
-  state.receivedBy.clear();
-  state.grantedBy.clear();
+  state.receivedBy = new Map();
+  state.grantedBy = new Map();
   state.nodeLeaseEndUs = 0;
   if (wonTerm === null) return;
   if (masterLeaseEndUs + promiseTiming(state).tokenUs < nowUs + jumpUs) endMastership(state);

@@ -9,7 +9,7 @@ import type {
   Role,
   Voters,
 } from "@quorate/contracts";
-import { compareConfigRefs, isSameJson } from "@quorate/contracts";
+import { compareConfigRefs, compareViews, isSameJson } from "@quorate/contracts";
 import { mayVote, ownAbility } from "./election.ts";
 import { absentNodes } from "./fencing.ts";
 import { DRAINED } from "./health.ts";
@@ -36,7 +36,7 @@ export function buildBallot(state: QuorumState, nowUs: number): Ballot {
       ? { term: durable.overTerm, successor: durable.successor, tried: durable.tried }
       : null;
   const other = standingToOther(state);
-  return {
+  const ballot: Ballot = {
     node: durable.node,
     name: { bootId: state.bootId, atUs },
     changed: false,
@@ -57,11 +57,12 @@ export function buildBallot(state: QuorumState, nowUs: number): Ballot {
     able: ownAbility(state, nowUs),
     amnesic: durable.amnesic,
     leaving: state.leaving,
-    ...(other === undefined ? {} : { other }),
     votesSince: [durable.electorateRef.term, durable.electorateRef.version],
-    ...(durable.jointWith.length === 0 ? {} : { jointWith: durable.jointWith }),
     echoes: [],
   };
+  if (other !== undefined) ballot.other = other;
+  if (durable.jointWith.length > 0) ballot.jointWith = durable.jointWith;
+  return ballot;
 }
 
 export function buildEchoes(state: QuorumState, nowUs: number): Echo[] {
@@ -85,21 +86,36 @@ function receivedOf({ bootId, atUs }: BallotName, ageUs: number): Echo["received
   return { bootId, atUs, ageUs };
 }
 
-const NO_NEWS: readonly (keyof Ballot)[] = ["name", "changed", "echoes", "able"];
-
 /** Whether a ballot says what the last one said; names, ages and the words for an inability are no news. */
 export function saysTheSame(ballot: Ballot, last: Ballot): boolean {
   if (ballot.able.ok !== last.able.ok || (!ballot.able.ok && ballot.able.code !== last.able.code))
     return false;
-  return (Object.keys(ballot) as (keyof Ballot)[]).every(
-    (key) => NO_NEWS.includes(key) || isSameJson(ballot[key], last[key]),
+  // Field by field, as it is asked in every step; a test holds them against the schema.
+  return (
+    ballot.tokenMs === last.tokenMs &&
+    ballot.term === last.term &&
+    ballot.follows === last.follows &&
+    ballot.master === last.master &&
+    ballot.out === last.out &&
+    ballot.amnesic === last.amnesic &&
+    ballot.leaving === last.leaving &&
+    isSameJson(ballot.released, last.released) &&
+    isSameJson(ballot.preVote, last.preVote) &&
+    isSameJson(ballot.preVoteFor, last.preVoteFor) &&
+    isSameJson(ballot.view, last.view) &&
+    isSameJson(ballot.clean, last.clean) &&
+    isSameJson(ballot.stored, last.stored) &&
+    isSameJson(ballot.committed, last.committed) &&
+    isSameJson(ballot.votesSince, last.votesSince) &&
+    (ballot.other === undefined || isSameJson(ballot.other, last.other)) &&
+    (ballot.jointWith === undefined || isSameJson(ballot.jointWith, last.jointWith))
   );
 }
 
 export function buildGrant(state: QuorumState, nowUs: number): GrantMessage {
   const { durable } = state;
   const role = roleOf(state, nowUs);
-  return {
+  const grant: GrantMessage = {
     stampUs: nowUs,
     term: state.wonTerm ?? durable.term,
     generation: durable.generation,
@@ -110,20 +126,26 @@ export function buildGrant(state: QuorumState, nowUs: number): GrantMessage {
     close: state.closing !== null,
     view: { term: durable.view.term, number: durable.view.number },
     disarmed: state.disarmed,
-    ...proveOffOf(state),
     reason: roleReason(state, nowUs),
   };
+  if (state.proveOff !== null) grant.proveOff = { node: state.proveOff.node, cut: state.proveOff.cut };
+  return grant;
 }
 
-function proveOffOf({ proveOff }: QuorumState): Pick<GrantMessage, "proveOff"> {
-  return proveOff === null ? {} : { proveOff: { node: proveOff.node, cut: proveOff.cut } };
-}
-
-/** The part of a grant whose change must reach the actuator at once. */
-export function grantContent(grant: GrantMessage): string {
-  const { term, generation, role, standing, close, view, disarmed, proveOff } = grant;
-  const leases = { master: grant.masterLeaseEndUs > 0, node: grant.nodeLeaseEndUs > 0 };
-  return JSON.stringify({ term, generation, role, standing, close, view, disarmed, proveOff, ...leases });
+/** Whether nothing has changed that must reach the actuator at once. */
+export function grantsTheSame(grant: GrantMessage, last: GrantMessage): boolean {
+  return (
+    grant.term === last.term &&
+    grant.generation === last.generation &&
+    grant.role === last.role &&
+    grant.standing === last.standing &&
+    grant.close === last.close &&
+    grant.disarmed === last.disarmed &&
+    compareViews(grant.view, last.view) === 0 &&
+    isSameJson(grant.proveOff, last.proveOff) &&
+    grant.masterLeaseEndUs > 0 === last.masterLeaseEndUs > 0 &&
+    grant.nodeLeaseEndUs > 0 === last.nodeLeaseEndUs > 0
+  );
 }
 
 function roleReason(state: QuorumState, nowUs: number): Reason {
@@ -229,7 +251,6 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
         atUs: fencing?.fencedAtUs ?? null,
       };
     }),
-    ...witnessOf(durable.voters),
     stored: durable.stored,
     committed: state.committed,
     joint: durable.jointWith.length > 0,
@@ -244,6 +265,7 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
     ...unwellHosts(state),
     problems: problems(state, nowUs),
     reason: roleReason(state, nowUs),
+    ...witnessOf(durable.voters),
   };
 }
 

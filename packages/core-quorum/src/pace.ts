@@ -55,9 +55,9 @@ function renewalTiming(state: QuorumState): Timing {
   return timingOf(Math.min(leaseTiming(state).tokenUs, state.lastBallotTokenUs) / 1000);
 }
 
-/** Until when a ballot that came at `receivedAtUs` may stay the newest before the next one is missed. */
-export function missedAtUs(state: QuorumState, receivedAtUs: number): number {
-  return receivedAtUs + MISSED_TOKENS * renewalTiming(state).tokenUs;
+/** For how long a ballot may stay the newest before the next one is missed. */
+export function missedAfterUs(state: QuorumState): number {
+  return MISSED_TOKENS * renewalTiming(state).tokenUs;
 }
 
 /**
@@ -66,20 +66,16 @@ export function missedAtUs(state: QuorumState, receivedAtUs: number): number {
  */
 function missesSomebody(state: QuorumState, nowUs: number): boolean {
   const { tokenUs } = promiseTiming(state);
+  const afterUs = missedAfterUs(state);
   for (const node of electorateNodes(electoratesOf(state))) {
     const peer = state.peers.get(node);
     if (peer === undefined || peer.ballot.leaving || nowUs - peer.receivedAtUs >= tokenUs) continue;
-    if (nowUs > missedAtUs(state, peer.receivedAtUs)) return true;
+    if (nowUs > peer.receivedAtUs + afterUs) return true;
     const heard = peer.ballot.echoes.find((echo) => echo.node === state.durable.node)?.received ?? null;
     if (heard === null || heard.bootId !== state.bootId) return true;
-    if (peer.receivedAtUs > missedAtUs(state, heard.atUs)) return true;
+    if (peer.receivedAtUs > heard.atUs + afterUs) return true;
   }
   return false;
-}
-
-/** The last instants before which nothing is missed yet, for the clock. */
-export function missWatchUs(state: QuorumState): number[] {
-  return [...state.peers.values()].map((peer) => missedAtUs(state, peer.receivedAtUs) + 1);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { type NodeId, quorumOf, type Voters } from "@quorate/contracts";
+import { memoized, type NodeId, quorumOf, type Voters } from "@quorate/contracts";
 
 /**
  * The configurations whose quorum must be had: the stored one first, then those of a change in flight.
@@ -36,23 +36,23 @@ export function countVotes(
  */
 export function quorumValue(electorates: Electorates, valueOf: (node: NodeId) => number): number {
   let result = Number.POSITIVE_INFINITY;
-  for (const voters of electorates) {
-    const quorum = quorumOf(voters.totalVotes);
-    const values = voters.nodes
-      .map((node) => ({ value: valueOf(node.id), votes: node.votes }))
-      .sort((left, right) => right.value - left.value);
-    let votes = 0;
-    let reached = Number.NEGATIVE_INFINITY;
-    for (const entry of values) {
-      votes += entry.votes;
-      if (votes >= quorum) {
-        reached = entry.value;
-        break;
-      }
-    }
-    result = Math.min(result, reached);
-  }
+  for (const voters of electorates) result = Math.min(result, reachedBy(voters, valueOf));
   return result;
+}
+
+/** Each value that is tried narrows the range of those still worth trying: that costs less than to sort them. */
+function reachedBy({ nodes, totalVotes }: Voters, valueOf: (node: NodeId) => number): number {
+  const entries = nodes.map(({ id, votes }) => ({ value: valueOf(id), votes }));
+  let reached = Number.NEGATIVE_INFINITY;
+  let missed: number | null = null;
+  for (const { value } of entries) {
+    if (value <= reached || (missed !== null && value >= missed)) continue;
+    let votes = 0;
+    for (const other of entries) if (other.value >= value) votes += other.votes;
+    if (votes >= quorumOf(totalVotes)) reached = value;
+    else missed = value;
+  }
+  return reached;
 }
 
 /** The only other voter, where neither of the two is a quorum by itself; null in every other cluster. */
@@ -77,18 +77,16 @@ export function withoutOther(electorates: Electorates, own: NodeId, other: NodeI
 }
 
 /** Every node that any electorate names, sorted. */
-export function electorateNodes(electorates: Electorates): NodeId[] {
-  const nodes: NodeId[] = [];
-  let isSorted = true;
-  for (const voters of electorates)
-    for (const { id } of voters.nodes) {
-      if (nodes.includes(id)) continue;
-      isSorted &&= id > (nodes.at(-1) ?? 0);
-      nodes.push(id);
-    }
-  // They mostly come in order, and are asked for many times in every step.
-  return isSorted ? nodes : nodes.sort((left, right) => left - right);
+export function electorateNodes(electorates: Electorates): readonly NodeId[] {
+  return electorates.length === 1 ? nodesOfOne(electorates[0]) : nodesOf(electorates);
 }
+
+function nodesOf(electorates: Electorates): readonly NodeId[] {
+  const ids = electorates.flatMap(({ nodes }) => nodes.map(({ id }) => id));
+  return [...new Set(ids)].sort((left, right) => left - right);
+}
+
+const nodesOfOne = memoized((voters: Voters) => nodesOf([voters]));
 
 export function sameElectorate(left: Voters, right: Voters): boolean {
   return (

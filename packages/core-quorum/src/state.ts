@@ -49,7 +49,16 @@ export type Candidacy = {
   askedAtUs?: number;
 };
 
-/** Volatile knowledge; everything that must survive a crash is in `durable`. */
+export type Fencing = {
+  readonly reports: ReadonlyMap<NodeId, number>;
+  readonly fencedAtUs: number | null;
+  readonly ownReport: boolean;
+};
+
+/**
+ * Volatile knowledge; everything that must survive a crash is in `durable`. A step changes a shallow copy: what the fields
+ * hold is shared with the states before, and is replaced, never changed.
+ */
 export type QuorumState = {
   durable: EvaluatorState;
   readonly bootId: string;
@@ -58,23 +67,23 @@ export type QuorumState = {
   silentUntilUs: number;
   /** A restarted master sends nothing until it knows whether its lease lapsed while it was away. */
   resuming: boolean;
-  peers: Map<NodeId, PeerRecord>;
+  peers: ReadonlyMap<NodeId, PeerRecord>;
   /** Membership's word on each peer, and since when. */
-  peerStates: Map<NodeId, { state: PeerState; sinceUs: number }>;
+  peerStates: ReadonlyMap<NodeId, { state: PeerState; sinceUs: number }>;
   peersStampUs: number;
   /** Membership's word on who reaches whom where. */
   networks: readonly Network[];
   /** Membership's, see `own-health.ts` there. */
   patience: number;
   /** The last grant given to each node, own clock. */
-  lastGrants: Map<NodeId, { name: BallotName; atUs: number }>;
+  lastGrants: ReadonlyMap<NodeId, { name: BallotName; atUs: number }>;
   /** End of the promise to `durable.follows` when that is another node. */
   promiseUntilUs: number;
   /** End of the promise to oneself: no lease of ours can be in force after it. */
   selfPromiseUntilUs: number;
   /** Lease end that each voter's acknowledgement carries, own clock. */
-  receivedBy: Map<NodeId, number>;
-  grantedBy: Map<NodeId, number>;
+  receivedBy: ReadonlyMap<NodeId, number>;
+  grantedBy: ReadonlyMap<NodeId, number>;
   /** Acknowledgements of ballots built before this do not count (the host's clock was suspended). */
   voidBeforeUs: number;
   /** The term of which this node is master, while it is. */
@@ -102,8 +111,8 @@ export type QuorumState = {
   /** Virtual machines are under care: their gates follow the node lease. True until the configuration has been heard. */
   hasMachines: boolean;
   /** At the master: each absent node, when every adopter's last grant to it was, and the verdict. */
-  fencing: Map<NodeId, { reports: Map<NodeId, number>; fencedAtUs: number | null; ownReport: boolean }>;
-  flaps: Map<NodeId, { count: number; lastUs: number }>;
+  fencing: ReadonlyMap<NodeId, Fencing>;
+  flaps: ReadonlyMap<NodeId, { count: number; lastUs: number }>;
   committed: ConfigRef | null;
   /** When the change in flight was seen committed. */
   jointCommittedAtUs: number | null;
@@ -131,10 +140,11 @@ export type QuorumState = {
   /** Ballots go out at the double pace until then. */
   restlessUntilUs: number;
   lastBallot: Ballot | null;
-  lastGrantContent: string;
-  /** What the actuator was told last. */
-  lastGrant: { atUs: number; masterLeaseEndUs: number; nodeLeaseEndUs: number };
-  lastQuorumContent: string;
+  /** What the actuator was told last, and whether it has been started anew since. */
+  lastGrant: GrantMessage | null;
+  isGrantLost: boolean;
+  /** Of the judgement that was published last; null: it is to be said again. */
+  lastQuorumKey: readonly unknown[] | null;
   nextQuorumUs: number;
   random: number;
   /** Why this node does not stand for master now; null when it may or is. */
@@ -142,7 +152,7 @@ export type QuorumState = {
   /** The newest transition. */
   reason: Reason;
   /** Nodes to which the mastership was handed for inability, in this inability: once to each in turn. */
-  handedTo: Set<NodeId>;
+  handedTo: ReadonlySet<NodeId>;
   /** Since when this master could serve without a break. */
   ableSinceUs: number | null;
   /** When the present mastership was won. */
@@ -150,7 +160,7 @@ export type QuorumState = {
   /** How long after that its service was found to start slowly; null: it was not. */
   slowAfterUs: number | null;
   /** Boots of each peer that are over: a late ballot of one is not heard. */
-  retiredBoots: Map<NodeId, string[]>;
+  retiredBoots: ReadonlyMap<NodeId, string[]>;
 };
 
 /** A document that config-distributor has made durable, and the node it came from. */
@@ -305,9 +315,9 @@ export function startQuorum(
     urgentUntilUs: 0,
     restlessUntilUs: 0,
     lastBallot: null,
-    lastGrantContent: "",
-    lastGrant: { atUs: 0, masterLeaseEndUs: 0, nodeLeaseEndUs: 0 },
-    lastQuorumContent: "",
+    lastGrant: null,
+    isGrantLost: false,
+    lastQuorumKey: null,
     nextQuorumUs: 0,
     random: world.seed >>> 0,
     hindrance: null,
@@ -325,22 +335,15 @@ export function startQuorum(
   };
 }
 
-/** What one step may change, its own. */
-export function copyOf(state: QuorumState): QuorumState {
-  const fencing: QuorumState["fencing"] = new Map();
-  for (const [node, fence] of state.fencing) fencing.set(node, { ...fence, reports: new Map(fence.reports) });
-  return {
-    ...state,
-    fencing,
-    peers: new Map(state.peers),
-    peerStates: new Map(state.peerStates),
-    lastGrants: new Map(state.lastGrants),
-    receivedBy: new Map(state.receivedBy),
-    grantedBy: new Map(state.grantedBy),
-    flaps: new Map(state.flaps),
-    handedTo: new Set(state.handedTo),
-    retiredBoots: new Map(state.retiredBoots),
-  };
+export function withEntry<Value>(
+  map: ReadonlyMap<NodeId, Value>,
+  node: NodeId,
+  value: Value,
+): ReadonlyMap<NodeId, Value> {
+  // Twice as fast as `new Map(map)`, which makes a list of each entry.
+  const copy = new Map<NodeId, Value>();
+  for (const [key, known] of map) copy.set(key, known);
+  return copy.set(node, value);
 }
 
 /** Of two hosts one without what it may do alone: `two-hosts.ts`. */
@@ -369,7 +372,7 @@ export function leaseTiming(state: QuorumState): Timing {
 /** Whose quorums count: of two hosts one alone while the other is known to be off (two-hosts.ts). */
 export function electoratesOf({ durable }: QuorumState): Electorates {
   const { node, voters, jointWith, other } = durable;
-  const all: Electorates = [voters, ...jointWith];
+  const all: Electorates = jointWith.length === 0 ? [voters] : [voters, ...jointWith];
   return other?.is === "off" ? withoutOther(all, node, other.node) : all;
 }
 

@@ -3,6 +3,7 @@ import {
   type Ballot,
   compareConfigRefs,
   type GrantMessage,
+  isSameJson,
   type Reason,
   type ReportMessage,
   type Stepped,
@@ -38,19 +39,18 @@ import {
   buildEchoes,
   buildGrant,
   buildQuorumMessage,
-  grantContent,
+  grantsTheSame,
   noteFork,
   roleOf,
   saysTheSame,
 } from "./outgoing.ts";
-import { isAnswerDue, missWatchUs, nextBallotAtUs, noteUrgency, ridesWithMaster } from "./pace.ts";
+import { isAnswerDue, missedAfterUs, nextBallotAtUs, noteUrgency, ridesWithMaster } from "./pace.ts";
 import { renewPromise, runningPromise } from "./promise.ts";
 import { considerProof } from "./prove-off.ts";
 import { learnCommitted, takeStored } from "./register.ts";
 import { electorateNodes } from "./quorum.ts";
 import { isSetBack, noteSetBack } from "./set-back.ts";
 import {
-  copyOf,
   electoratesOf,
   leaseTiming,
   type PeerRecord,
@@ -59,6 +59,7 @@ import {
   type QuorumInput,
   type QuorumState,
   remember,
+  withEntry,
 } from "./state.ts";
 import { hearOther, standBack, takeProof } from "./two-hosts.ts";
 import { adoptView, reviseView } from "./view.ts";
@@ -75,7 +76,7 @@ export function stepQuorum(
   input: QuorumInput,
   nowUs: number,
 ): Stepped<QuorumState, QuorumEffect> {
-  const state = copyOf(before);
+  const state = { ...before };
   const durableBefore = state.durable;
   const reasons: Reason[] = [];
   const note = (reason: Reason | null) => {
@@ -97,8 +98,7 @@ export function stepQuorum(
       state.peersStampUs = input.stampUs;
       state.patience = Math.max(1, input.patience ?? 1);
       state.networks = input.networks ?? [];
-      for (const peer of input.peers)
-        state.peerStates.set(peer.node, { state: peer.state, sinceUs: peer.sinceUs });
+      state.peerStates = withStatesOf(state.peerStates, input);
       break;
     case "report":
       if (state.report !== null && input.report.stampUs < state.report.stampUs) break;
@@ -106,8 +106,8 @@ export function stepQuorum(
       outgrowGeneration(state);
       // As if nothing had been said yet: both go out with this step. The care for machines begins when it has heard both.
       if (isBehind(state, input.report)) {
-        state.lastGrantContent = "";
-        state.lastQuorumContent = "";
+        state.isGrantLost = true;
+        state.lastQuorumKey = null;
       }
       note(takeShutConfirmation(state, input.report, nowUs));
       note(takeProof(state, input.report));
@@ -176,6 +176,12 @@ export function stepQuorum(
   return { state, effects, reasons, wakeAtUs: wakeAtUs(state, nowUs) };
 }
 
+function withStatesOf(known: QuorumState["peerStates"], { peers }: Extract<QuorumInput, { kind: "peers" }>) {
+  const states = new Map(known);
+  for (const { node, state, sinceUs } of peers) states.set(node, { state, sinceUs });
+  return states;
+}
+
 /** Takes a ballot that was never heard before. Returns whether an answer is due at once. */
 function takeBallot(
   state: QuorumState,
@@ -205,13 +211,18 @@ function takeBallot(
       if (ballot.name.atUs <= known.atUs) return false;
     } else {
       const others = retired.filter((bootId) => bootId !== ballot.name.bootId);
-      state.retiredBoots.set(node, [...others, known.bootId].slice(-RETIRED_BOOTS));
+      state.retiredBoots = withEntry(
+        state.retiredBoots,
+        node,
+        [...others, known.bootId].slice(-RETIRED_BOOTS),
+      );
     }
   }
   const wasThere = last !== undefined && receivedAtUs - last.receivedAtUs < timing.tokenUs;
   const ableSinceUs = ballot.able.ok ? ((wasThere ? last.ableSinceUs : null) ?? receivedAtUs) : null;
   const silentSinceUs = silentActuatorSinceUs(last, ballot, receivedAtUs);
-  state.peers.set(node, { ballot, receivedAtUs, ableSinceUs, silentActuatorSinceUs: silentSinceUs });
+  const peer = { ballot, receivedAtUs, ableSinceUs, silentActuatorSinceUs: silentSinceUs };
+  state.peers = withEntry(state.peers, node, peer);
   noteFork(state, ballot);
   const push = (reason: Reason | null) => {
     if (reason !== null) reasons.push(reason);
@@ -228,7 +239,7 @@ function takeBallot(
   // Who has not stored the last change of the votes would go on counting by the old ones.
   const counts = compareConfigRefs(ballot.stored, state.durable.electorateRef) >= 0;
   if (counts && mayVote(state, nowUs) && isMember(state, node, ballot.name.bootId)) {
-    state.lastGrants.set(node, { name: ballot.name, atUs: receivedAtUs });
+    state.lastGrants = withEntry(state.lastGrants, node, { name: ballot.name, atUs: receivedAtUs });
   }
   takeAcknowledgements(state, ballot);
   collectFenceReports(state, ballot, receivedAtUs);
@@ -319,12 +330,9 @@ function outgoing(state: QuorumState, nowUs: number, answer: boolean, news: bool
       renewLeases(state);
     }
     const grant = buildGrant(state, nowUs);
-    const grantNews = grantContent(grant);
-    const isNews = grantNews !== state.lastGrantContent || isGrantDue(state, grant);
-    if (isNews && !isLeaseUnknown(state, grant)) {
-      state.lastGrantContent = grantNews;
-      const { masterLeaseEndUs, nodeLeaseEndUs } = grant;
-      state.lastGrant = { atUs: nowUs, masterLeaseEndUs, nodeLeaseEndUs };
+    if (isGrantDue(state, grant) && !isLeaseUnknown(state, grant)) {
+      state.lastGrant = grant;
+      state.isGrantLost = false;
       effects.push({ kind: "grant", grant });
     }
   }
@@ -333,9 +341,9 @@ function outgoing(state: QuorumState, nowUs: number, answer: boolean, news: bool
   const due =
     nowUs >= state.nextQuorumUs - (effects.length > 0 ? tokenUs * 0.22 : 0) ||
     effects.some((effect) => effect.kind === "ballot" && effect.ballot.changed);
-  const content = quorumKey(state, nowUs);
-  if (due || news || content !== state.lastQuorumContent) {
-    state.lastQuorumContent = content;
+  const key = quorumKey(state, nowUs);
+  if (due || news || !isSameJson(key, state.lastQuorumKey)) {
+    state.lastQuorumKey = key;
     // Said again every T, with a ballot: its own time comes only when ballots fail to appear.
     state.nextQuorumUs = nowUs + tokenUs * 1.1;
     effects.push({ kind: "quorum", message: buildQuorumMessage(state, nowUs) });
@@ -350,30 +358,40 @@ function outgoing(state: QuorumState, nowUs: number, answer: boolean, news: bool
  */
 function isLeaseUnknown(state: QuorumState, grant: GrantMessage): boolean {
   const { durable, startedAtUs, voidBeforeUs, lastGrant } = state;
-  if (lastGrant.atUs > 0 || voidBeforeUs > 0 || durable.out || durable.amnesic) return false;
+  if (lastGrant !== null || voidBeforeUs > 0 || durable.out || durable.amnesic) return false;
   if (grant.masterLeaseEndUs > 0 || grant.nodeLeaseEndUs > 0 || grant.standing || grant.close) return false;
   return grant.stampUs < startedAtUs + promiseTiming(state).tokenUs;
 }
 
 /**
- * Leases grow with every acknowledgement. The actuator hears of the master's when it has grown by T/10, of the
+ * News go at once. Leases grow with every acknowledgement. The actuator hears of the master's when it has grown by T/10, of the
  * node's by T/5 where virtual machines hang on it, and in any case with every second calm ballot.
  */
 function isGrantDue(state: QuorumState, grant: GrantMessage): boolean {
   const { tokenUs } = leaseTiming(state);
-  const { atUs, masterLeaseEndUs, nodeLeaseEndUs } = state.lastGrant;
+  if (state.lastGrant === null || state.isGrantLost || !grantsTheSame(grant, state.lastGrant)) return true;
+  const { stampUs, masterLeaseEndUs, nodeLeaseEndUs } = state.lastGrant;
   return (
     grant.masterLeaseEndUs - masterLeaseEndUs >= tokenUs / 10 ||
     (state.hasMachines && grant.nodeLeaseEndUs - nodeLeaseEndUs >= tokenUs / 5) ||
-    grant.stampUs - atUs >= tokenUs * 0.45
+    grant.stampUs - stampUs >= tokenUs * 0.45
   );
 }
 
 /** What of the judgement changes without a reason or a ballot of our own to tell. */
-function quorumKey(state: QuorumState, nowUs: number): string {
-  const running = runningPromise(state, nowUs);
-  const leads = running === null ? "" : `${running.to} ${state.peers.get(running.to)?.ballot.master}`;
-  return `${roleOf(state, nowUs)} ${leads} ${state.hindrance?.code} ${state.committed?.version} ${state.forkedWith} ${state.disarmedUntil}`;
+function quorumKey(state: QuorumState, nowUs: number): unknown[] {
+  const promised = runningPromise(state, nowUs)?.to ?? null;
+  const leads = promised === null ? null : (state.peers.get(promised)?.ballot.master ?? null);
+  const { hindrance, committed, forkedWith, disarmedUntil } = state;
+  return [
+    roleOf(state, nowUs),
+    promised,
+    leads,
+    hindrance?.code ?? null,
+    committed?.version ?? null,
+    forkedWith,
+    disarmedUntil,
+  ];
 }
 
 function wakeAtUs(state: QuorumState, nowUs: number): number {
@@ -394,7 +412,8 @@ function wakeAtUs(state: QuorumState, nowUs: number): number {
   if (state.eligibleSinceUs !== null)
     for (let rank = 0; rank < 16; rank += 1) consider(state.eligibleSinceUs + rank * heartbeatUs);
   if (state.candidacy !== null) consider(state.candidacy.sinceUs + 3 * heartbeatUs);
-  missWatchUs(state).forEach(consider);
+  const missedUs = missedAfterUs(state) + 1;
+  for (const { receivedAtUs } of state.peers.values()) consider(receivedAtUs + missedUs);
   silencesEndUs(state).forEach(consider);
   return Math.max(nowUs, nextUs);
 }

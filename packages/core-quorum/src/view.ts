@@ -9,7 +9,7 @@ import {
 } from "@quorate/contracts";
 import { mayPromise } from "./health.ts";
 import { electorateNodes } from "./quorum.ts";
-import { electoratesOf, promiseTiming, type QuorumState, remember } from "./state.ts";
+import { electoratesOf, promiseTiming, type QuorumState, remember, withEntry } from "./state.ts";
 import { removalWithoutActuator } from "./without-actuator.ts";
 
 /** 32 T, half of what is remembered: whoever is quarantined is forgiven only after it has come back. */
@@ -36,7 +36,7 @@ function takeView(state: QuorumState, view: View): Reason | null {
   if (out) {
     // What was granted to the removed boot is void, whatever the clock says.
     state.nodeLeaseEndUs = 0;
-    state.grantedBy.clear();
+    state.grantedBy = new Map();
   }
   const count = view.members.length === 1 ? "1 member" : `${view.members.length} members`;
   const isRebooted = out && entry !== undefined;
@@ -99,11 +99,11 @@ export function reviseView(state: QuorumState, nowUs: number, drainedUs: number)
       facts: { node },
     });
   }
-  members.sort((left, right) => left.node - right.node);
   if (isSame(members, durable.view.members)) return [];
+  members.sort((left, right) => left.node - right.node);
   const view: View = { term: durable.term, number: durable.view.number + 1, members };
   const adopted = takeView(state, view);
-  for (const member of members) state.fencing.delete(member.node);
+  state.fencing = new Map([...state.fencing].filter(([node]) => !members.some((each) => each.node === node)));
   return adopted === null ? reasons : [...reasons, adopted];
 }
 
@@ -223,5 +223,5 @@ function noteFlap(state: QuorumState, node: NodeId, nowUs: number): void {
   const { tokenUs } = promiseTiming(state);
   const flap = state.flaps.get(node);
   const recent = flap !== undefined && nowUs - flap.lastUs <= FLAP_MEMORY_TOKENS * tokenUs;
-  state.flaps.set(node, { count: recent ? flap.count + 1 : 1, lastUs: nowUs });
+  state.flaps = withEntry(state.flaps, node, { count: recent ? flap.count + 1 : 1, lastUs: nowUs });
 }

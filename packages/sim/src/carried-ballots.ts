@@ -1,19 +1,16 @@
 import type { Ballot, CarriedBallot } from "@quorate/contracts";
 
-const known = new WeakMap<CarriedBallot, Ballot>();
+/** Without the text: every receiver gets the ballot itself, so nobody writes or reads one. */
+type WithBallot = CarriedBallot & { readonly ballot?: Ballot };
 
-/** As `carryBallot`, without the text: every receiver gets the ballot itself, so nobody writes or reads one. */
-export function carry(ballot: Ballot): CarriedBallot {
+/** As `carryBallot`. */
+export function carry(ballot: Ballot): WithBallot {
   const { node, name, leaving, stored } = ballot;
-  const carried = { node, name, leaving, stored, text: "" };
-  known.set(carried, ballot);
-  return carried;
+  return { node, name, leaving, stored, text: "", ballot };
 }
 
-/** As `readBallot`, at the cost of a look. What it answers is shared: never change it. Throws on a copy. */
-export function readCarried(carried: CarriedBallot): Ballot {
-  const ballot = known.get(carried);
-  if (ballot === undefined)
-    throw new Error("a carried ballot was copied on its way, which loses what it says");
+/** As `readBallot`. What it answers is shared: never change it. */
+export function readCarried({ ballot }: WithBallot): Ballot {
+  if (ballot === undefined) throw new Error("a carried ballot has lost what it says on its way");
   return ballot;
 }

@@ -6,6 +6,7 @@ import {
   type ConfigRef,
   type EvaluatorState,
   type GrantMessage,
+  memoized,
   type NodeId,
   quorumOf,
   type QuorumMessage,
@@ -410,9 +411,7 @@ function isMajorityAlone(host: Host): boolean {
   );
 }
 
-function refKey(ref: ConfigRef): string {
-  return `${ref.term}/${ref.version}/${ref.digest}`;
-}
+const refKey = memoized((ref: ConfigRef) => `${ref.term}/${ref.version}/${ref.digest}`);
 
 function name(ref: ConfigRef): string {
   return `version ${ref.version} of term ${ref.term} (${ref.digest.slice(0, 8)})`;

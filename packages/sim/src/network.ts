@@ -45,8 +45,7 @@ export class Network {
   heldUpUntilUs = 0;
   private readonly cuts = new Map<number, number>();
   private readonly links = new Map<number, Random>();
-  private readonly streams = new Map<string, Random>();
-  private readonly recorded = new Map<NodeId, Datagram[]>();
+  private readonly senders = new Map<NodeId, Sender>();
   private readonly around: NetworkSurroundings;
 
   constructor(around: NetworkSurroundings) {
@@ -96,13 +95,13 @@ export class Network {
     this.record(from, datagram);
     const multicast = config.transport === "udp";
     const { loss, replay } = this.around.noise();
-    if (multicast && this.stream(`out ${from}`).chance(loss + this.lossOf(from))) return;
+    if (multicast && this.sender(from).out.chance(loss + this.lossOf(from))) return;
     for (const host of this.around.hosts().values()) {
       if (host.id === from) continue;
       if (!multicast && !config.nodes.some((node) => node.id === host.id)) continue;
       this.carry(from, host, datagram, !multicast);
     }
-    if (replay > 0 && this.stream(`replay ${from}`).chance(replay)) this.replay(from, 1);
+    if (replay > 0 && this.sender(from).replay.chance(replay)) this.replay(from, 1);
   }
 
   /** To some: on the network of the address, or between the witness and the hosts. */
@@ -114,8 +113,7 @@ export class Network {
 
   /** Datagrams that were sent once come again. */
   replay(from: NodeId, count: number): void {
-    const recorded = this.recorded.get(from) ?? [];
-    const random = this.stream(`replay ${from}`);
+    const { recorded, replay: random } = this.sender(from);
     for (let index = 0; index < count && recorded.length > 0; index += 1) {
       const datagram = random.pick(recorded);
       for (const host of this.around.hosts().values())
@@ -154,15 +152,19 @@ export class Network {
   }
 
   private stream(name: string): Random {
-    let random = this.streams.get(name);
-    if (random === undefined) {
-      random = Random.forked(this.around.noiseSeed, `link ${name}`);
-      this.streams.set(name, random);
-    }
-    return random;
+    return Random.forked(this.around.noiseSeed, `link ${name}`);
   }
 
-  /** Asked for with every datagram, so its name is put together once. */
+  private sender(from: NodeId): Sender {
+    let sender = this.senders.get(from);
+    if (sender === undefined) {
+      const stream = (name: string) => this.stream(`${name} ${from}`);
+      sender = { out: stream("out"), replay: stream("replay"), record: stream("record"), recorded: [] };
+      this.senders.set(from, sender);
+    }
+    return sender;
+  }
+
   private link(from: NodeId, to: NodeId, ring: number): Random {
     const key = linkKey(from, to, ring);
     let random = this.links.get(key);
@@ -174,16 +176,15 @@ export class Network {
   }
 
   private record(from: NodeId, datagram: Datagram): void {
-    let recorded = this.recorded.get(from);
-    if (recorded === undefined) {
-      recorded = [];
-      this.recorded.set(from, recorded);
-    }
+    const { recorded, record } = this.sender(from);
     // The newest replace random older ones, so that some stay for long.
     if (recorded.length < RECORDED) recorded.push(datagram);
-    else recorded[this.stream(`record ${from}`).between(0, RECORDED - 1)] = datagram;
+    else recorded[record.between(0, RECORDED - 1)] = datagram;
   }
 }
+
+/** Of one host: its streams of chance, and some of what it has sent. */
+type Sender = { out: Random; replay: Random; record: Random; recorded: Datagram[] };
 
 function linkKey(from: NodeId, to: NodeId, ring: number): number {
   return (from * 0x1_0000 + to) * RINGS + ring;

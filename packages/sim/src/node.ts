@@ -30,6 +30,7 @@ export class Node extends Host {
   readonly distributor: DistributorProcess;
   /** On the witness's machine it runs in the place of the four, which are never started there. */
   readonly witness: WitnessProcess | null;
+  private readonly bootIds: string[] = [];
   /** Who takes what off the bus. */
   private readonly takers: Record<ProcessName, Takers> = {
     membership: {
@@ -66,7 +67,9 @@ export class Node extends Host {
   }
 
   get bootId(): string {
-    return (this.id * 0x1_0000 + (this.witness?.life ?? this.boot)).toString(16).padStart(16, "0");
+    const boot = this.witness?.life ?? this.boot;
+    this.bootIds[boot] ??= (this.id * 0x1_0000 + boot).toString(16).padStart(16, "0");
+    return this.bootIds[boot];
   }
 
   process(name: ProcessName): Process {

@@ -4,7 +4,7 @@ import type { ProcessName, TrapPoint } from "./schedule.ts";
 export type Effect = {
   name: string;
   /** How long the process is held up before it has happened (a write with fsync); nothing else runs meanwhile. */
-  costUs?: () => number;
+  costUs?: (() => number) | undefined;
   run(): void;
 };
 
@@ -116,9 +116,9 @@ export abstract class Process {
   protected abstract onTimer(): void;
   protected onEnd(): void {}
 
-  /** Does these in order, as soon as what was begun before is done. */
-  protected perform(effects: readonly Effect[]): void {
-    for (const effect of effects) this.pending.push(effect);
+  /** Does it as soon as what was begun before is done. */
+  protected perform(effect: Effect): void {
+    this.pending.push(effect);
     if (!this.working) this.proceed();
   }
 

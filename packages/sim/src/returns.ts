@@ -24,7 +24,7 @@ export class Returns {
   private readonly world: ReturnsWorld;
   private readonly violate: Violate;
   private readonly views = new Map<string, View>();
-  /** Boots of nodes that some view has named. */
+  /** Boots of nodes that some view has named; no two hosts have the same. */
   private readonly boots = new Set<string>();
 
   constructor(world: ReturnsWorld, violate: Violate) {
@@ -34,12 +34,12 @@ export class Returns {
 
   /** Whether a master has ever taken this boot of the node in. */
   isAdmitted(host: Host): boolean {
-    return this.boots.has(`${host.id} ${host.bootId}`);
+    return this.boots.has(host.bootId);
   }
 
   /** A view that nobody has seen before is on the disk of `host`. */
   noteView(host: Host, view: View, isMaster: boolean): void {
-    for (const { node, bootId } of view.members) this.boots.add(`${node} ${bootId}`);
+    for (const { bootId } of view.members) if (bootId !== null) this.boots.add(bootId);
     this.views.set(`${view.term}.${view.number}`, view);
     const before = this.views.get(`${view.term}.${view.number - 1}`);
     if (before === undefined || !isMaster) return;

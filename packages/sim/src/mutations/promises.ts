@@ -131,8 +131,8 @@ export const PROMISES: readonly Mutation[] = [
     edits: [
       {
         file: LEASE,
-        find: "raise(state.receivedBy, ballot.node, echo.received.atUs + leaseUs);",
-        replace: "raise(state.receivedBy, ballot.node, state.lastNameUs + leaseUs);",
+        find: "raised(state.receivedBy, ballot.node, echo.received.atUs + leaseUs);",
+        replace: "raised(state.receivedBy, ballot.node, state.lastNameUs + leaseUs);",
       },
     ],
     breaks: "safety",

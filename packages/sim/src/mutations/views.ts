@@ -250,7 +250,7 @@ export const VIEWS: readonly Mutation[] = [
     edits: [
       {
         file: VIEW,
-        find: "    state.nodeLeaseEndUs = 0;\n    state.grantedBy.clear();",
+        find: "    state.nodeLeaseEndUs = 0;\n    state.grantedBy = new Map();",
         replace: "",
       },
       {

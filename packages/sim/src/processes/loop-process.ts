@@ -1,6 +1,6 @@
 import type { LeaseWorld, Reason } from "@quorate/contracts";
 import type { Host } from "../host.ts";
-import { type Effect, Process } from "../process.ts";
+import { Process } from "../process.ts";
 import type { ProcessName } from "../schedule.ts";
 
 const TIMER_LATE_US = 800;
@@ -28,6 +28,7 @@ export abstract class LoopProcess extends Process {
   protected loopWorld(): LeaseWorld {
     const { host } = this;
     let seenUs = host.suspendedForUs;
+    const random = host.random(this.name);
     this.putOff = [];
     return {
       nowUs: () => host.localUs(),
@@ -36,7 +37,7 @@ export abstract class LoopProcess extends Process {
         this.wake = wake;
         // Timers count in milliseconds, and come a little late.
         const waitUs = Math.max(1000, Math.ceil(delayUs / 1000) * 1000);
-        const lateUs = host.random(this.name).between(0, TIMER_LATE_US);
+        const lateUs = random.between(0, TIMER_LATE_US);
         this.wakeAt(host.nowUs() + host.clock.realDurationUs(waitUs) + lateUs);
       },
       suspendedUs: () => {
@@ -49,9 +50,7 @@ export abstract class LoopProcess extends Process {
 
   /** One call of a door. A process that died in the middle of a step does nothing more. */
   protected act(name: string, run: () => void, costUs?: () => number): void {
-    if (!this.running) return;
-    const effect: Effect = costUs === undefined ? { name, run } : { name, run, costUs };
-    this.perform([effect]);
+    if (this.running) this.perform({ name, run, costUs });
   }
 
   /** What a service puts off while it has better things to do is done in order, at any moment within its limit. */
@@ -91,7 +90,7 @@ export abstract class LoopProcess extends Process {
 
   /** Begins something, from a step or from a microtask: a stopped process does it later, a dead one never. */
   begun(life: number, name: string, run: () => void): void {
-    if (this.life === life) this.perform([{ name, run }]);
+    if (this.life === life) this.perform({ name, run });
   }
 
   /** What an answer from outside does, if this life of the process is there to hear it. */
