@@ -6,6 +6,7 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "rolldown";
+import { leaveOut } from "./left-out.ts";
 
 const folder = process.cwd();
 const [source = "src/main.ts", name = "main.js"] = process.argv.slice(2);
@@ -20,6 +21,7 @@ await build({
   cwd: folder,
   platform: "node",
   logLevel: "warn",
+  plugins: [leaveOut],
   output: {
     file,
     format: "esm",
@@ -32,7 +34,14 @@ await build({
 });
 
 // V8 keeps a text with one character past Latin-1 in twice the memory. Comments are gone: what is left can be written so.
-writeFileSync(file, readFileSync(file, "utf8").replace(/[\u0080-\uffff]/g, escaped));
+const ascii = readFileSync(file, "utf8").replace(/[\u0080-\uffff]/g, escaped);
+writeFileSync(file, ascii.replace(/^import ([\w$]+)?(?:, )?(\{.*\})? from ("node:[\w/]+");$/gm, taken));
+
+/** An import of a module of Node loads all that it would load on demand, Web Crypto and streams among it. */
+function taken(_line: string, whole: string | undefined, names: string | undefined, module: string): string {
+  const patterns = [whole, names?.replaceAll(" as ", ": ")].filter((pattern) => pattern !== undefined);
+  return `const ${patterns.map((pattern) => `${pattern} = globalThis.process.getBuiltinModule(${module})`).join(", ")};`;
+}
 
 function escaped(character: string): string {
   return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;

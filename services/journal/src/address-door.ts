@@ -4,6 +4,7 @@ import { type Logger, readConsolePlace } from "@quorate/runtime";
 import type { FastifyInstance } from "fastify";
 import { AddressCertificate, type KeyPair } from "./address-certificate.ts";
 import type { ConsoleDoor } from "./console-door.ts";
+import { httpServer } from "./http-server.ts";
 
 /** The console on the cluster addresses, on whichever host holds them: by HTTPS, for who is logged in. */
 export class AddressDoor {
@@ -67,8 +68,7 @@ export class AddressDoor {
   async #open(place: string, pair: KeyPair): Promise<void> {
     const [host = "", port] = place.split(" ");
     try {
-      const { fastify } = await import("fastify");
-      const server = fastify({ logger: false, forceCloseConnections: true, https: { ...pair } });
+      const server = httpServer(pair);
       this.#console.open(server, "address");
       await server.listen({ host, port: Number(port) });
       this.#servers.set(place, server);

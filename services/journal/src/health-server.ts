@@ -1,6 +1,7 @@
 import { QuorateError, type ServiceName } from "@quorate/contracts";
 import { type Health, Metrics } from "@quorate/runtime";
-import { fastify, type FastifyInstance } from "fastify";
+import type { FastifyInstance } from "fastify";
+import { httpServer } from "./http-server.ts";
 
 export interface HealthServerOptions {
   service: ServiceName;
@@ -25,7 +26,7 @@ const HOST = "127.0.0.1";
  */
 export async function startHealthServer(options: HealthServerOptions): Promise<HealthServer> {
   const { service, health } = options;
-  const server = fastify({ logger: false, forceCloseConnections: true });
+  const server = httpServer();
   server.get("/livez", async () => {
     await health();
     return { ok: true, message: "the loop answers" };
