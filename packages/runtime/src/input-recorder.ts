@@ -3,24 +3,23 @@ import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { QuorateError } from "@quorate/contracts";
+import { PackedList } from "./packed-list.ts";
 import { RECORDING_FORMAT } from "./sealed-recording.ts";
 import { encodeTagged } from "./tagged-json.ts";
 import { QUORATE_VERSION } from "./version.ts";
 
-/** What one segment may hold; two are kept. With three nodes a segment is about 20 seconds. */
+/** What one segment may hold; two are kept. With three nodes a segment is 20 seconds or more. */
 const SEGMENT_STEPS = 1024;
-const SEGMENT_BYTES = 1_000_000;
-/** The size of every so many-th step of a kind stands for the others: measuring costs what it measures. */
-const MEASURE_EVERY = 64;
+const SEGMENT_BYTES = 500_000;
 /** Steps written between two turns of the event loop while a recording is made. */
 const WRITE_BATCH = 32;
 
-interface Segment<State, Input> {
+type Step = readonly [input: unknown, decided: unknown];
+
+interface Segment<Steps = PackedList<Step>> {
   /** Before the first step. */
-  state: State;
-  inputs: Input[];
-  decisions: unknown[];
-  bytes: number;
+  state: unknown;
+  steps: Steps;
 }
 
 export interface RecordingSource {
@@ -42,18 +41,16 @@ export function lastWordsOfAll(): string {
 
 /**
  * Keeps what a core was given and what it decided, so that the same core can be asked again (`quorate replay`).
- * A step costs two references: states, inputs and decisions are plain data that nobody changes, and are made text only when
- * somebody asks. Bounded in steps and (by samples) in bytes: the older of two segments is dropped when the younger is full.
+ * States, inputs and decisions are plain data that nobody changes, and are made text only when somebody asks. Bounded in steps
+ * and in bytes: the older of two segments is dropped when the younger is full.
  * Holds nothing but what cores see; no key and no password is among that.
  */
 export class InputRecorder<State, Input> {
   readonly #source: RecordingSource;
   readonly #limits: { steps: number; bytes: number };
-  /** By kind of input: how many there were, and what one takes. */
-  readonly #sizes = new Map<unknown, { count: number; bytes: number }>();
   #failure: string | null = null;
-  #older: Segment<State, Input> | null = null;
-  #younger: Segment<State, Input> | null = null;
+  #older: Segment | null = null;
+  #younger: Segment | null = null;
   #last: State | null = null;
 
   /** `limits`: what one segment may hold. */
@@ -69,25 +66,22 @@ export class InputRecorder<State, Input> {
    */
   run<Result extends { state: State }>(state: State, input: Input, step: () => Result): Result {
     if (this.#failure !== null) return step();
-    const segment = this.#segmentFor(state);
-    segment.inputs.push(input);
     this.#last = state;
     try {
       const result = step();
-      this.#last = result.state;
-      const { state: _, ...decided } = result;
-      segment.decisions.push(decided);
-      segment.bytes += this.#sizeOf(input, decided);
+      const { state: after, ...decided } = result;
+      this.#last = after;
+      this.#keep(state, [input, decided]);
       return result;
     } catch (error) {
-      segment.decisions.push({ thrown: String(error) });
+      this.#keep(state, [input, { thrown: String(error) }]);
       throw error;
     }
   }
 
   /** Steps that are kept at present. */
   get steps(): number {
-    return (this.#older?.inputs.length ?? 0) + (this.#younger?.inputs.length ?? 0);
+    return (this.#older?.steps.length ?? 0) + (this.#younger?.steps.length ?? 0);
   }
 
   /** The core is gone, and nobody will ask for what it did. */
@@ -114,55 +108,49 @@ export class InputRecorder<State, Input> {
   }
 
   /** What was given until now; steps taken while the lines are read are not among them. */
-  #lines(): Generator<string> {
-    if (this.#failure !== null) {
-      const { service, node } = this.#source;
-      const what = `${service} of node ${node} could not be recorded: ${this.#failure}.`;
-      throw new QuorateError("RECORDING_INVALID", what, "Please report it; nothing else is affected.");
-    }
+  *#lines(): Generator<string> {
+    if (this.#failure !== null) throw this.#invalid(this.#failure);
     const segments = [this.#older, this.#younger].flatMap((segment) =>
-      segment === null
-        ? []
-        : [{ ...segment, inputs: segment.inputs.slice(), decisions: segment.decisions.slice() }],
+      segment === null ? [] : [{ state: segment.state, steps: segment.steps.snapshot() }],
     );
-    // After the last step, or before it when that one threw.
-    return linesOf(this.#source, segments, this.#last);
+    try {
+      // After the last step, or before it when that one threw.
+      yield* linesOf(this.#source, segments, this.#last);
+    } catch (error) {
+      throw this.#invalid(String(error));
+    }
   }
 
-  #segmentFor(state: State): Segment<State, Input> {
+  #invalid(why: string): QuorateError {
+    const { service, node } = this.#source;
+    const what = `${service} of node ${node} could not be recorded: ${why}.`;
+    return new QuorateError("RECORDING_INVALID", what, "Please report it; nothing else is affected.");
+  }
+
+  #keep(before: State, step: Step): void {
+    try {
+      this.#segmentFor(before).steps.push(step);
+    } catch (error) {
+      this.#failure = String(error);
+    }
+  }
+
+  #segmentFor(state: State): Segment {
     const younger = this.#younger;
-    const { steps, bytes } = this.#limits;
-    if (younger !== null && younger.inputs.length < steps && younger.bytes < bytes) return younger;
+    const limits = this.#limits;
+    if (younger !== null && younger.steps.length < limits.steps && younger.steps.bytes < limits.bytes)
+      return younger;
+    const steps = this.#older?.steps ?? new PackedList<Step>(limits.bytes);
+    steps.clear();
     this.#older = younger;
-    this.#younger = { state, inputs: [], decisions: [], bytes: 0 };
+    this.#younger = { state, steps };
     return this.#younger;
   }
-
-  /** Some kinds are a hundred times as long as others: each is measured, now and then. */
-  #sizeOf(input: Input, decided: unknown): number {
-    const kind = kindOf(input);
-    const size = this.#sizes.get(kind) ?? { count: 0, bytes: 0 };
-    this.#sizes.set(kind, size);
-    if (size.count % MEASURE_EVERY === 0) {
-      try {
-        size.bytes = encodeTagged([input, decided]).length;
-      } catch (error) {
-        this.#failure = String(error);
-      }
-    }
-    size.count += 1;
-    return size.bytes;
-  }
-}
-
-function kindOf(input: unknown): unknown {
-  const { kind, input: inner } = Object(input) as { kind?: unknown; input?: { kind?: unknown } };
-  return kind ?? inner?.kind;
 }
 
 function* linesOf(
   source: RecordingSource,
-  segments: readonly Segment<unknown, unknown>[],
+  segments: readonly Segment<Iterable<Step>>[],
   last: unknown,
 ): Generator<string> {
   const header = {
@@ -178,8 +166,8 @@ function* linesOf(
   let steps = 0;
   for (const segment of segments) {
     yield `{"kind":"segment","state":${encodeTagged(segment.state)}}`;
-    for (const [index, input] of segment.inputs.entries()) {
-      const decided = encodeTagged(segment.decisions[index]);
+    for (const [input, decision] of segment.steps) {
+      const decided = encodeTagged(decision);
       digest.update(decided).update("\n");
       yield `{"kind":"step","input":${encodeTagged(input)},"decided":${decided}}`;
       steps += 1;

@@ -92,24 +92,36 @@ describe("the recorder", () => {
     expect(lines.at(-1)).toMatchObject({ kind: "end", steps: 15, state: { sum: 595, seen: state.seen } });
   });
 
+  it("writes what there was when it was asked, while steps go on and use its memory again", async () => {
+    const recorder = new InputRecorder<Counted, number>(SOURCE, { steps: 100 });
+    const take = (adds: number[]) => adds.map((add) => recorder.run(NONE, add, () => count(NONE, add)));
+    const before = [...Array(190).keys()];
+    take(before);
+    const lines = linesOf(recorder);
+    take(before.map((add) => add + 1000));
+    expect((await lines).flatMap(({ input }) => input ?? [])).toEqual(before);
+  });
+
   it("is bounded in bytes too", () => {
     const recorder = new InputRecorder<object, string>(SOURCE, { bytes: 100_000 });
     const state = {};
     for (let step = 0; step < 1000; step++) recorder.run(state, "x".repeat(1000), () => ({ state }));
-    // A segment ends at the latest one measuring interval after it is full.
-    expect(recorder.steps).toBeLessThan(2 * (100 + 64));
+    // A segment ends with the batch that fills it.
+    expect(recorder.steps).toBeLessThan(2 * (100 + 8));
   });
 
-  it("ends when something cannot be recorded, and does no harm", async () => {
-    const recorder = new InputRecorder<object, unknown>(SOURCE);
-    const state = {};
-    expect(
-      recorder.run(state, { key: Buffer.from("secret") }, () => ({ state, effects: [1] })).effects,
-    ).toEqual([1]);
-    expect(recorder.run(state, "more", () => ({ state, effects: [2] })).effects).toEqual([2]);
-    const dump = recorder.dump();
-    await expect(dump).rejects.toMatchObject({ code: "RECORDING_INVALID" });
-  });
+  it.each([Buffer.from("secret"), () => 1])(
+    "ends when %s cannot be recorded, and does no harm",
+    async (odd) => {
+      const recorder = new InputRecorder<object, unknown>(SOURCE);
+      const state = {};
+      expect(recorder.run(state, { odd }, () => ({ state, effects: [1] })).effects).toEqual([1]);
+      for (let step = 0; step < 20; step++)
+        expect(recorder.run(state, "more", () => ({ state, effects: [2] })).effects).toEqual([2]);
+      const dump = recorder.dump();
+      await expect(dump).rejects.toMatchObject({ code: "RECORDING_INVALID" });
+    },
+  );
 
   it("records the step that failed, and throws on", async () => {
     const recorder = new InputRecorder<Counted, number>(SOURCE);

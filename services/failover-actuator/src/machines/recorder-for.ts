@@ -1,7 +1,7 @@
 import type { NodeId } from "@quorate/contracts";
 import { InputRecorder, type MachineCore } from "@quorate/runtime";
 
-/** A quarter of what a service's first core may keep: a host with machines has three more. */
+/** Less than a service's first core may keep: a host with machines has three more. */
 const LIMITS = { steps: 256, bytes: 250_000 };
 
 export function recorderFor<State, Input>(node: NodeId, core: MachineCore): InputRecorder<State, Input> {

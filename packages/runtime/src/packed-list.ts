@@ -1,0 +1,57 @@
+import { deserialize, serialize } from "node:v8";
+
+/** Few enough to be packed before the garbage collector takes them for long-lived. */
+const BATCH = 8;
+
+/**
+ * A list of plain data that is kept as bytes, outside of V8's heap. What lives there for a minute is copied twice by the
+ * garbage collector, and then lies as garbage among the old objects until a full collection.
+ */
+export class PackedList<Item> {
+  #memory: Buffer;
+  /** Where each batch ends in it. */
+  #ends: number[] = [];
+  #loose: Item[] = [];
+
+  /** Of `bytes` only what is written to takes memory. The list grows beyond them if it must. */
+  constructor(bytes: number) {
+    this.#memory = Buffer.allocUnsafeSlow(bytes);
+  }
+
+  get length(): number {
+    return this.#ends.length * BATCH + this.#loose.length;
+  }
+
+  /** Without the newest few. */
+  get bytes(): number {
+    return this.#ends.at(-1) ?? 0;
+  }
+
+  /** Throws when this item, or one of the few before it, is no plain data. */
+  push(item: Item): void {
+    if (this.#loose.push(item) < BATCH) return;
+    const batch = serialize(this.#loose.splice(0));
+    const end = this.bytes + batch.length;
+    if (end > this.#memory.length) this.#memory = Buffer.concat([this.#memory], end);
+    batch.copy(this.#memory, this.bytes);
+    this.#ends.push(end);
+  }
+
+  /** Its memory is used again. */
+  clear(): void {
+    this.#ends = [];
+    this.#loose = [];
+  }
+
+  /** The items of now, whatever becomes of the list. They are unpacked as they are read. */
+  snapshot(): Iterable<Item> {
+    const memory = Buffer.from(this.#memory.subarray(0, this.bytes));
+    return unpacked(memory, [...this.#ends], [...this.#loose]);
+  }
+}
+
+function* unpacked<Item>(memory: Buffer, ends: readonly number[], loose: readonly Item[]): Generator<Item> {
+  for (const [index, end] of ends.entries())
+    yield* deserialize(memory.subarray(ends[index - 1] ?? 0, end)) as Item[];
+  yield* loose;
+}
