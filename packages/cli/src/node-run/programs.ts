@@ -19,6 +19,14 @@ export interface Program {
 /** Nobody's lease waits for a stored document or for the journal. */
 const UNHURRIED: readonly ServiceName[] = ["config-distributor", "journal"];
 
+/**
+ * No machine code, and bytecode only of what has run lately: 10 MB less, and a tenth more time. There is no WebAssembly then,
+ * and so no fetch().
+ */
+const LITTLE_CODE = ["--lite-mode", "--bytecode-old-age=1"];
+/** What a failover needs was compiled in a rehearsal, and stays so. Of V8's three compilers one is worth its memory. */
+const READY_CODE = ["--no-flush-bytecode", "--no-sparkplug", "--max-opt=2"];
+
 /** For malloc, in the environment of our processes. `deploy/setup/launch` says the same to the supervisor. */
 export const SMALL_HEAPS = {
   // Each of V8's threads would keep a heap of its own for what it has freed, 5 MB of a process.
@@ -83,7 +91,8 @@ export function nodePrograms(places: NodePlaces): Program[] {
     name: "nats-server",
     command: findTool("nats-server"),
     args: ["-c", join(runDir, "nats-server.conf")],
-    environment: { GOMAXPROCS: "1", GOMEMLIMIT: "64MiB" },
+    // With its default, Go lets 4 MB of garbage pile up, and with this one 1 MB.
+    environment: { GOMAXPROCS: "1", GOGC: "25", GOMEMLIMIT: "64MiB" },
     urgent: true,
     hasSuccessors: false,
     // All else it takes over while it runs.
@@ -98,9 +107,12 @@ export function nodePrograms(places: NodePlaces): Program[] {
         "--disable-warning=ExperimentalWarning",
         // Little is kept alive: a small nursery saves 20 MB in every process.
         "--max-semi-space-size=1",
-        // Doing without compiled code saves 10 MB more and costs a tenth more time: for who has that. There is no WebAssembly
-        // then, and so no fetch().
-        ...(UNHURRIED.includes(service) ? ["--lite-mode"] : []),
+        // Or V8 lets 15 MB of garbage pile up among the old objects, and keeps the pages afterwards.
+        "--memory-saver-mode",
+        "--incremental-marking-soft-trigger=15",
+        // For so small a heap, waking other threads costs more than they save.
+        "--single-threaded-gc",
+        ...(UNHURRIED.includes(service) ? LITTLE_CODE : READY_CODE),
         entry,
         "--node-id",
         String(nodeId),
