@@ -223,6 +223,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     hangDaemon();
     expect(await refusal(hypervisor.inspect())).toBe("HYPERVISOR_DOWN");
     expect(await refusal(hypervisor.pause("a"))).toBe("HYPERVISOR_DOWN");
+    expect(await hypervisor.isAbsent()).toBe(false);
     resumeDaemon();
     expect(await states()).toEqual([]);
   });

@@ -1,3 +1,6 @@
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import {
   createRealHypervisor,
@@ -289,6 +292,22 @@ describe("a host that is being shut down", () => {
     };
     expect(await startOn("stopping")).toContain("being shut down");
     expect(await startOn("degraded")).toBeUndefined();
+  });
+});
+
+describe("libvirt", () => {
+  it("is absent only while its folder in /run is missing or empty", async ({ onTestFinished }) => {
+    const run = mkdtempSync(join(tmpdir(), "quorate-run-"));
+    onTestFinished(() => rmSync(run, { recursive: true }));
+    const statusFolder = join(run, "libvirt/qemu");
+    const isAbsent = (uri = "qemu:///system") =>
+      createRealHypervisor({ nowUs: () => 0 }, { uri, statusFolder }).isAbsent();
+    expect(await isAbsent()).toBe(true);
+    expect(await isAbsent("qemu:///system?socket=/run/other")).toBe(false);
+    mkdirSync(join(run, "libvirt"));
+    expect(await isAbsent()).toBe(true);
+    mkdirSync(statusFolder);
+    expect(await isAbsent()).toBe(false);
   });
 });
 

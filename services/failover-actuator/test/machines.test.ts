@@ -134,6 +134,26 @@ describe("a machine under care", () => {
     expect(host.state("vm1")).toBe("running");
   });
 
+  it("is not waited for on a host without libvirt, which has room for none until libvirt comes", async () => {
+    const host = await site.host(4, configFor([4]));
+    host.machines.isAbsent = true;
+    await host.restart();
+    host.speak({});
+    await until("it has reported", () => host.room.machines.host.lastReport !== null);
+    expect(await host.ask()).toMatchObject({ problems: [], report: { copies: [], memoryMib: 0 } });
+    host.machines.isAbsent = false;
+    await host.define("vm1", 1);
+    await until("it runs", () => host.isOpen(1));
+  });
+
+  it("is not taken for ended when its host's libvirt is out of sight", async () => {
+    const host = await running();
+    host.machines.isAbsent = true;
+    await host.restart();
+    await until("it is said", () => Object.keys(host.room.machines.host.troubles).length > 0);
+    expect(await host.ask()).toMatchObject({ problems: [{ code: "HYPERVISOR_DOWN" }], report: null });
+  });
+
   it("is shut down on a wish, started on another, and given up with its record", async () => {
     const host = await running();
     await host.wish("vm1", "stopped");

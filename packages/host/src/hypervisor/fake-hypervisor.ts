@@ -29,6 +29,8 @@ export class FakeMachines {
   readonly listeners = new Set<() => void>();
   /** Libvirtd does not answer. */
   isDown = false;
+  /** Libvirt is not installed. */
+  isAbsent = false;
   /** Disks whose storage does not answer, by their source in the XML. */
   readonly unreachable = new Set<string>();
   /** Other hosts to which machines can be moved, by their address. */
@@ -64,6 +66,10 @@ class FakeHypervisor implements Hypervisor {
 
   constructor(machines: FakeMachines) {
     this.#machines = machines;
+  }
+
+  async isAbsent(): Promise<boolean> {
+    return this.#machines.isAbsent;
   }
 
   async inspect(): Promise<SeenMachine[]> {
@@ -211,7 +217,7 @@ class FakeHypervisor implements Hypervisor {
   }
 
   #mustAnswer(): void {
-    if (!this.#machines.isDown) return;
+    if (!this.#machines.isDown && !this.#machines.isAbsent) return;
     throw new QuorateError("HYPERVISOR_DOWN", "Libvirt does not answer.", "It is tried again automatically.");
   }
 

@@ -106,6 +106,8 @@ export interface HostCapacity {
  * NO_MEMORY, MIGRATION_REFUSED, TOOL_FAILED with the tool's own words.
  */
 export interface Hypervisor {
+  /** No libvirt has been here since the boot, so it has started nothing. One that has died, or hangs, is not absent. Never throws. */
+  isAbsent(): Promise<boolean>;
   /** All domains that run, are paused, or hold resources; ended ones are not there. */
   inspect(): Promise<SeenMachine[]>;
   /** What these run with at this moment, as XML; one that does not run is not there. */

@@ -1,6 +1,6 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { DomainEvents } from "./domain-events.ts";
@@ -52,6 +52,7 @@ const START_TIMEOUT_MS = 60_000;
 const DESTROY_TIMEOUT_MS = 40_000;
 const WARM_UP_TIMEOUT_MS = 120_000;
 const MIGRATE_TIMEOUT_MS = 3_600_000;
+const SYSTEM_URI = "qemu:///system";
 const UUID_LENGTH = 36;
 /** Libvirt keeps a folder for each machine's process in it. */
 const PROCESSES_FOLDER = "/var/lib/libvirt/qemu";
@@ -76,6 +77,16 @@ class RealHypervisor implements Hypervisor {
     this.#uri = uri;
     this.#timeoutMs = timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#events = new DomainEvents(context, uri);
+  }
+
+  /** Libvirt's folder in /run outlives its daemon, and has the sockets by which systemd starts that. Docker makes an empty one. */
+  async isAbsent(): Promise<boolean> {
+    // Where another libvirt keeps its files is not known.
+    if (this.#uri !== SYSTEM_URI) return false;
+    return await readdir(dirname(this.#statusFolder)).then(
+      (names) => names.length === 0,
+      (error: NodeJS.ErrnoException) => error.code === "ENOENT",
+    );
   }
 
   async inspect(): Promise<SeenMachine[]> {

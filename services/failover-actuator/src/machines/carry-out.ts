@@ -24,6 +24,8 @@ export interface MachineDoors {
   likelyHolders(): readonly NodeId[];
   /** A machine's record, wherever it is known from. */
   recordOf(vm: string): VmRecord | null;
+  /** Whether a machine may be on this host, by what was seen here or written down. */
+  mayHaveMachines(): boolean;
   /** A step failed in a way that nobody expected. */
   unexpected(step: VmStep, error: unknown): void;
 }
@@ -53,7 +55,10 @@ async function perform(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
   const { hypervisor, gate, holder, store } = doors;
   switch (step.kind) {
     case "inspect-copies": {
-      const seen = await hypervisor.inspect();
+      // A host that never answers holds up every start in the cluster, and is never taken back. One that had a machine waits
+      // for libvirt's own word: a container may merely lack the folder.
+      const hasNone = !doors.mayHaveMachines() && (await hypervisor.isAbsent());
+      const seen = hasNone ? [] : await hypervisor.inspect();
       const gone = step.vms.filter((vm) => !seen.some(({ name }) => name === vm));
       const ends = Object.fromEntries(
         gone.flatMap((vm) => {

@@ -102,6 +102,9 @@ export function assembleParts(
     openTunnel: (vm, to) => tunnels.open(vm, to),
     likelyHolders: otherNodes,
     recordOf: (vm) => inventory.recordOf(vm),
+    mayHaveMachines: () =>
+      lost ||
+      Object.values(machines.host.vms).some(({ copy, record }) => copy !== null || record?.released === null),
     unexpected: (step, error) => {
       const stack = error instanceof Error ? error.stack : String(error);
       logger.error({ step: step.kind, stack }, "a step failed in a way that nobody expected");
