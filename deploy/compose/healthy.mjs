@@ -1,16 +1,23 @@
 // The container's health check: all five services answer that they are ready. Losing quorum is a state of the cluster
 // and not of this container: it stays healthy.
-const ports = [7401, 7402, 7403, 7404, 7405];
-const problems = await Promise.all(
-  ports.map(async (port) => {
-    try {
-      const response = await fetch(`http://127.0.0.1:${port}/readyz`, { signal: AbortSignal.timeout(2000) });
-      return response.ok ? null : `${port}: ${await response.text()}`;
-    } catch (error) {
-      return `${port}: ${String(error)}`;
-    }
-  }),
-);
+
+// It runs every few seconds on the node's share of the processors. `fetch`, and an `import` of this, load a client that costs
+// more than all the rest.
+const { get } = process.getBuiltinModule("node:http");
+
+/** @param {number} port @returns {Promise<string | null>} */
+function problemAt(port) {
+  return new Promise((resolve) => {
+    const say = (/** @type {unknown} */ problem) => resolve(`${port}: ${String(problem)}`);
+    get(`http://127.0.0.1:${port}/readyz`, { signal: AbortSignal.timeout(2000) }, (response) => {
+      const judge = (/** @type {string[]} */ parts) =>
+        response.statusCode === 200 ? resolve(null) : say(parts.join(""));
+      response.setEncoding("utf8").toArray().then(judge, say);
+    }).on("error", say);
+  });
+}
+
+const problems = await Promise.all([7401, 7402, 7403, 7404, 7405].map(problemAt));
 const found = problems.filter((problem) => problem !== null);
 console.log(found.length === 0 ? "all five are ready" : found.join("; "));
 process.exitCode = found.length === 0 ? 0 : 1;
