@@ -46,6 +46,10 @@ const mmdebstrap = {
 export const containerPackages = [
   { name: "docker-compose", why: "starts a node as deploy/compose says, on the hosts of a test" },
   { name: "docker.io", why: "Docker on these hosts; none runs on this machine" },
+  {
+    name: "openipmi",
+    why: "ipmi_sim: management boards, by which the image's fence agent switches these hosts off",
+  },
   mmdebstrap,
 ];
 

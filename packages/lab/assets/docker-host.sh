@@ -4,9 +4,10 @@
 #   docker-host.sh site FOLDER                 holds a switch's network, a pid namespace and a tmpfs at FOLDER; says "ready".
 #                                              Ends with its stdin, and with it all that was started in there
 #   docker-host.sh host FOLDER NAME ADDRESS CHECKOUT
-#                                              in the namespaces of a site: a host; says "ready"
+#                                              in the namespaces of a site: a host, with what its disk has by now; says "ready"
 #   docker-host.sh dockerd                     on a host: starts its Docker
 #   docker-host.sh machines                    the same for its libvirt, where FOLDER has what guests boot
+# Environment: QUORATE_LAB_COMPOSE, the program of a Compose 2. The hosts then have it and BuildKit, not Debian 12's defaults.
 set -eu
 
 site() {
@@ -21,7 +22,7 @@ site() {
 # Control groups outlive their processes. Those of a site that was killed before it could do this are anybody's.
 sweep() {
   for group in /sys/fs/cgroup/quorate-docker-* /sys/fs/cgroup/*/quorate-docker-*; do
-    owner=${group##*/quorate-docker-}
+    owner=${group##*-}
     if [ -d "$group" ] && { [ "$owner" = "$1" ] || [ ! -d "/proc/$owner" ]; }; then
       find "$group" -depth -type d -exec rmdir {} +
     fi
@@ -31,6 +32,13 @@ sweep() {
 hold() { # FOLDER GROUP
   mount -t tmpfs -o mode=0755 quorate-docker "$1"
   echo "$2" > "$1/group"
+  # The cpu_shares of compose.yaml count only among the groups in this one. Together the nodes get what each asks for, and
+  # are served before the tests, as those of other labs are. (Control groups of version 1.)
+  if [ -e /sys/fs/cgroup/cpu/cpu.shares ]; then
+    mkdir -p "/sys/fs/cgroup/cpu$2"
+    echo 10240 > "/sys/fs/cgroup/cpu$2/cpu.shares"
+  fi
+  [ -z "${QUORATE_LAB_COMPOSE:-}" ] || cp "$QUORATE_LAB_COMPOSE" "$1/compose"
   echo ready
   exec cat > /dev/null
 }
@@ -43,15 +51,16 @@ host() { # FOLDER NAME ADDRESS CHECKOUT
     mkdir -p "$disk/files$place" "$disk/work$place"
     mount -t overlay "$name" -o "lowerdir=$place,upperdir=$disk/files$place,workdir=$disk/work$place" "$place"
   done
-  rm -rf /etc/docker /etc/quorate /root/.docker /var/lib/containerd /var/lib/docker /var/lib/quorate
+  # At its first boot: what the machine itself has there is not the host's.
+  [ -d "$disk/docker" ] || rm -rf /etc/docker /etc/quorate /root/.docker /var/lib/containerd /var/lib/docker /var/lib/quorate
   # Docker's layers cannot lie on such a mount.
   mkdir -p "$disk/docker" /var/lib/docker /etc/docker
   mount --bind "$disk/docker" /var/lib/docker
   if [ -d "$folder/guest-image" ]; then
     # The host gets a /var/cache of its own, in which the folder is to be seen again.
     mount --rbind "$folder" /mnt
-    LAB_HOST_DIR=/mnt/$name LAB_GUEST_IMAGE=/mnt/guest-image scratch=/mnt/$name/scratch
-    mkdir "$scratch"
+    LAB_HOST_DIR=/mnt/$name LAB_GUEST_IMAGE=/mnt/guest-image
+    scratch=$(mktemp -d "/mnt/$name/scratch-XXXXXX")
     . "$(dirname "$0")/libvirt-host.sh"
     mount --rbind /mnt "$folder"
   fi
@@ -67,8 +76,11 @@ host() { # FOLDER NAME ADDRESS CHECKOUT
 }
 
 dockerd() {
+  group=$(cat /run/site/group)
+  # Building is not urgent.
+  [ "$(uname -n)" != builder ] || group=/quorate-docker-builder-${group##*-}
   # No bridge, no rules: what the node needs is the host's own network.
-  setsid /usr/sbin/dockerd --cgroup-parent "$(cat /run/site/group)" --exec-opt native.cgroupdriver=cgroupfs \
+  setsid /usr/sbin/dockerd --cgroup-parent "$group" --exec-opt native.cgroupdriver=cgroupfs \
     --iptables=false --ip-forward=false --bridge=none > /run/dockerd.log 2>&1 < /dev/null &
   until /usr/bin/docker version > /dev/null 2>&1; do
     if ! kill -0 $!; then

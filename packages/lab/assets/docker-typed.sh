@@ -4,9 +4,14 @@
 set -eu
 case ${0##*/} in
   docker)
+    compose=/usr/bin/docker-compose
+    if [ -e /run/site/compose ]; then
+      compose=/run/site/compose
+      export DOCKER_BUILDKIT=1
+    fi
     case ${1:-} in
       # Debian 12 has Compose as a program of its own.
-      compose) shift && exec /usr/bin/docker-compose "$@" ;;
+      compose) shift && exec "$compose" "$@" ;;
       # There is no bridge.
       build) shift && exec /usr/bin/docker build --network host "$@" ;;
       *) exec /usr/bin/docker "$@" ;;

@@ -1,7 +1,10 @@
 /** The product as a container on three hosts with Debian's Docker, typed as its page says. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { waitUntil } from "../src/processes.ts";
+import { Boards } from "./boards.ts";
 import { CONTAINER, ContainerCluster, HAS_GUESTS } from "./container-cluster.ts";
+import { IpmiBoards } from "./ipmi-boards.ts";
+import { ROOT } from "./stand-in-plan.ts";
 
 /** Generous: it ends a test that hangs. The image is built in it. */
 const TEST_LIMIT_MS = 400_000;
@@ -25,6 +28,10 @@ beforeEach(({ onTestFailed }) => {
     process.stderr.write(`${await cluster.describe()}\n`);
   });
 });
+
+async function until(isSo: () => Promise<boolean>): Promise<void> {
+  expect(await waitUntil(isSo, LIMIT_MS, POLL_MS), String(isSo)).toBe(true);
+}
 
 /** Whom a client outside reached since `begin`, and whether two held the address at once. */
 function watch() {
@@ -64,7 +71,7 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     process.stdout.write(`context of ${size} MB, image of ${Math.round(Number(image) / 1e6)} MB\n`);
   });
 
-  it("starts: address, service, and each of the five is ready", async () => {
+  it("starts without libvirt: address, service, and each of the five is ready", async () => {
     await cluster.follow("start");
     const { master } = await cluster.whole();
     expect(await cluster.serves([master])).toBe(master);
@@ -74,15 +81,38 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     }
   });
 
-  it.runIf(HAS_GUESTS)("takes the VMs of a host under care, one of them while it runs", async () => {
-    const [first = 0] = cluster.ids;
+  it("refuses a second container of a node, and the first goes on", async () => {
+    const before = await cluster.whole();
+    const [host, second] = [cluster.host(before.master), "docker compose --project-name second"];
+    await host.run(`${second} up -d`);
+    await until(async () => (await host.run(`${second} logs 2>&1`)).includes("runs this node already"));
+    await host.run(`${second} down`);
+    expect(await cluster.whole()).toEqual(before);
+  });
+
+  it.runIf(HAS_GUESTS)("takes VMs under care, one as it runs, while a host has no libvirt", async () => {
+    const [first = 0, second = 0, third = 0] = cluster.ids;
+    await Promise.all([first, second].map((id) => cluster.bed.startLibvirt(id)));
     await cluster.startMachine(first);
     const becameOf = await watchMachine();
     await cluster.follow("machines");
     await becameOf("ran on");
+    await cluster.bed.startLibvirt(third);
     await cluster.defineLocalMachine(first);
     const runs = async () => (await cluster.machines(first)).join() === "local";
-    expect(await waitUntil(runs, LIMIT_MS, POLL_MS)).toBe(true);
+    await until(runs);
+  });
+
+  it.runIf(HAS_GUESTS)("suspends a VM without a quorum, and resumes it with one", async () => {
+    const id = await cluster.owner();
+    const becameOf = await watchMachine();
+    await cluster.isolate(cluster.ids);
+    await until(async () => (await cluster.host(id).run("virsh domstate vm1")).includes("paused"));
+    // Its host is part of the first quorum: two others would rightly start the VM anew.
+    await cluster.isolate(cluster.ids.filter((other) => other !== id).slice(1));
+    await becameOf("ran on");
+    await cluster.isolate([]);
+    await cluster.whole();
   });
 
   it("goes on elsewhere when the master's container is killed, and tells a client outside of the containers", async () => {
@@ -109,7 +139,7 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     // What the container left running was cut off; the copy that is right runs on.
     expect(left.includes("vm1")).toBe(HAS_GUESTS);
     const isGone = async () => !(await cluster.machines(master)).includes("vm1");
-    expect(await waitUntil(isGone, LIMIT_MS, POLL_MS)).toBe(true);
+    await until(isGone);
     await becameOfNext("ran on");
   });
 
@@ -183,11 +213,11 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     const apply = `docker exec ${CONTAINER} quorate config apply ${file}`;
     // Refused until it is fenced.
     const isOut = async () => (await cluster.host(first).try(apply)).code === 0;
-    expect(await waitUntil(isOut, LIMIT_MS, POLL_MS)).toBe(true);
+    await until(isOut);
     await cluster.whole(others);
     const isDone = async () =>
       (await cluster.status(first))?.degraded.every(({ code }) => code !== "JOINT") === true;
-    expect(await waitUntil(isDone, LIMIT_MS, POLL_MS)).toBe(true);
+    await until(isDone);
     const version = /config_version: \d+/;
     const now = version.exec(await cluster.host(first).run(`cat ${file}`))?.[0] ?? "";
     await cluster.host(first).run(`cat > ${file}`, { input: whole.replace(version, now) });
@@ -210,8 +240,41 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     await cluster.inNode(master, `quorate master move ${next}`);
     const said = "cd events && docker compose logs --no-color";
     const isHeard = async () => (await cluster.host(first).run(said)).includes("quorum.master_changed");
-    expect(await waitUntil(isHeard, LIMIT_MS, POLL_MS)).toBe(true);
+    await until(isHeard);
     await cluster.host(first).run("cd events && docker compose down");
+  });
+
+  it.runIf(HAS_GUESTS)("switches a host off by IPMI, and is back after its boot", async (test) => {
+    const { bed, ids } = cluster;
+    const boards = new Boards(ROOT, ids, (id) => bed.powerOff(id));
+    const [address = ""] = bed.places.record.clientAddresses[0]?.split("/") ?? [];
+    const ipmi = new IpmiBoards(boards, { pid: bed.places.clientPid, address });
+    test.onTestFinished(() => {
+      ipmi.end();
+      boards.end();
+    });
+    for (const id of ids) await cluster.host(id).run(IpmiBoards.KEEP_SECRETS);
+    await cluster.configure(ipmi.section());
+    const owner = await cluster.owner();
+    const ungated = "<interface type='user'><model type='virtio'/><rom enabled='no'/></interface>";
+    await cluster
+      .host(owner)
+      .run("cat > /run/nic.xml; virsh attach-device vm1 /run/nic.xml", { input: ungated });
+    for (const id of ids.filter((each) => each !== owner))
+      await until(async () => (await cluster.inNode(id, "quorate vm list")).includes("by power device"));
+    const [seen, becameOf] = [watch(), await watchMachine()];
+    await cluster.isolate([owner]);
+    await becameOf("was started again");
+    expect(boards.cut).toEqual([owner]);
+
+    const becameOfNext = await watchMachine();
+    await cluster.isolate([]);
+    // Docker first: the container has to find a libvirt that comes after it.
+    await bed.boot(owner);
+    await bed.startLibvirt(owner);
+    await cluster.whole();
+    await becameOfNext("ran on");
+    expect(seen().dualMs).toBe(0);
   });
 
   it("runs a service of an image that is built on top", async () => {

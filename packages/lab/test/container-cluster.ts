@@ -18,6 +18,7 @@ import {
 } from "../src/index.ts";
 import { waitUntil } from "../src/processes.ts";
 import { question } from "../src/question.ts";
+import { applyRules } from "../src/switch.ts";
 import { EVENT_CLIENT, EventLog, type ProductStatus, StatusSchema } from "./product-lab.ts";
 import { ROOT } from "./stand-in-plan.ts";
 import { SELDOM } from "./seldom.ts";
@@ -43,17 +44,17 @@ export class ContainerCluster {
   readonly ids: readonly number[];
   readonly observer: Observer;
   readonly #watches: Watches;
-  readonly #bed: DockerHosts;
+  readonly bed: DockerHosts;
   readonly #events: EventLog[] = [];
 
   private constructor(bed: DockerHosts, watches: Watches) {
-    this.#bed = bed;
+    this.bed = bed;
     this.#watches = watches;
     this.observer = watches.observer;
-    this.ids = [...bed.places.hosts.keys()];
+    this.ids = bed.places.record.hosts.map(({ id }) => id);
   }
 
-  /** Hosts with Docker, and libvirt where this machine can run guests; nothing else. */
+  /** Hosts with Docker; nothing else runs there. */
   static async start(): Promise<ContainerCluster> {
     const bed = await DockerHosts.start({ root: ROOT, folder: FOLDER, guests: HAS_GUESTS ? 1 : 0 });
     const { record, switchPid, clientPid } = bed.places;
@@ -62,8 +63,8 @@ export class ContainerCluster {
     // What the page says for a Docker that may not do this.
     const isRefused = "! sh -c 'echo -900 > /proc/self/oom_score_adj' 2> /dev/null";
     try {
-      for (const host of bed.places.hosts.values()) {
-        await host.run(`if ${isRefused}; then sed -i /oom_score_adj/d compose.yaml; fi`);
+      for (const { id } of record.hosts) {
+        await bed.host(id).run(`if ${isRefused}; then sed -i /oom_score_adj/d compose.yaml; fi`);
       }
       const [observer, guests, storage] = await Promise.all([
         Observer.start(network, { intervalMs: 20, httpIntervalMs: 20 }),
@@ -80,16 +81,23 @@ export class ContainerCluster {
   async stop(): Promise<void> {
     for (const log of this.#events) log.end();
     await Promise.all(Object.values(this.#watches).map((watch) => watch.stop()));
-    await this.#bed.stop();
+    await this.bed.stop();
   }
 
   host(id: number): DockerHost {
-    return this.#bed.host(id);
+    return this.bed.host(id);
+  }
+
+  /** These hosts and the others hear nothing of each other; all reach the storage and the clients. With none, all is well again. */
+  async isolate(ids: readonly number[]): Promise<void> {
+    const pairs = this.ids.flatMap((from) => this.ids.map((to) => ({ kind: "oneway" as const, from, to })));
+    const cut = pairs.filter(({ from, to }) => ids.includes(from) || ids.includes(to));
+    await applyRules(this.bed.places.record, this.bed.places.switchPid, cut);
   }
 
   /** Builds the image and brings it to the hosts. Gives what the terminal showed. */
   async build(): Promise<string> {
-    const { builder } = this.#bed.places;
+    const { builder } = this.bed.places;
     const certificates = "/etc/ssl/certs/ca-certificates.crt";
     // Where this machine trusts more than others do, npm has to as well.
     const trust = `ENV NODE_EXTRA_CA_CERTS=${certificates} SSL_CERT_FILE=${certificates}`;
@@ -129,6 +137,16 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
     return await this.host(id).run(`docker exec ${CONTAINER} ${command}`);
   }
 
+  /** Adds to the configuration; resolves when all have it. */
+  async configure(section: string): Promise<void> {
+    const { master } = await this.whole();
+    const file = "/etc/quorate/new.conf";
+    const running = await this.inNode(master, "quorate config show");
+    await this.host(master).run(`cat > ${file}`, { input: running + section });
+    await this.inNode(master, `quorate config apply ${file}`);
+    await this.whole();
+  }
+
   /** vm1, by libvirt alone; resolves when it answers. */
   async startMachine(id: number): Promise<void> {
     await this.host(id).run("cat > /root/vm1.xml; virsh create /root/vm1.xml", {
@@ -154,6 +172,12 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
   async machines(id: number): Promise<string[]> {
     if (!HAS_GUESTS) return [];
     return (await this.host(id).run("virsh list --name")).split("\n").filter((name) => name !== "");
+  }
+
+  /** The host that has vm1. */
+  async owner(): Promise<number> {
+    for (const id of this.ids) if ((await this.machines(id)).includes("vm1")) return id;
+    throw new Error("no host has vm1");
   }
 
   /** What vm1 says next to a client outside; `since`: by another run than this one. */
@@ -191,7 +215,8 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
       );
       return `== host ${id}\n${said.stdout}${said.stderr}`;
     });
-    return (await Promise.all(parts)).join("\n");
+    // A host may be off.
+    return (await Promise.all(parts.map((part) => part.catch(String)))).join("\n");
   }
 
   async status(id: number): Promise<ProductStatus | null> {

@@ -2,7 +2,14 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { QuorateError } from "@quorate/contracts";
 import { type CommandOptions, type CommandResult, tryCommand } from "../command.ts";
-import type { ProcessName } from "../processes.ts";
+import {
+  allPids,
+  nameProcess,
+  type ProcessName,
+  readNamespace,
+  signalProcess,
+  waitUntil,
+} from "../processes.ts";
 
 /** Generous: it ends what hangs. An image is built within it on a machine that has other things to do. */
 const LIMIT_MS = 400_000;
@@ -45,6 +52,26 @@ export class DockerHost {
   spawn(argv: readonly string[]): ChildProcess {
     const [file = "", ...rest] = this.#inHost(argv);
     return spawn(file, rest, { detached: true, stdio: ["ignore", "pipe", "pipe"] });
+  }
+
+  /** Kills all that runs on it, its containers and VMs too: they share its network. Not for a host on the machine's network. */
+  async kill(): Promise<void> {
+    const network = readNamespace(this.#holder.pid, "net");
+    if (network === null || network === readNamespace(process.pid, "net"))
+      throw new QuorateError("TOOL_FAILED", `${this.name} has no network of its own`, "Is it on?");
+    const isEmpty = () => {
+      const left = allPids()
+        .filter((pid) => pid !== this.#holder.pid && readNamespace(pid, "net") === network)
+        .flatMap((pid) => nameProcess(pid) ?? []);
+      // None is to see another one end, and write that down.
+      for (const signal of ["SIGSTOP", "SIGKILL"] as const)
+        for (const each of left) signalProcess(each, signal);
+      return left.length === 0;
+    };
+    if (!(await waitUntil(isEmpty, LIMIT_MS)))
+      throw new QuorateError("TOOL_FAILED", `processes of ${this.name} do not end`, "Try again.");
+    // Last: while it lives, the kernel gives the number of its network to no other.
+    signalProcess(this.#holder, "SIGKILL");
   }
 
   #enter(argv: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {

@@ -10,8 +10,8 @@ import { LAB_NODES, SERVICE_PORT, VIP } from "../configuration.ts";
 import { requireRoot } from "../lab.ts";
 import { firstRecord } from "../plan.ts";
 import { childrenOf, nameProcess, type ProcessName, signalProcess } from "../processes.ts";
-import type { LabRecord } from "../record.ts";
-import { buildSwitch, plugHost } from "../switch.ts";
+import type { HostRecord, LabRecord } from "../record.ts";
+import { buildSwitch, plugHost, removeLinks } from "../switch.ts";
 import { buildGuestImage, requireGuestTools } from "../guest/image.ts";
 import { writeLibvirtFiles } from "../guest/libvirt-host.ts";
 import { startStorage } from "../guest/storage-host.ts";
@@ -29,7 +29,7 @@ export type DockerHostsOptions = {
   root: string;
   /** Of it: where commands are typed. */
   folder: string;
-  /** Virtual machines, whose disks are in a storage host; with any, each host has a libvirt too. */
+  /** Virtual machines, whose disks are in a storage host; with any, each host can start a libvirt. */
   guests?: number;
 };
 
@@ -39,15 +39,16 @@ export type DockerHostsPlaces = {
   readonly clientPid: number;
   /** On the machine's network and not on the hosts': there the image is built. */
   readonly builder: DockerHost;
-  /** Those of the manual, in its order. */
-  readonly hosts: ReadonlyMap<number, DockerHost>;
 };
 
 export class DockerHosts {
   readonly places: DockerHostsPlaces;
   readonly #site: ChildProcess;
+  readonly #options: DockerHostsOptions;
+  readonly #hosts = new Map<number, DockerHost>();
 
-  private constructor(site: ChildProcess, places: DockerHostsPlaces) {
+  private constructor(site: ChildProcess, places: DockerHostsPlaces, options: DockerHostsOptions) {
+    this.#options = options;
     this.#site = site;
     this.places = places;
   }
@@ -62,7 +63,9 @@ export class DockerHosts {
       stdio: ["pipe", "pipe", "inherit"],
     });
     try {
-      return new DockerHosts(site, await fill(site, options));
+      const hosts = new DockerHosts(site, await fill(site, options), options);
+      await Promise.all(hosts.places.record.hosts.map(({ id }) => hosts.boot(id)));
+      return hosts;
     } catch (error) {
       await end(site);
       throw error;
@@ -70,9 +73,39 @@ export class DockerHosts {
   }
 
   host(id: number): DockerHost {
-    const host = this.places.hosts.get(id);
-    if (host === undefined) throw new QuorateError("NODE_UNKNOWN", `there is no host ${id}`, "See the plan.");
+    const host = this.#hosts.get(id);
+    if (host === undefined) throw new QuorateError("NODE_UNKNOWN", `no host ${id} is on`, "Boot it.");
     return host;
+  }
+
+  /** With its disk, a new network and an empty /run; resolves when its Docker runs. The kernel, and so the boot's id, stay. */
+  async boot(id: number): Promise<void> {
+    const [plan, { switchPid }] = [this.#plan(id), this.places];
+    const holder = await holdHost(switchPid, ["--net"], [plan.name, addressOf(plan), this.#options.root]);
+    await plugHost(switchPid, plan, holder.pid);
+    this.#hosts.set(id, new DockerHost(plan.name, holder, this.#options.folder));
+    await this.host(id).run(`sh ${SCRIPT} dockerd`);
+  }
+
+  async startLibvirt(id: number): Promise<void> {
+    await this.host(id).run(`sh ${SCRIPT} machines`);
+  }
+
+  async powerOff(id: number): Promise<void> {
+    const host = this.host(id);
+    this.#hosts.delete(id);
+    // First, or the kernel would tell the others of each connection that ends.
+    await removeLinks(
+      this.places.switchPid,
+      this.#plan(id).ports.map(({ name }) => name),
+    );
+    await host.kill();
+  }
+
+  #plan(id: number): HostRecord {
+    const plan = this.places.record.hosts.find((host) => host.id === id);
+    if (plan === undefined) throw new QuorateError("NODE_UNKNOWN", `there is no host ${id}`, "See the plan.");
+    return plan;
   }
 
   /** Takes everything away. */
@@ -85,16 +118,12 @@ export class DockerHosts {
 
 async function fill(
   site: ChildProcess,
-  { root, folder, guests = 0 }: DockerHostsOptions,
+  { root, guests = 0 }: DockerHostsOptions,
 ): Promise<DockerHostsPlaces> {
   // The shell has started `unshare`, and this the first process of the new namespaces.
   const { pid: unsharePid } = await childWhenReady(site);
   const init = firstChild(unsharePid);
-  const holdHost = async (name: string, address: string, network: readonly string[]) => {
-    const argv = ["unshare", "--mount", "--uts", ...network, "--", "sh", SCRIPT, "host"];
-    return await hold(init, [...argv, DISKS, name, address, root]);
-  };
-  const client = await hold(init, ["unshare", "--net", "sh", "-c", "echo ready; exec sleep infinity"]);
+  const client = await hold(init.pid, ["unshare", "--net", "sh", "-c", "echo ready; exec sleep infinity"]);
   const record = recordOf(root, guests);
   await buildSwitch(record, init.pid, client.pid);
   const disks = `/proc/${init.pid}/root${DISKS}`;
@@ -103,23 +132,42 @@ async function fill(
     await buildGuestImage(root, join(disks, "guest-image"));
     record.storage = await startStorage(record, init.pid, `/run/quorate-lab/${record.name}`, WITH_US);
   }
-  const builder = new DockerHost("builder", await holdHost("builder", "builder", []), root);
-  const hosts = new Map<number, DockerHost>();
-  for (const plan of record.hosts) {
-    const address = plan.ports[0]?.address ?? "";
-    if (guests > 0) writeLibvirtFiles(join(disks, plan.name), { id: plan.id, address });
-    const holder = await holdHost(plan.name, address, ["--net"]);
-    await plugHost(init.pid, plan, holder.pid);
-    hosts.set(plan.id, new DockerHost(plan.name, holder, folder));
+  const holder = await holdHost(init.pid, [], ["builder", "builder", root]);
+  const builder = new DockerHost("builder", holder, root);
+  await builder.run(`sh ${SCRIPT} dockerd`);
+  if (guests > 0) {
+    for (const plan of record.hosts)
+      writeLibvirtFiles(join(disks, plan.name), { id: plan.id, address: addressOf(plan) });
   }
-  await Promise.all([builder, ...hosts.values()].map((host) => host.run(`sh ${SCRIPT} dockerd`)));
-  if (guests > 0) await Promise.all([...hosts.values()].map((host) => host.run(`sh ${SCRIPT} machines`)));
-  return { record, switchPid: init.pid, clientPid: client.pid, builder, hosts };
+  return { record, switchPid: init.pid, clientPid: client.pid, builder };
+}
+
+function addressOf({ ports }: HostRecord): string {
+  return ports[0]?.address ?? "";
+}
+
+function holdHost(
+  sitePid: number,
+  network: readonly string[],
+  who: readonly [name: string, address: string, checkout: string],
+): Promise<ProcessName> {
+  return hold(sitePid, [
+    "unshare",
+    "--mount",
+    "--uts",
+    ...network,
+    "--",
+    "sh",
+    SCRIPT,
+    "host",
+    DISKS,
+    ...who,
+  ]);
 }
 
 /** Runs what holds namespaces of its own in the site's; resolves when it says "ready". */
-async function hold(init: ProcessName, argv: readonly string[]): Promise<ProcessName> {
-  const enter = ["--target", String(init.pid), "--mount", "--pid", "--"];
+async function hold(sitePid: number, argv: readonly string[]): Promise<ProcessName> {
+  const enter = ["--target", String(sitePid), "--mount", "--pid", "--"];
   return await childWhenReady(
     spawn("nsenter", [...enter, ...argv], { cwd: "/", stdio: ["ignore", "pipe", "inherit"] }),
   );
