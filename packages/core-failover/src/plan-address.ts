@@ -49,11 +49,11 @@ function remove(turn: Turn, facts: AddressFacts): void {
 
 function planCarriers(turn: Turn, verdict: Verdict): void {
   const { state, timing } = turn;
-  const used = new Set(sortedAddresses(state).map(({ ip }) => ip.device));
+  const used = sortedAddresses(state).map(({ ip }) => ip.device);
   for (const device of Object.keys(state.carriers).sort()) {
     const facts = state.carriers[device];
     if (facts === undefined) continue;
-    if (!used.has(device)) {
+    if (!used.includes(device)) {
       delete state.carriers[device];
       continue;
     }

@@ -303,6 +303,7 @@ function copyState(state: FailoverState): FailoverState {
   const addresses = copyEach(state.addresses);
   for (const facts of Object.values(addresses))
     if (facts.announce !== null) facts.announce = { ...facts.announce };
+  const { flights, troubles, counters } = copyOrderBook(state);
   return {
     ...state,
     holding: state.holding === null ? null : { ...state.holding },
@@ -315,7 +316,9 @@ function copyState(state: FailoverState): FailoverState {
     service: { ...state.service, failures: [...state.service.failures] },
     power: { ...state.power },
     reported: { ...state.reported },
-    ...copyOrderBook(state),
+    flights,
+    troubles,
+    counters,
   };
 }
 

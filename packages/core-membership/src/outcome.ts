@@ -54,6 +54,7 @@ export function unchanged(state: MembershipState): Outcome {
  */
 export function andThen(outcome: Outcome, stage: (state: MembershipState) => Outcome): Outcome {
   const next = stage(outcome.state);
+  if (outcome.effects.length === 0 && outcome.reasons.length === 0) return next;
   return {
     state: next.state,
     effects: joined(outcome.effects, next.effects),

@@ -258,10 +258,9 @@ function judgeAll(state: MembershipState, nowUs: number): Outcome {
 }
 
 function judgeEach(state: MembershipState, nowUs: number): Outcome {
-  return state.peers.reduce(
-    (outcome, peer) => andThen(outcome, (now) => judgeOne(now, peer.node, nowUs)),
-    unchanged(state),
-  );
+  let outcome = unchanged(state);
+  for (const { node } of state.peers) outcome = andThen(outcome, (now) => judgeOne(now, node, nowUs));
+  return outcome;
 }
 
 /** Losses remembered per peer: enough to tell flapping from an accident. */
