@@ -4,8 +4,9 @@
  * and sees whether the simulator notices. Exit code 1 when one is not noticed. --missing goes on with what no earlier
  * run has caught, --table runs nothing and counts what is recorded, --write makes docs/evidence/mutations.md of everything recorded.
  */
+import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { availableParallelism } from "node:os";
+import { availableParallelism, cpus } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
@@ -71,6 +72,16 @@ function asJson(rows: readonly Row[]): string {
   });
 }
 
+/** Of the page: commit, machine and date. */
+function origin(): string {
+  const commit = execFileSync("git", ["describe", "--always", "--dirty"], {
+    cwd: ROOT,
+    encoding: "utf8",
+  }).trim();
+  const day = new Date().toISOString().slice(0, 10);
+  return `Commit \`${commit}\`, ${availableParallelism()} cores (${cpus()[0]?.model}), ${day}`;
+}
+
 async function main(): Promise<number> {
   const options = readOptions();
   const records = Records.open(join(ROOT, RECORDS));
@@ -98,7 +109,7 @@ async function main(): Promise<number> {
   if (options.write) {
     const settled = MUTATIONS.filter((mutation) => mutation.settled !== undefined);
     const all = MUTATIONS.flatMap((mutation) => records.of(mutation) ?? []);
-    writeFileSync(join(ROOT, PAGE), pageOf(all, settled, MUTATIONS.length - settled.length));
+    writeFileSync(join(ROOT, PAGE), pageOf(all, settled, MUTATIONS.length - settled.length, origin()));
   }
   const caught = rows.filter(isCaught).length;
   if (options.json) process.stdout.write(`${asJson(rows)}\n`);

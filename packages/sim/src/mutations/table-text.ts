@@ -46,7 +46,12 @@ function cell(text: string): string {
 }
 
 /** The page of the manual. */
-export function pageOf(all: readonly Row[], settled: readonly Mutation[], total: number): string {
+export function pageOf(
+  all: readonly Row[],
+  settled: readonly Mutation[],
+  total: number,
+  origin: string,
+): string {
   const rows = all.filter((row) => row.mutation.settled === undefined);
   const lines = [
     "| guard | the rule | where | caught by | seeds | generator |",
@@ -72,7 +77,7 @@ export function pageOf(all: readonly Row[], settled: readonly Mutation[], total:
     untried === 0
       ? ""
       : ` ${untried} more are listed and not yet run to their end: \`npm run sim:mutations -- --missing\` goes on with them.`;
-  const summary = `${rows.length} guards were removed, ${caught} of them are missed.${rest}\n\n`;
+  const summary = `${origin}: ${rows.length} guards were removed, ${caught} of them are missed.${rest}\n\n`;
   const notes = rows
     .filter((row) => row.mutation.note !== undefined)
     .map((row) => `- \`${row.mutation.name}\`: ${row.mutation.note}`);
