@@ -336,7 +336,7 @@ export const SERIES: readonly Series[] = [
       { value: "leases_cpu_percent", statistic: "max", reach: null },
       { value: "runs_per_s", statistic: "max", reach: null },
       { value: "bare_wake_us", statistic: "max", reach: null },
-      { value: "pss_mb", statistic: "max", reach: null },
+      { value: "pss_mb", statistic: "max", reach: 145 },
       { value: "packets_per_s", statistic: "max", reach: null },
       { value: "bytes_per_s", statistic: "max", reach: null },
     ],

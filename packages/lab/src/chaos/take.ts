@@ -141,7 +141,11 @@ export function keepEvidence(
   for (const host of record.hosts) {
     const from = hostDir(record, host.id);
     const state = host.init === null ? join(from, "state") : `/proc/${host.init.pid}/root/var/lib/quorate`;
-    const sources = { "host.log": join(from, "log/host.log"), guests: join(from, "log/guests"), log: join(state, "log") };
+    const sources = {
+      "host.log": join(from, "log/host.log"),
+      guests: join(from, "log/guests"),
+      log: join(state, "log"),
+    };
     for (const [name, source] of Object.entries(sources)) {
       try {
         cpSync(source, join(folder, host.name, name), { recursive: true });
