@@ -1,4 +1,4 @@
-/** How many hosts may die, whichever they are, before a machine stays down. */
+/** How many hosts may die, whichever they are, before a VM stays down. */
 import { NodeIdSchema, type NodeId, ReasonSchema, VmIdSchema } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { z } from "zod";

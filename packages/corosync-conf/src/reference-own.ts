@@ -163,7 +163,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     use: "honoured",
     default: "30000",
     meaning:
-      "How long a machine waits with its memory for a storage that does not answer its host before it is started on one that the storage answers.",
+      "How long a VM waits with its memory for a storage that does not answer its host before it is started on one that the storage answers.",
     formula:
       "Counted from when the host has noticed it, which takes 1 to 7 s. The default is what a switch port takes to forward again by the spanning tree protocol; the minimum is when every host has noticed a storage that is gone for all.",
     tradeOff:
