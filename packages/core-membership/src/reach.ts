@@ -1,4 +1,4 @@
-import type { Network, NodeId, Reason } from "@quorate/contracts";
+import { memoized, type Network, type NodeId, type Reason } from "@quorate/contracts";
 import type { Observation, Observed } from "./heartbeat.ts";
 import { silenceSince } from "./judge.ts";
 import type { MembershipEffect, Outcome } from "./outcome.ts";
@@ -119,7 +119,7 @@ function ownHearing(state: MembershipState, own: Observed, nowUs: number): Witne
       ? (links.find(({ ring }) => ring === own.ring)?.heard ?? null)
       : (probes.find(({ device }) => device === own.device)?.heard ?? null);
   return (node) => {
-    const peer = state.peers.find((each) => each.node === node);
+    const peer = entryOf(state.peers, node);
     const instant = peer === undefined ? null : heardOf(peer);
     return instant !== null && silenceSince(instant, nowUs, state) <= limitUs;
   };
@@ -139,10 +139,21 @@ function hearingOf(
   return (node) => {
     const said =
       "ring" in theirs
-        ? peer.hears.find((each) => each.node === node)?.links.find(({ ring }) => ring === theirs.ring)
-        : theirs.hears.find((each) => each.node === node);
+        ? entryOf(peer.hears, node)?.links.find(({ ring }) => ring === theirs.ring)
+        : entryOf(theirs.hears, node);
     return said !== undefined && said.ageUs + saidUs <= limitUs;
   };
+}
+
+/** Longer lists get an index: where a network has fallen apart, everybody is looked up in everybody's. */
+const SHORT_LIST = 8;
+const placesIn = memoized(
+  (list: readonly { node: NodeId }[]) => new Map(list.map(({ node }, place) => [node, place])),
+);
+
+function entryOf<Entry extends { node: NodeId }>(list: readonly Entry[], node: NodeId): Entry | undefined {
+  if (list.length <= SHORT_LIST) return list.find((each) => each.node === node);
+  return list[placesIn(list).get(node) ?? -1];
 }
 
 function hearEachOther(one: Witness, other: Witness): boolean {

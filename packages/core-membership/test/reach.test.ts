@@ -2,8 +2,8 @@ import { describe, expect, it } from "vitest";
 import { configOf, PROBES, T, World } from "./world.ts";
 
 /** Ring 0 or none runs over the interface of the cluster address; another joins the hosts whatever happens there. */
-function settled(way: number, silent: readonly number[] = []): World {
-  const world = new World([1, 2, 3], way === PROBES ? [0] : [0, 1], true);
+function settled(way: number, silent: readonly number[] = [], nodes = [1, 2, 3]): World {
+  const world = new World(nodes, way === PROBES ? [0] : [0, 1], true);
   const device = "vmbr0";
   for (const node of world.nodes) {
     const observed = way === PROBES ? { device, address: `fe80::${node}` } : { device, ring: way };
@@ -41,6 +41,14 @@ describe.each([
         unknown: [],
       });
     expect(world.effectsOf(1, "reach-changed")).toEqual([]);
+  });
+
+  it("parts one host of twelve", () => {
+    const others = [1, 2, 3, 4, 5, 6, 8, 9, 10, 11, 12];
+    const world = settled(way, [], others.toSpliced(6, 0, 7));
+    cutPort(world, 7, ["in"]);
+    world.run(1.5 * T);
+    for (const node of world.nodes) expect(networkOf(world, node).sides).toEqual([others, [7]]);
   });
 
   it.each([{ ways: ["in", "out"] }, { ways: ["in"] }, { ways: ["out"] }] as const)(

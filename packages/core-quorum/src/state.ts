@@ -140,7 +140,7 @@ export type QuorumState = {
   /** Ballots go out at the double pace until then. */
   restlessUntilUs: number;
   lastBallot: Ballot | null;
-  /** What the actuator was told last, and whether it has been started anew since. */
+  /** What the actuator was told last, and whether it may not know that. */
   lastGrant: GrantMessage | null;
   isGrantLost: boolean;
   /** Of the judgement that was published last; null: it is to be said again. */
