@@ -62,7 +62,7 @@ export class InputRecorder<State, Input> {
 
   /**
    * Takes `step`, which applies `input` to `state`, and answers what it answers; an error is recorded and thrown on.
-   * Recording itself never throws: what cannot be recorded ends the recording, and `dump` says so.
+   * Recording itself never throws: `dump` says what could not be recorded.
    */
   run<Result extends { state: State }>(state: State, input: Input, step: () => Result): Result {
     if (this.#failure !== null) return step();

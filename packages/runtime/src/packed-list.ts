@@ -2,6 +2,8 @@ import { deserialize, serialize } from "node:v8";
 
 /** Few enough to be packed before the garbage collector takes them for long-lived. */
 const BATCH = 8;
+/** After a larger batch each item is packed alone: whoever pushes waits for it. */
+const LARGE_BYTES = 32_000;
 
 /**
  * A list of plain data that is kept as bytes, outside of V8's heap. What lives there for a minute is copied twice by the
@@ -12,6 +14,8 @@ export class PackedList<Item> {
   /** Where each batch ends in it. */
   #ends: number[] = [];
   #loose: Item[] = [];
+  #length = 0;
+  #batch = 1;
 
   /** Of `bytes` only what is written to takes memory. The list grows beyond them if it must. */
   constructor(bytes: number) {
@@ -19,7 +23,7 @@ export class PackedList<Item> {
   }
 
   get length(): number {
-    return this.#ends.length * BATCH + this.#loose.length;
+    return this.#length;
   }
 
   /** Without the newest few. */
@@ -29,8 +33,10 @@ export class PackedList<Item> {
 
   /** Throws when this item, or one of the few before it, is no plain data. */
   push(item: Item): void {
-    if (this.#loose.push(item) < BATCH) return;
+    this.#length += 1;
+    if (this.#loose.push(item) < this.#batch) return;
     const batch = serialize(this.#loose.splice(0));
+    this.#batch = batch.length > LARGE_BYTES ? 1 : Math.min(BATCH, 2 * this.#batch);
     const end = this.bytes + batch.length;
     if (end > this.#memory.length) this.#memory = Buffer.concat([this.#memory], end);
     batch.copy(this.#memory, this.bytes);
@@ -41,6 +47,7 @@ export class PackedList<Item> {
   clear(): void {
     this.#ends = [];
     this.#loose = [];
+    this.#length = 0;
   }
 
   /** The items of now, whatever becomes of the list. They are unpacked as they are read. */

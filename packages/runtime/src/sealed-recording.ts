@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { QUORATE_VERSION } from "./version.ts";
 
-/** The form of a recording's lines. A recording of another one is refused. */
-export const RECORDING_FORMAT = 2;
+/** The form of a recording's lines, and of the cores' states in them. A recording of another one is refused. */
+export const RECORDING_FORMAT = 3;
 
 export interface RecordingOrigin {
   cluster: string;

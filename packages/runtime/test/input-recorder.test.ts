@@ -110,8 +110,15 @@ describe("the recorder", () => {
     expect(recorder.steps).toBeLessThan(2 * (100 + 8));
   });
 
+  it("keeps that bound with steps that are large", () => {
+    const recorder = new InputRecorder<object, string>(SOURCE, { bytes: 100_000 });
+    const state = {};
+    for (let step = 0; step < 100; step++) recorder.run(state, "x".repeat(50_000), () => ({ state }));
+    expect(recorder.steps).toBe(4);
+  });
+
   it.each([Buffer.from("secret"), () => 1])(
-    "ends when %s cannot be recorded, and does no harm",
+    "says when %s cannot be recorded, and does no harm",
     async (odd) => {
       const recorder = new InputRecorder<object, unknown>(SOURCE);
       const state = {};
