@@ -149,8 +149,8 @@ export function clearTrouble<Step extends Named>(
 }
 
 /** Troubles are asked for a dozen times in a turn. Mostly there are none, and to put a name together costs most. */
-function isEmpty(record: object): boolean {
-  for (const _key in record) return false;
+function isEmpty(record: Record<string, unknown>): boolean {
+  for (const key in record) if (record[key] !== undefined) return false;
   return true;
 }
 
