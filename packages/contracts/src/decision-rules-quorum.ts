@@ -297,7 +297,7 @@ export const QUORUM_DECISIONS = {
   CPU_SHORT: {
     weight: "important",
     headline: 63,
-    rule: "A master that waited for a CPU for 0.15 of a token (and 0.1 s) eight times in 10 s, or for half a token three times in a minute, hands over before a longer wait costs it the lease.",
+    rule: "A master that waited for a CPU for 0.15 of a token (and 0.1 s) eight times in 10 s, or for half a token three times in a minute, hands over before a longer wait costs it the lease. So does one whose gate was renewed too late, and closed, three times in 10 s.",
     otherwise:
       "If the host had had more CPU time, or no other host had been healthy, the role would have stayed where it was.",
   },

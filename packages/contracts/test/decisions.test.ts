@@ -35,6 +35,8 @@ const NO_DECISIONS: Record<string, string[]> = {
     "NOT_COMMITTED",
     // The word of an actuator, which the rehearsal plays.
     "OK",
+    // An actuator's too, which is looked for.
+    "GATE_LATE",
   ],
   // What a host reports of a machine that ended (the decision itself is VM_ENDED), and errors that are looked for.
   "failover-actuator": [

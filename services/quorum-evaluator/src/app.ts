@@ -155,7 +155,10 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
 
   bus.subscribeLocal("heard", (message) => loop.heard(message));
   bus.subscribeLocal("peers", (message) => loop.peers(message));
-  bus.subscribeLocal("report", (message) => loop.report(message));
+  bus.subscribeLocal("report", (message) => {
+    loop.report(message);
+    cpuWaits.noteReport(message, monotonicUs());
+  });
   bus.subscribeLocal("stored", (message) => loop.stored(message));
   loop.start();
   const tokenMs = () => loop.snapshot.durable.voters.tokenMs;

@@ -1,3 +1,4 @@
+import type { ReportMessage } from "@quorate/contracts";
 import type { HostTrouble } from "@quorate/core-quorum";
 
 /**
@@ -11,10 +12,26 @@ const TOO_OFTEN = [
   { tokens: 0.5, times: 3, withinUs: KEPT_US },
 ];
 
+/** Many waits, each too short to count, let the gate run out under a lease that holds: the role would stay for ever. */
+const LAPSES = { times: 3, withinUs: 10_000_000, lateBeforeUs: 2_000_000 };
+
 /** Counts how often the host let this process wait for a CPU for so long that leases are in danger. Pure. */
 export class CpuWaits {
   #waits: { atUs: number; forUs: number }[] = [];
   #shortAtUs = Number.NEGATIVE_INFINITY;
+  #lapsesUs: number[] = [];
+  #lateAtUs = Number.NEGATIVE_INFINITY;
+  #wasOpen = false;
+
+  /** A gate that shuts counts when a renewal has just come too late. */
+  noteReport({ gate, problems }: Pick<ReportMessage, "gate" | "problems">, nowUs: number): void {
+    if (problems.some(({ code }) => code === "GATE_LATE")) this.#lateAtUs = nowUs;
+    const hasLapsed = this.#wasOpen && gate !== "open" && nowUs - this.#lateAtUs < LAPSES.lateBeforeUs;
+    this.#wasOpen = gate === "open";
+    if (!hasLapsed) return;
+    this.#lapsesUs = [...this.#lapsesUs.filter((atUs) => nowUs - atUs < LAPSES.withinUs), nowUs];
+    if (this.#lapsesUs.length >= LAPSES.times) this.#shortAtUs = nowUs;
+  }
 
   note(forUs: number, nowUs: number): void {
     this.#waits.push({ atUs: nowUs, forUs });

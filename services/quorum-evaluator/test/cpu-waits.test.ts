@@ -36,3 +36,17 @@ it("tells of waits that are too short to cost a lease, when eight come within te
   expect(waits.trouble(atUs(73), TOKEN_US)).not.toBeNull();
   expect(waits.trouble(atUs(74), TOKEN_US)).toBeNull();
 });
+
+it("tells of a gate that ran out three times in ten seconds, if renewals had come too late", () => {
+  const after = (seconds: number[], code: string) => {
+    const waits = new CpuWaits();
+    for (const at of seconds) {
+      waits.noteReport({ gate: "open", problems: [{ code, message: "" }] }, atUs(at));
+      for (const later of [0.3, 0.4]) waits.noteReport({ gate: "shut", problems: [] }, atUs(at + later));
+    }
+    return waits.trouble(atUs(20), TOKEN_US)?.code;
+  };
+  expect(after([1, 4, 8], "GATE_LATE")).toBe("CPU_SHORT");
+  expect(after([1, 4, 12], "GATE_LATE")).toBeUndefined();
+  expect(after([1, 4, 8], "TABLES_LOST")).toBeUndefined();
+});

@@ -26,6 +26,8 @@ export function limitCpu(name: string, pids: readonly number[], { runUs, periodU
     writeFileSync(join(group, "cpu.cfs_period_us"), String(periodUs));
     writeFileSync(join(group, "cpu.cfs_quota_us"), String(runUs));
   }
+  // As much weight as our processes have by their niceness: on a busy machine the group would get less than its quota.
+  writeFileSync(join(group, isUnified() ? "cpu.weight" : "cpu.shares"), isUnified() ? "1000" : "10240");
   for (const pid of pids) move(pid, group);
   return () => {
     const held = readFileSync(join(group, "cgroup.procs"), "utf8").split("\n").filter(Boolean);
