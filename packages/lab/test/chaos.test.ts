@@ -58,6 +58,8 @@ describe("a failover", () => {
     expect(failoversOf(runs(4, 4, 4))).toBe(0);
     expect(failoversOf(runs(4, 4, 2, 2))).toBe(1);
     expect(failoversOf(runs(4, 2, 4))).toBe(2);
+    const second = runs(4, 2).map((run) => ({ ...run, vip: "fd51:223::100" }));
+    expect(failoversOf([...runs(4, 2), ...second])).toBe(1);
   });
 
   it("is spurious when the fault does not excuse it", () => {

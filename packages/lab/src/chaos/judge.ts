@@ -6,16 +6,16 @@ import type { ChaosSample, Excuse, Fault, Reach } from "./fault.ts";
 
 type HolderRun = { host: number; vip: string; fromMs: number; toMs: number };
 
-/** How often the cluster address came to answer from another host than before. */
+/** How often the cluster address came to answer from another host than before; of several, the one that did most often. */
 export function failoversOf(holders: readonly HolderRun[]): number {
   const last = new Map<string, number>();
-  let count = 0;
+  const counts = new Map<string, number>();
   for (const { host, vip } of holders) {
     const before = last.get(vip);
-    if (before !== undefined && before !== host) count += 1;
+    if (before !== undefined && before !== host) counts.set(vip, (counts.get(vip) ?? 0) + 1);
     last.set(vip, host);
   }
-  return count;
+  return Math.max(0, ...counts.values());
 }
 
 /**
