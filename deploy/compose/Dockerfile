@@ -25,8 +25,10 @@ RUN ln -s /opt/quorate/packages/cli/bin/quorate /usr/local/bin/quorate \
  && ln -s quorate /usr/local/bin/corolistener \
  && ln -s quorate /usr/local/bin/corosync-quorumtool \
  && ln -s /opt/quorate/node /usr/local/bin/node
+# Where the health check in the compose.yaml of version 998cd12 looks for Node.
+RUN mkdir -p /opt/quorate/.toolchain/node_modules/.bin && ln -s /opt/quorate/node /opt/quorate/.toolchain/node_modules/.bin/
 COPY deploy/compose/healthy.mjs /opt/quorate/
-# Commands that need the package and systemd say so.
+# Commands that need the package and systemd say so, and a libvirt that is out of sight does not count as absent.
 ENV QUORATE_IN_CONTAINER=1
 ENTRYPOINT ["quorate"]
 CMD ["node", "run"]

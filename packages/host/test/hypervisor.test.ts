@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, vi } from "vitest";
 import {
   createRealHypervisor,
   machineNumber,
@@ -296,7 +296,9 @@ describe("a host that is being shut down", () => {
 });
 
 describe("libvirt", () => {
-  it("is absent only while its folder in /run is missing or empty", async ({ onTestFinished }) => {
+  it("is absent only while its folder in /run is empty, or missing on the host itself", async ({
+    onTestFinished,
+  }) => {
     const run = mkdtempSync(join(tmpdir(), "quorate-run-"));
     onTestFinished(() => rmSync(run, { recursive: true }));
     const statusFolder = join(run, "libvirt/qemu");
@@ -304,6 +306,9 @@ describe("libvirt", () => {
       createRealHypervisor({ nowUs: () => 0 }, { uri, statusFolder }).isAbsent();
     expect(await isAbsent()).toBe(true);
     expect(await isAbsent("qemu:///system?socket=/run/other")).toBe(false);
+    vi.stubEnv("QUORATE_IN_CONTAINER", "1");
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(await isAbsent()).toBe(false);
     mkdirSync(join(run, "libvirt"));
     expect(await isAbsent()).toBe(true);
     mkdirSync(statusFolder);

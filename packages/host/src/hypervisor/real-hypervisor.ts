@@ -85,7 +85,9 @@ class RealHypervisor implements Hypervisor {
     if (this.#uri !== SYSTEM_URI) return false;
     return await readdir(dirname(this.#statusFolder)).then(
       (names) => names.length === 0,
-      (error: NodeJS.ErrnoException) => error.code === "ENOENT",
+      // A container that was not given the folder knows nothing of its host.
+      (error: NodeJS.ErrnoException) =>
+        error.code === "ENOENT" && process.env["QUORATE_IN_CONTAINER"] === undefined,
     );
   }
 
