@@ -123,7 +123,8 @@ export function nodePrograms(places: NodePlaces): Program[] {
       ],
       environment: {
         NODE_COMPILE_CACHE: join(stateDir, "compile-cache"),
-        UV_THREADPOOL_SIZE: "2",
+        // A disk that hangs holds one thread for the log and one for a record.
+        UV_THREADPOOL_SIZE: "3",
         ...SMALL_HEAPS,
       },
       urgent: !UNHURRIED.includes(service),
