@@ -35,6 +35,7 @@ export class Desk {
   fences: Judgement["fences"] = [];
   members: NodeId[] = [1, 2, 3];
   disarmed = false;
+  unwell: NonNullable<Judgement["unwell"]> = [];
   term = 2;
   #sequence = 0;
   #view = 1;
@@ -87,6 +88,7 @@ export class Desk {
         members: this.members,
         fences: this.fences,
         disarmed: this.disarmed,
+        unwell: this.unwell,
       },
     });
   }

@@ -115,6 +115,17 @@ describe("the host", () => {
     expect(bench.reports.at(-1)?.records).toMatchObject([{ vm: "a", returns: true }]);
   });
 
+  it("does not wait for ever for a disk that hangs", () => {
+    const bench = running();
+    bench.held.add("save-records");
+    for (let second = 0; second < 22; second += 1) {
+      leave(bench);
+      bench.run(1_000_000);
+    }
+    const relocator = createRelocatorState(relocatorConfig(1, 0));
+    expect(departureOf(bench.state, relocator, { nodes: [], quorumVotes: 0 }, bench.nowUs).mayGo).toBe(true);
+  });
+
   it("says nothing of the kind while another machine still moves: if it dies then, nobody is to wait", () => {
     const other = { ...recordAt(OURS), vm: "b" };
     const bench = new Bench([recordAt(OURS), other], 2);

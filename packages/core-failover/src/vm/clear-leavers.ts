@@ -55,9 +55,13 @@ export function clearLeavers(turn: RelocatorTurn): void {
 }
 
 function noteLeavers(turn: RelocatorTurn): void {
-  const known = turn.reign.leavers;
+  const { reign, nowUs } = turn;
+  const since = (nodes: NodeId[], known: Record<NodeId, number>) =>
+    Object.fromEntries(nodes.map((node) => [node, known[node] ?? nowUs]));
   const leaving = turn.nodes.filter((node) => isLeaving(turn, node));
-  turn.reign.leavers = Object.fromEntries(leaving.map((node) => [node, known[node] ?? turn.nowUs]));
+  const diskless = turn.nodes.filter((node) => lacksDisk(turn, node));
+  reign.leavers = since(leaving, reign.leavers);
+  reign.diskless = since(diskless, reign.diskless);
 }
 
 /** Whether a host that stays may still turn out to have room. */
@@ -67,8 +71,11 @@ function mayStillBeTaken(turn: RelocatorTurn, owner: NodeId, entry: Entry, recor
   if (staying.length === 0) return false;
   const isPassing = staying.some((node) => cannotJustNow(turn, node, entry, record));
   const patienceUs = isPassing ? STOP_PATIENCE_US : 0;
-  const endUs =
-    (reign.leavers[owner] ?? nowUs) + Math.max(patienceUs, PATIENCE_TOKENS * state.config.tokenUs);
+  const sinceUs = Math.max(
+    reign.leavers[owner] ?? nowUs,
+    ...staying.map((node) => reign.diskless[node] ?? 0),
+  );
+  const endUs = sinceUs + Math.max(patienceUs, PATIENCE_TOKENS * state.config.tokenUs);
   wakeAt(turn, endUs);
   return nowUs < endUs || staying.some((node) => !answered(turn, node));
 }
@@ -89,7 +96,13 @@ function whyNotLive(
   if (newest.record.storage === "local") return "its disk is on that host only";
   if (newest.record.move === "restart" && entry.owner !== null && isBackSoon(turn, entry.owner))
     return "it is set to restart when it moves";
-  if (lacksDisk(turn, entry.owner)) return "the disk of that host takes no writes";
+  const disklessSinceUs = entry.owner === null ? undefined : turn.reign.diskless[entry.owner];
+  if (disklessSinceUs !== undefined) {
+    // One slow write, as an upgrade brings them, is not worth a machine's memory.
+    const endUs = disklessSinceUs + STOP_PATIENCE_US;
+    wakeAt(turn, endUs);
+    return turn.nowUs < endUs ? null : "the disk of that host takes no writes";
+  }
   if (entry.moveBroken) return turn.reign.refusals[vm]?.why ?? "its live move failed";
   if (turn.state.blocked[vm]?.code === "VM_MOVE_WAITS" || targetOf(turn, entry, newest) !== null) return null;
   if (entry.owner !== null && mayStillBeTaken(turn, entry.owner, entry, newest.record)) return null;

@@ -1,4 +1,5 @@
 import type { ClusterConfig, NodeId } from "@quorate/contracts";
+import { STOP_PATIENCE_US } from "./review.ts";
 import { isLeftBehind, isStillHere, staysBehind } from "./host-leaving.ts";
 import { samePlacement, type VmFacts, type VmHostState } from "./host-state.ts";
 import type { RelocatorState } from "./relocator-state.ts";
@@ -32,7 +33,7 @@ export function departureOf(
   const { leaving, config } = host;
   const here = sortedKeys(host.vms).flatMap((vm) => {
     const facts = host.vms[vm];
-    return facts !== undefined && isStillHere(facts) && !mayStay(host, facts) ? [facts] : [];
+    return facts !== undefined && isStillHere(facts) && !mayStay(host, facts, nowUs) ? [facts] : [];
   });
   const left = here.map((facts) => ({ vm: facts.vm, now: fateOf(host, facts) }));
   for (const vm of sortedKeys(host.vms)) {
@@ -57,9 +58,10 @@ export function departureOf(
   return { left, waits, mayGo: false };
 }
 
-/** Once the others know that this node comes back to it; a disk that refuses holds up nobody. */
-function mayStay(host: VmHostState, facts: VmFacts): boolean {
-  const isRefused = host.troubles["records/save-records"] !== undefined;
+/** Once the others know that this node comes back to it; a disk that refuses or hangs holds up nobody. */
+function mayStay(host: VmHostState, facts: VmFacts, nowUs: number): boolean {
+  const hangs = nowUs - (host.flights["records"]?.startedAtUs ?? nowUs) > STOP_PATIENCE_US;
+  const isRefused = hangs || host.troubles["records/save-records"] !== undefined;
   // That it was shut down cannot be written: it starts elsewhere only when this node has gone and is fenced.
   if (isRefused && facts.copy === null && facts.record?.released?.to === null) return true;
   if (!staysBehind(host, facts)) return false;

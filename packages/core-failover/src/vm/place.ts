@@ -144,9 +144,10 @@ export function planVmOf(
     prio: record.prio,
     at: null,
     only: only.length === nodes.length ? null : only,
+    unwell: (turn.judgement.unwell ?? []).map(({ node }) => node),
     avoid:
       entry.leavingFor === null
-        ? [...entry.tries, ...entry.refusedBy, ...(turn.judgement.unwell ?? []).map(({ node }) => node)]
+        ? [...entry.tries, ...entry.refusedBy]
         : nodes.filter((node) => node !== entry.leavingFor),
   };
 }

@@ -19,6 +19,8 @@ export interface PlanVm {
   only: readonly NodeId[] | null;
   /** Where it should not go if there is another place (it failed there lately). */
   avoid: readonly NodeId[];
+  /** Hosts that come after the healthy ones, and before those to avoid. */
+  unwell?: readonly NodeId[];
 }
 
 export interface PlanPolicy {
@@ -175,7 +177,9 @@ class Room {
       .filter((load) => this.#objection(vm, load) === null)
       .map((load) => ({
         node: load.node.node,
-        avoided: vm.avoid.includes(load.node.node) ? 1 : 0,
+        avoided:
+          (vm.avoid.includes(load.node.node) ? 2 : 0) +
+          (vm.unwell?.includes(load.node.node) === true ? 1 : 0),
         share: this.#share(load, vm),
       }))
       .sort(

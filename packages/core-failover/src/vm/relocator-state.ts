@@ -133,6 +133,8 @@ export interface Reign {
   proofs: Record<NodeId, OffProof>;
   /** Hosts that are being stopped, since this master knows it. */
   leavers: Record<NodeId, number>;
+  /** Hosts whose disk takes no writes, and since when. */
+  diskless: Record<NodeId, number>;
   attempts: Record<NodeId, OffAttempt>;
   replica: "asked" | "here" | "none";
   /** The first placing of this mastership is over; its marker is written. */

@@ -221,6 +221,7 @@ function reignOf(
     refusals: {},
     proofs: {},
     leavers: {},
+    diskless: {},
     attempts: {},
     // With its marker there, this is a restart: what the last life took in is asked again, not waited for.
     replica: state.marker ? "none" : "asked",

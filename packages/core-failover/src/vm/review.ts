@@ -97,7 +97,9 @@ function comeToNothing(turn: RelocatorTurn, entry: Entry, why: string, hasRun = 
   const record = newestRecord(turn, vm)?.record;
   if (record?.wanted !== "running") return;
   entry.failures += 1;
-  const others = turn.judgement.members.filter((node) => !entry.tries.includes(node) && node !== owner);
+  const others = candidateNodes(turn).filter(
+    ({ node, memoryMib }) => memoryMib > 0 && !entry.tries.includes(node) && node !== owner,
+  );
   // The first time it goes on where it was; when that does not last, elsewhere.
   const stays = hasRun && entry.failures === 1;
   if (stays) entry.tries = turn.nodes.filter((node) => node !== owner);
