@@ -19,13 +19,31 @@ export interface Program {
 /** Nobody's lease waits for a stored document or for the journal. */
 const UNHURRIED: readonly ServiceName[] = ["config-distributor", "journal"];
 
-/**
- * No machine code, and bytecode only of what has run lately: 10 MB less, and a tenth more time. There is no WebAssembly then,
- * and so no fetch().
- */
-const LITTLE_CODE = ["--lite-mode", "--bytecode-old-age=1"];
-/** What a failover needs was compiled in a rehearsal, and stays so. Of V8's three compilers one is worth its memory. */
-const READY_CODE = ["--no-flush-bytecode", "--no-sparkplug", "--max-opt=2"];
+/** V8's flags for every service. ADR 45 has what they save and cost. */
+const SMALL_NURSERY = [
+  // Little is kept alive: this saves 20 MB in every process.
+  "--max-semi-space-size=1",
+  // For so small a heap, other threads and turns of its own cost the collector more than they save.
+  "--single-threaded-gc",
+  "--no-minor-gc-task",
+];
+
+const UNHURRIED_FLAGS = [
+  // No machine code: 10 MB less, and a tenth more time. There is no WebAssembly then, and so no fetch().
+  "--lite-mode",
+  "--memory-saver-mode",
+  "--incremental-marking-soft-trigger=30",
+];
+
+const URGENT_FLAGS = [
+  // What a failover needs was compiled in a rehearsal, and stays so.
+  "--no-flush-bytecode",
+  // Of V8's three compilers only the middle one.
+  "--no-sparkplug",
+  "--max-opt=2",
+  // Or garbage piles up among the old objects until it is as much as what lives.
+  "--incremental-marking-soft-trigger=10",
+];
 
 /** For malloc, in the environment of our processes. `deploy/setup/launch` says the same to the supervisor. */
 export const SMALL_HEAPS = {
@@ -105,14 +123,8 @@ export function nodePrograms(places: NodePlaces): Program[] {
       command: process.execPath,
       args: [
         "--disable-warning=ExperimentalWarning",
-        // Little is kept alive: a small nursery saves 20 MB in every process.
-        "--max-semi-space-size=1",
-        // Or V8 lets 15 MB of garbage pile up among the old objects, and keeps the pages afterwards.
-        "--memory-saver-mode",
-        "--incremental-marking-soft-trigger=15",
-        // For so small a heap, waking other threads costs more than they save.
-        "--single-threaded-gc",
-        ...(UNHURRIED.includes(service) ? LITTLE_CODE : READY_CODE),
+        ...SMALL_NURSERY,
+        ...(UNHURRIED.includes(service) ? UNHURRIED_FLAGS : URGENT_FLAGS),
         entry,
         "--node-id",
         String(nodeId),
