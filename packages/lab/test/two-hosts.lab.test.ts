@@ -24,22 +24,6 @@ function twoHosts(plan: LabPlan): LabPlan {
   return { ...plan, hosts };
 }
 
-/** Who leads when both are there and each has all that was decided. */
-async function pair(): Promise<{ master: number; other: number }> {
-  const { leader } = await product.until(
-    HOSTS[0],
-    ({ leader: seen, votes }) => seen !== null && votes?.present === 2,
-  );
-  const master = leader ?? 0;
-  const other = HOSTS.find((id) => id !== master) ?? 0;
-  const { configuration } = await product.until(master, (status) => status.configuration.committed);
-  await product.until(
-    other,
-    ({ role, configuration: own }) => role === "slave" && own.digest === configuration.digest,
-  );
-  return { master, other };
-}
-
 describe("two hosts with power devices, and no third vote", { timeout: 2 * LIMIT_MS }, () => {
   beforeAll(async () => {
     const topology = { ...DEFAULT_TOPOLOGY, transport: "udpu" } as const;
@@ -51,7 +35,8 @@ describe("two hosts with power devices, and no third vote", { timeout: 2 * LIMIT
   });
 
   it("one takes over when it has had the other one's power cut, and neither without that", async () => {
-    const { master, other } = await pair();
+    const { master, slaves } = await product.whole();
+    const [other = 0] = slaves;
     const observer = await product.observer();
     const window = observer.observe();
     // The master would have gone first: nobody answers it.
