@@ -31,6 +31,11 @@ const MachineLineSchema = z
       .describe(
         "It was started under its host's watchdog of so many seconds, which fences it too, later; null: it was not.",
       ),
+    unprotected: z
+      .boolean()
+      .describe(
+        "It is to run on without Quorate (`quorate vm unprotect`), so it is neither moved nor started elsewhere.",
+      ),
     movingTo: NodeIdSchema.nullable(),
     troubles: texts.describe(
       "What is wrong with it where it is: its storage that does not answer that node, a resume that does not last.",

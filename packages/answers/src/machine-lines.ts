@@ -52,6 +52,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
         // Lost, it promises nothing.
         watchdogS:
           record.watchdogUs === undefined || copy?.unguarded === true ? null : record.watchdogUs / 1_000_000,
+        unprotected: record.unprotected !== undefined,
         movingTo: entry?.movingTo ?? null,
         troubles: [...pastUs(strangers, record), ...troublesOf(reports, node, record, copy)],
         blocked: reasons.get(vm)?.reason.message ?? null,
@@ -129,10 +130,17 @@ function troublesOf(
 
 function stateOf(copy: CopyReport | undefined): string {
   if (copy === undefined) return "stopped";
-  return copy.state === "running" && !copy.confirmed ? "running, cut off" : copy.state;
+  const isCutOff = copy.state === "running" && !copy.confirmed && copy.unprotected !== true;
+  return isCutOff ? "running, cut off" : copy.state;
 }
 
-function obstaclesOf(named: readonly string[], { gated, started }: VmRecord): string[] {
+function obstaclesOf(named: readonly string[], record: VmRecord): string[] {
+  const { vm, unprotected } = record;
+  const ordered = `it is unprotected, and runs on without Quorate (to end that: quorate vm protect ${vm})`;
+  return [...(unprotected === undefined ? [] : [ordered]), ...ungatedOf(named, record)];
+}
+
+function ungatedOf(named: readonly string[], { gated, started }: VmRecord): string[] {
   if (named.length > 0) return [...new Set(named)];
   if (!gated) return ["Quorate cannot cut off all of its disks and networks"];
   return started?.gated === false ? ["Quorate cannot cut off all disks and networks that it has now"] : [];
@@ -153,7 +161,9 @@ const COLUMNS = [
 ];
 
 /** Said beforehand, not after the failure. */
-export function relocatable({ storage, snapshot, obstacles, hasDevice, watchdogS }: MachineLine): string {
+export function relocatable(line: MachineLine): string {
+  const { storage, snapshot, obstacles, hasDevice, watchdogS } = line;
+  if (line.unprotected) return "no: unprotected";
   if (snapshot !== null) return "no: snapshot";
   if (storage === "local") return "no: local disk";
   if (obstacles.length === 0) return "yes";
@@ -167,8 +177,8 @@ export function proofNeeded(line: MachineLine): string | null {
   if (storage === "local" || obstacles.length === 0) return null;
   const host = node ?? keeper;
   const silent = `when node ${host} is silent`;
-  if (hasDevice) return `${silent}, its power device switches it off first`;
-  if (watchdogS !== null)
+  if (hasDevice && !line.unprotected) return `${silent}, its power device switches it off first`;
+  if (watchdogS !== null && !line.unprotected)
     return `${silent}, it waits until the watchdog has certainly reset that host: a token and ${3 * (watchdogS + 1)} s`;
   return `${silent}, it waits until you switch that host off and confirm it: quorate node confirm-off ${host}`;
 }

@@ -20,6 +20,7 @@ function vm(name: string, given: Partial<MachineLine> = {}): MachineLine {
     elsewhere: [],
     hasDevice: false,
     watchdogS: null,
+    unprotected: false,
     movingTo: null,
     troubles: [],
     blocked: null,

@@ -101,6 +101,11 @@ export const VmRecordSchema = z.object({
    */
   watchdogUs: z.int().min(1).optional(),
   /**
+   * An operator wants what runs under this placement to run on without a lease (ADR 46), since this revision. `asked`: until all
+   * hosts have stored its mark; `open`: its gates have no end; `ending`: until they have one again.
+   */
+  unprotected: z.object({ revision: z.int().min(0), stage: z.enum(["asked", "open", "ending"]) }).optional(),
+  /**
    * The placement is over on the writer's host: nothing is left of it and nothing will be started under it. Written
    * before it is said. `to` is the placement that a live migration went to.
    */
@@ -108,8 +113,21 @@ export const VmRecordSchema = z.object({
 });
 export type VmRecord = z.infer<typeof VmRecordSchema>;
 
+/** On every host's disk: this machine may run on that node without a lease, until a newer record says otherwise. */
+export const UnprotectedMarkSchema = z.object({
+  vm: VmIdSchema,
+  node: NodeIdSchema,
+  placement: PlacementNameSchema,
+  revision: z.int().min(0),
+});
+export type UnprotectedMark = z.infer<typeof UnprotectedMarkSchema>;
+
 /** A host's inventory as it lies on its disk. */
-export const VmInventoryFileSchema = z.object({ records: z.array(VmRecordSchema) });
+export const VmInventoryFileSchema = z.object({
+  records: z.array(VmRecordSchema),
+  marks: z.array(UnprotectedMarkSchema).optional(),
+});
+export type VmInventory = z.infer<typeof VmInventoryFileSchema>;
 /** The number of the newest life of the process that keeps it. */
 export const VmLifeFileSchema = z.object({ incarnation: z.int().min(0) });
 /** The watchdog that this host armed and has not taken down. */
@@ -153,6 +171,8 @@ export const CopyReportSchema = z.object({
   stranded: z.boolean().optional(),
   /** It runs on behind closed gates while its host's node is away for a moment. */
   stays: z.boolean().optional(),
+  /** Its gates are open without an end. */
+  unprotected: z.boolean().optional(),
 });
 export type CopyReport = z.infer<typeof CopyReportSchema>;
 
@@ -179,6 +199,8 @@ export const VmReportSchema = z.object({
   /** Sorted by machine. */
   copies: z.array(CopyReportSchema),
   records: z.array(VmRecordSchema),
+  /** Those on its disk, sorted by machine. */
+  marks: z.array(UnprotectedMarkSchema).optional(),
   /** This life found its records damaged: a machine that it does not name it may have had all the same. */
   recordsLost: z.boolean().optional(),
   failures: z.array(CopyFailureSchema),
@@ -214,6 +236,8 @@ export const VmOrderSchema = z.discriminatedUnion("kind", [
     waitUs: z.int().min(0),
     /** No other host can take it: it stays behind if its own is being stopped only for a while. */
     stays: z.boolean().optional(),
+    /** Every host has stored the mark of the record's `unprotected`. */
+    marked: z.boolean().optional(),
   }),
   /** Yours, and must not run. */
   z.object({ kind: z.literal("stop"), vm: VmIdSchema, placement: PlacementNameSchema }),
@@ -257,6 +281,8 @@ export const VmStatementSchema = z.object({
    * version that does not care.
    */
   clears: z.boolean().optional(),
+  /** Marks that the host lacks, and those of its own that a newer record has ended. What is not named stays. */
+  marks: z.object({ add: z.array(UnprotectedMarkSchema), remove: z.array(UnprotectedMarkSchema) }).optional(),
   /** Sorted by machine, one for each at most. */
   orders: z.array(VmOrderSchema),
 });

@@ -233,6 +233,11 @@ export const REQUESTS = {
       }),
       answer: answer({}),
     })),
+    /** Whether a machine that runs on this node is to run on without a lease, or to need one again. */
+    "machine-protection": verb(() => ({
+      request: z.object({ vm: VmIdSchema, protected: z.boolean(), by: BY }),
+      answer: answer({}),
+    })),
     /** At the master: to which host a machine of libvirt's own would be moved live; nothing is done. */
     "machine-plan-arrival": verb(() => ({
       request: z.object({

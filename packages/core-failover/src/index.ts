@@ -19,6 +19,7 @@ export {
 } from "./step.ts";
 export { type Departure, departureOf } from "./vm/departure.ts";
 export { type VmHostInput, stepVmHost } from "./vm/host.ts";
+export { whyNotUnprotected } from "./vm/host-protection.ts";
 export type { RunningMachine } from "./vm/host-running.ts";
 export {
   type CopyEnd,
@@ -71,6 +72,7 @@ export {
   isGivenUp,
   type PlacementName,
   type VmId,
+  type VmInventory,
   type VmOrder,
   type VmRecord,
   type VmReport,

@@ -74,7 +74,7 @@ function machinesLoop(): MachinesLoop {
     ...{ node: 1, nodes: [1, 2, 3], tokenUs: 1_000_000, machines, blocked: [], devices: [] },
     ...{ devicesKey: "", watchdog: null },
   };
-  return new MachinesLoop({ settings, records: [], incarnation: 1, bootedAtUs: 0 }, world);
+  return new MachinesLoop({ settings, inventory: { records: [] }, incarnation: 1, bootedAtUs: 0 }, world);
 }
 
 beforeEach(() => {

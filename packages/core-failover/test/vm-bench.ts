@@ -54,7 +54,7 @@ export class Bench {
       watchdogUs,
       storagePatienceUs: 30_000_000,
     };
-    this.state = createVmHostState(config, records, incarnation, this.nowUs);
+    this.state = createVmHostState(config, { records }, incarnation, this.nowUs);
   }
 
   input(input: VmHostInput): void {

@@ -248,7 +248,7 @@ export class VmWorld {
       alive: false,
       pausedUntilUs: 0,
       inbox: [],
-      vms: createVmHostState(hostConfig(node, this.watchdogUs(node)), [], 0, 0),
+      vms: createVmHostState(hostConfig(node, this.watchdogUs(node)), { records: [] }, 0, 0),
       relocator: createRelocatorState(relocatorConfig(node, 0)),
       clean: null,
       pendingCopySteps: 0,
@@ -270,7 +270,7 @@ export class VmWorld {
     host.inbox = [];
     host.clean = null;
     const config = hostConfig(host.node, this.watchdogUs(host.node));
-    host.vms = createVmHostState(config, host.disk, host.incarnation, this.#clock(host));
+    host.vms = createVmHostState(config, { records: host.disk }, host.incarnation, this.#clock(host));
     host.relocator = createRelocatorState(relocatorConfig(host.node, this.#clock(host) - 500_000_000));
     this.#tellStorage(host);
     this.#vm(host, { kind: "tick" });

@@ -96,6 +96,26 @@ describe.each([
     expect(await passing()).toEqual([]);
   });
 
+  test("an endless opening outlasts the lease, a successor and a late answer, until a renewal gives it an end", async () => {
+    await withStorageListening();
+    const open = BOTH.map((each) => (each.vm === "alpha" ? { ...each, endless: true as const } : each));
+    const gate = await loaded();
+    await renewFor(gate, 1_000_000, open);
+    await gate.close();
+    await world.pass(1_000_000);
+    expect(await passing()).toEqual(ALPHA_ALL);
+    const successor = await loaded();
+    const { intact, open: found } = await successor.inspect();
+    expect([intact, found]).toMatchObject([true, [{ vm: "alpha", network: true, storage: true }]]);
+    expect(found[0]?.remainingUs).toBeGreaterThan(10 * 365 * 86_400_000_000);
+    const frozen = await loaded({ beforeCommit: () => world.pass(1_000_000) });
+    expect(await renewFor(frozen, 1_000_000, open)).toMatchObject({ refusal: "lease-passed" });
+    expect(await passing()).toEqual(ALPHA_ALL);
+    await renewFor(successor, 1_000_000);
+    await world.pass(1_000_000);
+    expect(await passing()).toEqual([]);
+  });
+
   test("shuts some and keeps others open, or shuts all; both are read back", async () => {
     await withStorageListening();
     const gate = await loaded();

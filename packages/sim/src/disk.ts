@@ -1,5 +1,5 @@
 import type { EvaluatorState, NodeId } from "@quorate/contracts";
-import type { FileName, FileState, GrantName, VmRecord } from "@quorate/core-failover";
+import type { FileName, FileState, GrantName, VmInventory, VmRecord } from "@quorate/core-failover";
 import type { StoredDocument } from "@quorate/core-config";
 import type { BootState } from "@quorate/core-quorum";
 import type { Random } from "./random.ts";
@@ -14,7 +14,7 @@ export class Disk {
   incarnation: number | null = null;
   document: StoredDocument;
   /** This host's inventory of machines, what it has of the others', and the lives of the process that keeps them. */
-  vmRecords: readonly VmRecord[] = [];
+  vmInventory: VmInventory = { records: [] };
   readonly vmReplica = new Map<NodeId, readonly VmRecord[]>();
   vmIncarnation = 0;
   isFull = false;

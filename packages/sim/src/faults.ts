@@ -136,6 +136,7 @@ export function applyFault(world: World, action: FaultAction): boolean {
       return onHost(world, action.node, (host) => world.operator.drain(host, action));
     case "vm-end":
     case "vm-pause":
+    case "vm-protection":
     case "vm-move":
     case "storage-gone":
     case "expect-started":

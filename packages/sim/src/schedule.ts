@@ -107,6 +107,8 @@ export type FaultKind =
   | { kind: "vm-end"; vm: string }
   /** Somebody pauses the guest without Quorate, for a backup say, and resumes it. */
   | { kind: "vm-pause"; vm: string; forUs: number }
+  /** Operator: a machine is to run on without a lease, or to need one again. */
+  | { kind: "vm-protection"; vm: string; protected: boolean }
   /** Operator: move a machine live. */
   | { kind: "vm-move"; vm: string; to: NodeRef }
   /** One host, or all of them, cannot reach the shared storage. `refuses`: it refuses new connections, and goes on with the others. */

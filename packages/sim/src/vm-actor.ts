@@ -61,7 +61,7 @@ export class VmActor {
     host.disk.vmIncarnation += 1;
     const start = {
       settings: this.settings(),
-      records: host.disk.vmRecords,
+      inventory: host.disk.vmInventory,
       incarnation: host.disk.vmIncarnation,
       bootedAtUs: host.bootedLocalUs,
     };

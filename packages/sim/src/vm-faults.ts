@@ -6,7 +6,7 @@ import type { World } from "./world.ts";
 
 type MachineFault = Extract<
   FaultAction,
-  { kind: "vm-end" | "vm-pause" | "vm-move" | "storage-gone" | "expect-started" }
+  { kind: "vm-end" | "vm-pause" | "vm-protection" | "vm-move" | "storage-gone" | "expect-started" }
 >;
 
 /** False in a world without machines, or when there was nothing to strike. */
@@ -29,6 +29,12 @@ export function applyMachineFault(
       // Whoever pauses it for a backup resumes it when the faults are over, at the latest.
       const forUs = Math.min(action.forUs, Math.max(0, world.faultsEndUs - world.nowUs));
       return [...world.hosts.values()].some((host) => host.up && pauseByOthers(world, host, vm, forUs));
+    }
+    case "vm-protection": {
+      const input = { kind: "protection", vm: action.vm, protected: action.protected, by: null } as const;
+      // Only its owner heeds it.
+      for (const host of world.hosts.values()) host.actuator.machinesMessage((actor) => actor.onHost(input));
+      return true;
     }
     case "vm-move": {
       const target = resolve(action.to);

@@ -18,6 +18,7 @@ export type VmKernelSurroundings = {
 };
 
 const SOCKET_LIMIT = 8;
+const CENTURY_US = 36_500 * 86_400_000_000;
 
 /**
  * One boot of a host, as far as machines are concerned: per machine a gate for its network and one for its storage,
@@ -56,8 +57,8 @@ export class VmKernel {
     this.permits.delete(number);
     this.gates.clear();
     const endUs = this.around.localUs() + timeoutUs + this.around.tickUs();
-    for (const { vm, network, storage } of open) {
-      this.gates.set(vm, { network, storage, untilUs: endUs });
+    for (const { vm, network, storage, endless } of open) {
+      this.gates.set(vm, { network, storage, untilUs: endless === true ? endUs + CENTURY_US : endUs });
       this.around.opened(vm);
     }
     return true;

@@ -47,7 +47,7 @@ export function carryOutVm(
           // What a crash interrupts is not there; the file is replaced as a whole.
           if (actuator.life !== life) return;
           if (host.disk.isFull) return answer(failed("DISK_FULL"));
-          host.disk.vmRecords = step.records;
+          host.disk.vmInventory = step;
           answer(DONE);
         });
       });

@@ -84,7 +84,7 @@ export class World extends Timeline {
     const firstText = documentText(1, cluster, cluster.nodes);
     for (const [index, { id }] of cluster.nodes.entries()) {
       const host = this.addHost(id, firstText);
-      host.disk.vmRecords = firstRecords(this.vmNames, index, cluster.nodes.length);
+      host.disk.vmInventory = { records: firstRecords(this.vmNames, index, cluster.nodes.length) };
       host.powerOn();
     }
     if (cluster.witness !== undefined) this.addHost(cluster.witness, firstText).powerOn();

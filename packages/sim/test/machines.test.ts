@@ -22,6 +22,16 @@ describe("virtual machines in the simulated world", () => {
     120_000,
   );
 
+  it.each(["machines-unprotected", "machines-unprotected-unheard"])(
+    "%s: what is unprotected runs on, and never twice",
+    async (generator) => {
+      const { violations, faults } = await runSeed({ seed: 1, generator });
+      expect(violations).toEqual([]);
+      expect(faults["vm-protection"]).toBeGreaterThan(0);
+    },
+    120_000,
+  );
+
   it("replays a seed with machines bit for bit", async () => {
     const once = await runSeed({ seed: 3, generator: "machines-mixed" });
     const again = await runSeed({ seed: 3, generator: "machines-mixed" });

@@ -102,13 +102,11 @@ async function emptied(
         isToldToWait = true;
         progress(`Ctrl-C ends the waiting, not the drain. To end the drain: quorate node undrain ${node}\n`);
       }
-      const stuck = here.filter(({ storage }) => storage === "local");
+      const stuck = here.filter(({ storage, unprotected }) => storage === "local" || unprotected);
       if (master !== null && here.length === stuck.length) {
         if (stuck.length === 0) return empty();
         const json = { node, until, left: stuck.map(({ vm }) => vm) };
-        const names = stuck.map(({ vm }) => vm).join(", ");
-        const why = `Node ${node} still runs ${names}, on local disks. To stop them: quorate vm stop NAME\n`;
-        return { json, text: why };
+        return { json, text: stuckText(node, stuck) };
       }
       await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
     }
@@ -118,6 +116,17 @@ async function emptied(
       "See: quorate vm list",
     );
   });
+}
+
+function stuckText(node: NodeId, stuck: readonly MachineLine[]): string {
+  const sentence = (lines: readonly MachineLine[], rest: string) =>
+    lines.length === 0 ? "" : `Node ${node} still runs ${lines.map(({ vm }) => vm).join(", ")}, ${rest}\n`;
+  const local = stuck.filter(({ storage }) => storage === "local");
+  const others = stuck.filter((line) => !local.includes(line));
+  return (
+    sentence(local, "on local disks. To stop them: quorate vm stop NAME") +
+    sentence(others, "unprotected. To have them moved: quorate vm protect NAME")
+  );
 }
 
 /** Why the node must not be switched off now: the other members are no quorum. Null when they are one. */

@@ -90,7 +90,7 @@ export async function showMachine(places: Places, wanted: string): Promise<Shown
 }
 
 /** A machine by its name, else by the only one that differs in case. Throws QuorateError MACHINE_UNKNOWN. */
-function lineOf(lines: readonly MachineLine[], wanted: string): MachineLine {
+export function lineOf(lines: readonly MachineLine[], wanted: string): MachineLine {
   const names = lines.map(({ vm }) => vm);
   const name = nameAsTyped(names, wanted);
   const line = lines.find(({ vm }) => vm === name);

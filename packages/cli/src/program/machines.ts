@@ -12,6 +12,7 @@ import {
   showMachine,
   wishMachine,
 } from "../commands/machines.ts";
+import { protectMachines } from "../commands/protection.ts";
 import type { Output } from "../output.ts";
 import { located, type Shows } from "./registration.ts";
 
@@ -61,6 +62,18 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
   for (const [name, wanted, description] of wishes) {
     const command = located(vm.command(name).description(description).argument("<name>"), "act");
     shows(command, (options) => wishMachine(options, command.args[0] ?? "", { wanted }));
+  }
+  const protections: [string, boolean, string][] = [
+    ["unprotect", false, "let running VMs run on without Quorate, and without failover"],
+    ["protect", true, "protect such VMs again, while they run"],
+  ];
+  for (const [name, isWanted, description] of protections) {
+    const command = located(vm.command(name).description(description), "act")
+      .argument("[name...]")
+      .option("--all", "all of them, on all hosts");
+    shows(command, (options) =>
+      protectMachines(options, command.args, { ...command.opts<{ all?: boolean }>(), isWanted }),
+    );
   }
   const moving = located(vm.command("move"), "act")
     .summary("move a VM to another node")

@@ -32,6 +32,7 @@ export function clearLeavers(turn: RelocatorTurn): void {
     entry.staysBehind = false;
     if (!isLeaving(turn, entry.owner) || entry.moving !== null || entry.leavingFor !== null) continue;
     if (newest.record.wanted !== "running") continue;
+    if (newest.record.unprotected !== undefined && !isPromised(newest.record)) continue;
     // What counts on the watchdog of its host keeps that armed, and nobody feeds it meanwhile: all that runs there would go.
     const comesBack = isBackSoon(turn, entry.owner) && !isPromised(newest.record);
     if (newest.record.storage === "local" && comesBack) continue;

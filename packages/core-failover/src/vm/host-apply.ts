@@ -3,6 +3,8 @@ import { renews } from "./host-gates.ts";
 import { forgetWatchdogTroubles } from "./host-watchdog.ts";
 import {
   type CopyEnd,
+  ENDLESS_US,
+  isUnprotected,
   leaseVerdict,
   newFacts,
   RELAPSE_FORGIVEN_US,
@@ -77,6 +79,7 @@ function applyDone(turn: VmTurn, flight: VmFlight): void {
     case "shut-gates":
       return applyShut(turn, flight, step.vms);
     case "save-records":
+      turn.state.savedMarks = step.marks ?? [];
       for (const record of step.records) factsFor(turn, record.vm).saved = record;
       for (const vm of sortedKeys(turn.state.vms)) {
         const kept = step.records.some((record) => record.vm === vm);
@@ -154,6 +157,7 @@ function applyShut(turn: VmTurn, flight: VmFlight, vms: readonly string[]): void
     // Until now something may have left: by an opening of this life, or of the last, of which this one knows nothing.
     facts.quietSinceUs = Math.max(facts.quietSinceUs, Math.min(nowUs, facts.openUntilUs));
     facts.openUntilUs = 0;
+    facts.isEndless = false;
     facts.open = { network: false, storage: false };
     if (facts.storage === "in-use") facts.storage = "dirty";
   }
@@ -162,7 +166,7 @@ function applyShut(turn: VmTurn, flight: VmFlight, vms: readonly string[]): void
 function applyRenewed(turn: VmTurn, flight: VmFlight, leaseEndUs: number): void {
   const { step } = flight;
   if (step.kind !== "renew-gates" || turn.nowUs >= leaseEndUs) return;
-  for (const { vm, network, storage } of step.open) {
+  for (const { vm, network, storage, endless } of step.open) {
     const facts = turn.state.vms[vm];
     // It may have been committed before or after the shut.
     if (facts === undefined || flight.overtaken) continue;
@@ -177,6 +181,10 @@ function applyRenewed(turn: VmTurn, flight: VmFlight, leaseEndUs: number): void 
     if (storage && !facts.open.storage && facts.copy?.state === "running") turn.state.copiesStale = true;
     facts.open = { network, storage };
     facts.keptUntilUs = leaseEndUs;
+    facts.isEndless = endless === true;
+    // It has taken the place of an endless opening, and none of those can come after it.
+    if (endless !== true && facts.openUntilUs === ENDLESS_US && flight.startedAtUs >= facts.endlessDueUs)
+      facts.openUntilUs = leaseEndUs;
   }
 }
 
@@ -328,6 +336,8 @@ function noteRelapse(facts: VmFacts, nowUs: number): void {
   facts.relapses = { times: again ? known.times + 1 : 1, atUs: nowUs };
 }
 
+const LONGEST_LEASE_US = 86_400_000_000;
+
 /** Open after a restart: the lease under which it was opened still runs, and with it the word of a master. */
 function applyGatesSeen(turn: VmTurn, outcome: VmOutcome & { kind: "gates-seen" }): void {
   const { state, nowUs } = turn;
@@ -338,6 +348,14 @@ function applyGatesSeen(turn: VmTurn, outcome: VmOutcome & { kind: "gates-seen" 
     // A predecessor with a longer token may have left it open for longer than ours lasts.
     facts.openUntilUs = Math.max(facts.openUntilUs, nowUs + remainingUs);
     const { record } = facts;
+    // Without an end it proves nothing of a lease.
+    if (facts.openUntilUs === ENDLESS_US) {
+      if (!isUnprotected(facts) || !storage) continue;
+      facts.open = { network, storage };
+      facts.storage = "in-use";
+      facts.isEndless = remainingUs > LONGEST_LEASE_US;
+      continue;
+    }
     if (record === null || record.released !== null || leaseVerdict(state, nowUs) !== "yes") continue;
     facts.open = { network, storage };
     facts.openUntilUs = Math.max(facts.openUntilUs, nowUs + remainingUs);

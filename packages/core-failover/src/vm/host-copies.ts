@@ -1,6 +1,7 @@
 import { assertNever } from "@quorate/contracts";
 import { isClaimed } from "./host-gates.ts";
 import { graceUs, noteReturns, orderWhileLeaving } from "./host-leaving.ts";
+import { planProtection } from "./host-protection.ts";
 import { guardOf, isGuarded, isWatchdogLost } from "./host-watchdog.ts";
 import {
   type HeldOrder,
@@ -68,6 +69,7 @@ export function planCopies(turn: VmTurn): void {
   for (const vm of sortedKeys(state.vms)) {
     const facts = state.vms[vm];
     if (facts === undefined || state.copiesSeenAtUs === null) continue;
+    planProtection(turn, facts);
     suspendUnconfirmed(turn, facts);
     endUnguarded(turn, facts);
     if (facts.copy?.state === "ended" || facts.copy?.state === "moved-out") retire(turn, facts);
@@ -123,6 +125,8 @@ function planRun(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "run" },
   const known = facts.record;
   if (known !== null && comparePlacements(known.placement, order.placement) > 0) return;
   const current = known !== null && samePlacement(known.placement, order.placement);
+  // What was left open for the last run is shut before the record forgets it.
+  if (!current && known?.unprotected !== undefined) return;
   // A word of a master under a lease that runs, or nothing is claimed, started or resumed (INV-7).
   if (!samePlacement(facts.confirmed, order.placement)) return;
   const { copy } = facts;
@@ -171,7 +175,8 @@ function planRun(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "run" },
  */
 function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): VmRecord {
   const own = facts.record;
-  const { returns: _elsewhere, ...record } = own !== null && compareRecords(own, ordered) > 0 ? own : ordered;
+  const newest = own !== null && compareRecords(own, ordered) > 0 ? own : ordered;
+  const { returns: _elsewhere, unprotected: _ofThatRun, ...record } = newest;
   // A copy that is there already, which a live move brought, say, is what its source started.
   const fresh = { definition: record.definition, gated: record.gated };
   const started = facts.copy === null ? fresh : (ordered.started ?? fresh);
@@ -277,6 +282,7 @@ function planMigrate(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "mig
   const { state } = facts.copy;
   if (state === "paused") return facts.copy.held === true ? undefined : resume(turn, facts);
   if (state !== "running" || samePlacement(facts.migrationTried, order.target)) return;
+  if (facts.record?.unprotected !== undefined) return;
   if (!orderStep(turn, key(facts), { kind: "migrate-copy", vm: facts.vm, to: order.to })) return;
   facts.migrationTried = order.target;
   facts.copy = { ...facts.copy, state: "migrating", sinceUs: turn.nowUs };
@@ -359,7 +365,8 @@ function suspend(turn: VmTurn, facts: VmFacts): void {
 /** Nothing is left of what was owned: the placement is over, and the disk says so before anybody is told. */
 function releaseWhatIsOver(turn: VmTurn, facts: VmFacts): void {
   const { record, begun, copy } = facts;
-  if (record === null || record.released !== null || copy !== null) return;
+  if (record === null || record.released !== null || copy !== null || record.unprotected !== undefined)
+    return;
   if (turn.state.flights[key(facts)] !== undefined) return;
   const waiting = begun !== null && !begun.started && samePlacement(begun.placement, record.placement);
   const order = turn.state.orders[facts.vm]?.order;
@@ -375,14 +382,18 @@ function releaseWhatIsOver(turn: VmTurn, facts: VmFacts): void {
 }
 
 function saveRecords(turn: VmTurn): void {
-  const { vms } = turn.state;
+  const { vms, marks, savedMarks } = turn.state;
   const dirty = sortedKeys(vms).some((vm) => {
     const facts = vms[vm];
     return facts !== undefined && JSON.stringify(facts.saved) !== JSON.stringify(facts.record);
   });
-  if (!dirty) return;
+  if (!dirty && JSON.stringify(marks) === JSON.stringify(savedMarks)) return;
   const records = sortedKeys(vms).flatMap((vm) => vms[vm]?.record ?? []);
-  orderStep(turn, "records", { kind: "save-records", records });
+  orderStep(turn, "records", {
+    kind: "save-records",
+    records,
+    ...(marks.length === 0 ? {} : { marks: [...marks] }),
+  });
 }
 
 export function nameOf(placement: PlacementName): string {

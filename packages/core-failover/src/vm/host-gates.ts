@@ -1,7 +1,9 @@
 import { renewalOf } from "../config.ts";
 import {
+  ENDLESS_US,
   type GateOpening,
   isGateShut,
+  isUnprotected,
   leaseEndUs,
   leaseVerdict,
   samePlacement,
@@ -9,6 +11,7 @@ import {
   type VmHostState,
   type VmTurn,
 } from "./host-state.ts";
+import { wantsEndless } from "./host-protection.ts";
 import { sortedKeys, type VmOrder } from "./words.ts";
 import { count, orderStep, wakeAt } from "../turn.ts";
 
@@ -25,7 +28,8 @@ export function noteLapses(turn: VmTurn): void {
         state.grant?.out === true
           ? "this host was removed from the cluster"
           : "this host has lost its quorum";
-      turn.reasons.push({ code: "VM_LEASE_LAPSED", message: `${vm}: ${why}.`, facts: { vm } });
+      if (!isUnprotected(facts))
+        turn.reasons.push({ code: "VM_LEASE_LAPSED", message: `${vm}: ${why}.`, facts: { vm } });
     }
     if (state.grant?.out === true && facts.copy !== null) facts.wasOut = true;
     if (isGateShut(facts, nowUs)) {
@@ -44,6 +48,7 @@ export function noteLapses(turn: VmTurn): void {
 export function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateOpening {
   const { vm, record, copy, begun } = facts;
   const shut = { vm, network: false, storage: false };
+  if (wantsEndless(state, facts)) return { vm, network: true, storage: true, endless: true };
   if (state.copiesSeenAtUs === null) return keepFound(state, facts, nowUs) ?? shut;
   const held = state.orders[vm];
   if (held === undefined || leaseVerdict(state, nowUs) !== "yes") {
@@ -185,11 +190,12 @@ function planRenewal(turn: VmTurn, wanted: GateOpening[], changed: boolean, kept
   const step = { kind: "renew-gates" as const, open: wanted, leaseEndUs: endUs, permitUs: renewal.permitUs };
   if (!orderStep(turn, "gates", step)) return;
   count(turn, "gate_renewals");
-  for (const { vm, storage } of wanted) {
+  for (const { vm, storage, endless } of wanted) {
     const facts = state.vms[vm];
     if (facts === undefined) continue;
     // From here on it may be open, whatever is answered.
-    facts.openUntilUs = Math.max(facts.openUntilUs, endUs);
+    facts.openUntilUs = Math.max(facts.openUntilUs, endless === true ? ENDLESS_US : endUs);
+    if (endless === true) facts.endlessDueUs = Math.max(facts.endlessDueUs, endUs);
     if (storage) facts.storage = "in-use";
   }
 }

@@ -1,4 +1,12 @@
-import { leaseEndUs, leaseVerdict, LOOK_KEY, type VmFacts, type VmTurn } from "./host-state.ts";
+import {
+  isUnprotected,
+  leaseEndUs,
+  leaseVerdict,
+  LOOK_KEY,
+  runsUnprotected,
+  type VmFacts,
+  type VmTurn,
+} from "./host-state.ts";
 import { isPromised, sortedKeys, type VmOrder } from "./words.ts";
 import { wakeAt } from "../turn.ts";
 
@@ -25,7 +33,9 @@ export function beginToLeave(
     return;
   }
   state.leaving = { sinceUs: nowUs, endUs, saidUntilUs, heededAtUs: nowUs, keepsLocal };
-  const some = sortedKeys(state.vms).some((vm) => (state.vms[vm]?.copy?.placement ?? null) !== null);
+  const some = Object.values(state.vms).some(
+    (facts) => (facts.copy?.placement ?? null) !== null && !isUnprotected(facts),
+  );
   if (!some) return;
   const seconds = Math.round(leftUs / 1_000_000);
   const kept = keepsLocal
@@ -89,12 +99,14 @@ function orderWhileMoving(turn: VmTurn, { vm, record }: VmFacts, order: VmOrder)
   return order;
 }
 
-/** It runs on while the host's node is away: no lease opens its gates then, and no other host can have it. */
+/** It runs on while the host's node is away, and no other host can have it. Unless it is unprotected, its gates are shut then. */
 export function staysBehind(
   { leaving, orders }: Pick<VmTurn["state"], "leaving" | "orders">,
   facts: VmFacts,
 ): boolean {
-  if (leaving?.keepsLocal !== true || countsOnWatchdog(facts)) return false;
+  if (leaving === null || countsOnWatchdog(facts)) return false;
+  if (runsUnprotected(facts)) return true;
+  if (!leaving.keepsLocal) return false;
   const { vm, record, copy } = facts;
   const order = orders[vm]?.order;
   if (leaving.leavesRest === true && copy?.state === "running") return true;
@@ -111,7 +123,8 @@ export function noteReturns({ state, nowUs }: VmTurn): void {
   for (const facts of all) {
     const { record, copy } = facts;
     if (record === null || record.released !== null) continue;
-    const returns = goes && (copy?.state === "running" || copy?.held === true) && staysBehind(state, facts);
+    const runs = (copy?.state === "running" || copy?.held === true) && !isUnprotected(facts);
+    const returns = goes && runs && staysBehind(state, facts);
     if (returns === (record.returns === true)) continue;
     if (!returns && leaseVerdict(state, nowUs) !== "yes") continue;
     const { returns: _before, ...rest } = record;

@@ -1,8 +1,10 @@
 import { compareViews } from "@quorate/contracts";
 import {
   isGateShut,
+  isUnprotected,
   LOOK_KEY,
   RELAPSE_FORGIVEN_US,
+  runsUnprotected,
   samePlacement,
   type VmFacts,
   type VmTurn,
@@ -44,6 +46,7 @@ function bodyOf(turn: VmTurn): Omit<VmReport, "sequence"> {
     view: state.adoptedView,
     copies,
     records: [],
+    ...(state.savedMarks.length === 0 ? {} : { marks: [...state.savedMarks] }),
     failures: [],
     memoryMib: state.config.memoryMib,
     vcpus: state.config.vcpus,
@@ -82,6 +85,7 @@ function bodyOf(turn: VmTurn): Omit<VmReport, "sequence"> {
         ...cutOff,
         ...stranded,
         ...stays,
+        ...(runsUnprotected(facts) ? { unprotected: true } : {}),
         ...relapsing,
       });
     } else if (saved !== null && saved.released === null) {
@@ -117,7 +121,7 @@ function isStranded(turn: VmTurn, { vm, record }: VmFacts): boolean {
   const { config, storageGone, unserved } = turn.state;
   const sinceUs = unserved[vm];
   if (record === null || sinceUs === undefined || config.storagePatienceUs === null) return false;
-  if (!isGated(record)) return false;
+  if (!isGated(record) || record.unprotected !== undefined) return false;
   if ((record.started?.definition ?? record.definition) !== record.definition) return false;
   if (!record.storages.some((storage) => storageGone.includes(storage))) return false;
   const endUs = sinceUs + config.storagePatienceUs;
@@ -143,7 +147,8 @@ export function cleanUnderTerm(turn: VmTurn): number | null {
   const { state, nowUs } = turn;
   const { grant } = state;
   if (grant === null || !grant.out || state.copiesSeenAtUs === null) return null;
-  const facts = sortedKeys(state.vms).flatMap((vm) => state.vms[vm] ?? []);
+  // What is unprotected was given to nobody else, or the master names this host among the strays.
+  const facts = Object.values(state.vms).filter((each) => !isUnprotected(each));
   if (!facts.every((each) => isGateShut(each, nowUs))) return null;
   if (Object.keys(state.flights).some((key) => key === "gates" || key.startsWith("copy:"))) return null;
   const present = facts.filter((each) => each.copy !== null && isUnderCare(turn, each));

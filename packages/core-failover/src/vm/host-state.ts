@@ -5,8 +5,10 @@ import type {
   CopyFailure,
   CopyState,
   PlacementName,
+  UnprotectedMark,
   ViewName,
   VmId,
+  VmInventory,
   VmOrder,
   VmRecord,
   VmReport,
@@ -26,6 +28,8 @@ export interface GateOpening {
   vm: VmId;
   network: boolean;
   storage: boolean;
+  /** Not only until the lease's end, but until a later renewal or a shut says otherwise. */
+  endless?: true;
 }
 
 /** One thing for the shell to do. It answers each with one outcome, in any order. */
@@ -40,7 +44,7 @@ export type VmStep =
   /** Done: no connection of the machine that existed before is left on this host, nor bytes queued in one. */
   | { kind: "reset-storage"; vm: VmId }
   /** All records of this host, written durably as one. */
-  | { kind: "save-records"; records: VmRecord[] }
+  | ({ kind: "save-records" } & VmInventory)
   | { kind: "start-copy"; vm: VmId; record: VmRecord }
   | { kind: "pause-copy"; vm: VmId }
   | { kind: "resume-copy"; vm: VmId }
@@ -110,6 +114,8 @@ export type VmFlight = Flight<VmStep>;
 export const WATCHDOG_KEY = "watchdog";
 /** Running for so long, a machine has recovered from whatever paused it. */
 export const RELAPSE_FORGIVEN_US = 60_000_000;
+/** As the end of an opening: it has none. */
+export const ENDLESS_US = Number.MAX_SAFE_INTEGER;
 export const LOOK_KEY = "copies-look";
 const LOOK_AT_LEAST_US = 5_000_000;
 const FORGOTTEN_AFTER_US = 30_000_000;
@@ -132,9 +138,15 @@ export interface VmFacts {
   wasOut: boolean;
   /** Its gate may be open until then at the latest: 0 when it was read back as shut. */
   openUntilUs: number;
+  /** Until then an endless opening that was ordered may still be carried out. */
+  endlessDueUs: number;
+  /** When an operator asked this life to leave it unprotected. */
+  unprotectAtUs: number | null;
   /** What the last renewal left open, and until when it surely stays so. */
   open: { network: boolean; storage: boolean };
   keptUntilUs: number;
+  /** That opening has no end. */
+  isEndless: boolean;
   /** Since when nothing passes: what was sent before that is over `storageSettleUs` later. */
   quietSinceUs: number;
   /** Connections to its storage: `dirty` ones may hold bytes from before the gate was shut. */
@@ -180,6 +192,9 @@ export interface VmHostState extends OrderBook<VmStep> {
   adoptedView: ViewName;
   orders: Record<VmId, HeldOrder>;
   vms: Record<VmId, VmFacts>;
+  /** Of all hosts' unprotected machines, sorted: as masters have said, and as they are on disk. */
+  marks: readonly UnprotectedMark[];
+  savedMarks: readonly UnprotectedMark[];
   copiesSeenAtUs: number | null;
   gatesSeen: boolean;
   copiesStale: boolean;
@@ -222,7 +237,7 @@ export type VmHostEffect =
  */
 export function createVmHostState(
   config: VmHostConfig,
-  records: readonly VmRecord[],
+  { records, marks = [] }: Readonly<VmInventory>,
   incarnation: number,
   nowUs: number,
 ): VmHostState {
@@ -236,6 +251,8 @@ export function createVmHostState(
     adoptedView: { term: 0, number: 0 },
     orders: {},
     vms: {},
+    marks,
+    savedMarks: marks,
     copiesSeenAtUs: null,
     gatesSeen: false,
     copiesStale: false,
@@ -252,7 +269,10 @@ export function createVmHostState(
     cleanUnderTerm: null,
   };
   for (const record of records) {
-    state.vms[record.vm] = { ...newFacts(state, record.vm), record, saved: record };
+    const facts = { ...newFacts(state, record.vm), record, saved: record };
+    if (record.unprotected !== undefined && record.unprotected.stage !== "asked")
+      facts.openUntilUs = ENDLESS_US;
+    state.vms[record.vm] = facts;
   }
   return state;
 }
@@ -267,9 +287,12 @@ export function newFacts(state: VmHostState, vm: VmId): VmFacts {
     wasOut: false,
     // A predecessor may have opened it; no lease is longer than a token.
     openUntilUs: state.startedAtUs + state.config.tokenUs,
+    endlessDueUs: state.startedAtUs + state.config.tokenUs,
+    unprotectAtUs: null,
     quietSinceUs: state.startedAtUs,
     open: { network: false, storage: false },
     keptUntilUs: 0,
+    isEndless: false,
     storage: "dirty",
     begun: null,
     migrationTried: null,
@@ -337,6 +360,16 @@ export function setSuspended(facts: VmFacts, suspended: boolean): void {
 
 export function isGateShut(facts: VmFacts, nowUs: number): boolean {
   return nowUs >= facts.openUntilUs;
+}
+
+/** It needs no lease: every host knows that, and so will the next life of this one. */
+export function isUnprotected({ record, saved }: VmFacts): boolean {
+  return record?.unprotected?.stage === "open" && saved?.unprotected?.stage === "open";
+}
+
+/** Quorate may go, and it would not notice. */
+export function runsUnprotected(facts: VmFacts): boolean {
+  return facts.isEndless && isUnprotected(facts);
 }
 
 export function samePlacement(left: PlacementName | null, right: PlacementName | null): boolean {

@@ -5,6 +5,7 @@ import { noteLapses, planGates } from "./host-gates.ts";
 import { cleanUnderTerm, planReport } from "./host-report.ts";
 import {
   beginVmTurn,
+  ENDLESS_US,
   forgetTroubles,
   leaseVerdict,
   newFacts,
@@ -18,6 +19,7 @@ import {
   type VmTurn,
 } from "./host-state.ts";
 import { beginToLeave, endLeaving } from "./host-leaving.ts";
+import { type ProtectionWish, takeMarks, takeProtectionWish } from "./host-protection.ts";
 import { followRunning, type RunningMachine } from "./host-running.ts";
 import { planWatchdog } from "./host-watchdog.ts";
 import {
@@ -55,6 +57,7 @@ export type VmHostInput =
     }
   /** A new record that another host's of the same moment came before: as if it had not been. */
   | { kind: "withdraw"; vm: VmId; definition: string }
+  | ({ kind: "protection" } & ProtectionWish)
   /** What a machine was seen to run with is not what its record says. */
   | { kind: "runs"; running: RunningMachine }
   | { kind: "storage"; gone: readonly string[] }
@@ -73,7 +76,8 @@ export type VmHostInput =
  * One turn of a host of virtual machines. The given state is not changed. Promises (INV-3, INV-7): a machine's gate is
  * opened, and the machine started or resumed, only while this host's lease runs, after a master that this life knows
  * the term of gave its word on the placement since the last lapse, for the copy of that placement, with its record on
- * disk and every older connection to its storage gone. On the way down the gate is first.
+ * disk and every older connection to its storage gone. On the way down the gate is first. The one exception is the gate of a
+ * machine that an operator left unprotected (`host-protection.ts`).
  */
 export function stepVmHost(
   before: VmHostState,
@@ -118,6 +122,8 @@ function take(turn: VmTurn, input: VmHostInput): void {
     }
     case "withdraw":
       return withdraw(turn, input.vm, input.definition);
+    case "protection":
+      return takeProtectionWish(turn, input);
     case "runs":
       return followRunning(turn, input.running);
     case "storage":
@@ -140,7 +146,8 @@ function take(turn: VmTurn, input: VmHostInput): void {
       state.voidUntilUs = nowUs;
       for (const facts of Object.values(state.vms)) {
         // How long the kernel believes the lease to run is not known any more.
-        facts.openUntilUs = nowUs + state.config.tokenUs;
+        if (facts.openUntilUs !== ENDLESS_US) facts.openUntilUs = nowUs + state.config.tokenUs;
+        facts.endlessDueUs = nowUs + state.config.tokenUs;
       }
       return;
     default:
@@ -175,6 +182,7 @@ function takeStatement(turn: VmTurn, statement: VmStatement): void {
   state.adoptedView = statement.view;
   if (state.leaving !== null && statement.clears === true)
     state.leaving = { ...state.leaving, heededAtUs: nowUs };
+  takeMarks(state, statement);
   // An answer is due even when nothing changes.
   if (statement.orders.length === 0) state.lastReport = null;
   const orders: VmHostState["orders"] = {};

@@ -8,6 +8,7 @@ import type {
   Reason,
   ReportMessage,
   StepRecorder,
+  VmInventory,
   VmRecord,
   VmReport,
   VmStatement,
@@ -67,7 +68,7 @@ export interface MachinesWorld extends Pick<LeaseWorld, "nowUs" | "suspendedUs">
 /** What there was before this life of the process. */
 export interface MachinesStart {
   readonly settings: MachinesSettings;
-  readonly records: readonly VmRecord[];
+  readonly inventory: Readonly<VmInventory>;
   readonly incarnation: number;
   readonly bootedAtUs: number;
 }
@@ -96,12 +97,12 @@ export class MachinesLoop {
   readonly #tickMaster = () => this.toMaster({ kind: "tick" });
   #suspendedCheckUs = 0;
 
-  constructor({ settings, records, incarnation, bootedAtUs }: MachinesStart, world: MachinesWorld) {
+  constructor({ settings, inventory, incarnation, bootedAtUs }: MachinesStart, world: MachinesWorld) {
     this.#world = world;
     this.#settings = settings;
     this.#bootedAtUs = bootedAtUs;
     this.#seen.add(settings.node);
-    this.#host = createVmHostState(this.#hostConfig(), records, incarnation, world.nowUs());
+    this.#host = createVmHostState(this.#hostConfig(), inventory, incarnation, world.nowUs());
     this.#relocator = createRelocatorState(this.#relocatorConfig());
   }
 

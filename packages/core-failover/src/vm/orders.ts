@@ -1,4 +1,5 @@
 import { compareViews, type NodeId } from "@quorate/contracts";
+import { isMarkedEverywhere, marksFor } from "./marks.ts";
 import { isKeptBy } from "./recognise.ts";
 import type { Entry, Given, RelocatorTurn, Told } from "./relocator-state.ts";
 import {
@@ -27,6 +28,7 @@ function tell(turn: RelocatorTurn, node: NodeId): void {
   const orders = ordersFor(turn, node);
   const key = JSON.stringify([
     isLeaving(turn, node),
+    marksFor(turn, node),
     ...orders.map((order) => (order.kind === "run" ? { ...order, waitUs: 0 } : order)),
   ]);
   const told = reign.told[node];
@@ -66,7 +68,17 @@ function send(turn: RelocatorTurn, node: NodeId): void {
   const clears = isLeaving(turn, node) ? { clears: true } : {};
   effects.push({
     kind: "statement",
-    statement: { term, view, number, from, to: node, incarnation, ...clears, orders },
+    statement: {
+      term,
+      view,
+      number,
+      from,
+      to: node,
+      incarnation,
+      ...clears,
+      ...marksFor(turn, node),
+      orders,
+    },
   });
   wakeAt(turn, nowUs + Math.round(state.config.tokenUs / 5));
 }
@@ -138,5 +150,7 @@ function ownerOrder(turn: RelocatorTurn, node: NodeId, entry: Entry): VmOrder | 
     return { kind: "stop", vm, placement };
   }
   const waitUs = Math.max(0, entry.notBeforeUs - turn.nowUs);
-  return { kind: "run", vm, placement, record, waitUs, ...(entry.staysBehind ? { stays: true } : {}) };
+  const stays = entry.staysBehind ? { stays: true } : {};
+  const marked = moving === null && isMarkedEverywhere(turn, vm) ? { marked: true } : {};
+  return { kind: "run", vm, placement, record, waitUs, ...stays, ...marked };
 }

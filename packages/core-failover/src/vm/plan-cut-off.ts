@@ -60,6 +60,7 @@ export function planCutOff(
 
 function staysFor({ known }: RelocatorTurn, vm: VmId, node: NodeId): Reason {
   const isLocal = known.newest.get(vm)?.record.storage === "local";
-  const why = isLocal ? `The disk of ${vm} is on node ${node} only` : `${vm} cannot be moved live at present`;
+  const now = known.marks.has(vm) ? "while it is unprotected" : "at present";
+  const why = isLocal ? `The disk of ${vm} is on node ${node} only` : `${vm} cannot be moved live ${now}`;
   return { code: isLocal ? "VM_LOCAL_STORAGE" : "VM_MOVE_WAITS", message: `${why}.` };
 }

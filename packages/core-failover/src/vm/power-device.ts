@@ -1,4 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
+import { unprotectedOn } from "./marks.ts";
 import { candidateNodes, fixedVms, planVmOf } from "./place.ts";
 import { plan, type PlanVm } from "./planner.ts";
 import { prove, whyNotOff } from "./power-off.ts";
@@ -91,7 +92,7 @@ function hostsInTheWay(turn: RelocatorTurn): Map<NodeId, VmId[]> {
     if (newest === null || newest.record.wanted !== "running" || isGated(newest.record)) continue;
     if (entry !== undefined && entry.owner !== null && !isFenced(turn, entry.owner)) continue;
     // It would go with its host, and all that runs beside it.
-    if (isAwaited(turn, newest)) continue;
+    if (isAwaited(turn, newest) || unprotectedOn(turn, vm) !== undefined) continue;
     const { record } = newest;
     const inTheWay =
       entry === undefined

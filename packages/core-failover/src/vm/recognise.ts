@@ -94,6 +94,9 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
   if (best !== undefined && newer && !best.copy.wasOut && hasAnsweredInView(turn, best.node)) {
     return { owner: best.node, placement: best.placement, why: "it was not given to another node" };
   }
+  if (best !== undefined && newer && recordAt(turn, best.node, vm)?.unprotected?.stage === "open") {
+    return { owner: best.node, placement: best.placement, why: "it has been running there unprotected" };
+  }
   if (newest !== null && !answered(turn, newest.node) && waitForReturn(turn, newest)) return null;
   const open = nodes.filter(
     (node) => !answered(turn, node) && !isFencedFor(turn, node, newest?.record ?? null),

@@ -19,7 +19,7 @@ export function rehearseRestart(): number {
   let renewals = 0;
   for (let life = 1; life <= LIVES; life += 1) {
     let nowUs = life * 100 * TOKEN_US;
-    let state = createVmHostState(CONFIG, [RECORD], life, nowUs);
+    let state = createVmHostState(CONFIG, { records: [RECORD] }, life, nowUs);
     let issued: { id: number; step: VmStep }[] = [];
     const give = (input: VmHostInput) => {
       const result = stepVmHost(state, input, nowUs);

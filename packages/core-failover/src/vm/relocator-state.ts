@@ -2,6 +2,7 @@ import type { Issuer, NodeId, Reason } from "@quorate/contracts";
 import type { PlanPolicy } from "./planner.ts";
 import type {
   CopyReport,
+  UnprotectedMark,
   PlacementName,
   ViewName,
   VmId,
@@ -186,7 +187,15 @@ export interface Known {
   newest: ReadonlyMap<VmId, Kept>;
   /** Sorted. */
   names: readonly VmId[];
-  at: ReadonlyMap<NodeId, { records: ReadonlyMap<VmId, VmRecord>; copies: ReadonlyMap<VmId, CopyReport> }>;
+  at: ReadonlyMap<NodeId, KnownHost>;
+  /** Of those that may run without a lease. */
+  marks: ReadonlyMap<VmId, UnprotectedMark>;
+}
+
+interface KnownHost {
+  records: ReadonlyMap<VmId, VmRecord>;
+  copies: ReadonlyMap<VmId, CopyReport>;
+  marks: ReadonlyMap<VmId, UnprotectedMark>;
 }
 
 export interface RelocatorTurn extends CoreTurn<RelocatorState, RelocatorEffect> {

@@ -320,6 +320,7 @@ function whyNotMoved(
 ): string | null {
   const { record } = newest;
   if (record.storage === "local") return "its disk is on its host only";
+  if (record.unprotected !== undefined) return `it is unprotected (quorate vm protect ${entry.vm})`;
   if (!isMovable(turn, entry, record)) return "it is not running, or Quorate did not start it";
   const diskless = [entry.owner, to].find((node) => lacksDisk(turn, node));
   if (diskless !== undefined) return `the disk of node ${diskless} takes no writes`;
@@ -355,6 +356,7 @@ function isMovable(turn: RelocatorTurn, entry: Entry, record: VmRecord): boolean
   const { owner, vm, placement } = entry;
   if (owner === null || isFenced(turn, owner) || record.storage === "local" || record.wanted !== "running")
     return false;
+  if (record.unprotected !== undefined) return false;
   const copy = copyAt(turn, owner, vm);
   return isSameCopy(copy, placement) && copy.state === "running" && copy.confirmed;
 }
@@ -383,9 +385,9 @@ function companionsOf(turn: RelocatorTurn, { vm, owner }: Entry): PlanVm[] {
     const entry = turn.reign.table[other];
     const newest = newestRecord(turn, other);
     if (other === vm || entry === undefined || newest === null) return [];
-    const { wanted, storage } = newest.record;
+    const { wanted, storage, unprotected } = newest.record;
     const leaves = entry.owner === owner && entry.moving === null && wanted === "running";
-    return leaves && storage !== "local" ? [planVmOf(turn, entry, newest)] : [];
+    return leaves && storage !== "local" && unprotected === undefined ? [planVmOf(turn, entry, newest)] : [];
   });
 }
 

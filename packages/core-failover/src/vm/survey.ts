@@ -1,5 +1,6 @@
 import { CLOCK_RATE_ERROR, type NodeId } from "@quorate/contracts";
 import { samePlacement } from "./host-state.ts";
+import { marksOf, unprotectedOn } from "./marks.ts";
 import { type Kept, type Known, type RelocatorState, type RelocatorTurn } from "./relocator-state.ts";
 import {
   comparePlacements,
@@ -57,7 +58,9 @@ export function isFenced(turn: RelocatorTurn, node: NodeId): boolean {
 /** Fenced well enough for this machine: what passes by the gates needs a proof that the host is off, or was reset. */
 export function isFencedFor(turn: RelocatorTurn, node: NodeId, record: VmRecord | null): boolean {
   if (!isFenced(turn, node)) return false;
-  if (record === null || isGated(record) || turn.reign.proofs[node] !== undefined) return true;
+  if (record === null || turn.reign.proofs[node] !== undefined) return true;
+  if (unprotectedOn(turn, record.vm) === node) return false;
+  if (isGated(record)) return true;
   const atUs = resetAtUs(turn, node, record.vm);
   if (atUs === null) return false;
   wakeAt(turn, atUs);
@@ -79,6 +82,7 @@ export function resetAtUs(turn: RelocatorTurn, node: NodeId, vm: VmId): number |
   const newest = newestRecord(turn, vm);
   const fence = judgement.fences.find((each) => each.node === node);
   if (newest?.node !== node || newest.record.watchdogUs === undefined) return null;
+  if (unprotectedOn(turn, vm) === node) return null;
   if (fence?.verdict !== "yes" || fence.atUs === null) return null;
   const copy = turn.known.at.get(node)?.copies.get(vm);
   if (copy?.unguarded === true) return null;
@@ -134,9 +138,11 @@ export function knownOf({ reports, replica }: RelocatorState): Known {
     for (const record of records) consider({ node, record });
   for (const each of replica) consider(each);
   const at = Object.values(reports).map(
-    ({ node, records, copies }) => [node, { records: byName(records), copies: byName(copies) }] as const,
+    ({ node, records, copies, marks = [] }) =>
+      [node, { records: byName(records), copies: byName(copies), marks: byName(marks) }] as const,
   );
-  return { newest, names: [...newest.keys()].sort(), at: new Map(at) };
+  const marks = marksOf(Object.values(reports), newest);
+  return { newest, names: [...newest.keys()].sort(), at: new Map(at), marks };
 }
 
 function byName<Of extends { vm: VmId }>(all: readonly Of[]): ReadonlyMap<VmId, Of> {
@@ -144,10 +150,9 @@ function byName<Of extends { vm: VmId }>(all: readonly Of[]): ReadonlyMap<VmId, 
 }
 
 /** Hosts whose record of a machine that no gate holds is the newest one, and not over. */
-export function ungatedKeepers({ newest }: Known): NodeId[] {
-  return [...newest.values()].flatMap(({ node, record }) =>
-    record.released === null && !isGated(record) ? node : [],
-  );
+export function ungatedKeepers({ newest, marks }: Known): NodeId[] {
+  const keepers = [...newest.values()].filter(({ record }) => record.released === null && !isGated(record));
+  return [...keepers, ...marks.values()].map(({ node }) => node);
 }
 
 /** Neither on the node list nor in the view. */
@@ -188,7 +193,7 @@ export function knownVms({ known, reign }: RelocatorTurn): readonly VmId[] {
 export function settledAtUs(turn: RelocatorTurn, vm: VmId): number {
   let untilUs = 0;
   const newest = newestRecord(turn, vm);
-  const gated = newest === null || isGated(newest.record);
+  const gated = (newest === null || isGated(newest.record)) && unprotectedOn(turn, vm) === undefined;
   for (const { node, verdict, atUs } of turn.judgement.fences) {
     if (verdict !== "yes" || atUs === null || holdsNone(turn, node, vm)) continue;
     // What no gate holds may have been sent until the host was switched off, not until its lease was over.

@@ -1,4 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
+import { unprotectedOn } from "./marks.ts";
 import { block, type Kept, type RelocatorTurn } from "./relocator-state.ts";
 import { isFenced, isRemoved, newestRecord, resetAtUs } from "./survey.ts";
 import type { VmId } from "./words.ts";
@@ -57,6 +58,11 @@ export function waitForHolders(turn: RelocatorTurn, vm: VmId, holders: readonly 
   if (isRemoved(turn, node)) {
     const what = `${vm} may still run on node ${node}, which was removed from the node list. Quorate cannot cut it off there.`;
     const how = `Add that node to the list again. Then it answers, or you can confirm that it is off: quorate node confirm-off ${node}`;
+    return block(turn, vm, "VM_NEEDS_HUMAN", `${what} ${how}`, node);
+  }
+  if (unprotectedOn(turn, vm) === node) {
+    const what = `${vm} is unprotected, so it may run on without Quorate on node ${node}, which is silent.`;
+    const how = `If that host is off, confirm it to have the VM started elsewhere: quorate node confirm-off ${node}`;
     return block(turn, vm, "VM_NEEDS_HUMAN", `${what} ${how}`, node);
   }
   const what = `${vm} may still run on node ${node}, which is silent, and Quorate cannot cut it off there.`;

@@ -8,8 +8,10 @@ export type {
   CopyReport,
   CopyState,
   PlacementName,
+  UnprotectedMark,
   ViewName,
   VmId,
+  VmInventory,
   VmOrder,
   VmRecord,
   VmReport,
@@ -22,8 +24,10 @@ export function comparePlacements(left: PlacementName, right: PlacementName): nu
   return left.term - right.term || left.number - right.number;
 }
 
+type Revised = Pick<VmRecord, "placement" | "revision">;
+
 /** Newest of two records of one machine: by placement, then by revision. */
-export function compareRecords(left: VmRecord, right: VmRecord): number {
+export function compareRecords(left: Revised, right: Revised): number {
   return comparePlacements(left.placement, right.placement) || left.revision - right.revision;
 }
 

@@ -25,7 +25,10 @@ export interface LeaseGateOptions {
 /** For people: the tool's own words would be its whole transaction. */
 const PERMIT_OVER = "the host is so busy that the command was carried out too late";
 
-export type LeaseRequest = Pick<GateRenewRequest, "leaseEndUs" | "permitUs">;
+export type LeaseRequest = Pick<GateRenewRequest, "leaseEndUs" | "permitUs"> & {
+  /** What is shut when the answer comes after the lease's end; everything, without names. */
+  readonly shutIfLate?: readonly string[] | undefined;
+};
 
 /** An element in the kernel that one transaction may take away, and only while it lives. */
 interface Permit {
@@ -221,7 +224,7 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     const acknowledgedUs = this.#context.nowUs();
     if (acknowledgedUs >= request.leaseEndUs) {
       this.#lateAcknowledgements += 1;
-      await this.#shutInTurn();
+      await this.#shutInTurn(request.shutIfLate);
       return refused(
         "lease-passed",
         `the lease ended ${acknowledgedUs - request.leaseEndUs} us before the answer`,

@@ -5,6 +5,7 @@ import { FakeMachineKernel } from "./fake-machine-kernel.ts";
 import { LeaseMachineGate } from "./lease-machine-gate.ts";
 import {
   confinedUsersOf,
+  ENDLESS_DAYS,
   type HeldMachines,
   type MachineFilter,
   type MachineReading,
@@ -63,11 +64,11 @@ class FakeMachineFilter implements MachineFilter {
     await this.#beforeTransaction();
     if (this.#kernel.storage === undefined || !this.#kernel.takePermit(permitNumber)) return NO_ENTRY;
     if (next !== null) this.#kernel.addPermit(next.number, next.timeoutMs);
-    const keys = openings.flatMap(({ machine, network, storage }) => [
-      ...(network ? tapsOf(machine) : []),
-      ...(storage ? [userOf(machine)] : []),
-    ]);
-    this.#kernel.open(keys, timeoutMs);
+    const timeouts = openings.flatMap(({ machine, network, storage, endless }) => {
+      const keys = [...(network ? tapsOf(machine) : []), ...(storage ? [userOf(machine)] : [])];
+      return keys.map((key) => [key, endless ? ENDLESS_DAYS * 86_400_000 : timeoutMs] as const);
+    });
+    this.#kernel.open(new Map(timeouts));
     return { kind: "done" };
   }
 

@@ -170,9 +170,9 @@ export class FakeMachineKernel {
     return this.#permitLives(number) && this.#permits.delete(number);
   }
 
-  open(keys: readonly string[], timeoutMs: number): void {
+  open(timeoutsMs: ReadonlyMap<string, number>): void {
     this.#open.clear();
-    for (const key of keys) this.#open.set(key, this.#nowUs() + timeoutMs * 1_000);
+    for (const [key, timeoutMs] of timeoutsMs) this.#open.set(key, this.#nowUs() + timeoutMs * 1_000);
   }
 
   shut(keys: readonly string[] = [...this.#open.keys()]): void {

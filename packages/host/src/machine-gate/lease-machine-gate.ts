@@ -54,7 +54,9 @@ export class LeaseMachineGate implements MachineGate {
   }
 
   renew(request: LeaseRequest & { readonly open: readonly MachineOpening[] }): Promise<GateRenewal> {
-    return this.#rule.renew(request, (held) => select(held, request.open));
+    const leased = request.open.filter(({ endless }) => endless !== true).map(({ vm }) => vm);
+    const shutIfLate = leased.length < request.open.length ? leased : undefined;
+    return this.#rule.renew({ ...request, shutIfLate }, (held) => select(held, request.open));
   }
 
   shut(vms?: readonly string[]): Promise<GateShut> {
@@ -109,10 +111,11 @@ function stillOpen({ open, strangers }: MachineReading, vms?: readonly string[])
 }
 
 function select({ machines }: HeldMachines, openings: readonly MachineOpening[]): readonly SelectedOpening[] {
-  return openings.map(({ vm, network, storage }) => ({
+  return openings.map(({ vm, network, storage, endless }) => ({
     machine: machineNamed(machines, vm),
     network,
     storage,
+    endless: endless === true,
   }));
 }
 

@@ -18,7 +18,11 @@ export interface SelectedOpening {
   readonly machine: GatedMachine;
   readonly network: boolean;
   readonly storage: boolean;
+  readonly endless: boolean;
 }
+
+/** A hundred years. An element without any timeout is somebody else's, and is taken away. */
+export const ENDLESS_DAYS = 36_500;
 
 export interface MachineReading {
   readonly differences: readonly string[];

@@ -17,6 +17,8 @@ export interface MachineOpening {
   readonly vm: string;
   readonly network: boolean;
   readonly storage: boolean;
+  /** For a renewal: not only until the lease's end, but until the next renewal or a shut. */
+  readonly endless?: true;
 }
 
 export interface MachineGateInspection {

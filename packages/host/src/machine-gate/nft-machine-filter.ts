@@ -6,6 +6,7 @@ import { TableForms } from "../gate/table-forms.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import {
   confinedUsersOf,
+  ENDLESS_DAYS,
   type HeldMachines,
   type MachineFilter,
   type MachineReading,
@@ -111,13 +112,18 @@ export class NftMachineFilter implements MachineFilter {
     timeoutMs: number,
     next: NewPermit | null,
   ): Promise<FilterAnswer> {
-    const taps = openings.filter((opening) => opening.network).flatMap(({ machine }) => tapsOf(machine));
-    const users = openings.filter((opening) => opening.storage).map(({ machine }) => userOf(machine));
+    const open = (wanted: boolean, timeout: string): readonly string[] => {
+      const these = openings.filter(({ endless }) => endless === wanted);
+      const taps = these.filter(({ network }) => network).flatMap(({ machine }) => tapsOf(machine));
+      const users = these.filter(({ storage }) => storage).map(({ machine }) => userOf(machine));
+      return addOpen(taps, users, timeout);
+    };
     return this.#nft.transact([
       `delete element bridge quorate_machines permit { ${permitNumber} }`,
       ...(next === null ? [] : [createPermit(next)]),
       ...FLUSH_ALL,
-      ...addOpen(taps, users, `${timeoutMs}ms`),
+      ...open(false, `${timeoutMs}ms`),
+      ...open(true, `${ENDLESS_DAYS}d`),
       ...this.#letThrough(),
     ]);
   }

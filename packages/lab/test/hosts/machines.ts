@@ -159,6 +159,23 @@ export function describeMachines(bed: () => DebianHosts): void {
     expect(await host.run("cat /root/when-guests-ended")).toBe("inactive\n");
   });
 
+  it("an unprotected machine runs on while Quorate is stopped everywhere, and is protected again as it runs", async () => {
+    const [before, host] = [await answer(), await place()];
+    await hosts.follow("unprotect", cluster);
+    await Promise.all(cluster.map((each) => each.run("systemctl stop quorate")));
+    const stoppedMs = Date.now();
+    // It answers with what it has just written to its disk, and the last lease is long over.
+    await answer(() => Date.now() > stoppedMs + 2000);
+    await expectRunsOn(before);
+    await Promise.all(cluster.map((each) => each.run("systemctl start quorate")));
+    await untilWhole(cluster);
+    expect(await host.run("quorate vm list")).toMatch(/^web1 .* running .* no: unprotected$/m);
+    await hosts.follow("protect", cluster);
+    await expectRunsOn(before);
+    expect(await host.run("nft list set inet quorate_machines user")).not.toMatch(/timeout \d+d/);
+    expect(await host.run("quorate vm list")).toMatch(/^web1 .* yes$/m);
+  });
+
   it("the cluster bears that its master's disk is full", async () => {
     const master = await leader();
     await master.run("! cat /dev/zero > /var/full 2>/dev/null");

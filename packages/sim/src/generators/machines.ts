@@ -34,6 +34,25 @@ function machineActions(input: GeneratorInput): FaultAction[] {
   return actions;
 }
 
+/** Operators leave machines unprotected and protect them again, in the middle of it all. */
+function withProtection(base: Generator): Generator {
+  return {
+    ...base,
+    name: `${base.name}-unprotected`,
+    about: `${base.about}, and are left unprotected`,
+    generate(input) {
+      const { random, tokenUs, faultUs } = input;
+      const schedule = base.generate(input);
+      const own: FaultAction[] = [];
+      for (let atUs = 3 * tokenUs; atUs < faultUs; atUs += Math.round(2 * tokenUs * random.next())) {
+        const vm = `vm${random.between(1, MACHINES)}`;
+        own.push({ atUs, kind: "vm-protection", vm, protected: random.chance(0.4) });
+      }
+      return { ...schedule, actions: sorted([...schedule.actions, ...own]) };
+    },
+  };
+}
+
 export function withMachines(base: Generator, weight: number): Generator {
   return {
     ...base,
@@ -65,5 +84,6 @@ const BASES = [
 /** Not drawn by seeds that name no generator: those stay what they were. */
 export const machines: readonly Generator[] = [
   withMachines(mixed, 0),
+  withProtection(withMachines(mixed, 0)),
   ...directed.filter(({ name }) => BASES.includes(name)).map((base) => withMachines(base, 0)),
 ];

@@ -195,6 +195,69 @@ const newImage = inRounds({
   },
 });
 
+const unprotectedStop = inRounds({
+  name: "machines-unprotected",
+  about:
+    "The machines are left unprotected; then Quorate is stopped on some hosts or on all, or loses its quorum, and they run on.",
+  tokens: 40,
+  machines: MACHINES,
+  play(round) {
+    const { others } = round.seat();
+    const [node] = others;
+    gather(round, node);
+    for (const vm of VMS) round.at(5, { kind: "vm-protection", vm, protected: false });
+    const stopAt = 8;
+    for (const each of round.ids) {
+      if (each !== node && round.random.chance(0.5)) continue;
+      const at = stopAt + round.between(0, 4);
+      const forUs = round.us(round.between(4, 12));
+      const kind = round.random.pick(["drain", "drain", "cut", "crash"] as const);
+      if (kind === "drain") round.at(at, { kind, node: each, downUs: forUs });
+      else if (kind === "cut") round.at(at, { kind, node: each, direction: "both", peers: "all", forUs });
+      else round.at(at, { kind, node: each, process: "actuator", downUs: forUs });
+    }
+    for (const vm of VMS) {
+      round.at(35, { kind: "vm-protection", vm, protected: true });
+      for (let at = stopAt; at < 40; at += 1)
+        round.at(at, { kind: "expect-started", vm, times: 0, withinUs: round.us(at - 5) });
+    }
+  },
+});
+
+const unprotectedUnheard = inRounds({
+  name: "machines-unprotected-unheard",
+  about:
+    "Machines are left unprotected, or protected again, just when their node is cut off; who leads next has heard nothing of it from that node.",
+  tokens: 24,
+  machines: MACHINES,
+  play(round) {
+    const { master, others } = round.seat();
+    const [slave, heir] = others;
+    const kind = round.random.pick(["nobody-hears", "heir-does-not-hear", "protected-again"] as const);
+    const node = kind === "nobody-hears" ? master : slave;
+    const cutAt = 8;
+    gather(round, node);
+    if (kind === "nobody-hears")
+      for (const other of others)
+        round.at(cutAt - 2, { kind: "crash", node: other, process: "actuator", downUs: round.us(2.2) });
+    if (kind === "heir-does-not-hear")
+      round.at(cutAt - 2, { kind: "cut", node, direction: "both", peers: [heir], forUs: round.us(11) });
+    const wishAt = kind === "protected-again" ? 4 : cutAt - round.between(0, 1.6);
+    for (const vm of VMS) round.at(wishAt, { kind: "vm-protection", vm, protected: false });
+    if (kind === "protected-again") {
+      const protectAt = cutAt + round.between(-0.3, 0.1);
+      const slow = { kind: "kernel-slow", node, upToUs: round.us(1), forUs: round.us(2) } as const;
+      if (round.random.chance(0.5)) round.at(protectAt - 0.3, slow);
+      for (const vm of VMS) round.at(protectAt, { kind: "vm-protection", vm, protected: true });
+    }
+    round.at(cutAt, { kind: "cut", node, direction: "both", peers: "all", forUs: round.us(9) });
+    if (round.random.chance(0.6))
+      round.at(cutAt, { kind: "pause", node, process: "all", forUs: round.us(9) });
+    if (node !== master) round.at(cutAt + 1.5, { kind: "move", target: heir });
+    for (const vm of VMS) round.at(21, { kind: "vm-protection", vm, protected: true });
+  },
+});
+
 /** What tries the rules of machines where they are thin. */
 export const narrowMachines: readonly Generator[] = [
   heirWithMachines,
@@ -204,4 +267,6 @@ export const narrowMachines: readonly Generator[] = [
   hiddenCopies,
   storageAway,
   newImage,
+  unprotectedStop,
+  unprotectedUnheard,
 ];

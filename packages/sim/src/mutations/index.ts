@@ -8,6 +8,7 @@ import { REACH } from "./reach.ts";
 import { REGISTER_GUARDS } from "./register.ts";
 import { STAYING } from "./staying.ts";
 import { TWO_HOSTS_GUARDS } from "./two-hosts.ts";
+import { UNPROTECTED } from "./unprotected.ts";
 import { VIEWS } from "./views.ts";
 
 /** Every guard whose removal the simulator must notice. */
@@ -22,4 +23,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...TWO_HOSTS_GUARDS,
   ...MACHINES,
   ...STAYING,
+  ...UNPROTECTED,
 ];

@@ -200,6 +200,18 @@ export function deedOf(world: World, step: ScriptStep): Deed | null {
         vm: step.vm,
         to: node,
       });
+    case "vm-unprotect":
+      return fault(`Operator: leaves ${step.vm} unprotected.`, {
+        kind: "vm-protection",
+        vm: step.vm,
+        protected: false,
+      });
+    case "vm-protect":
+      return fault(`Operator: protects ${step.vm} again.`, {
+        kind: "vm-protection",
+        vm: step.vm,
+        protected: true,
+      });
     case "vm-end":
       return fault(`The guest of ${step.vm} ends.`, { kind: "vm-end", vm: step.vm });
     case "vm-pause":

@@ -80,6 +80,8 @@ const stepSchema = z.discriminatedUnion(
     deed("no-carrier", { node, ...lasting }),
     deed("vm-move", { vm, node }),
     deed("vm-end", { vm }),
+    deed("vm-unprotect", { vm }),
+    deed("vm-protect", { vm }),
     deed("vm-pause", { vm, ...lasting }),
     deed("storage-gone", { node: z.union([node, z.literal("all")]), ...lasting }),
     deed("service-crash", { node }),

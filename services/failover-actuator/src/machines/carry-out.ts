@@ -101,7 +101,7 @@ async function perform(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
       return DONE;
     }
     case "save-records":
-      await store.writeRecords(step.records);
+      await store.writeRecords(step);
       return DONE;
     case "start-copy":
     case "receive-copy":

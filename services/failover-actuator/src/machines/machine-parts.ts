@@ -111,7 +111,7 @@ export function assembleParts(
     },
   };
   const boottime = new BoottimeJumpDetector();
-  const { records, lost } = store.readRecords(logger);
+  const { inventory: stored, lost } = store.readRecords(logger);
   const { clusterName } = config();
   const world = new RealMachinesWorld(nodeId, {
     suspendedUs: () => options.kernelPauseUs?.() ?? boottime.check(),
@@ -137,7 +137,7 @@ export function assembleParts(
   };
 
   // CLOCK_MONOTONIC begins with the kernel.
-  const start = { settings: withWatchdog(settings), records, incarnation, bootedAtUs: 0 };
+  const start = { settings: withWatchdog(settings), inventory: stored, incarnation, bootedAtUs: 0 };
   const machines = new MachinesLoop(start, world.doors);
   const inventory = new Inventory(machines);
   const networks = new Networks({

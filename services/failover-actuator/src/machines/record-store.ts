@@ -5,6 +5,7 @@ import { join } from "node:path";
 import {
   ArmedWatchdogFileSchema,
   QuorateError,
+  type VmInventory,
   VmInventoryFileSchema,
   VmLifeFileSchema,
   type VmRecord,
@@ -49,10 +50,10 @@ export class RecordStore {
   }
 
   /** A file that cannot be trusted counts as none (`lost`): what runs here is then a copy that nobody ordered. */
-  readRecords(logger: Logger): { records: VmRecord[]; lost: boolean } {
+  readRecords(logger: Logger): { inventory: VmInventory; lost: boolean } {
     const { state, refused } = takeStateFile(join(this.#folder, "records.state"), VmInventoryFileSchema);
     if (refused !== null) logger.error({ code: refused.code, hint: refused.hint }, refused.message);
-    return { records: state?.records ?? [], lost: refused !== null };
+    return { inventory: state ?? { records: [] }, lost: refused !== null };
   }
 
   /** The same for who only looks: nothing is moved, for the owner may be writing. */
@@ -67,8 +68,8 @@ export class RecordStore {
   }
 
   /** Durable when it resolves. Throws QuorateError DISK_FULL. */
-  async writeRecords(records: readonly VmRecord[]): Promise<void> {
-    await writeStateFile(join(this.#folder, "records.state"), { records });
+  async writeRecords({ records, marks }: VmInventory): Promise<void> {
+    await writeStateFile(join(this.#folder, "records.state"), { records, ...(marks && { marks }) });
   }
 
   /** The watchdog that was armed last and not taken down, by this life or an earlier one; null: none, or nobody knows. */

@@ -1,5 +1,5 @@
 import { type Issuer, type NodeId, QuorateError, type VmRecord } from "@quorate/contracts";
-import { planArrival, planCutOff, planWithout } from "@quorate/core-failover";
+import { planArrival, planCutOff, planWithout, whyNotUnprotected } from "@quorate/core-failover";
 import { type Bus, type BusSubscription, monotonicUs } from "@quorate/runtime";
 import { confirmOff, masterTerm } from "./confirm-off.ts";
 import { Definer } from "./define.ts";
@@ -16,6 +16,7 @@ export function serveMachines(bus: Bus, room: MachineParts): BusSubscription[] {
     bus.serve(service, "machine-discover", () => discover(room)),
     bus.serve(service, "machine-define", (asked) => definer.define(asked)),
     bus.serve(service, "machine-wish", ({ vm, ...wishes }) => wish(room, vm, wishes)),
+    bus.serve(service, "machine-protection", (asked) => protect(room, asked)),
     bus.serve(service, "machine-move", (asked) => move(room, asked)),
     bus.serve(service, "machine-definition", async ({ digest }) => {
       const { xml } = await room.definitions.get(digest, []);
@@ -70,6 +71,15 @@ function wish(room: MachineParts, vm: string, { wanted, prio, move, by }: Wishes
     },
     by: by ?? null,
   });
+  return {};
+}
+
+function protect(room: MachineParts, asked: { vm: string; protected: boolean; by?: Issuer | undefined }) {
+  const { vm } = asked;
+  const why = asked.protected ? null : whyNotUnprotected(room.machines.host, vm, monotonicUs());
+  if (why !== null)
+    throw new QuorateError("MACHINE_BUSY", `${vm} stays protected: ${why}.`, `See: quorate vm show ${vm}`);
+  room.machines.toHost({ kind: "protection", vm, protected: asked.protected, by: asked.by ?? null });
   return {};
 }
 

@@ -1,0 +1,131 @@
+import { issuedBy, type Issuer } from "@quorate/contracts";
+import {
+  ENDLESS_US,
+  isUnprotected,
+  leaseVerdict,
+  samePlacement,
+  type VmFacts,
+  type VmHostState,
+  type VmTurn,
+} from "./host-state.ts";
+import { compareRecords, isPromised, type VmId, type VmRecord, type VmStatement } from "./words.ts";
+import { wakeAt } from "../turn.ts";
+
+/**
+ * A machine that is to run on without a lease (ADR 46). Its gates lose their end only when every host has stored that no master
+ * may start it elsewhere, and its record stops saying so only when they have an end again.
+ */
+
+/** Asked for, it is started nowhere else though it still needs its lease: that must not last. */
+const UNPROTECT_LIMIT_US = 10_000_000;
+
+/** What stands against leaving it unprotected now; null: nothing. */
+export function whyNotUnprotected(state: VmHostState, vm: VmId, nowUs: number): string | null {
+  const facts = state.vms[vm];
+  const record = facts?.record ?? null;
+  if (facts === undefined || record === null || !runsHere(facts, record))
+    return "it does not run on this host";
+  if (record.unprotected?.stage === "ending") return "it is just being protected again";
+  if (record.unprotected !== undefined) return null;
+  if (isPromised(record)) return "it counts on this host's watchdog, which resets the host without Quorate";
+  if (state.leaving !== null) return "this host is being stopped";
+  if (leaseVerdict(state, nowUs) !== "yes") return "this host has no quorum";
+  const isSettled =
+    state.orders[vm]?.order.kind === "run" && samePlacement(facts.confirmed, record.placement);
+  return isSettled ? null : "it is being started, stopped or moved";
+}
+
+export interface ProtectionWish {
+  vm: VmId;
+  protected: boolean;
+  by: Issuer | null;
+}
+
+export function takeProtectionWish(turn: VmTurn, { vm, protected: isWanted, by }: ProtectionWish): void {
+  const { state, nowUs, reasons } = turn;
+  const facts = state.vms[vm];
+  const record = facts?.record ?? null;
+  if (facts === undefined || record === null) return;
+  if (isWanted) {
+    if (record.unprotected === undefined || record.unprotected.stage === "ending") return;
+    setStage(facts, "ending");
+    const message = `An operator ordered that ${vm} is protected again.`;
+    reasons.push(issuedBy({ code: "VM_PROTECT_ORDERED", message, facts: { vm } }, by));
+    return;
+  }
+  if (record.unprotected !== undefined || whyNotUnprotected(state, vm, nowUs) !== null) return;
+  const revision = record.revision + 1;
+  facts.record = { ...record, revision, unprotected: { revision, stage: "asked" } };
+  facts.unprotectAtUs = nowUs;
+  const message = `An operator ordered that ${vm} runs on unprotected.`;
+  reasons.push(issuedBy({ code: "VM_UNPROTECT_ORDERED", message, facts: { vm } }, by));
+}
+
+/** Takes a machine to its next stage. */
+export function planProtection(turn: VmTurn, facts: VmFacts): void {
+  const { record, vm } = facts;
+  if (record?.unprotected === undefined) return;
+  const order = turn.state.orders[vm]?.order;
+  const isRecalled = order !== undefined && order.kind !== "run" && order.kind !== "stop";
+  if (isRecalled || !runsHere(facts, record)) setStage(facts, "ending");
+  else if (record.unprotected.stage === "asked") planOpening(turn, facts, record.unprotected.revision);
+  if (facts.record?.unprotected?.stage !== "ending" || facts.openUntilUs === ENDLESS_US) return;
+  // A master who has long had this host fenced starts it at once: what passed until it was shut must have arrived.
+  const settledUs = facts.quietSinceUs + turn.state.config.storageSettleUs;
+  if (turn.nowUs < settledUs) return wakeAt(turn, settledUs);
+  const { unprotected: _over, ...rest } = record;
+  facts.record = { ...rest, revision: record.revision + 1 };
+  const message = `${vm} is protected again: it needs its host's quorum, and is started elsewhere if that host fails.`;
+  turn.reasons.push({ code: "VM_PROTECTED", message, facts: { vm } });
+}
+
+function planOpening(turn: VmTurn, facts: VmFacts, revision: number): void {
+  const { state, nowUs } = turn;
+  const { vm, unprotectAtUs } = facts;
+  const order = state.orders[vm]?.order;
+  const isMarked =
+    order?.kind === "run" &&
+    order.marked === true &&
+    order.record.unprotected?.revision === revision &&
+    samePlacement(order.record.placement, facts.confirmed);
+  if (isMarked) {
+    setStage(facts, "open");
+    const message = `${vm} is unprotected: it runs on without a quorum and without Quorate, and is not started elsewhere if its host fails.`;
+    turn.reasons.push({ code: "VM_UNPROTECTED", message, facts: { vm } });
+    return;
+  }
+  const endUs = unprotectAtUs === null ? 0 : unprotectAtUs + UNPROTECT_LIMIT_US;
+  if (nowUs < endUs && state.leaving === null) wakeAt(turn, endUs);
+  else setStage(facts, "ending");
+}
+
+function runsHere({ copy }: VmFacts, record: VmRecord): boolean {
+  const isThere = copy?.state === "running" || copy?.state === "paused";
+  return isThere && record.released === null && samePlacement(copy.placement, record.placement);
+}
+
+function setStage(facts: VmFacts, stage: "open" | "ending"): void {
+  const { record } = facts;
+  if (record?.unprotected === undefined || record.unprotected.stage === stage) return;
+  facts.record = { ...record, unprotected: { ...record.unprotected, stage } };
+}
+
+/** Until this life knows which copies are here, only what it found open stays so: a boot has ended the machine. */
+export function wantsEndless({ copiesSeenAtUs }: VmHostState, facts: VmFacts): boolean {
+  return isUnprotected(facts) && facts.storage !== "dirty" && (copiesSeenAtUs !== null || facts.open.storage);
+}
+
+/** A master that has not heard of a mark says nothing of it, so only what is named changes. */
+export function takeMarks(state: VmHostState, { marks }: VmStatement): void {
+  if (marks === undefined) return;
+  const kept = new Map(state.marks.map((mark) => [mark.vm, mark]));
+  for (const mark of marks.remove) {
+    const own = kept.get(mark.vm);
+    if (own !== undefined && compareRecords(own, mark) <= 0) kept.delete(mark.vm);
+  }
+  for (const mark of marks.add) {
+    const own = kept.get(mark.vm);
+    if (own === undefined || compareRecords(own, mark) < 0) kept.set(mark.vm, mark);
+  }
+  state.marks = [...kept.values()].sort((left, right) => (left.vm < right.vm ? -1 : 1));
+}

@@ -1,0 +1,50 @@
+import type { NodeId } from "@quorate/contracts";
+import type { Kept, RelocatorTurn } from "./relocator-state.ts";
+import { compareRecords, type UnprotectedMark, type VmId, type VmReport, type VmStatement } from "./words.ts";
+
+/**
+ * The master's side of machines that run without a lease (ADR 46). Their owner's record may not reach a later master, so every
+ * host stores a mark: whoever leads has one on his own disk.
+ */
+
+/** For each machine the newest mark that no newer record has ended. */
+export function marksOf(
+  reports: readonly VmReport[],
+  newest: ReadonlyMap<VmId, Kept>,
+): ReadonlyMap<VmId, UnprotectedMark> {
+  const marks = new Map<VmId, UnprotectedMark>();
+  for (const [vm, { node, record }] of newest) {
+    const { unprotected, placement } = record;
+    if (unprotected !== undefined) marks.set(vm, { vm, node, placement, revision: unprotected.revision });
+  }
+  for (const report of reports) {
+    for (const mark of report.marks ?? []) {
+      const known = marks.get(mark.vm) ?? newest.get(mark.vm)?.record;
+      if (known === undefined || compareRecords(mark, known) > 0) marks.set(mark.vm, mark);
+    }
+  }
+  return marks;
+}
+
+/** The node on which it may run without a lease. */
+export function unprotectedOn({ known }: RelocatorTurn, vm: VmId): NodeId | undefined {
+  return known.marks.get(vm)?.node;
+}
+
+export function isMarkedEverywhere({ known, nodes }: RelocatorTurn, vm: VmId): boolean {
+  const mark = known.marks.get(vm);
+  return mark !== undefined && nodes.every((node) => isSame(known.at.get(node)?.marks.get(vm), mark));
+}
+
+/** What a host is to change of its marks. */
+export function marksFor({ known }: RelocatorTurn, node: NodeId): Pick<VmStatement, "marks"> {
+  const own = known.at.get(node)?.marks;
+  if (own === undefined || own.size + known.marks.size === 0) return {};
+  const add = [...known.marks.values()].filter((mark) => !isSame(own.get(mark.vm), mark));
+  const remove = [...own.values()].filter(({ vm }) => !known.marks.has(vm));
+  return add.length + remove.length === 0 ? {} : { marks: { add, remove } };
+}
+
+function isSame(own: UnprotectedMark | undefined, mark: UnprotectedMark): boolean {
+  return own !== undefined && compareRecords(own, mark) === 0;
+}
