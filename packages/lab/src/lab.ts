@@ -255,10 +255,10 @@ export class Lab {
   /** Link cut: the switch's port goes down, the host's device has no carrier. `ring` null: all its ports. */
   async cut(id: number, ring: number | null = null): Promise<void> {
     await this.change(async (record) => {
-      for (const port of portsOf(hostOf(record, id), ring)) {
-        port.link = "cut";
-        await setCarrier(alivePid(record.switch, "switch"), port, false);
-      }
+      const ports = portsOf(hostOf(record, id), ring);
+      for (const port of ports) port.link = "cut";
+      // Together: a master that has one ring left for a moment hands over by it.
+      await setCarrier(alivePid(record.switch, "switch"), ports, false);
     });
   }
 
@@ -320,7 +320,7 @@ export class Lab {
             port.bridge = bridgeOf(port.ring);
             if (host.init !== null) await moveToBridge(switchPid, [port], port.bridge);
           }
-          if (port.link === "cut" && host.init !== null) await setCarrier(switchPid, port, true);
+          if (port.link === "cut" && host.init !== null) await setCarrier(switchPid, [port], true);
           port.link = "up";
         }
       }

@@ -135,8 +135,15 @@ export async function plugHost(switchPid: number, host: HostRecord, hostPid: num
   await ipBatch(hostPid, inside);
 }
 
-export async function setCarrier(switchPid: number, port: PortRecord, up: boolean): Promise<void> {
-  await ipBatch(switchPid, [`link set ${port.name} ${up ? "up" : "down"}`]);
+export async function setCarrier(
+  switchPid: number,
+  ports: readonly PortRecord[],
+  up: boolean,
+): Promise<void> {
+  await ipBatch(
+    switchPid,
+    ports.map(({ name }) => `link set ${name} ${up ? "up" : "down"}`),
+  );
 }
 
 export async function setStorageLink(switchPid: number, up: boolean): Promise<void> {
