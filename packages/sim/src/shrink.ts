@@ -30,7 +30,7 @@ export async function shrink(
   };
   // What came after the violation had no part in it.
   let best: Schedule = {
-    noise: failed.schedule.noise,
+    ...failed.schedule,
     actions: failed.schedule.actions.filter((action) => action.atUs <= violation.atUs),
   };
   if ((await attempt({ ...best, noise: QUIET })) !== null) best = { ...best, noise: QUIET };

@@ -1,6 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { machines } from "../src/generators/machines.ts";
 import { runSeed } from "../src/run.ts";
+import { QUIET, type Schedule } from "../src/schedule.ts";
+import { shrink } from "../src/shrink.ts";
 
 const SEEDS = 2;
 
@@ -31,6 +33,15 @@ describe("virtual machines in the simulated world", () => {
     },
     120_000,
   );
+
+  it("a run that fails by its machines keeps them while it is shrunk", async () => {
+    const wrong = { atUs: 4_000_000, kind: "expect-started", vm: "vm1", times: 9, withinUs: 1 } as const;
+    const idle = { atUs: 3_000_000, kind: "vm-end", vm: "vm2" } as const;
+    const schedule: Schedule = { noise: QUIET, machines: 2, actions: [idle, wrong] };
+    const options = { seed: 1, schedule, faultUs: 5_000_000 };
+    const shortest = await shrink(options, await runSeed(options));
+    expect([shortest.schedule.actions, shortest.violations.length]).toEqual([[wrong], 1]);
+  });
 
   it("replays a seed with machines bit for bit", async () => {
     const once = await runSeed({ seed: 3, generator: "machines-mixed" });
