@@ -10,7 +10,7 @@ export function idleLoop(records: readonly VmRecord[]): MachinesLoop {
     ...{ devices: [], devicesKey: "", watchdog: null },
   };
   return new MachinesLoop(
-    { settings, inventory: { records }, incarnation: 1, bootedAtUs: 0 },
+    { settings, inventory: { records: [...records] }, incarnation: 1, bootedAtUs: 0 },
     {
       recorders: { host: { run }, master: { run } },
       nowUs: () => 1_000_000_000,

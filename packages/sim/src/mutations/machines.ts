@@ -365,8 +365,8 @@ export const MACHINES: readonly Mutation[] = [
     edits: [
       {
         file: SURVEY,
-        find: "isGated(record) || turn.reign.proofs[node] !== undefined)",
-        replace: "isGated(record) || turn.reign.proofs[node] !== undefined || node > 0)",
+        find: "  if (isGated(record)) return true;",
+        replace: "  return true;",
       },
     ],
     breaks: "safety",
