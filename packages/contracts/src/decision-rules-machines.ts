@@ -33,6 +33,16 @@ export const MACHINE_DECISIONS = {
     rule: "On a host without a quorum no VM that Quorate manages runs on: the kernel cuts off its network and storage, and the VM is paused.",
     otherwise: "If a quorum had confirmed this host in time, the VM would have run on.",
   },
+  VM_GATE_LATE: {
+    weight: "notable",
+    rule: "A VM's network and storage stay open only while its host renews them, several times in a token.",
+    otherwise: "With a core to spare on that host, or a longer token, the VM would not have been cut off.",
+  },
+  VM_DISK_PAUSE: {
+    weight: "detail",
+    rule: "QEMU pauses a VM instead of showing its guest a disk error. Quorate resumes it, and the request is repeated.",
+    otherwise: "If its storage had answered every request, the VM would not have been paused.",
+  },
   VM_ORDER_REFUSED: {
     weight: "detail",
     rule: "An order that is older than the last one this host accepted is not carried out.",

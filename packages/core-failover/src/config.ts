@@ -121,13 +121,17 @@ export function timingOf(tokenUs: number): Timing {
 
 /**
  * What a renewal goes by that leaves `leftUs` of the lease. Less than usual while a change of the token is in flight: the
- * token is the longer one already, and leases last by the shorter.
+ * token is the longer one already, and leases last by the shorter. Each of the `failures` in a row doubles the permit: on a busy
+ * host an opening that ends sooner is better than none.
  */
 export function renewalOf(
   timing: Timing,
   leftUs: number,
+  failures = 0,
 ): { permitUs: number; gainUs: number; minimumUs: number } {
-  const permitUs = Math.min(timing.permitUs, permitUsOf(leftUs * 2));
+  const usualUs = Math.min(timing.permitUs, permitUsOf(leftUs * 2));
+  const longerUs = Math.min(usualUs * 2 ** Math.min(failures, 2), Math.floor(leftUs / 3));
+  const permitUs = Math.max(usualUs, longerUs);
   return {
     permitUs,
     gainUs: Math.min(timing.renewGainUs, leftUs / 5),

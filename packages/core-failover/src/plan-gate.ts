@@ -166,7 +166,7 @@ function planRenew(turn: Turn, leaseEndUs: number): void {
     if (leftOpen) planShut(turn);
     return;
   }
-  const renewal = renewalOf(timing, leaseEndUs - nowUs);
+  const renewal = renewalOf(timing, leaseEndUs - nowUs, troubleOf(state, "gate", "renew-gate")?.failures);
   // Shorter leases cannot be opened: the permit and the kernel's ticks use them up.
   if (leaseEndUs - nowUs <= renewal.minimumUs) return;
   const gainUs = leaseEndUs - gate.openUntilUs;

@@ -1,12 +1,14 @@
-import { expect, it } from "vitest";
+import { afterEach, beforeEach, expect, it } from "vitest";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
 import { ToolSession } from "../src/tools/tool-session.ts";
 
-/** Needs a while to start, and another one for the line `wait`; says each line again. */
-const SLOW = `sleep 0.3; while read -r line; do [ "$line" != wait ] || sleep 0.3; echo "$line"; done`;
+/** Needs a while to start, and for the line `wait` far longer than any limit; says each line again. */
+const SLOW = `sleep 0.3; while read -r line; do [ "$line" != wait ] || sleep 3; echo "$line"; done`;
 
-it("gives a tool more time for its first line: starting it takes longer on a busy host", async () => {
-  const session = new ToolSession(
+let session: ToolSession;
+
+beforeEach(() => {
+  session = new ToolSession(
     { nowUs: monotonicNowUs },
     {
       tool: "sh",
@@ -14,15 +16,25 @@ it("gives a tool more time for its first line: starting it takes longer on a bus
       complaintAt: (text, mark) => (text.endsWith(`${mark}\n`) ? text.length - mark.length - 1 : undefined),
     },
   );
-  try {
+});
+afterEach(() => session.close());
+
+it("gives a tool more time for its first line, and after one was too slow: the host may be busy", async () => {
+  for (const limitMs of [100, 200]) {
     expect(await session.execute("first", 100)).toEqual({ kind: "answered", text: "first\n" });
     expect(await session.execute("wait", 100)).toMatchObject({
       kind: "lost",
-      message: "sh did not answer within 100 ms and was killed",
+      message: `sh did not answer within ${limitMs} ms and was killed`,
     });
-    expect(await session.execute("again", 100)).toMatchObject({ kind: "answered" });
-    expect(session.starts).toBe(2);
-  } finally {
-    await session.close();
   }
+  expect(session.starts).toBe(2);
+});
+
+it("does not kill a tool whose answer came while we stood still", async () => {
+  await session.execute("first", 100);
+  const answer = session.execute("second", 100);
+  // Its line is written by then; timers come before the next reading.
+  await new Promise((resolve) => setImmediate(resolve));
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
+  expect(await answer).toEqual({ kind: "answered", text: "second\n" });
 });

@@ -96,6 +96,8 @@ function applyDone(turn: VmTurn, flight: VmFlight): void {
       return setCopy(turn, step.vm, "running");
     case "resume-copy":
       setSuspended(factsFor(turn, step.vm), false);
+      // Its disk may have paused it again before this answer, while no look at it counted.
+      turn.state.copiesStale = true;
       return setCopy(turn, step.vm, "running");
     case "pause-copy":
       return setCopy(turn, step.vm, "paused");
@@ -170,6 +172,7 @@ function applyRenewed(turn: VmTurn, flight: VmFlight, leaseEndUs: number): void 
     const facts = turn.state.vms[vm];
     // It may have been committed before or after the shut.
     if (facts === undefined || flight.overtaken) continue;
+    if (facts.open.storage && facts.keptUntilUs > 0 && !facts.isEndless) noteGap(turn, facts, flight);
     if (network && !facts.open.network) {
       turn.reasons.push({
         code: "VM_REACHABLE",
@@ -186,6 +189,18 @@ function applyRenewed(turn: VmTurn, flight: VmFlight, leaseEndUs: number): void 
     if (endless !== true && facts.openUntilUs === ENDLESS_US && flight.startedAtUs >= facts.endlessDueUs)
       facts.openUntilUs = leaseEndUs;
   }
+}
+
+/** The lease ran on, but this renewal came after the last opening had run out. */
+function noteGap({ reasons, timing }: VmTurn, facts: VmFacts, { startedAtUs }: VmFlight): void {
+  const { vm, keptUntilUs } = facts;
+  if (startedAtUs < keptUntilUs) return;
+  const ms = Math.round((startedAtUs - keptUntilUs + timing.permitUs) / 1000);
+  const message = `${vm} was cut off from network and storage for about ${ms} ms, because this host was too busy to keep them open.`;
+  reasons.push({ code: "VM_GATE_LATE", message, facts: { vm, ms } });
+  facts.open = { network: false, storage: false };
+  // If its disk has paused it, that was why: it is resumed at once, however often.
+  facts.relapses = null;
 }
 
 function applyFailed(turn: VmTurn, flight: VmFlight, error: StepError): void {
@@ -247,7 +262,6 @@ function applyCopiesSeen(
 ): void {
   const { state, nowUs } = turn;
   state.copiesSeenAtUs = nowUs;
-  state.copiesStale = false;
   const seen = new Map(copies.map((copy) => [copy.vm, copy]));
   for (const vm of new Set([...sortedKeys(state.vms), ...seen.keys()].sort())) {
     const facts = factsFor(turn, vm);
@@ -313,7 +327,7 @@ function takeSeen(turn: VmTurn, facts: VmFacts, { state: seen, held: isHeld }: S
   const stopped = copy.state === "running" && seen === "paused";
   // Libvirt may carry a pause of ours out long after we gave it up.
   const held = stopped && isHeld === true && record?.suspended !== true;
-  if (stopped && isHeld !== true) noteRelapse(facts, nowUs);
+  if (stopped && isHeld !== true) noteRelapse(turn, facts);
   if (held || copy.held === true) notePause(turn, facts, held);
   facts.copy = { ...copy, state: seen, sinceUs: nowUs, held };
   distrust(facts);
@@ -330,10 +344,13 @@ function notePause(turn: VmTurn, facts: VmFacts, held: boolean): void {
 }
 
 /** A guest that pauses itself for an error of its disk, say, does so again as soon as it is resumed. */
-function noteRelapse(facts: VmFacts, nowUs: number): void {
-  const known = facts.relapses;
+function noteRelapse({ nowUs, reasons }: VmTurn, facts: VmFacts): void {
+  const { vm, relapses: known } = facts;
   const again = known !== null && nowUs < known.atUs + RELAPSE_FORGIVEN_US;
   facts.relapses = { times: again ? known.times + 1 : 1, atUs: nowUs };
+  if (again) return;
+  const message = `${vm} was paused by QEMU, as after a disk error. It is resumed as soon as it may reach its storage.`;
+  reasons.push({ code: "VM_DISK_PAUSE", message, facts: { vm } });
 }
 
 const LONGEST_LEASE_US = 86_400_000_000;

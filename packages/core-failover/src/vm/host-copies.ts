@@ -42,7 +42,8 @@ export function planLook(turn: VmTurn): void {
   if (state.copiesSeenAtUs !== null) wakeAt(turn, lookAtUs);
   if (state.copiesSeenAtUs === null || state.copiesStale || nowUs >= lookAtUs) {
     const vms = sortedKeys(state.vms).filter((vm) => (state.vms[vm]?.copy ?? null) !== null);
-    orderStep(turn, LOOK_KEY, { kind: "inspect-copies", vms });
+    // Now, and not with the answer: what changes while it is looked at may not be in that.
+    if (orderStep(turn, LOOK_KEY, { kind: "inspect-copies", vms })) state.copiesStale = false;
   }
 }
 

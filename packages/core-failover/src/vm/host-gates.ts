@@ -13,7 +13,7 @@ import {
 } from "./host-state.ts";
 import { wantsEndless } from "./host-protection.ts";
 import { sortedKeys, type VmOrder } from "./words.ts";
-import { count, orderStep, wakeAt } from "../turn.ts";
+import { count, orderStep, troubleOf, wakeAt } from "../turn.ts";
 
 /** What the clock has ended comes first, so that a host that was frozen acts on no lapsed right. */
 export function noteLapses(turn: VmTurn): void {
@@ -182,7 +182,7 @@ function planRenewal(turn: VmTurn, wanted: GateOpening[], changed: boolean, kept
   }
   const endUs = leaseEndUs(state);
   wakeAt(turn, endUs);
-  const renewal = renewalOf(timing, endUs - nowUs);
+  const renewal = renewalOf(timing, endUs - nowUs, troubleOf(state, "gates", "renew-gates")?.failures);
   if (endUs - nowUs <= renewal.minimumUs) return;
   const gainUs = endUs - keptUntilUs;
   const urgent = keptUntilUs - nowUs < timing.renewUrgentBelowUs && gainUs >= renewal.gainUs / 8;

@@ -58,6 +58,8 @@ export class ToolSession {
   #sequence = 0;
   #linesOfProcess = 0;
   #starts = 0;
+  /** Tools that were too slow since one lasted to its end. Each doubles the limit: starting the next costs a busy host more. */
+  #kills = 0;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(context: HostContext, options: ToolSessionOptions) {
@@ -101,11 +103,17 @@ export class ToolSession {
       this.#sequence += 1;
       this.#linesOfProcess += 1;
       const mark = `quorate_end_${this.#sequence}`;
-      const limitMs = this.#linesOfProcess === 1 ? Math.max(timeoutMs, START_MS) : timeoutMs;
-      const timer = setTimeout(() => {
+      const patientMs =
+        this.#linesOfProcess === 1 ? START_MS : Math.min(START_MS, timeoutMs * 2 ** this.#kills);
+      const limitMs = Math.max(timeoutMs, patientMs);
+      const giveUp = (): void => {
+        if (this.#pending?.mark !== mark) return;
+        this.#kills += 1;
         child.kill("SIGKILL");
         this.#abandon(child, `${this.#options.tool} did not answer within ${limitMs} ms and was killed`);
-      }, limitMs);
+      };
+      // If it is we who were late, the answer is there: it is read first.
+      const timer = setTimeout(() => setImmediate(giveUp), limitMs);
       const done = (): void => {
         clearTimeout(timer);
         this.#pending = undefined;
@@ -177,6 +185,7 @@ export class ToolSession {
   }
 
   #retire(child: Child): void {
+    this.#kills = 0;
     this.#child = undefined;
     child.stdin.end();
   }

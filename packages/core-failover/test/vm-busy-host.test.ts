@@ -1,0 +1,80 @@
+import { describe, expect, it } from "vitest";
+import { type Bench, running } from "./vm-bench.ts";
+
+/** QEMU has paused it for an error of its disk, and libvirt says so. */
+function diskError(bench: Bench): void {
+  bench.copies = [{ vm: "a", state: "paused" }];
+  bench.input({ kind: "changed" });
+}
+
+const resumes = (bench: Bench) => bench.kinds().filter((kind) => kind === "resume-copy").length;
+
+/** Answers the step that was left without an answer, as it was before anything else happened. */
+function answerLate(bench: Bench, outcome: Parameters<Bench["input"]>[0] & { kind: "done" }): void {
+  bench.held.clear();
+  bench.steps = bench.steps.filter(({ id }) => id !== outcome.id);
+  bench.input(outcome);
+}
+
+describe("a guest that its disk pauses on a busy host", () => {
+  it("is resumed at once, though that happened while the copies were looked at", () => {
+    const bench = running();
+    bench.held.add("inspect-copies");
+    bench.input({ kind: "changed" });
+    const id = bench.steps[0]?.id ?? 0;
+    diskError(bench);
+    const outcome = { kind: "copies-seen" as const, copies: [{ vm: "a", state: "running" as const }] };
+    answerLate(bench, { kind: "done", id, outcome });
+    bench.run(100_000);
+    expect(resumes(bench)).toBe(1);
+    expect(bench.reasons).toContain("VM_DISK_PAUSE");
+  });
+
+  it("or before the answer to its last resume", () => {
+    const bench = running();
+    bench.held.add("resume-copy");
+    diskError(bench);
+    bench.run(50_000);
+    const id = bench.steps[0]?.id ?? 0;
+    diskError(bench);
+    bench.run(50_000);
+    answerLate(bench, { kind: "done", id, outcome: { kind: "done" } });
+    bench.run(500_000);
+    expect(resumes(bench)).toBe(1);
+  });
+
+  it("waits no longer for that because it was cut off often", () => {
+    const bench = running();
+    for (let round = 1; round <= 8; round += 1) {
+      bench.failing.add("renew-gates");
+      bench.run(1_000_000);
+      bench.failing.clear();
+      bench.run(500_000);
+      diskError(bench);
+      bench.run(50_000);
+      expect(resumes(bench)).toBe(round);
+    }
+  });
+});
+
+describe("gates whose renewal comes too late", () => {
+  it("are tried with a longer permit", () => {
+    const bench = running();
+    bench.failing.add("renew-gates");
+    bench.run(600_000);
+    const permits = bench.done.flatMap((step) => (step.kind === "renew-gates" ? step.permitUs / 1000 : []));
+    expect(permits.slice(0, 4)).toEqual([50, 100, 200, 200]);
+  });
+
+  it("are told of when they ran out meanwhile, and only then", () => {
+    const bench = running();
+    for (const failingUs of [300_000, 1_000_000]) {
+      expect(bench.reasons).not.toContain("VM_GATE_LATE");
+      bench.failing.add("renew-gates");
+      bench.run(failingUs);
+      bench.failing.clear();
+      bench.run(1_500_000);
+    }
+    expect(bench.reasons.slice(-2)).toEqual(["VM_GATE_LATE", "VM_REACHABLE"]);
+  });
+});
