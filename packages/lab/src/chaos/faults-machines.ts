@@ -2,7 +2,7 @@
 import { guestOfProcess, nameProcess, processesOfHost, waitUntil } from "../processes.ts";
 import { type Draft, onAll, onMaster, onSlave } from "./draft.ts";
 import type { Fault } from "./fault.ts";
-import { GUESTS_KEEP_MEMORY } from "./faults-host.ts";
+import { GUESTS_GO_ON, GUESTS_KEEP_MEMORY } from "./faults-host.ts";
 import type { Injection } from "./injection.ts";
 
 const NO_GAP = { value: "lost_ms", limit: 0 } as const;
@@ -149,6 +149,27 @@ const vlanMissing: Draft = {
   },
 };
 
+const AWAY_MS = 8000;
+const CONVERGED_MS = 60_000;
+
+const unprotectedStop: Draft = {
+  title: `all VMs are left unprotected, and Quorate is stopped on all hosts for ${AWAY_MS / 1000} s`,
+  hosts: "two-rings",
+  samplesPerLab: 2,
+  reach: [GUESTS_GO_ON, GUESTS_KEEP_MEMORY],
+  expectedCause: null,
+  inject: async (injection) => {
+    const { bench, lab } = injection;
+    const quorate = lab.record().quorate.join(" ");
+    injection.began();
+    await injection.shell(`${quorate} vm unprotect --all`);
+    await injection.stopNodes(bench.ids, AWAY_MS);
+    if ((await bench.converged(CONVERGED_MS)) === null) throw bench.stuck("the cluster does not come back");
+    await injection.shell(`${quorate} vm protect --all`);
+    injection.ended();
+  },
+};
+
 export const MACHINES_FAULTS: readonly Fault[] = [
   onMaster("vm-killed", killed, "nothing"),
   onMaster("vm-destroyed", destroyed, "nothing"),
@@ -159,4 +180,5 @@ export const MACHINES_FAULTS: readonly Fault[] = [
   onMaster("vm-network-gone", networkGone),
   onSlave("vlan-missing", vlanMissing, "nothing"),
   onAll("storage-away-everywhere", storageAway("no host reaches the VMs' storage for 12 s", true), "nothing"),
+  onAll("unprotected-stop", unprotectedStop, "anything"),
 ].map((fault) => ({ ...fault, needsGuests: true }));

@@ -60,16 +60,8 @@ const nodeStopped: Draft = {
   samplesPerLab: 4,
   expectedCause: { asked: "other", kind: /^(peer-left|handed-over|operator): / },
   inject: async (injection) => {
-    const { lab, node } = injection;
-    // The lab's first process starts whatever has ended again: it looks away meanwhile.
-    process.kill(injection.initPid, "SIGSTOP");
-    try {
-      injection.began();
-      await lab.signalNamed(node, "supervisor", "SIGTERM");
-      await injection.wait(5000);
-    } finally {
-      process.kill(injection.initPid, "SIGCONT");
-    }
+    injection.began();
+    await injection.stopNodes([injection.node], 5000);
     injection.ended();
   },
 };

@@ -59,6 +59,19 @@ export class Injection {
     return sleep(durationMs);
   }
 
+  /** Tells Quorate on these hosts to stop, and has it started again so long afterwards. */
+  async stopNodes(nodes: readonly number[], forMs: number): Promise<void> {
+    // The lab's first process starts whatever has ended again: it looks away meanwhile.
+    const inits = nodes.flatMap((node) => this.lab.host(node).init?.pid ?? []);
+    for (const pid of inits) process.kill(pid, "SIGSTOP");
+    try {
+      await Promise.all(nodes.map((node) => this.lab.signalNamed(node, "supervisor", "SIGTERM")));
+      await this.wait(forMs);
+    } finally {
+      for (const pid of inits) process.kill(pid, "SIGCONT");
+    }
+  }
+
   /** A shell command in the struck host, or in another; it has to end with 0. */
   async shell(script: string, node = this.node): Promise<CommandResult> {
     const result = await this.lab.exec(node, ["sh", "-c", script]);
