@@ -196,7 +196,8 @@ function drainProspect(node: NodeId, time: string, { status, machines, plan }: K
   const loss = status.losses.find((each) => each.node === node);
   const here = (machines?.machines ?? []).filter((line) => line.node === node && line.state !== "stopped");
   const stuck = new Map((plan?.left ?? []).map(({ vm, reason }) => [vm, reason.message]));
-  for (const { vm, storage } of here) {
+  for (const { vm, storage, unprotected } of here) {
+    if (unprotected) stuck.set(vm, "it is unprotected");
     if (storage === "local" && !stuck.has(vm)) stuck.set(vm, "its disk is on that host only");
   }
   const targets = new Map((plan?.placed ?? []).map(({ vm, to }) => [vm, to]));
@@ -235,6 +236,7 @@ function vmMoveProspect(
     effects: [`${vm} moves to node ${node}: live if its policy allows it, otherwise by a restart there.`],
     obstacles: [
       ...(line?.node === node ? [`${vm} is on node ${node} already.`] : stays),
+      ...(line?.unprotected === true ? [`${vm} is unprotected.`] : []),
       ...(target?.isMember === true ? [] : [`Node ${node} is ${target?.state ?? "not in the node list"}.`]),
     ],
   };

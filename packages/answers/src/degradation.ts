@@ -91,6 +91,13 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
   for (const lost of status.machines?.lostStorages ?? [])
     add("storage_gone", lostStorageText(lost), { storage: lost.storage });
   for (const { vm, why } of status.machines?.waiting ?? []) add("machine_waits", why, { vm });
+  for (const [node, here] of Map.groupBy(status.machines?.unprotected ?? [], (each) => each.node)) {
+    const names = here.map(({ vm }) => vm).join(", ");
+    add("unprotected", `Unprotected on node ${node}, and so without failover: ${names}.`, {
+      node,
+      remedy: "When you are done: quorate vm protect --all",
+    });
+  }
   for (const node of status.nodes) {
     if (node.isLocal || node.state === "joined" || node.state === "unknown") continue;
     const why = status.peers.find(({ id }) => id === node.id)?.reason ?? null;

@@ -38,6 +38,7 @@ export {
   machineTable,
   proofNeeded,
   relocatable,
+  unprotectedOf,
   type Wish,
 } from "./machine-lines.ts";
 export { parseDuration, parseMoment } from "./moment.ts";

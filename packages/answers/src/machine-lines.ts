@@ -61,6 +61,16 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
   });
 }
 
+/** The VMs that may run without a lease, and where. By the hosts' marks too: its own host may not have been heard. */
+export function unprotectedOf({ reports }: KnownMachines): { vm: string; node: NodeId }[] {
+  const nodes = new Map(
+    reports.flatMap(({ marks = [] }) => marks.map(({ vm, node }) => [vm, node] as const)),
+  );
+  for (const [vm, { node, record }] of newestOf(reports))
+    if (record.unprotected !== undefined) nodes.set(vm, node);
+  return [...nodes].map(([vm, node]) => ({ vm, node })).sort((left, right) => (left.vm < right.vm ? -1 : 1));
+}
+
 /** There may be thousands: each is looked up, not searched for. */
 function byName<Of extends { vm: string }>(all: readonly Of[] = []): ReadonlyMap<string, Of> {
   return new Map(all.map((each) => [each.vm, each]));
@@ -136,7 +146,7 @@ function stateOf(copy: CopyReport | undefined): string {
 
 function obstaclesOf(named: readonly string[], record: VmRecord): string[] {
   const { vm, unprotected } = record;
-  const ordered = `it is unprotected, and runs on without Quorate (to end that: quorate vm protect ${vm})`;
+  const ordered = `it is unprotected (to end that: quorate vm protect ${vm})`;
   return [...(unprotected === undefined ? [] : [ordered]), ...ungatedOf(named, record)];
 }
 

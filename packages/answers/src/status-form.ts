@@ -47,6 +47,11 @@ const MachinesStatusSchema = z
       .array(VmWhySchema)
       .readonly()
       .describe("Nobody starts them elsewhere when their host dies or falls silent."),
+    unprotected: z
+      .array(z.object({ vm: z.string(), node: NodeIdSchema }))
+      .readonly()
+      .optional()
+      .describe("They run on without a quorum and without Quorate; missing: none."),
     lostStorages: z.array(LostStorageSchema).readonly(),
     masterKnown: z.boolean(),
     powerDevices: z.array(NodeIdSchema).readonly().describe("Hosts that a power device can switch off."),

@@ -1,6 +1,6 @@
 import type { Reason } from "@quorate/contracts";
 import type { MachineLine } from "./machine-form.ts";
-import { type KnownMachines, machineLines, proofNeeded } from "./machine-lines.ts";
+import { type KnownMachines, machineLines, proofNeeded, unprotectedOf } from "./machine-lines.ts";
 import type { KnownAround, Said } from "./snapshot.ts";
 import { lostStorages } from "./status-storages.ts";
 import type { MachinesStatus, Status } from "./status-form.ts";
@@ -13,7 +13,9 @@ export function machinesStatus(said: Said<KnownAround> | null): MachinesStatus |
   const lines = machineLines(around.own, around.master);
   const wanted = lines.filter((line) => line.wanted === "running");
   const running = wanted.filter((line) => line.state === "running" || line.state === "migrating");
+  const unprotected = unprotectedOf(around.master ?? around.own);
   return {
+    ...(unprotected.length === 0 ? {} : { unprotected }),
     running: running.length,
     waiting: wanted
       .filter((line) => !running.includes(line))
@@ -68,7 +70,9 @@ export function machineGuarantees(said: Said<KnownAround> | null): Guarantee[] {
   if (said === null) return [];
   const own = said.value?.own ?? null;
   const troubled = machineProblems(said).find(({ facts }) => String(facts?.["subject"]).endsWith("-gates"));
-  const held = "VMs reach their bridges and their network storage only while this host belongs to a quorum.";
+  const isExcepted = own?.report?.copies.some(({ unprotected }) => unprotected === true) === true;
+  const which = isExcepted ? "Protected VMs" : "VMs";
+  const held = `${which} reach their bridges and their network storage only while this host belongs to a quorum.`;
   const why = own === null ? said.problem : troubled?.message;
   return [{ name: "machines' gates", inForce: why === undefined, detail: why ?? held }, besideTheGates(own)];
 }

@@ -86,6 +86,7 @@ function machineOf(index: number, hosts: number): MachineLine {
     elsewhere: [],
     hasDevice: false,
     watchdogS: null,
+    unprotected: false,
     movingTo: null,
     troubles: [],
     blocked: null,

@@ -107,9 +107,9 @@ export const MACHINE_DECISIONS = {
   },
   VM_NEEDS_HUMAN: {
     weight: "important",
-    rule: "Quorate cannot cut this VM off from all of its disks and networks, so it may still run on its silent host. Somebody has to make sure that this host is off.",
+    rule: "This VM is unprotected, or Quorate cannot cut it off from all of its disks and networks, so it may still run on its silent host. Somebody has to make sure that this host is off.",
     otherwise:
-      "After `quorate node confirm-off` it would have been started elsewhere. With disks and networks that Quorate can cut off, nobody would have been needed.",
+      "After `quorate node confirm-off` it would have been started elsewhere. Protected, and with disks and networks that Quorate can cut off, nobody would have been needed.",
   },
   HOST_OFF_CONFIRMED: {
     weight: "important",

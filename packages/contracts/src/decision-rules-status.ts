@@ -82,6 +82,11 @@ export const STATUS_FINDINGS = {
     rule: "Automatic failover is switched off until the time given.",
     otherwise: "It ends at that time, or with `quorate arm`.",
   },
+  unprotected: {
+    weight: "notable",
+    rule: "A VM that an operator left unprotected is not started elsewhere when its host fails.",
+    otherwise: "After `quorate vm protect` it would be.",
+  },
   drained: {
     weight: "notable",
     rule: "A host is drained: it gets no VMs.",

@@ -233,10 +233,10 @@ export const REQUESTS = {
       }),
       answer: answer({}),
     })),
-    /** Whether a machine that runs on this node is to run on without a lease, or to need one again. */
+    /** Whether machines that run on this node are to run on without a lease, or to need one again. */
     "machine-protection": verb(() => ({
-      request: z.object({ vm: VmIdSchema, protected: z.boolean(), by: BY }),
-      answer: answer({}),
+      request: z.object({ vms: z.array(VmIdSchema), protected: z.boolean(), by: BY }),
+      answer: answer({ refused: z.array(z.object({ vm: VmIdSchema, why: z.string() })) }),
     })),
     /** At the master: to which host a machine of libvirt's own would be moved live; nothing is done. */
     "machine-plan-arrival": verb(() => ({

@@ -45,6 +45,7 @@ const NO_DECISIONS: Record<string, string[]> = {
     "HYPERVISOR_DOWN",
     "DEFINITION_BROKEN",
     "DEFINITION_MISSING",
+    "GATE_OPEN",
   ],
   "config-distributor": ["NOT_MASTER", "NOT_QUORATE", "REQUEST_TIMEOUT", "ALREADY_RUNNING"],
   supervisor: [],

@@ -19,7 +19,7 @@ export {
 } from "./step.ts";
 export { type Departure, departureOf } from "./vm/departure.ts";
 export { type VmHostInput, stepVmHost } from "./vm/host.ts";
-export { whyNotUnprotected } from "./vm/host-protection.ts";
+export { refusalsToUnprotect } from "./vm/host-protection.ts";
 export type { RunningMachine } from "./vm/host-running.ts";
 export {
   type CopyEnd,

@@ -38,7 +38,9 @@ describe("a machine that no gate held when it was started", () => {
     desk.go([1, 3], 4 * TOKEN_US);
     expect(desk.codes).not.toContain("VM_PLACED");
     expect(desk.blockedFor()).toBe("VM_NEEDS_HUMAN");
-    expect(desk.state.blocked["a"]?.message).toContain("to the list again");
+    expect(desk.state.blocked["a"]?.message).toContain("quorate node confirm-off 2");
+    desk.input({ kind: "confirm-off", node: 2 });
+    expect(desk.codes).toContain("VM_PLACED");
   });
 });
 

@@ -1,14 +1,15 @@
 import { describe, expect, it } from "vitest";
-import { type VmOrder, type VmRecord, whyNotUnprotected } from "../src/index.ts";
+import { type VmOrder, type VmRecord, refusalsToUnprotect } from "../src/index.ts";
 import { Bench, OURS, recordAt, run, running } from "./vm-bench.ts";
 import { copy, Desk, OLD, record, standing } from "./vm-desk.ts";
+import { failed } from "./vm-model.ts";
 
 const recordOn = (bench: Bench) => bench.reports.at(-1)?.records[0];
 const isEndless = (bench: Bench) =>
   bench.done.some((step) => step.kind === "renew-gates" && step.open.some(({ endless }) => endless === true));
 
 function wish(bench: Bench, isProtected: boolean): void {
-  bench.input({ kind: "protection", vm: "a", protected: isProtected, by: null });
+  bench.input({ kind: "protection", vms: ["a"], protected: isProtected, by: null });
   bench.answerAll();
 }
 
@@ -112,12 +113,30 @@ describe("a host that is to leave a machine unprotected", () => {
 
   it("says what stands against it", () => {
     const bench = running();
-    expect(whyNotUnprotected(bench.state, "a", bench.nowUs)).toBeNull();
-    expect(whyNotUnprotected(bench.state, "b", bench.nowUs)).toMatch(/does not run/);
+    const why = (vm: string, state = bench.state) => refusalsToUnprotect(state, [vm], bench.nowUs).get(vm);
+    expect(why("a")).toBeUndefined();
+    expect(why("b")).toMatch(/does not run/);
+    const watched = new Bench([{ ...recordAt(OURS), vm: "w", gated: false, watchdogUs: 10_000_000 }]);
+    const vms = { ...bench.state.vms, ...watched.state.vms };
+    expect(why("a", { ...bench.state, vms })).toMatch(/^w counts on this host's watchdog/);
     bench.run(2_000_000, "none");
-    expect(whyNotUnprotected(bench.state, "a", bench.nowUs)).toMatch(/no quorum/);
+    expect(why("a")).toMatch(/no quorum/);
     wish(bench, false);
     expect(recordOn(bench)?.unprotected).toBeUndefined();
+  });
+
+  it("shuts a gate that was left open for a record which is lost", () => {
+    const bench = new Bench([], 2);
+    bench.copies = [{ vm: "a", state: "running" }];
+    bench.run(2_000_000);
+    bench.held.add("reset-storage");
+    bench.say([{ kind: "destroy", vm: "a", owner: 3, forget: false }]);
+    bench.run(100_000);
+    bench.done = [];
+    const [reset] = bench.steps.splice(0);
+    bench.input({ kind: "done", id: reset?.id ?? 0, outcome: failed("GATE_OPEN") });
+    bench.answerAll();
+    expect(bench.kinds()).toEqual(["shut-gates"]);
   });
 
   it("keeps a mark of another host's until a master names it as ended", () => {
@@ -157,6 +176,31 @@ describe("the master of an unprotected machine", () => {
     desk.input({ kind: "confirm-off", node: 2 });
     desk.go([1, 3]);
     expect(desk.codes).toContain("VM_PLACED");
+  });
+
+  it("nor for another one beside it", () => {
+    const desk = standing(FLAGGED, { devices: [2] });
+    const host = desk.hosts.get(2);
+    host?.copies.push(copy({ vm: "b" }));
+    host?.records.push(record({ vm: "b", gated: false }));
+    desk.go([1, 2, 3]);
+    desk.fence(2);
+    desk.go([1, 3], 10_000_000);
+    expect([desk.state.blocked["b"]?.code, desk.asked]).toEqual(["VM_NEEDS_HUMAN", []]);
+  });
+
+  it("lets a node that left the list hold up that machine alone, until an operator says that it is off", () => {
+    const desk = new Desk({ nodes: [1, 3] });
+    desk.members = [1, 3];
+    const other = record({ vm: "b", gated: false, released: { to: null } });
+    desk.hosts.set(1, { copies: [], records: [other], change: { marks: [MARK] } });
+    desk.replica([{ node: 2, record: record(FLAGGED) }]);
+    desk.go([1, 3], 3_000_000);
+    expect(Object.keys(desk.state.blocked)).toEqual(["a"]);
+    desk.input({ kind: "confirm-off", node: 2 });
+    desk.go([1, 3], 100_000);
+    const order = desk.orderTo(1) ?? desk.orderTo(3);
+    expect(order?.kind === "run" && order.waitUs > 0).toBe(true);
   });
 
   it("goes by his own host's mark where he knows an older record only", () => {

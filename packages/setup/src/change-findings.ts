@@ -4,6 +4,7 @@ import type { Actor } from "./actor.ts";
 import { findingsOf } from "./findings.ts";
 import { addressesFor, hostAt, nodeAt, type RunningCluster } from "./members.ts";
 import { portsOf } from "./ports.ts";
+import { unprotectedFindings } from "./unprotected.ts";
 import type { Finding, Hosts, Wish } from "./wish.ts";
 import type { HostFacts } from "./facts.ts";
 
@@ -96,6 +97,7 @@ export function leaveFindings(
     const remedy = "First let another node become master: quorate node prio NODE N";
     add(true, "UNSAFE", `No other node than ${name} may become master.`, remedy);
   }
+  findings.push(...unprotectedFindings(hosts.values(), leaving.id, "They would not leave that host."));
   if (hostAt(cluster, leaving, hosts) !== null) return findings;
   if (actor.view.includes(leaving.id)) {
     const what = `${name} still runs, but ssh does not reach it.`;

@@ -45,7 +45,7 @@ export interface ClusterStatus {
   service: string;
   /** Of the documents that the other nodes had when they were last heard. */
   heard: ConfigRef[];
-  degraded: { code: string; message: string; remedy: string | null }[];
+  degraded: { code: string; message: string; remedy: string | null; node?: number }[];
 }
 
 export interface HostFacts {

@@ -27,7 +27,7 @@ const StatusSchema = z.object({
     z.object({
       code: z.string(),
       message: z.string(),
-      facts: z.object({ remedy: z.string().optional() }).optional(),
+      facts: z.object({ remedy: z.string().optional(), node: z.unknown().optional() }).optional(),
     }),
   ),
 });
@@ -145,7 +145,8 @@ function readStatus(text: string): ClusterStatus | null {
     service: status.service.state,
     heard: (status.peers ?? []).flatMap(({ config }) => config ?? []),
     degraded: status.degraded.map(({ code, message, facts }) => {
-      return { code, message, remedy: facts?.remedy ?? null };
+      const about = typeof facts?.node === "number" ? { node: facts.node } : {};
+      return { code, message, remedy: facts?.remedy ?? null, ...about };
     }),
   };
 }

@@ -9,6 +9,7 @@ import type { NodeId } from "@quorate/contracts";
 import { chooseActor } from "./actor.ts";
 import type { HostFacts } from "./facts.ts";
 import type { Member } from "./members.ts";
+import { unprotectedFindings } from "./unprotected.ts";
 import type { Finding, Hosts } from "./wish.ts";
 
 export type UpgradeStep =
@@ -51,6 +52,14 @@ export function planUpgrade(
   const holders = holdersOf(members);
   const isLed = chooseActor(hostsOf(holders), null)?.isLed === true;
   const findings = [...members.flatMap(findAway), ...(isLed ? [] : [NOBODY_LEADS])];
+  const danger = "A version that does not know that would start them a second time.";
+  findings.push(
+    ...unprotectedFindings(
+      members.map(({ facts }) => facts),
+      null,
+      danger,
+    ),
+  );
   const late = holders.filter(({ facts }) => facts.version !== version);
   const unproved = holders.filter((holder) => !late.includes(holder) && !proved.has(holder.host));
   const [doubtful = isLed ? undefined : holders[0]] = unproved;

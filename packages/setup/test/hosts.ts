@@ -113,3 +113,9 @@ export function runningHosts(names: readonly string[] = ["a", "b", "c"]): Map<st
     }),
   );
 }
+
+/** Its status says that a VM of that node is unprotected. */
+export function withUnprotected(facts: HostFacts, node: number): HostFacts {
+  const degraded = [{ code: "unprotected", message: "Unprotected: web.", remedy: null, node }];
+  return { ...facts, status: facts.status && { ...facts.status, degraded } };
+}

@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest";
 import type { HostFacts } from "../src/facts.ts";
 import { type ChangeStep, clusterOf, type NodeChange, planChange } from "../src/index.ts";
 import { withoutVotes } from "../src/node-list.ts";
-import { keyOf, runningHosts, stockHost } from "./hosts.ts";
+import { keyOf, runningHosts, stockHost, withUnprotected } from "./hosts.ts";
 
 const OFF = { isThere: true, isActive: false, isEnabled: false };
 const ON = { isThere: true, isActive: true, isEnabled: true };
@@ -315,5 +315,11 @@ describe("the steps of a change of nodes", () => {
     expect(findings.filter(({ isFatal }) => isFatal).map((finding) => finding.what)).toContainEqual(
       expect.stringContaining(what),
     );
+  });
+
+  it("are none for a node with an unprotected VM, which would stay there", () => {
+    const hosts = new Map([...runningHosts()].map(([host, facts]) => [host, withUnprotected(facts, 2)]));
+    expect(planChange({ join: null, leave: 2 }, hosts).steps).toBeNull();
+    expect(planChange({ join: null, leave: 3 }, hosts).steps).not.toBeNull();
   });
 });

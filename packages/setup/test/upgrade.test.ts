@@ -12,7 +12,7 @@ import {
   worseThan,
 } from "../src/index.ts";
 import type { HostFacts } from "../src/facts.ts";
-import { runningHosts } from "./hosts.ts";
+import { runningHosts, withUnprotected } from "./hosts.ts";
 
 const HOSTS = runningHosts();
 const CLUSTER = clusterOf(HOSTS);
@@ -76,6 +76,12 @@ class Host {
 }
 
 describe("an upgrade of all hosts", () => {
+  it("is refused while a VM is unprotected: the other version may not know that", () => {
+    const members = membersOf((host, facts) => (host === "b" ? withUnprotected(facts, 2) : {}));
+    const { findings } = planUpgrade(members, { version: "0.0.9", from: "before" });
+    expect(findings).toMatchObject([{ code: "UNSAFE", isFatal: true }]);
+  });
+
   it("touches one host at a time, the master last, and finds its way forth and back, wherever it is interrupted", () => {
     const command = fc.record({ isBack: fc.boolean(), acts: fc.nat({ max: 30 }) });
     fc.assert(

@@ -31,7 +31,7 @@ export function applyMachineFault(
       return [...world.hosts.values()].some((host) => host.up && pauseByOthers(world, host, vm, forUs));
     }
     case "vm-protection": {
-      const input = { kind: "protection", vm: action.vm, protected: action.protected, by: null } as const;
+      const input = { kind: "protection", vms: [action.vm], protected: action.protected, by: null } as const;
       // Only its owner heeds it.
       for (const host of world.hosts.values()) host.actuator.machinesMessage((actor) => actor.onHost(input));
       return true;

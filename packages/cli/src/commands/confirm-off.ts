@@ -1,7 +1,14 @@
 import { createInterface } from "node:readline/promises";
-import { ASK_LIMIT_MS, findNode, offWarning, parseConfiguration, type Places } from "@quorate/answers";
-import { QuorateError } from "@quorate/contracts";
-import type { Answer } from "@quorate/runtime";
+import {
+  ASK_LIMIT_MS,
+  findNode,
+  lookAround,
+  offWarning,
+  parseConfiguration,
+  type Places,
+} from "@quorate/answers";
+import { type ClusterConfig, type NodeId, QuorateError } from "@quorate/contracts";
+import type { Answer, Bus } from "@quorate/runtime";
 import { issuer } from "../issuer.ts";
 import type { Output, Shown } from "../output.ts";
 import { withBus } from "./change.ts";
@@ -39,7 +46,8 @@ function warning(id: number, address: string): string {
 export async function confirmOff(places: Places, wanted: string, ask: Question | null): Promise<Shown> {
   return withBus(places, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
-    const { id, addresses } = findNode(parseConfiguration(text, "running.conf").config, wanted);
+    const { config } = parseConfiguration(text, "running.conf");
+    const { id, addresses } = (await formerNode(bus, nodeId, config, wanted)) ?? findNode(config, wanted);
     if (ask !== null && (await ask(warning(id, addresses[0] ?? "?"))).trim() !== String(id))
       throw new QuorateError("USAGE", "Not confirmed: nothing was done.", `Type ${id}, or add --yes.`);
     const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
@@ -58,6 +66,16 @@ export async function confirmOff(places: Places, wanted: string, ask: Question |
     );
     return confirmedShown(id, answer);
   });
+}
+
+/** One that has left the node list, and for which a VM still waits. */
+async function formerNode(bus: Bus, nodeId: NodeId, config: ClusterConfig, wanted: string) {
+  const id = Number(wanted);
+  if (config.machines === undefined || !Number.isInteger(id) || config.nodes.some((node) => node.id === id))
+    return null;
+  const { master } = await lookAround(bus, nodeId);
+  const isAwaited = master?.blocked.some(({ reason }) => reason.facts?.["node"] === id) === true;
+  return isAwaited ? { id, addresses: ["no longer in the node list"] } : null;
 }
 
 function confirmedShown(

@@ -157,7 +157,9 @@ function notNoticed(lost: NodeId, seconds: number): QuorateError {
 function warning({ machines }: Snapshot, config: ClusterConfig, lost: NodeId, seconds: number): string {
   const around = machines?.value ?? null;
   const lines = around === null ? [] : machineLines(around.own, around.master);
-  const there = lines.filter(({ node, state }) => node === lost && state !== "stopped").map(({ vm }) => vm);
+  const there = lines
+    .filter(({ node, state, unprotected }) => node === lost && state !== "stopped" && !unprotected)
+    .map(({ vm }) => vm);
   const hasDevice = config.powerDevices?.some(({ node }) => node === lost) === true;
   return [
     `Node ${lost} is cut off from the other hosts for ${seconds} s, as if it had lost its power. The others take over.`,

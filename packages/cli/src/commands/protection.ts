@@ -1,4 +1,4 @@
-import { ASK_LIMIT_MS, lookAround, type MachineLine, machineLines, type Places } from "@quorate/answers";
+import { ASK_LIMIT_MS, lookAround, machineLines, type Places, unprotectedOf } from "@quorate/answers";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { issuer } from "../issuer.ts";
@@ -9,53 +9,51 @@ import { lineOf, withMachines } from "./machines.ts";
 const LIMIT_MS = 15_000;
 const LOOK_AGAIN_MS = 250;
 
+const PROTECTED = "is protected.";
+const UNPROTECTED =
+  "is unprotected: it runs on without Quorate, and is not started elsewhere if its host fails.";
+
+interface Chosen {
+  vm: string;
+  node: NodeId;
+}
+
 /** `quorate vm protect` and `unprotect`. Returns when the kernel of each VM's host has it so. */
 export async function protectMachines(
   places: Places,
   names: readonly string[],
   { all = false, isWanted }: { all?: boolean; isWanted: boolean },
 ): Promise<Shown> {
-  const command = `quorate vm ${isWanted ? "protect" : "unprotect"}`;
-  if (all === names.length > 0)
-    throw new QuorateError("USAGE", "Name VMs, or say --all.", `For example: ${command} web1`);
+  const hint = `For example: quorate vm ${isWanted ? "protect" : "unprotect"} web1`;
+  if (all === names.length > 0) throw new QuorateError("USAGE", "Name VMs, or say --all.", hint);
   return withMachines(places, async (bus, { nodeId }) => {
     const { own, master } = await lookAround(bus, nodeId);
     const lines = machineLines(own, master);
-    const chosen = all
-      ? lines.filter(({ unprotected, state }) => (isWanted ? unprotected : state !== "stopped"))
+    const named = all
+      ? lines.filter(({ state }) => state !== "stopped")
       : [...new Set(names.map((name) => lineOf(lines, name)))];
-    if (!isWanted && chosen.some(({ unprotected }) => !unprotected)) await requireAllHosts(bus, nodeId);
-    const by = issuer();
-    const answers = await Promise.allSettled(
-      chosen.map(({ vm, keeper }) =>
-        bus.request(
-          "failover-actuator",
-          "machine-protection",
-          keeper,
-          { vm, protected: isWanted, by },
-          ASK_LIMIT_MS,
-        ),
-      ),
-    );
-    const taken = chosen.filter((_, index) => answers[index]?.status === "fulfilled");
-    const left = await awaitAll(bus, nodeId, taken, isWanted);
-    const done = taken.filter((line) => !left.includes(line));
-    const text = done
-      .map(({ vm, keeper }) => `${vm} on node ${keeper} ${isWanted ? PROTECTED : UNPROTECTED}\n`)
-      .join("");
-    const refusals = answers.flatMap((answer) =>
-      answer.status === "rejected" ? [answer.reason as unknown] : [],
-    );
-    if (left.length > 0) refusals.push(notInTime(left, isWanted));
-    if (refusals.length > 0) throw together(refusals, text);
-    const machines = done.map(({ vm, keeper }) => ({ vm, node: keeper, protected: isWanted }));
-    return { json: { machines }, text: text || `No VM ${isWanted ? "is unprotected" : "runs"}.\n` };
+    const chosen =
+      all && isWanted ? unprotectedOf(master ?? own) : named.map(({ vm, keeper }) => ({ vm, node: keeper }));
+    if (!isWanted && named.some(({ unprotected }) => !unprotected)) await requireAllHosts(bus, nodeId);
+    const hosts = [...Map.groupBy(chosen, ({ node }) => node)];
+    const failed = await Promise.all(hosts.map(([node, here]) => atHost(bus, node, here, isWanted)));
+    const failures = new Map(failed.flatMap((each) => [...each]));
+    const done = chosen.filter(({ vm }) => !failures.has(vm));
+    const said = done.map(({ vm, node }) => `${vm} on node ${node} ${isWanted ? PROTECTED : UNPROTECTED}`);
+    if (failures.size > 0) {
+      const stays = [...failures].map(
+        ([vm, why]) => `${vm} stays ${isWanted ? "unprotected" : "protected"}: ${why}.`,
+      );
+      throw new QuorateError(
+        "MACHINE_BUSY",
+        [...stays, ...said].join("\n"),
+        "See: quorate status; quorate vm list",
+      );
+    }
+    const text = said.join("\n") || `No VM ${isWanted ? "is unprotected" : "runs"}.`;
+    return { json: { machines: done.map((each) => ({ ...each, protected: isWanted })) }, text: `${text}\n` };
   });
 }
-
-const PROTECTED = "is protected.";
-const UNPROTECTED =
-  "is unprotected: it runs on without Quorate, and is not started elsewhere if its host fails.";
 
 /** Each has to store it, so who is away would only be waited for in vain. */
 async function requireAllHosts(bus: Bus, nodeId: NodeId): Promise<void> {
@@ -70,45 +68,57 @@ async function requireAllHosts(bus: Bus, nodeId: NodeId): Promise<void> {
   );
 }
 
-/** Those that did not come to it in time. */
-async function awaitAll(bus: Bus, nodeId: NodeId, lines: readonly MachineLine[], isWanted: boolean) {
-  const endMs = performance.now() + LIMIT_MS;
-  for (;;) {
-    const { own, master } = await lookAround(bus, nodeId);
-    const { reports } = master ?? own;
-    const copies = reports.flatMap((report) => report.copies);
-    const records = reports.flatMap((report) => report.records);
-    const open = new Set(copies.filter(({ unprotected }) => unprotected === true).map(({ vm }) => vm));
-    const marked = new Set(
-      records.filter(({ unprotected }) => unprotected !== undefined).map(({ vm }) => vm),
+/** Orders it of one host, and waits. Answers with those for which it came to nothing, and why. */
+async function atHost(
+  bus: Bus,
+  node: NodeId,
+  chosen: readonly Chosen[],
+  isWanted: boolean,
+): Promise<Map<string, string>> {
+  const vms = chosen.map(({ vm }) => vm);
+  try {
+    const order = { vms, protected: isWanted, by: issuer() };
+    const { refused } = await bus.request(
+      "failover-actuator",
+      "machine-protection",
+      node,
+      order,
+      ASK_LIMIT_MS,
     );
-    const left = lines.filter(({ vm }) => (isWanted ? marked.has(vm) : !open.has(vm)));
-    if (left.length === 0 || performance.now() >= endMs) return left;
-    await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
+    const failures = new Map(refused.map(({ vm, why }) => [vm, why]));
+    const late = await awaitHost(
+      bus,
+      node,
+      vms.filter((vm) => !failures.has(vm)),
+      isWanted,
+    );
+    const why = isWanted
+      ? `node ${node} could not write it down, or not renew its gates, within ${LIMIT_MS / 1000} s`
+      : "not every host has stored the change; each needs this version of Quorate and a disk that takes writes";
+    for (const vm of late) failures.set(vm, why);
+    return failures;
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    return new Map(vms.map((vm) => [vm, `node ${node} does not answer, or has an older version of Quorate`]));
   }
 }
 
-function notInTime(left: readonly MachineLine[], isWanted: boolean): QuorateError {
-  const names = left.map(({ vm }) => vm).join(", ");
-  return isWanted
-    ? new QuorateError(
-        "REQUEST_TIMEOUT",
-        `Not protected yet: ${names}.`,
-        "See: quorate status, on each one's host",
-      )
-    : new QuorateError(
-        "REQUEST_TIMEOUT",
-        `Still protected, because not every host has stored the change: ${names}.`,
-        "Every host needs this version of Quorate and a disk that takes writes. See: quorate check",
-      );
-}
-
-/** One error that names all that failed, and what was done all the same. */
-function together(errors: readonly unknown[], done: string): unknown {
-  const ours = errors.filter((error) => error instanceof QuorateError);
-  const [first] = ours;
-  if (first === undefined || ours.length < errors.length)
-    return errors.find((error) => !(error instanceof QuorateError));
-  const messages = [...new Set(ours.map(({ message }) => message))];
-  return new QuorateError(first.code, [...messages, done.trimEnd()].join("\n").trimEnd(), first.hint);
+/** Those that its report does not show so in time. */
+async function awaitHost(
+  bus: Bus,
+  node: NodeId,
+  vms: readonly string[],
+  isWanted: boolean,
+): Promise<string[]> {
+  const endMs = performance.now() + LIMIT_MS;
+  for (;;) {
+    const { report } = await bus.request("failover-actuator", "machines", node, {}, ASK_LIMIT_MS);
+    const reached = isWanted
+      ? report?.records.filter(({ unprotected }) => unprotected === undefined)
+      : report?.copies.filter(({ unprotected }) => unprotected === true);
+    const done = new Set(reached?.map(({ vm }) => vm));
+    const left = vms.filter((vm) => !done.has(vm));
+    if (left.length === 0 || performance.now() >= endMs) return left;
+    await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
+  }
 }

@@ -129,7 +129,7 @@ function page({ cluster, ref, lost, left, gone, unseen, steps }: Recovery): stri
     steps.length === 0
       ? "Nothing to do.\n"
       : `The remaining hosts go on as a cluster with that configuration. The lost ones stay in the node list, but have no vote;
-if they come back, they follow the new master. VMs on the remaining hosts are shut down and started again.
+if they come back, they follow the new master. Protected VMs on the remaining hosts are shut down and started again.
 `;
   return `
 ${tabular(rows)}

@@ -4,6 +4,7 @@ import { forgetWatchdogTroubles } from "./host-watchdog.ts";
 import {
   type CopyEnd,
   ENDLESS_US,
+  isGateShut,
   isUnprotected,
   leaseVerdict,
   newFacts,
@@ -221,10 +222,14 @@ function applyFailed(turn: VmTurn, flight: VmFlight, error: StepError): void {
     case "cancel-migration":
       turn.state.copiesStale = true;
       return;
+    case "reset-storage":
+      // Open though it should have run out: left so for a record that is lost since.
+      if (error.code === "GATE_OPEN" && isGateShut(factsFor(turn, step.vm), turn.nowUs))
+        factsFor(turn, step.vm).openUntilUs = ENDLESS_US;
+      return;
     case "inspect-gates":
     case "renew-gates":
     case "shut-gates":
-    case "reset-storage":
     case "save-records":
     case "adopt-watchdog":
     case "arm-watchdog":

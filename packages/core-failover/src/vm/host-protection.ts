@@ -19,15 +19,32 @@ import { wakeAt } from "../turn.ts";
 /** Asked for, it is started nowhere else though it still needs its lease: that must not last. */
 const UNPROTECT_LIMIT_US = 10_000_000;
 
-/** What stands against leaving it unprotected now; null: nothing. */
-export function whyNotUnprotected(state: VmHostState, vm: VmId, nowUs: number): string | null {
+/** What stands against leaving each of these unprotected now; those against which nothing does are left out. */
+export function refusalsToUnprotect(
+  state: VmHostState,
+  vms: readonly VmId[],
+  nowUs: number,
+): Map<VmId, string> {
+  const watched = Object.values(state.vms).find(
+    ({ record }) => record?.released === null && isPromised(record),
+  );
+  const refusals = new Map<VmId, string>();
+  for (const vm of vms) {
+    const why = whyNot(state, vm, watched?.vm, nowUs);
+    if (why !== null) refusals.set(vm, why);
+  }
+  return refusals;
+}
+
+function whyNot(state: VmHostState, vm: VmId, watched: VmId | undefined, nowUs: number): string | null {
   const facts = state.vms[vm];
   const record = facts?.record ?? null;
   if (facts === undefined || record === null || !runsHere(facts, record))
     return "it does not run on this host";
   if (record.unprotected?.stage === "ending") return "it is just being protected again";
   if (record.unprotected !== undefined) return null;
-  if (isPromised(record)) return "it counts on this host's watchdog, which resets the host without Quorate";
+  if (watched !== undefined)
+    return `${watched === vm ? "it" : watched} counts on this host's watchdog, which resets the host without a quorum`;
   if (state.leaving !== null) return "this host is being stopped";
   if (leaseVerdict(state, nowUs) !== "yes") return "this host has no quorum";
   const isSettled =
@@ -35,30 +52,33 @@ export function whyNotUnprotected(state: VmHostState, vm: VmId, nowUs: number): 
   return isSettled ? null : "it is being started, stopped or moved";
 }
 
+/** For many at once: a turn for each of hundreds would take longer than a lease. */
 export interface ProtectionWish {
-  vm: VmId;
+  vms: readonly VmId[];
   protected: boolean;
   by: Issuer | null;
 }
 
-export function takeProtectionWish(turn: VmTurn, { vm, protected: isWanted, by }: ProtectionWish): void {
+export function takeProtectionWish(turn: VmTurn, { vms, protected: isWanted, by }: ProtectionWish): void {
   const { state, nowUs, reasons } = turn;
-  const facts = state.vms[vm];
-  const record = facts?.record ?? null;
-  if (facts === undefined || record === null) return;
-  if (isWanted) {
-    if (record.unprotected === undefined || record.unprotected.stage === "ending") return;
-    setStage(facts, "ending");
-    const message = `An operator ordered that ${vm} is protected again.`;
-    reasons.push(issuedBy({ code: "VM_PROTECT_ORDERED", message, facts: { vm } }, by));
-    return;
+  const refused = isWanted ? null : refusalsToUnprotect(state, vms, nowUs);
+  for (const vm of vms) {
+    const facts = state.vms[vm];
+    const record = facts?.record ?? null;
+    if (facts === undefined || record === null || refused?.has(vm) === true) continue;
+    const stage = record.unprotected?.stage;
+    if (isWanted && stage !== undefined && stage !== "ending") {
+      setStage(facts, "ending");
+      const message = `An operator ordered that ${vm} is protected again.`;
+      reasons.push(issuedBy({ code: "VM_PROTECT_ORDERED", message, facts: { vm } }, by));
+    } else if (!isWanted && stage === undefined) {
+      const revision = record.revision + 1;
+      facts.record = { ...record, revision, unprotected: { revision, stage: "asked" } };
+      facts.unprotectAtUs = nowUs;
+      const message = `An operator ordered that ${vm} runs on unprotected.`;
+      reasons.push(issuedBy({ code: "VM_UNPROTECT_ORDERED", message, facts: { vm } }, by));
+    }
   }
-  if (record.unprotected !== undefined || whyNotUnprotected(state, vm, nowUs) !== null) return;
-  const revision = record.revision + 1;
-  facts.record = { ...record, revision, unprotected: { revision, stage: "asked" } };
-  facts.unprotectAtUs = nowUs;
-  const message = `An operator ordered that ${vm} runs on unprotected.`;
-  reasons.push(issuedBy({ code: "VM_UNPROTECT_ORDERED", message, facts: { vm } }, by));
 }
 
 /** Takes a machine to its next stage. */

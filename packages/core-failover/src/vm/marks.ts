@@ -31,9 +31,16 @@ export function unprotectedOn({ known }: RelocatorTurn, vm: VmId): NodeId | unde
   return known.marks.get(vm)?.node;
 }
 
-export function isMarkedEverywhere({ known, nodes }: RelocatorTurn, vm: VmId): boolean {
+export function hasUnprotected({ known }: RelocatorTurn, node: NodeId): boolean {
+  return [...known.marks.values()].some((mark) => mark.node === node);
+}
+
+/** By all who may lead: one that is on no list any more may not. */
+export function isMarkedEverywhere({ known, state, judgement }: RelocatorTurn, vm: VmId): boolean {
   const mark = known.marks.get(vm);
-  return mark !== undefined && nodes.every((node) => isSame(known.at.get(node)?.marks.get(vm), mark));
+  if (mark === undefined) return false;
+  const nodes = [...state.config.nodes, ...judgement.members, ...judgement.fences.map(({ node }) => node)];
+  return nodes.every((node) => isSame(known.at.get(node)?.marks.get(vm), mark));
 }
 
 /** What a host is to change of its marks. */

@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import { unprotectedOn } from "./marks.ts";
+import { hasUnprotected } from "./marks.ts";
 import { candidateNodes, fixedVms, planVmOf } from "./place.ts";
 import { plan, type PlanVm } from "./planner.ts";
 import { prove, whyNotOff } from "./power-off.ts";
@@ -72,7 +72,8 @@ export function takeAttempt(
 function mayBeSwitchedOff(turn: RelocatorTurn, node: NodeId): boolean {
   const { state, judgement, nowUs } = turn;
   if (judgement.disarmed || turn.reign.proofs[node] !== undefined) return false;
-  if (whyNotOff(state, node, nowUs) !== null) return false;
+  // What is unprotected there would go with it, and that host may be silent on purpose.
+  if (whyNotOff(state, node, nowUs) !== null || hasUnprotected(turn, node)) return false;
   const { bootedAtUs, bootGraceUs } = state.config;
   const graceEndUs = bootedAtUs + bootGraceUs;
   const unseen = !state.seen.includes(node) && state.reports[node] === undefined;
@@ -92,7 +93,7 @@ function hostsInTheWay(turn: RelocatorTurn): Map<NodeId, VmId[]> {
     if (newest === null || newest.record.wanted !== "running" || isGated(newest.record)) continue;
     if (entry !== undefined && entry.owner !== null && !isFenced(turn, entry.owner)) continue;
     // It would go with its host, and all that runs beside it.
-    if (isAwaited(turn, newest) || unprotectedOn(turn, vm) !== undefined) continue;
+    if (isAwaited(turn, newest)) continue;
     const { record } = newest;
     const inTheWay =
       entry === undefined

@@ -1,5 +1,6 @@
 import { issuedBy, type Issuer, type NodeId } from "@quorate/contracts";
 import type { OffProof, RelocatorState, RelocatorTurn } from "./relocator-state.ts";
+import { knownOf, ungatedKeepers } from "./survey.ts";
 
 /**
  * Proofs that a host is off, for machines that a lapsed lease alone does not fence (INV-3 beyond the gates). A proof
@@ -15,8 +16,10 @@ export function whyNotOff(state: RelocatorState, node: NodeId, nowUs: number): s
   if (node === config.node) return `Node ${node} is the master, and it is running.`;
   if (judgement.members.includes(node)) return `Node ${node} is a member of the cluster, so it is on.`;
   const fence = judgement.fences.find((each) => each.node === node);
-  if (fence === undefined) return `Node ${node} was not removed from the cluster.`;
-  if (fence.verdict !== "yes" || fence.atUs === null)
+  if (fence === undefined) {
+    const isAwaited = !config.nodes.includes(node) && ungatedKeepers(knownOf(state)).includes(node);
+    if (!isAwaited) return `Node ${node} was not removed from the cluster.`;
+  } else if (fence.verdict !== "yes" || fence.atUs === null)
     return `Node ${node} is not fenced yet, so it may still run VMs.`;
   const heardAtUs = state.heardAtUs[node];
   if (heardAtUs === undefined || nowUs - heardAtUs >= config.tokenUs) return null;
@@ -61,8 +64,9 @@ function whyVoid(turn: RelocatorTurn, node: NodeId, proof: OffProof): string | n
   return (turn.state.heardAtUs[node] ?? 0) > proof.atUs ? "it was heard" : null;
 }
 
-/** When the host was fenced; null while it isn't. */
-function fenceOf(turn: RelocatorTurn, node: NodeId): number | null {
-  const fence = turn.judgement.fences.find((each) => each.node === node);
-  return fence?.verdict === "yes" ? fence.atUs : null;
+/** When the host was fenced; null while it isn't. One that has left the node list was, some time before. */
+function fenceOf({ state, judgement }: RelocatorTurn, node: NodeId): number | null {
+  const fence = judgement.fences.find((each) => each.node === node);
+  if (fence === undefined) return state.config.nodes.includes(node) ? null : 0;
+  return fence.verdict === "yes" ? fence.atUs : null;
 }

@@ -61,6 +61,8 @@ export function isFencedFor(turn: RelocatorTurn, node: NodeId, record: VmRecord 
   if (record === null || turn.reign.proofs[node] !== undefined) return true;
   if (unprotectedOn(turn, record.vm) === node) return false;
   if (isGated(record)) return true;
+  // It is counted for what it kept, not for the others' machines.
+  if (isRemoved(turn, node) && newestRecord(turn, record.vm)?.node !== node) return true;
   const atUs = resetAtUs(turn, node, record.vm);
   if (atUs === null) return false;
   wakeAt(turn, atUs);
@@ -200,6 +202,10 @@ export function settledAtUs(turn: RelocatorTurn, vm: VmId): number {
     const ends = [turn.reign.proofs[node]?.atUs, resetAtUs(turn, node, vm)].flatMap((end) => end ?? []);
     const sentUntilUs = gated || ends.length === 0 ? atUs : Math.max(atUs, Math.min(...ends));
     untilUs = Math.max(untilUs, sentUntilUs + turn.state.config.storageSettleUs);
+  }
+  for (const [node, { atUs }] of Object.entries(turn.reign.proofs)) {
+    if (!gated && isRemoved(turn, Number(node)))
+      untilUs = Math.max(untilUs, atUs + turn.state.config.storageSettleUs);
   }
   return untilUs;
 }

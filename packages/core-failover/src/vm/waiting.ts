@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import { unprotectedOn } from "./marks.ts";
+import { hasUnprotected, unprotectedOn } from "./marks.ts";
 import { block, type Kept, type RelocatorTurn } from "./relocator-state.ts";
 import { isFenced, isRemoved, newestRecord, resetAtUs } from "./survey.ts";
 import type { VmId } from "./words.ts";
@@ -57,7 +57,7 @@ export function waitForHolders(turn: RelocatorTurn, vm: VmId, holders: readonly 
   const { reign, state } = turn;
   if (isRemoved(turn, node)) {
     const what = `${vm} may still run on node ${node}, which was removed from the node list. Quorate cannot cut it off there.`;
-    const how = `Add that node to the list again. Then it answers, or you can confirm that it is off: quorate node confirm-off ${node}`;
+    const how = `Switch that host off, then confirm it: quorate node confirm-off ${node}`;
     return block(turn, vm, "VM_NEEDS_HUMAN", `${what} ${how}`, node);
   }
   if (unprotectedOn(turn, vm) === node) {
@@ -73,7 +73,7 @@ export function waitForHolders(turn: RelocatorTurn, vm: VmId, holders: readonly 
     return block(turn, vm, "VM_WAITS_FOR_RESET", `${what} ${how}`, node);
   }
   const trust = trustOf(turn, node, vm);
-  if (!state.config.devices.includes(node)) {
+  if (!state.config.devices.includes(node) || hasUnprotected(turn, node)) {
     const how = `${trust}Switch that host off, then confirm it: quorate node confirm-off ${node}`;
     return block(turn, vm, "VM_NEEDS_HUMAN", `${what} ${how}`, node);
   }

@@ -168,7 +168,8 @@ export function describeMachines(bed: () => DebianHosts): void {
     await answer(() => Date.now() > stoppedMs + 2000);
     await expectRunsOn(before);
     await Promise.all(cluster.map((each) => each.run("systemctl start quorate")));
-    await untilWhole(cluster);
+    await untilWhole(cluster, ["unprotected"]);
+    expect(await host.run("quorate status")).toContain(`Unprotected on node ${host.id}`);
     expect(await host.run("quorate vm list")).toMatch(/^web1 .* running .* no: unprotected$/m);
     await hosts.follow("protect", cluster);
     await expectRunsOn(before);

@@ -83,7 +83,10 @@ export async function statusOf(host: DebianHost): Promise<ProductStatus | null> 
 }
 
 /** Waits until each of these hosts is joined and says that nothing is degraded; who leads. */
-export async function untilWhole(hosts: readonly DebianHost[]): Promise<number> {
+export async function untilWhole(
+  hosts: readonly DebianHost[],
+  excused: readonly string[] = [],
+): Promise<number> {
   let last: (ProductStatus | null)[] = [];
   const isWhole = await waitUntil(
     async () => {
@@ -91,7 +94,10 @@ export async function untilWhole(hosts: readonly DebianHost[]): Promise<number> 
       last = [];
       for (const host of hosts) last.push(await statusOf(host));
       const leaders = new Set(last.map((status) => status?.leader ?? null));
-      const isJoined = last.every((status) => status?.degraded.length === 0 && status.view !== null);
+      const isJoined = last.every(
+        (status) =>
+          status?.degraded.every(({ code }) => excused.includes(code)) === true && status.view !== null,
+      );
       return isJoined && leaders.size === 1 && !leaders.has(null);
     },
     LIMIT_MS,

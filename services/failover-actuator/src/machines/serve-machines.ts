@@ -1,5 +1,5 @@
 import { type Issuer, type NodeId, QuorateError, type VmRecord } from "@quorate/contracts";
-import { planArrival, planCutOff, planWithout, whyNotUnprotected } from "@quorate/core-failover";
+import { planArrival, planCutOff, planWithout, refusalsToUnprotect } from "@quorate/core-failover";
 import { type Bus, type BusSubscription, monotonicUs } from "@quorate/runtime";
 import { confirmOff, masterTerm } from "./confirm-off.ts";
 import { Definer } from "./define.ts";
@@ -74,13 +74,12 @@ function wish(room: MachineParts, vm: string, { wanted, prio, move, by }: Wishes
   return {};
 }
 
-function protect(room: MachineParts, asked: { vm: string; protected: boolean; by?: Issuer | undefined }) {
-  const { vm } = asked;
-  const why = asked.protected ? null : whyNotUnprotected(room.machines.host, vm, monotonicUs());
-  if (why !== null)
-    throw new QuorateError("MACHINE_BUSY", `${vm} stays protected: ${why}.`, `See: quorate vm show ${vm}`);
-  room.machines.toHost({ kind: "protection", vm, protected: asked.protected, by: asked.by ?? null });
-  return {};
+function protect(room: MachineParts, asked: { vms: string[]; protected: boolean; by?: Issuer | undefined }) {
+  const refused = asked.protected
+    ? []
+    : [...refusalsToUnprotect(room.machines.host, asked.vms, monotonicUs())];
+  room.machines.toHost({ kind: "protection", ...asked, by: asked.by ?? null });
+  return { refused: refused.map(([vm, why]) => ({ vm, why })) };
 }
 
 function move(room: MachineParts, { vm, to, by }: { vm: string; to: NodeId; by?: Issuer | undefined }) {
