@@ -129,7 +129,9 @@ export function carrier(near: readonly JournalRow[]): Cause | null {
   }
   const apart = near.find(({ code }) => code === "NOT_REACHED");
   if (apart !== undefined) {
-    const phrase = `${lower(apart.message)} (cable, switch port, VLAN or a firewall)`;
+    // The hand-over, which names it too, is what is being explained.
+    const why = apart.message.replace(/^.*hands over to node \d+: /, "");
+    const phrase = `${lower(why)} (cable, switch port, VLAN or a firewall)`;
     return { kind: "not-reached", phrase, rows: [apart] };
   }
   const address = near.findLast(({ code }) => code === "ADDRESS_MISSING");
