@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { connect, createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
@@ -58,6 +59,28 @@ describe("the way to another host's libvirt", () => {
     await ended;
     there.close();
   });
+
+  it.each(["the other side has forgotten it", "the move is called off"])(
+    "ends for a libvirt that waits for an answer when %s",
+    async (what) => {
+      const config = configFor([2, 4]);
+      const [two, four] = [await site.host(2, config), await site.host(4, config)];
+      two.room.tunnels.close();
+      // It lets the source in and keeps no channel; who hears of that channel later knows nothing of it.
+      const door = two.bus.serve("failover-actuator", "machine-receive", () => ({}));
+      await two.bus.barrier();
+      const tunnel = await four.room.tunnels.open("vm1", 2);
+      door.unsubscribe();
+      const socket = connect(tunnel?.path ?? "").resume();
+      socket.write("open");
+      const there = what.includes("forgotten") ? new MoveTunnels(two.bus, folder, () => true) : null;
+      if (there === null) four.room.tunnels.callOff("vm1");
+      await once(socket, "close");
+      await tunnel?.close();
+      there?.close();
+    },
+    20_000,
+  );
 
   it("is none to a node whose version does not know it", async () => {
     const config = configFor([2, 4]);

@@ -5,7 +5,7 @@ import { type Definitions, holdRecord } from "./definitions.ts";
 import type { ConfiguredWatchdog } from "./configured-watchdog.ts";
 import type { GateHolder } from "./gate-holder.ts";
 import type { OwnPauses } from "./own-pauses.ts";
-import type { Tunnel } from "./move-tunnel.ts";
+import type { MoveTunnels } from "./move-tunnel.ts";
 import type { RecordStore } from "./record-store.ts";
 
 export interface MachineDoors {
@@ -18,8 +18,7 @@ export interface MachineDoors {
   readonly pauses: OwnPauses;
   /** Where the QEMU of another node takes live moves, and its libvirtd where that is of an older version. */
   migrationTarget(node: NodeId): { address: string; port: number } | null;
-  /** The way to that node's libvirt; null: its version knows none. */
-  openTunnel(vm: string, to: NodeId): Promise<Tunnel | null>;
+  readonly tunnels: Pick<MoveTunnels, "open" | "callOff">;
   /** Nodes that may have what a record names, the likeliest first. */
   likelyHolders(): readonly NodeId[];
   /** A machine's record, wherever it is known from. */
@@ -129,6 +128,7 @@ async function perform(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
     case "migrate-copy":
       return await migrate(step, doors);
     case "cancel-migration":
+      doors.tunnels.callOff(step.vm);
       await hypervisor.cancelMigration(step.vm);
       return DONE;
     case "adopt-watchdog": {
@@ -186,7 +186,7 @@ async function migrate(step: VmStep & { kind: "migrate-copy" }, doors: MachineDo
   if (target === null) {
     return failed("NODE_UNKNOWN", `Node ${step.to} is not in the node list.`, "Name another node.");
   }
-  const tunnel = await doors.openTunnel(step.vm, step.to);
+  const tunnel = await doors.tunnels.open(step.vm, step.to);
   try {
     await doors.hypervisor.migrate(step.vm, { ...target, socket: tunnel?.path ?? null });
   } finally {

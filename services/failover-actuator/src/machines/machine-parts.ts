@@ -99,7 +99,7 @@ export function assembleParts(
     ...{ hypervisor, gate, holder, store, definitions, watchdog },
     pauses: new OwnPauses(context.runDir),
     migrationTarget: (node) => networks.migrationTarget(node),
-    openTunnel: (vm, to) => tunnels.open(vm, to),
+    tunnels,
     likelyHolders: otherNodes,
     recordOf: (vm) => inventory.recordOf(vm),
     mayHaveMachines: () =>

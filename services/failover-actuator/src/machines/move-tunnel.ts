@@ -9,6 +9,10 @@ import type { Bus, BusSubscription } from "@quorate/runtime";
 /** Libvirt's own doors on a host, for root alone: that of all daemons in one, and that of QEMU's. */
 const LIBVIRT_SOCKETS = ["/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock"];
 const ASK_LIMIT_MS = 5000;
+/** A lost piece shows by the next one's number, so there always is a next one. */
+const EMPTY_PIECE_MS = 2000;
+/** For so long the two libvirts may still talk about a move that is called off. */
+const CALLED_OFF_MS = 3000;
 
 /** A way to another host's libvirt, as a socket of this one. */
 export interface Tunnel {
@@ -19,6 +23,7 @@ export interface Tunnel {
 interface Channel {
   readonly socket: Socket;
   readonly peer: NodeId;
+  readonly timer: NodeJS.Timeout;
   sent: number;
   received: number;
 }
@@ -33,6 +38,8 @@ export class MoveTunnels {
   readonly #expects: (vm: string, from: NodeId) => boolean;
   readonly #libvirtSockets: readonly string[];
   readonly #channels = new Map<string, Channel>();
+  /** Those that lead from here, by their machines. */
+  readonly #leaving = new Map<string, string>();
   readonly #subscriptions: readonly BusSubscription[];
 
   /**
@@ -75,15 +82,23 @@ export class MoveTunnels {
       this.#join(id, socket, to);
     });
     await new Promise<void>((resolve, reject) => server.once("error", reject).listen(path, resolve));
+    this.#leaving.set(vm, id);
     return {
       path,
       close: async () => {
         server.close();
+        this.#leaving.delete(vm);
         if (this.#channels.has(id)) this.#end(id);
         else this.#send(to, { id, from: this.#bus.nodeId, number: 0, data: null });
         await rm(folder, { recursive: true, force: true });
       },
     };
+  }
+
+  /** Its move is called off. A libvirt that waits for the other one's answer heeds nothing but the end of the way. */
+  callOff(vm: string): void {
+    const id = this.#leaving.get(vm);
+    if (id !== undefined) setTimeout(() => this.#end(id), CALLED_OFF_MS).unref();
   }
 
   close(): void {
@@ -110,13 +125,16 @@ export class MoveTunnels {
   }
 
   #join(id: string, socket: Socket, peer: NodeId): void {
-    const channel: Channel = { socket, peer, sent: 0, received: 0 };
-    this.#channels.set(id, channel);
-    socket.on("data", (data) => {
-      const message = { id, from: this.#bus.nodeId, number: channel.sent, data: data.toString("base64") };
+    const pass = (data: string) => {
+      const message = { id, from: this.#bus.nodeId, number: channel.sent, data };
       channel.sent += 1;
       if (!this.#send(peer, message)) this.#end(id);
-    });
+    };
+    // Not before the source has begun: until then it has no channel.
+    const timer = setInterval(() => channel.sent + channel.received > 0 && pass(""), EMPTY_PIECE_MS);
+    const channel: Channel = { socket, peer, timer, sent: 0, received: 0 };
+    this.#channels.set(id, channel);
+    socket.on("data", (data) => pass(data.toString("base64")));
     // What went wrong, libvirt says better.
     socket.on("error", () => this.#end(id));
     socket.on("close", () => this.#end(id));
@@ -124,6 +142,8 @@ export class MoveTunnels {
 
   #take({ id, from, number, data }: VmTunnel): void {
     const channel = this.#channels.get(id);
+    // Its end did not arrive there, or this process is a new one.
+    if (channel === undefined && data === "") this.#send(from, { id, from: this.#bus.nodeId, number: 0, data: null });
     if (channel === undefined || channel.peer !== from) return;
     // The bus promises no delivery: a stream with a hole in it is none.
     if (data === null || number !== channel.received) return this.#end(id);
@@ -135,6 +155,7 @@ export class MoveTunnels {
     const channel = this.#channels.get(id);
     if (channel === undefined) return;
     this.#channels.delete(id);
+    clearInterval(channel.timer);
     // What has been taken is still handed on.
     channel.socket.end(() => channel.socket.destroy());
     this.#send(channel.peer, { id, from: this.#bus.nodeId, number: channel.sent, data: null });
