@@ -123,6 +123,10 @@ const cutStorage = command("cut-storage", "the storage host is silent, for one h
   .argument("[host]", "node id", hostNumber)
   .action((host: number | undefined) => open(cutStorage).cutStorage(host ?? null));
 
+const onlyStorage = command("only-storage", "the host's port carries the storage's VLAN and no other")
+  .argument("<host>", "node id", hostNumber)
+  .action((host: number) => open(onlyStorage).leaveOnlyStorage(host));
+
 const heal = command("heal", "end every fault of the network").action(() => open(heal).heal());
 
 const watch = command("watch", "who answers for the cluster address, second by second")
