@@ -14,7 +14,7 @@ export const ToleranceSchema = z.object({
   end: z
     .enum(["machines", "votes", "not-tried"])
     .describe(
-      "What stands against one more: a machine stays down, the votes are too few, or it was not tried.",
+      "What stands against one more: a VM stays down, the votes are too few, or it was not tried.",
     ),
   down: z.array(NodeIdSchema).describe("Without these some machines stay down."),
   left: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })).describe("These."),

@@ -14,7 +14,7 @@ export interface GivenDevices {
 
 /** What a running machine has and its definition has not: it was plugged in while it ran. */
 export function givenDevices(live: string, definition: string): GivenDevices {
-  const running = parseDomain(live, "the running machine");
+  const running = parseDomain(live, "the running VM");
   const defined = parseDomain(definition, "the definition");
   const known = disksOf(defined);
   const disks = [...disksOf(running)].filter(([target]) => !known.has(target));

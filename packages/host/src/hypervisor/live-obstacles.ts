@@ -29,7 +29,7 @@ export function liveObstacles(live: string, meaning: MachineDefinition): LiveObs
 
 /** Whether the guest was given this host's processor as it is: another one would not do. */
 export function needsSameProcessor(live: string): boolean {
-  const cpu = child(parseDomain(live, "the running machine"), "cpu");
+  const cpu = child(parseDomain(live, "the running VM"), "cpu");
   return ["host-passthrough", "maximum"].includes(cpu?.getAttribute("mode") ?? "");
 }
 

@@ -35,7 +35,7 @@ export function runningDisks(ran: string, live: string): string | null {
   const replaced = followDisks(ran, live, ran);
   const domain = parseDomain(replaced ?? ran, "the definition");
   const known = disksOf(domain);
-  const given = [...disksOf(parseDomain(live, "the running machine"))].filter(
+  const given = [...disksOf(parseDomain(live, "the running VM"))].filter(
     ([target]) => !known.has(target),
   );
   const devices = child(domain, "devices");
@@ -56,7 +56,7 @@ function replaceDisks(
   isReplaced: (disk: Element, other: Element) => boolean,
 ): string | null {
   const domain = parseDomain(xml, "the definition");
-  const found = disksOf(parseDomain(others, "the machine as it is"));
+  const found = disksOf(parseDomain(others, "the VM as it is"));
   let isChanged = false;
   for (const [target, disk] of disksOf(domain)) {
     const other = found.get(target);

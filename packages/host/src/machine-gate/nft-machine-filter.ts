@@ -159,7 +159,7 @@ export class NftMachineFilter implements MachineFilter {
       differences.push("table inet quorate_machines does not hold exactly the networks");
     }
     const { isEndless: endless, ...openings } = this.#openings(bridge, inet);
-    if (endless) differences.push("a machine's gate is open without an end");
+    if (endless) differences.push("the gate of a VM is open without an end");
     return { differences, ...openings };
   }
 

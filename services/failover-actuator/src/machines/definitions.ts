@@ -115,7 +115,7 @@ export class Definitions {
   /** Takes in what a running machine was led to, readable or not; from one that is not, nothing is started. */
   async follow(xml: string): Promise<KnownDefinition | UnreadableDefinition> {
     try {
-      return await this.add(await completeDefinition(xml, "the running machine", () => Promise.resolve("")));
+      return await this.add(await completeDefinition(xml, "the running VM", () => Promise.resolve("")));
     } catch (error) {
       if (!isBroken(error)) throw error;
       return this.#noteUnreadable(await this.#store.writeDefinition(xml), xml, error);

@@ -154,7 +154,7 @@ export function assembleParts(
   const served = new ServedWatch({
     machines,
     gate,
-    complain: (error) => complain(error, "whether a storage serves its machines is not known"),
+    complain: (error) => complain(error, "whether a storage serves its VMs is not known"),
   });
   const storages = new StorageWatcher({
     node: nodeId,

@@ -89,7 +89,7 @@ export class MachineRoom {
     void learnCapacity(
       hypervisor,
       (capacity) => machines.onCapacity(capacity),
-      (error) => complain(error, "what this host has for machines is not known yet"),
+      (error) => complain(error, "what this host has for VMs is not known yet"),
       this.#stopping.signal,
     );
   }

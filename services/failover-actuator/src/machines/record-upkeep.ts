@@ -35,7 +35,7 @@ export class RecordUpkeep {
         complain(error, `the definition of ${record.vm} is not here`);
       }
     }
-    await holder.load().catch((error: unknown) => complain(error, "the machines' gate is not loaded"));
+    await holder.load().catch((error: unknown) => complain(error, "the packet filter for VMs is not loaded"));
   }
 
   /** What an order needs is fetched while it is still being considered. */
