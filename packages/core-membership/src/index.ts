@@ -3,7 +3,7 @@ export type { Envelope, Hears, Heartbeat, Observation, Observed, WitnessNote } f
 export { INCARNATION_MAX, nextIncarnation } from "./incarnation.ts";
 export { isFlapping } from "./judge.ts";
 export { type KeyKnowledge, nextKeys } from "./key-plan.ts";
-export type { MembershipEffect } from "./outcome.ts";
+export type { MembershipEffect } from "./turn.ts";
 export { MembershipLoop, type MembershipNotice, type MembershipWorld } from "./loop.ts";
 export { peersMessage } from "./publish.ts";
 export { judgeProbe } from "./probes.ts";

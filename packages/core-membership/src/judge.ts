@@ -37,7 +37,7 @@ export function isJoinedAsBefore(state: MembershipState, peer: PeerRecord, nowUs
   for (const link of peer.links) {
     const { hears, heard } = judgeLink(state, link, nowUs);
     if (link.up !== (hears && heard)) return false;
-    if (link.up) rings += rings === "" ? link.ring : `,${link.ring}`;
+    if (link.up) rings = rings === "" ? `${link.ring}` : `${rings},${link.ring}`;
   }
   return peer.reason.facts?.["rings"] === rings;
 }

@@ -1,8 +1,8 @@
 import type { Envelope, Observation, Observed } from "./heartbeat.ts";
-import type { MembershipEffect } from "./outcome.ts";
 import { earliestArrivalUs } from "./own-health.ts";
 import { accept, EMPTY_WINDOW, isFresh } from "./replay-window.ts";
-import { type CounterName, counted, type MembershipState, replaced } from "./state.ts";
+import type { CounterName, MembershipState } from "./state.ts";
+import { type Draft, type MembershipEffect, replacePeer } from "./turn.ts";
 
 /*
  * Where no ring runs over the interface of a network, hosts send each other small probes there. Each says in its
@@ -64,15 +64,11 @@ export function judgeProbe(state: MembershipState, envelope: Envelope, device: s
   return isFresh(known?.window ?? EMPTY_WINDOW, envelope.counter) ? null : "refused_replayed";
 }
 
-export function onProbe(
-  state: MembershipState,
-  receivedAtUs: number,
-  envelope: Envelope,
-  device: string,
-): MembershipState {
+export function onProbe(state: Draft, receivedAtUs: number, envelope: Envelope, device: string): void {
   const refusal = judgeProbe(state, envelope, device);
+  state.counters[refusal ?? "probes_heard"] += 1;
   const peer = state.peers.find(({ node }) => node === envelope.node);
-  if (refusal !== null || peer === undefined) return refusal === null ? state : counted(state, refusal);
+  if (refusal !== null || peer === undefined) return;
   const known = peer.probes.find((probe) => probe.device === device);
   const heard = {
     atUs: earliestArrivalUs(state.health, state.config.timing, receivedAtUs),
@@ -80,5 +76,5 @@ export function onProbe(
   };
   const window = accept(known?.window ?? EMPTY_WINDOW, envelope.counter);
   const probes = [...peer.probes.filter((probe) => probe.device !== device), { device, heard, window }];
-  return counted(replaced(state, { ...peer, probes }), "probes_heard");
+  replacePeer(state, { ...peer, probes });
 }

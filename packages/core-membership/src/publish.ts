@@ -1,8 +1,8 @@
 import { isSameJson, type Peer, type PeersMessage } from "@quorate/contracts";
 import { judgeLink } from "./judge.ts";
-import type { Outcome } from "./outcome.ts";
 import { lossPercent } from "./replay-window.ts";
 import type { MembershipState, PeerRecord } from "./state.ts";
+import type { Turn } from "./turn.ts";
 
 function peerOf(state: MembershipState, peer: PeerRecord, nowUs: number): Peer {
   return {
@@ -60,12 +60,10 @@ export function isNews(state: MembershipState, peer: PeerRecord, nowUs: number):
 }
 
 /** Tells the other services everything, now. */
-export function publish(state: MembershipState, nowUs: number): Outcome {
+export function publish({ state, nowUs, effects }: Turn): void {
   const peers = state.peers.map((peer) => ({ ...peer, told: peerOf(state, peer, nowUs) }));
-  const next = { ...state, peers, lastPublishedUs: nowUs };
-  const message = messageOf(
-    next,
-    peers.map(({ told }) => told),
-  );
-  return { state: next, effects: [{ kind: "publish-peers", message }], reasons: [] };
+  state.peers = peers;
+  state.lastPublishedUs = nowUs;
+  const told = peers.map((peer) => peer.told);
+  effects.push({ kind: "publish-peers", message: messageOf(state, told) });
 }

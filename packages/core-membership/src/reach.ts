@@ -1,8 +1,8 @@
 import { memoized, type Network, type NodeId, type Reason } from "@quorate/contracts";
 import type { Observation, Observed } from "./heartbeat.ts";
 import { silenceSince } from "./judge.ts";
-import type { MembershipEffect, Outcome } from "./outcome.ts";
 import type { Instant, MembershipState, PeerRecord, Parting } from "./state.ts";
+import type { Turn } from "./turn.ts";
 
 /*
  * Who reaches whom on a network. Each heartbeat says whom its sender hears on which ring, and by probes where no ring
@@ -13,8 +13,7 @@ import type { Instant, MembershipState, PeerRecord, Parting } from "./state.ts";
  * Looks at every network anew. That hosts reach each other again counts at once. That they don't has to last first:
  * they notice one after the other that a switch is gone, and the last to notice is not better off.
  */
-export function judgeNetworks(state: MembershipState, nowUs: number): Outcome {
-  const effects: Extract<MembershipEffect, { kind: "reach-changed" }>[] = [];
+export function judgeNetworks({ state, nowUs, effects, reasons }: Turn): void {
   const partings: Parting[] = [];
   const networks = state.config.networks.map((network): Network => {
     const { device } = network;
@@ -31,15 +30,15 @@ export function judgeNetworks(state: MembershipState, nowUs: number): Outcome {
         return known ?? { ...seen, sides: [], unknown: everybody(seen) };
       }
     }
-    if (text !== before)
-      effects.push({ kind: "reach-changed", device, old: before, new: text, reason: reasonOf(seen) });
+    if (text !== before) {
+      const reason = reasonOf(seen);
+      effects.push({ kind: "reach-changed", device, old: before, new: text, reason });
+      reasons.push(reason);
+    }
     return seen;
   });
-  return {
-    state: { ...state, partings, networks },
-    effects,
-    reasons: effects.map(({ reason }) => reason),
-  };
+  state.networks = networks;
+  state.partings = partings;
 }
 
 /**

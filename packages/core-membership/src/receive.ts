@@ -1,21 +1,13 @@
-import type { NodeId } from "@quorate/contracts";
-import type { Envelope, Heartbeat } from "./heartbeat.ts";
+import type { CarriedBallot, NodeId } from "@quorate/contracts";
+import type { Envelope, Hears, Heartbeat } from "./heartbeat.ts";
 import { liftedIncarnation } from "./incarnation.ts";
-import { type Outcome, andThen, unchanged } from "./outcome.ts";
 import { earliestArrivalUs } from "./own-health.ts";
 import { publish } from "./publish.ts";
 import { sameWays } from "./probes.ts";
 import { accept, EMPTY_WINDOW, isFresh } from "./replay-window.ts";
 import { answerAtOnce, isNewerBallot } from "./send.ts";
-import {
-  type CounterName,
-  counted,
-  type Instant,
-  type LinkState,
-  type MembershipState,
-  type PeerRecord,
-  replaced,
-} from "./state.ts";
+import type { CounterName, Instant, LinkState, MembershipState, PeerRecord } from "./state.ts";
+import { replacePeer, type Turn } from "./turn.ts";
 
 /*
  * Reading what came: what may be opened at all, what it says of links and incarnations, which ballot is new.
@@ -44,35 +36,34 @@ export function judgeEnvelope(state: MembershipState, envelope: Envelope): Count
 }
 
 /** An opened and authenticated heartbeat. Its peer is to be judged anew afterwards. */
-export function onDatagram(
-  state: MembershipState,
-  nowUs: number,
-  receivedAtUs: number,
-  envelope: Envelope,
-  heartbeat: Heartbeat,
-): Outcome {
+export function onDatagram(turn: Turn, receivedAtUs: number, envelope: Envelope, heartbeat: Heartbeat): void {
+  const { state, nowUs } = turn;
   const refusal = judgeEnvelope(state, envelope);
-  if (refusal !== null) return unchanged(counted(state, refusal));
+  if (refusal !== null) state.counters[refusal] += 1;
   const known = state.peers.find((peer) => peer.node === envelope.node);
-  if (known === undefined) return unchanged(state);
+  if (refusal !== null || known === undefined) return;
   const restarted = known.incarnation !== envelope.incarnation;
   if (!restarted && known.bootId !== heartbeat.bootId) {
-    return unchanged(counted(state, "refused_boot_mismatch"));
+    state.counters.refused_boot_mismatch += 1;
+    return;
   }
   const greeted = restarted ? withNewIncarnation(state, known, heartbeat, nowUs) : known;
-  const times = {
-    receivedAtUs,
-    cameAtUs: earliestArrivalUs(state.health, state.config.timing, receivedAtUs),
-  };
-  const peer = withHeartbeat(state, greeted, envelope.ring, envelope.counter, times, heartbeat);
-  let next = counted(replaced(state, peer), "heartbeats_accepted");
-  if (restarted && known.incarnation !== null) next = counted(next, "peer_restarts");
+  const about = heartbeat.hears.find((hears) => hears.node === state.self);
+  const ballot = newBallotOf(turn, greeted, heartbeat);
+  const peer = withHeartbeat(state, greeted, { receivedAtUs, envelope, heartbeat, about, ballot });
+  replacePeer(state, peer);
+  state.counters.heartbeats_accepted += 1;
+  if (restarted && known.incarnation !== null) state.counters.peer_restarts += 1;
 
   // Since when its sender is joined says what a ballot is worth: where that begins anew, it is told before the ballot.
-  const told = peer.sinceUs === greeted.sinceUs ? unchanged(next) : publish(next, nowUs);
-  const passed = andThen(told, (now) => passBallot(now, envelope.node, nowUs, receivedAtUs, heartbeat));
-  const lifted = andThen(passed, (now) => liftIfOutdated(now, nowUs, heartbeat));
-  return restarted && !heartbeat.goodbye ? andThen(lifted, (now) => answerAtOnce(now, nowUs)) : lifted;
+  if (peer.sinceUs !== greeted.sinceUs) publish(turn);
+  if (ballot !== null) {
+    const message = { stampUs: nowUs, receivedAtUs, from: peer.node, ballot };
+    turn.effects.push({ kind: "publish-heard", message });
+  }
+  if (about !== undefined && about.incarnation > state.incarnation)
+    liftAbove(turn, about.incarnation, heartbeat.node);
+  if (restarted && !heartbeat.goodbye) answerAtOnce(turn);
 }
 
 function withNewIncarnation(
@@ -103,37 +94,36 @@ function withNewIncarnation(
   };
 }
 
-/** When a datagram was read, and the time to which it proves that its sender was heard. */
-interface Times {
+interface Arrival {
+  /** When it was read. */
   readonly receivedAtUs: number;
-  readonly cameAtUs: number;
+  readonly envelope: Envelope;
+  readonly heartbeat: Heartbeat;
+  /** What it says of this node. */
+  readonly about: Hears | undefined;
+  /** Null unless it is new. */
+  readonly ballot: CarriedBallot | null;
 }
 
 function withHeartbeat(
   state: MembershipState,
   peer: PeerRecord,
-  ring: number,
-  counter: number,
-  { receivedAtUs, cameAtUs }: Times,
-  heartbeat: Heartbeat,
+  { receivedAtUs, envelope, heartbeat, about, ballot }: Arrival,
 ): PeerRecord {
   const { blindUs } = state.health;
-  const about = heartbeat.hears.find((hears) => hears.node === state.self);
-  const links = peer.links.map((link): LinkState => {
-    const heardHere: LinkState =
-      link.ring === ring
-        ? {
-            ...link,
-            heard: later(link.heard, { atUs: cameAtUs, blindUs }),
-            window: accept(link.window, counter),
-          }
-        : link;
-    const said = about?.links.find((candidate) => candidate.ring === link.ring);
-    if (about === undefined || said === undefined || about.incarnation !== state.incarnation)
-      return heardHere;
+  // The time to which it proves that its sender was heard.
+  const cameAtUs = earliestArrivalUs(state.health, state.config.timing, receivedAtUs);
+  const confirmations = about?.incarnation === state.incarnation ? about.links : [];
+  const links = peer.links.map(({ ring, heard, confirmed, window, up }): LinkState => {
+    const isHere = ring === envelope.ring;
+    const said = confirmations.find((candidate) => candidate.ring === ring);
     return {
-      ...heardHere,
-      confirmed: later(link.confirmed, { atUs: cameAtUs - Math.max(0, said.ageUs), blindUs }),
+      ring,
+      heard: isHere ? later(heard, cameAtUs, blindUs) : heard,
+      confirmed:
+        said === undefined ? confirmed : later(confirmed, cameAtUs - Math.max(0, said.ageUs), blindUs),
+      window: isHere ? accept(window, envelope.counter) : window,
+      up,
     };
   });
   const observes = heartbeat.networks ?? [];
@@ -145,6 +135,7 @@ function withHeartbeat(
     watched: cameBack ? { atUs: receivedAtUs, blindUs } : peer.watched,
     lastHeardUs: Math.max(peer.lastHeardUs ?? cameAtUs, cameAtUs),
     saidGoodbye: peer.saidGoodbye || heartbeat.goodbye,
+    newestBallot: ballot?.name ?? peer.newestBallot,
     config: heartbeat.config ?? peer.config,
     hears: heartbeat.hears,
     observes,
@@ -164,37 +155,32 @@ function wasBroken(
   cameAtUs: number,
 ): boolean {
   if (peer.state !== "joined") return false;
-  const confirmedUs = (of: readonly LinkState[]) =>
-    of.reduce((newestUs, { confirmed }) => Math.max(newestUs, confirmed?.atUs ?? 0), -Infinity);
   const unheardUs = cameAtUs - (peer.lastHeardUs ?? cameAtUs);
   const unconfirmedUs = confirmedUs(links) - confirmedUs(peer.links);
   return Math.max(unheardUs, unconfirmedUs) > state.config.timing.tokenUs;
 }
 
-function later(left: Instant | null, right: Instant): Instant {
-  return left === null || right.atUs > left.atUs ? right : left;
+function confirmedUs(links: readonly LinkState[]): number {
+  let newestUs = -Infinity;
+  for (const { confirmed } of links) newestUs = Math.max(newestUs, confirmed?.atUs ?? 0);
+  return newestUs;
 }
 
-/** Passes a ballot on if it was never passed on before: over two rings, or doubled, it comes once. */
-function passBallot(
-  state: MembershipState,
-  sender: NodeId,
-  nowUs: number,
-  receivedAtUs: number,
-  heartbeat: Heartbeat,
-): Outcome {
-  const { ballot } = heartbeat;
-  const peer = state.peers.find(({ node }) => node === sender);
-  if (ballot === null || peer === undefined) return unchanged(state);
-  if (ballot.node !== peer.node || ballot.name.bootId !== heartbeat.bootId) {
-    return unchanged(counted(state, "ballots_refused"));
+function later(known: Instant | null, atUs: number, blindUs: number): Instant {
+  return known === null || atUs > known.atUs ? { atUs, blindUs } : known;
+}
+
+/** The ballot to pass on, if it was never passed on before: over two rings, or doubled, it comes once. */
+function newBallotOf({ state }: Turn, peer: PeerRecord, { ballot, bootId }: Heartbeat): CarriedBallot | null {
+  const { counters } = state;
+  if (ballot === null) return null;
+  if (ballot.node !== peer.node || ballot.name.bootId !== bootId) counters.ballots_refused += 1;
+  else if (!isNewerBallot(ballot.name, peer.newestBallot)) counters.ballots_repeated += 1;
+  else {
+    counters.ballots_heard += 1;
+    return ballot;
   }
-  if (!isNewerBallot(ballot.name, peer.newestBallot)) return unchanged(counted(state, "ballots_repeated"));
-  return {
-    state: counted(replaced(state, { ...peer, newestBallot: ballot.name }), "ballots_heard"),
-    effects: [{ kind: "publish-heard", message: { stampUs: nowUs, receivedAtUs, from: peer.node, ballot } }],
-    reasons: [],
-  };
+  return null;
 }
 
 /** Lifting more often than this within 60 T means that two machines use one node id. */
@@ -204,34 +190,29 @@ const LIFTS_MAX = 3;
  * A peer knows a higher incarnation of this node than its own: the state was lost and the clock went back, so
  * everybody refuses us as stale. Lift ours above it; it was said in an authenticated, fresh heartbeat.
  */
-function liftIfOutdated(state: MembershipState, nowUs: number, heartbeat: Heartbeat): Outcome {
-  const about = heartbeat.hears.find((hears) => hears.node === state.self);
-  if (about === undefined || about.incarnation <= state.incarnation) return unchanged(state);
+function liftAbove(turn: Turn, known: number, witness: NodeId): void {
+  const { state, nowUs } = turn;
   const lifts = state.lifts.filter((atUs) => nowUs - atUs <= state.config.timing.memoryUs);
-  const lifted = liftedIncarnation(about.incarnation, nowUs);
-  if (lifts.length >= LIFTS_MAX || lifted === null)
-    return duplicateNode(state, heartbeat.node, about.incarnation);
-  const next = counted({ ...state, incarnation: lifted, lifts: [...lifts, nowUs] }, "incarnation_lifted");
-  const raised: Outcome = {
-    state: next,
-    effects: [{ kind: "persist", incarnation: lifted }],
-    reasons: [
-      {
-        code: "incarnation-lifted",
-        message: `Node ${heartbeat.node} ignored this node's heartbeats as outdated, because this host's clock was set back and its stored state was lost. That is corrected now.`,
-        facts: { known: about.incarnation, own: state.incarnation, lifted },
-      },
-    ],
-  };
-  return andThen(raised, (now) => answerAtOnce(now, nowUs));
+  const lifted = liftedIncarnation(known, nowUs);
+  if (lifts.length >= LIFTS_MAX || lifted === null) return noteDuplicateNode(turn, witness, known);
+  turn.effects.push({ kind: "persist", incarnation: lifted });
+  turn.reasons.push({
+    code: "incarnation-lifted",
+    message: `Node ${witness} ignored this node's heartbeats as outdated, because this host's clock was set back and its stored state was lost. That is corrected now.`,
+    facts: { known, own: state.incarnation, lifted },
+  });
+  state.incarnation = lifted;
+  state.lifts = [...lifts, nowUs];
+  state.counters.incarnation_lifted += 1;
+  answerAtOnce(turn);
 }
 
-function duplicateNode(state: MembershipState, witness: NodeId, known: number): Outcome {
-  const problem = {
+function noteDuplicateNode({ state, reasons }: Turn, witness: NodeId, known: number): void {
+  if (state.identityProblem !== null) return;
+  state.identityProblem = {
     code: "duplicate-node-id",
     message: `Another host also uses node id ${state.self}. Give every node its own id.`,
     facts: { node: state.self, witness, known, own: state.incarnation },
   };
-  if (state.identityProblem !== null) return unchanged(state);
-  return { state: { ...state, identityProblem: problem }, effects: [], reasons: [problem] };
+  reasons.push(state.identityProblem);
 }

@@ -1,9 +1,9 @@
 import type { BallotName, CarriedBallot } from "@quorate/contracts";
 import type { Hears, Heartbeat } from "./heartbeat.ts";
-import { type Outcome, unchanged } from "./outcome.ts";
 import { observationsOf, probesDue } from "./probes.ts";
-import { counted, type MembershipState } from "./state.ts";
+import type { MembershipState } from "./state.ts";
 import { SEND_BURST } from "./timing.ts";
+import type { Turn } from "./turn.ts";
 import { noteForWitness } from "./witness.ts";
 
 /** Whether the one was built after the other; one of another boot always counts as later. */
@@ -31,8 +31,7 @@ function compose(
   ballot: CarriedBallot | null,
   goodbye: boolean,
 ): Heartbeat {
-  const networks = observationsOf(state, nowUs);
-  return {
+  const heartbeat: { -readonly [Key in keyof Heartbeat]: Heartbeat[Key] } = {
     cluster: state.config.clusterName,
     node: state.self,
     incarnation: state.incarnation,
@@ -41,92 +40,81 @@ function compose(
     config: state.storedConfig,
     hears: hearsOf(state, nowUs),
     ballot,
-    ...(networks.length === 0 ? {} : { networks }),
-    ...noteForWitness(state, nowUs),
   };
+  const networks = observationsOf(state, nowUs);
+  if (networks.length > 0) heartbeat.networks = networks;
+  const note = noteForWitness(state, nowUs);
+  if (note !== null) heartbeat.note = note;
+  return heartbeat;
 }
 
 /** Sends whatever the budget says: for the caller who has looked at it, and for goodbyes. */
-function send(state: MembershipState, nowUs: number, ballot: CarriedBallot | null, goodbye = false): Outcome {
-  const { heartbeats_sent, ballots_sent } = state.counters;
-  const probes = probesDue(state, nowUs);
-  return {
-    state: {
-      ...state,
-      counters: {
-        ...state.counters,
-        heartbeats_sent: heartbeats_sent + 1,
-        ballots_sent: ballots_sent + (ballot === null ? 0 : 1),
-      },
-      lastSentUs: nowUs,
-      lastProbedUs: probes.length === 0 ? state.lastProbedUs : nowUs,
-      waitingBallot: ballot === null ? state.waitingBallot : null,
-      budget: { ...state.budget, tokens: Math.max(0, state.budget.tokens - 1) },
-    },
-    effects: [{ kind: "send", heartbeat: compose(state, nowUs, ballot, goodbye) }, ...probes],
-    reasons: [],
-  };
+function send({ state, nowUs, effects }: Turn, ballot: CarriedBallot | null, goodbye = false): void {
+  effects.push({ kind: "send", heartbeat: compose(state, nowUs, ballot, goodbye) });
+  state.counters.heartbeats_sent += 1;
+  state.lastSentUs = nowUs;
+  state.budget = { tokens: Math.max(0, state.budget.tokens - 1), filledAtUs: state.budget.filledAtUs };
+  if (ballot !== null) {
+    state.counters.ballots_sent += 1;
+    state.waitingBallot = null;
+  }
+  for (const probe of probesDue(state, nowUs)) {
+    effects.push(probe);
+    state.lastProbedUs = nowUs;
+  }
 }
 
-function refilled(state: MembershipState, nowUs: number): MembershipState {
+function refill({ state, nowUs }: Turn): void {
   const { refillUs } = state.config.timing;
   const earned = Math.floor((nowUs - state.budget.filledAtUs) / refillUs);
-  if (earned <= 0) return state;
+  if (earned <= 0) return;
   const tokens = Math.min(SEND_BURST, state.budget.tokens + earned);
   const filledAtUs = tokens === SEND_BURST ? nowUs : state.budget.filledAtUs + earned * refillUs;
-  return { ...state, budget: { tokens, filledAtUs } };
+  state.budget = { tokens, filledAtUs };
 }
 
 /** A heartbeat without a ballot, out of turn: for a newcomer, who wants to know that he is heard. */
-export function answerAtOnce(state: MembershipState, nowUs: number): Outcome {
-  const ready = refilled(state, nowUs);
-  return ready.budget.tokens > 0 && !ready.leaving ? send(ready, nowUs, null) : unchanged(ready);
+export function answerAtOnce(turn: Turn): void {
+  refill(turn);
+  if (turn.state.budget.tokens > 0 && !turn.state.leaving) send(turn, null);
 }
 
 /** A ballot of our evaluator: it leaves at once, within the budget, and never twice. */
-export function onBallot(
-  state: MembershipState,
-  nowUs: number,
-  stampUs: number,
-  ballot: CarriedBallot,
-): Outcome {
-  if (ballot.node !== state.self || ballot.name.bootId !== state.bootId) {
-    return unchanged(counted(state, "ballots_refused"));
-  }
-  if (Math.abs(nowUs - stampUs) > state.config.timing.staleUs) {
-    return unchanged(counted(state, "ballots_dropped_stale"));
-  }
-  if (!isNewerBallot(ballot.name, state.newestOwnBallot))
-    return unchanged(counted(state, "ballots_repeated"));
-  if (state.leaving) return unchanged(state);
-  const known = refilled(
-    {
-      ...state,
-      newestOwnBallot: ballot.name,
-      storedConfig: ballot.stored,
-      lastBallotUs: nowUs,
-      ballotSaysLeaving: ballot.leaving,
-    },
-    nowUs,
-  );
-  if (known.budget.tokens > 0) return send(known, nowUs, ballot);
-  return unchanged(counted({ ...known, waitingBallot: { ballot, stampUs } }, "sends_delayed"));
+export function onBallot(turn: Turn, stampUs: number, ballot: CarriedBallot): void {
+  const { state, nowUs } = turn;
+  const { counters } = state;
+  if (ballot.node !== state.self || ballot.name.bootId !== state.bootId) counters.ballots_refused += 1;
+  else if (Math.abs(nowUs - stampUs) > state.config.timing.staleUs) counters.ballots_dropped_stale += 1;
+  else if (!isNewerBallot(ballot.name, state.newestOwnBallot)) counters.ballots_repeated += 1;
+  else if (!state.leaving) takeBallot(turn, stampUs, ballot);
+}
+
+function takeBallot(turn: Turn, stampUs: number, ballot: CarriedBallot): void {
+  const { state, nowUs } = turn;
+  state.newestOwnBallot = ballot.name;
+  state.storedConfig = ballot.stored;
+  state.lastBallotUs = nowUs;
+  state.ballotSaysLeaving = ballot.leaving;
+  refill(turn);
+  if (state.budget.tokens > 0) return send(turn, ballot);
+  state.waitingBallot = { ballot, stampUs };
+  state.counters.sends_delayed += 1;
 }
 
 /**
  * The clock's share of sending. The evaluator's ballots, one each T/4 or T/10, clock the heartbeats so that every
  * one carries a fresh ballot; only when they fail to come do we send by our own clock, without a ballot.
  */
-export function sendByClock(state: MembershipState, nowUs: number): Outcome {
-  if (state.leaving) return unchanged(state);
-  const { timing } = state.config;
-  const ready = refilled(state, nowUs);
-  if (ready.waitingBallot !== null && ready.budget.tokens > 0) {
-    const { ballot, stampUs } = ready.waitingBallot;
-    if (nowUs - stampUs <= timing.staleUs) return send(ready, nowUs, ballot);
-    return unchanged(counted({ ...ready, waitingBallot: null }, "ballots_dropped_stale"));
-  }
-  return nowUs >= sendDueUs(ready) ? send(ready, nowUs, null) : unchanged(ready);
+export function sendByClock(turn: Turn): void {
+  const { state, nowUs } = turn;
+  if (state.leaving) return;
+  refill(turn);
+  if (state.waitingBallot !== null && state.budget.tokens > 0) {
+    const { ballot, stampUs } = state.waitingBallot;
+    if (nowUs - stampUs <= state.config.timing.staleUs) return send(turn, ballot);
+    state.waitingBallot = null;
+    state.counters.ballots_dropped_stale += 1;
+  } else if (nowUs >= sendDueUs(state)) send(turn, null);
 }
 
 /** When a heartbeat is due by our own clock, if no ballot comes before. */
@@ -146,31 +134,16 @@ export function sendDueUs(state: MembershipState): number {
  * this service alone keeps quiet and is back before anybody misses it.
  * Each call is one goodbye; the shell makes several, as datagrams get lost.
  */
-export function onLeave(state: MembershipState, nowUs: number): Outcome {
+export function onLeave(turn: Turn): void {
+  const { state, nowUs, reasons } = turn;
   const alone = state.lastBallotUs === null || nowUs - state.lastBallotUs > state.config.timing.tokenUs;
-  const leaving = { ...state, leaving: true };
+  state.leaving = true;
   if (state.ballotSaysLeaving || alone) {
-    const said = send(leaving, nowUs, null, true);
-    return {
-      ...said,
-      reasons: [
-        {
-          code: "goodbye",
-          message: "This node is being stopped and leaves the cluster.",
-          facts: { evaluator: !alone },
-        },
-      ],
-    };
+    send(turn, null, true);
+    const message = "This node is being stopped and leaves the cluster.";
+    reasons.push({ code: "goodbye", message, facts: { evaluator: !alone } });
+  } else {
+    const message = "The membership service was stopped, but this node stays in the cluster.";
+    reasons.push({ code: "quiet-stop", message, facts: {} });
   }
-  return {
-    state: leaving,
-    effects: [],
-    reasons: [
-      {
-        code: "quiet-stop",
-        message: "The membership service was stopped, but this node stays in the cluster.",
-        facts: {},
-      },
-    ],
-  };
 }

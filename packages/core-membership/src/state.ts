@@ -151,13 +151,3 @@ export type Counters = Readonly<Record<CounterName, number>>;
 export function noCounters(): Counters {
   return Object.fromEntries(COUNTER_NAMES.map((name) => [name, 0])) as Record<CounterName, number>;
 }
-
-export function counted(state: MembershipState, name: CounterName): MembershipState {
-  const counters = { ...state.counters };
-  counters[name] += 1;
-  return { ...state, counters };
-}
-
-export function replaced(state: MembershipState, peer: PeerRecord): MembershipState {
-  return { ...state, peers: state.peers.map((other) => (other.node === peer.node ? peer : other)) };
-}

@@ -5,22 +5,15 @@ import type { Envelope, Heartbeat, Observed, WitnessNote } from "./heartbeat.ts"
 import { isJoinedAsBefore, judgeLink, judgePeer } from "./judge.ts";
 import { nextTickUs } from "./look.ts";
 import { healthyAt, type OwnHealth, tickHealth } from "./own-health.ts";
-import { type MembershipEffect, type Outcome, andThen, unchanged } from "./outcome.ts";
 import { isNews, publish } from "./publish.ts";
 import { onProbe, sameWays } from "./probes.ts";
 import { judgeNetworks } from "./reach.ts";
 import { onDatagram } from "./receive.ts";
 import { EMPTY_WINDOW } from "./replay-window.ts";
 import { onBallot, onLeave, sendByClock } from "./send.ts";
-import {
-  counted,
-  type LinkState,
-  type MembershipState,
-  noCounters,
-  type PeerRecord,
-  replaced,
-} from "./state.ts";
+import { type LinkState, type MembershipState, noCounters, type PeerRecord } from "./state.ts";
 import { SEND_BURST } from "./timing.ts";
+import { beginTurn, type MembershipEffect, replacePeer, type Turn } from "./turn.ts";
 
 export type MembershipInput =
   /**
@@ -94,12 +87,11 @@ export function startMembership(options: StartOptions): Stepped<MembershipState,
     leaving: false,
     counters: noCounters(),
   };
-  const persisted: Outcome = { state: empty, effects: [{ kind: "persist", incarnation }], reasons: [] };
-  const configured = andThen(persisted, (state) => onConfigured(state, nowUs, config));
-  return stepped(
-    andThen(configured, (state) => sendByClock(state, nowUs)),
-    nowUs,
-  );
+  const turn = beginTurn(empty, nowUs);
+  turn.effects.push({ kind: "persist", incarnation });
+  onConfigured(turn, config);
+  sendByClock(turn);
+  return stepped(turn);
 }
 
 /** One input. Effects are in the order in which they must be done: persist, send, act. */
@@ -108,101 +100,99 @@ export function stepMembership(
   input: MembershipInput,
   nowUs: number,
 ): Stepped<MembershipState, MembershipEffect> {
-  return stepped(take(state, input, nowUs), nowUs);
+  const turn = beginTurn(state, nowUs);
+  take(turn, input);
+  return stepped(turn);
 }
 
-function stepped(
-  { state, effects, reasons }: Outcome,
-  nowUs: number,
-): Stepped<MembershipState, MembershipEffect> {
+function stepped({ state, nowUs, effects, reasons }: Turn): Stepped<MembershipState, MembershipEffect> {
   const { health, waitingBallot, config } = state;
   // A ballot that waits for the send budget came after the tick was agreed on.
   const wakeAtUs = waitingBallot === null ? health.nextTickUs : nowUs + config.timing.refillUs;
   return { state, effects, reasons, wakeAtUs };
 }
 
-function take(state: MembershipState, input: MembershipInput, nowUs: number): Outcome {
+function take(turn: Turn, input: MembershipInput): void {
+  const { state, nowUs } = turn;
   switch (input.kind) {
     case "tick":
-      return onTick(state, nowUs);
+      return onTick(turn);
     case "datagram": {
       const { envelope, heartbeat, receivedAtUs } = input;
-      const received = onDatagram(state, nowUs, receivedAtUs, envelope, heartbeat);
-      const judged = andThen(received, (now) => judgeOne(now, envelope.node, nowUs));
-      return withLaterLook(publishNews(judged, nowUs, envelope.node));
+      onDatagram(turn, receivedAtUs, envelope, heartbeat);
+      judgeOne(turn, envelope.node);
+      publishNews(turn, envelope.node);
+      return lookLater(turn);
     }
     case "probe":
-      return unchanged(onProbe(state, input.receivedAtUs, input.envelope, input.device));
+      return onProbe(state, input.receivedAtUs, input.envelope, input.device);
     case "refused":
-      return unchanged(onRefused(state, nowUs, input.node, input.code));
+      return onRefused(turn, input.node, input.code);
     case "ballot":
-      return onBallot(state, nowUs, input.stampUs, input.ballot);
+      return onBallot(turn, input.stampUs, input.ballot);
     case "configured":
-      return onConfigured(state, nowUs, input.config);
-    case "witness-note": {
-      const { witnessNote: known } = state;
-      const isKnown = known !== null && compareConfigRefs(known.ref, input.note.ref) === 0;
-      return unchanged(isKnown ? state : { ...state, witnessNote: { ...input.note, sinceUs: nowUs } });
-    }
+      return onConfigured(turn, input.config);
+    case "witness-note":
+      if (state.witnessNote === null || compareConfigRefs(state.witnessNote.ref, input.note.ref) !== 0)
+        state.witnessNote = { ...input.note, sinceUs: nowUs };
+      return;
     case "observes":
-      return sameWays(state.observes, input.observes)
-        ? unchanged(state)
-        : unchanged({ ...state, observes: input.observes, observesSinceUs: nowUs });
+      if (sameWays(state.observes, input.observes)) return;
+      state.observes = input.observes;
+      state.observesSinceUs = nowUs;
+      return;
     case "own-problem":
-      return judgeAll({ ...state, ownProblem: input.problem }, nowUs);
+      state.ownProblem = input.problem;
+      return judgeAll(turn);
     case "leave":
-      return onLeave(state, nowUs);
+      return onLeave(turn);
     default:
       return assertNever(input);
   }
 }
 
 /** What came in moves limits away, and the agreed look at the clock with them: an idle process is not woken for it. */
-function withLaterLook(outcome: Outcome): Outcome {
-  const { state } = outcome;
+function lookLater({ state }: Turn): void {
   const laterUs = nextTickUs(state, state.health.lastTickUs);
-  if (laterUs <= state.health.nextTickUs) return outcome;
-  return { ...outcome, state: { ...state, health: { ...state.health, nextTickUs: laterUs } } };
+  if (laterUs > state.health.nextTickUs) state.health = { ...state.health, nextTickUs: laterUs };
 }
 
-function onTick(state: MembershipState, nowUs: number): Outcome {
+function onTick(turn: Turn): void {
+  const { state, nowUs } = turn;
   const { health, lateUs } = tickHealth(state.health, nowUs, state.config.timing);
-  const ticked: Outcome =
-    lateUs === 0
-      ? unchanged({ ...state, health })
-      : {
-          state: counted({ ...state, health }, "loop_late"),
-          effects: [],
-          reasons: [
-            {
-              code: "own-loop-late",
-              message:
-                "Quorate could not run for a moment on this host (busy or paused). Silence of other nodes in that time is not counted.",
-              facts: { lateMs: Math.round(lateUs / 1000), patience: Math.round(health.patience * 100) / 100 },
-            },
-          ],
-        };
-  const sent = andThen(ticked, (now) => sendByClock(forgetOld(now, nowUs), nowUs));
-  const judged = andThen(sent, (now) => judgeAll(now, nowUs));
-  const next = { ...judged.state.health, nextTickUs: nextTickUs(judged.state, nowUs) };
-  return { ...judged, state: { ...judged.state, health: next } };
+  state.health = health;
+  if (lateUs > 0) {
+    state.counters.loop_late += 1;
+    turn.reasons.push({
+      code: "own-loop-late",
+      message:
+        "Quorate could not run for a moment on this host (busy or paused). Silence of other nodes in that time is not counted.",
+      facts: { lateMs: Math.round(lateUs / 1000), patience: Math.round(health.patience * 100) / 100 },
+    });
+  }
+  forgetOld(turn);
+  sendByClock(turn);
+  judgeAll(turn);
+  state.health = { ...health, nextTickUs: nextTickUs(state, nowUs) };
 }
 
 /** Another machine with our id that has not contradicted us for 60 T is gone. */
-function forgetOld(state: MembershipState, nowUs: number): MembershipState {
+function forgetOld({ state, nowUs }: Turn): void {
   const newest = state.lifts.at(-1);
-  if (newest === undefined || nowUs - newest <= state.config.timing.memoryUs) return state;
-  return { ...state, lifts: [], identityProblem: null };
+  if (newest === undefined || nowUs - newest <= state.config.timing.memoryUs) return;
+  state.lifts = [];
+  state.identityProblem = null;
 }
 
-function onRefused(state: MembershipState, nowUs: number, node: NodeId, code: string): MembershipState {
+function onRefused({ state, nowUs }: Turn, node: NodeId, code: string): void {
   const peer = state.peers.find((candidate) => candidate.node === node);
-  return peer === undefined ? state : replaced(state, { ...peer, refused: { code, atUs: nowUs } });
+  if (peer !== undefined) replacePeer(state, { ...peer, refused: { code, atUs: nowUs } });
 }
 
 /** Peers that stay keep all that is known of them; a ring that is new to a peer starts unheard. */
-function onConfigured(state: MembershipState, nowUs: number, config: MembershipConfig): Outcome {
-  const peers = config.peers.map(({ node, rings }): PeerRecord => {
+function onConfigured(turn: Turn, config: MembershipConfig): void {
+  const { state, nowUs } = turn;
+  state.peers = config.peers.map(({ node, rings }): PeerRecord => {
     const known = state.peers.find((peer) => peer.node === node) ?? strangerAt(state, node, nowUs);
     const links = rings.map(
       (ring) =>
@@ -216,9 +206,10 @@ function onConfigured(state: MembershipState, nowUs: number, config: MembershipC
     );
     return { ...known, links };
   });
-  const next = { ...state, config, peers, health: withoutOldSilence(state, config) };
-  const judged = andThen(unchanged(next), (now) => judgeEach(now, nowUs));
-  return andThen(judged, (now) => publish(now, nowUs));
+  state.health = withoutOldSilence(state, config);
+  state.config = config;
+  judgeEach(turn);
+  publish(turn);
 }
 
 /** With a shorter token: peers go on at the old pace until they have it too, and that is no silence yet. */
@@ -252,29 +243,28 @@ function strangerAt(state: MembershipState, node: NodeId, nowUs: number): PeerRe
   };
 }
 
-function judgeAll(state: MembershipState, nowUs: number): Outcome {
-  const judged = andThen(judgeEach(state, nowUs), (now) => judgeNetworks(now, nowUs));
-  return publishNews(judged, nowUs);
+function judgeAll(turn: Turn): void {
+  judgeEach(turn);
+  judgeNetworks(turn);
+  publishNews(turn);
 }
 
-function judgeEach(state: MembershipState, nowUs: number): Outcome {
-  let outcome = unchanged(state);
-  for (const { node } of state.peers) outcome = andThen(outcome, (now) => judgeOne(now, node, nowUs));
-  return outcome;
+function judgeEach(turn: Turn): void {
+  for (const { node } of turn.state.peers) judgeOne(turn, node);
 }
 
 /** Losses remembered per peer: enough to tell flapping from an accident. */
 const LOSSES_MAX = 16;
 
-function judgeOne(state: MembershipState, node: NodeId, nowUs: number): Outcome {
+function judgeOne(turn: Turn, node: NodeId): void {
+  const { state, nowUs } = turn;
   const peer = state.peers.find((candidate) => candidate.node === node);
-  if (peer === undefined) return unchanged(state);
-  if (isJoinedAsBefore(state, peer, nowUs)) return unchanged(state);
-  return andThen(judgeLinks(state, peer, nowUs), (now) => judgeState(now, node, nowUs));
+  if (peer === undefined || isJoinedAsBefore(state, peer, nowUs)) return;
+  const judged = judgeState(turn, judgeLinks(turn, peer));
+  if (judged !== peer) replacePeer(state, judged);
 }
 
-function judgeLinks(state: MembershipState, peer: PeerRecord, nowUs: number): Outcome {
-  const effects: MembershipEffect[] = [];
+function judgeLinks({ state, nowUs, effects }: Turn, peer: PeerRecord): PeerRecord {
   const links = peer.links.map((link) => {
     const { hears, heard } = judgeLink(state, link, nowUs);
     const up = hears && heard;
@@ -288,9 +278,7 @@ function judgeLinks(state: MembershipState, peer: PeerRecord, nowUs: number): Ou
     });
     return { ...link, up };
   });
-  return effects.length === 0
-    ? unchanged(state)
-    : { state: replaced(state, { ...peer, links }), effects, reasons: [] };
+  return links.every((link, index) => link === peer.links[index]) ? peer : { ...peer, links };
 }
 
 function linkReason(peer: PeerRecord, link: LinkState, hears: boolean, heard: boolean): Reason {
@@ -310,17 +298,21 @@ function linkReason(peer: PeerRecord, link: LinkState, hears: boolean, heard: bo
   return say("link-silent", `Node ${node} is not heard on ring ${ring}.`);
 }
 
-function judgeState(state: MembershipState, node: NodeId, nowUs: number): Outcome {
-  const peer = state.peers.find((candidate) => candidate.node === node);
-  if (peer === undefined) return unchanged(state);
+function judgeState({ state, nowUs, effects, reasons }: Turn, peer: PeerRecord): PeerRecord {
+  const { node } = peer;
   const verdict = judgePeer(state, peer, nowUs);
-  if (verdict.state === peer.state) {
-    return verdict.reason.message === peer.reason.message
-      ? unchanged(state)
-      : unchanged(replaced(state, { ...peer, reason: verdict.reason }));
+  if (verdict.state === peer.state)
+    return verdict.reason.message === peer.reason.message ? peer : { ...peer, reason: verdict.reason };
+  effects.push({ kind: "peer-changed", node, old: peer.state, new: verdict.state, reason: verdict.reason });
+  reasons.push(verdict.reason);
+  state.counters.transitions += 1;
+  const outageUs = peer.notJoinedSinceUs === null ? 0 : nowUs - peer.notJoinedSinceUs;
+  if (verdict.state === "joined" && outageUs > state.config.timing.tokenUs) {
+    effects.push({ kind: "break-route", node });
+    state.counters.routes_broken += 1;
   }
   const lost = peer.state === "joined" && verdict.state !== "left";
-  const next: PeerRecord = {
+  return {
     ...peer,
     state: verdict.state,
     sinceUs: nowUs,
@@ -331,25 +323,15 @@ function judgeState(state: MembershipState, node: NodeId, nowUs: number): Outcom
       ...(lost ? [nowUs] : []),
     ].slice(-LOSSES_MAX),
   };
-  const effects: MembershipEffect[] = [
-    { kind: "peer-changed", node, old: peer.state, new: verdict.state, reason: verdict.reason },
-  ];
-  let changed = counted(replaced(state, next), "transitions");
-  const outageUs = peer.notJoinedSinceUs === null ? 0 : nowUs - peer.notJoinedSinceUs;
-  if (verdict.state === "joined" && outageUs > state.config.timing.tokenUs) {
-    effects.push({ kind: "break-route", node });
-    changed = counted(changed, "routes_broken");
-  }
-  return { state: changed, effects, reasons: [verdict.reason] };
 }
 
 /** Tells the other services at once what is news, and everything again each T. */
-function publishNews(outcome: Outcome, nowUs: number, only?: NodeId): Outcome {
-  const { state } = outcome;
+function publishNews(turn: Turn, only?: NodeId): void {
+  const { state, nowUs, effects } = turn;
   const due = nowUs - state.lastPublishedUs >= state.config.timing.publishUs;
   const news =
     due ||
-    outcome.effects.some(({ kind }) => kind === "reach-changed") ||
+    effects.some(({ kind }) => kind === "reach-changed") ||
     state.peers.some((peer) => (only === undefined || only === peer.node) && isNews(state, peer, nowUs));
-  return news ? andThen(outcome, (now) => publish(now, nowUs)) : outcome;
+  if (news) publish(turn);
 }

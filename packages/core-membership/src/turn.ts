@@ -1,6 +1,6 @@
 import type { HeardMessage, NodeId, PeerState, PeersMessage, Reason } from "@quorate/contracts";
 import type { Heartbeat } from "./heartbeat.ts";
-import type { MembershipState } from "./state.ts";
+import type { CounterName, MembershipState, PeerRecord } from "./state.ts";
 
 /** What the shell has to do, in this order. */
 export type MembershipEffect =
@@ -38,32 +38,23 @@ export type MembershipEffect =
   /** The peer is back after an outage: its half-dead TCP routes only delay the bus. */
   | { readonly kind: "break-route"; readonly node: NodeId };
 
-export interface Outcome {
-  readonly state: MembershipState;
-  readonly effects: readonly MembershipEffect[];
-  readonly reasons: readonly Reason[];
+/** A step's own copy of the state and its counters. What the other fields hold is shared: replaced, never changed. */
+export type Draft = { -readonly [Key in keyof MembershipState]: MembershipState[Key] } & {
+  readonly counters: Record<CounterName, number>;
+};
+
+/** One step in the making: the state to be, and what comes of it. */
+export interface Turn {
+  readonly state: Draft;
+  readonly nowUs: number;
+  readonly effects: MembershipEffect[];
+  readonly reasons: Reason[];
 }
 
-export function unchanged(state: MembershipState): Outcome {
-  return { state, effects: [], reasons: [] };
+export function beginTurn(before: MembershipState, nowUs: number): Turn {
+  return { state: { ...before, counters: { ...before.counters } }, nowUs, effects: [], reasons: [] };
 }
 
-/**
- * Runs the next stage on what the last one left, adding up effects and reasons.
- * Not called `then`: a module that exports that is mistaken for a promise.
- */
-export function andThen(outcome: Outcome, stage: (state: MembershipState) => Outcome): Outcome {
-  const next = stage(outcome.state);
-  if (outcome.effects.length === 0 && outcome.reasons.length === 0) return next;
-  return {
-    state: next.state,
-    effects: joined(outcome.effects, next.effects),
-    reasons: joined(outcome.reasons, next.reasons),
-  };
-}
-
-/** Most stages add nothing. */
-function joined<Item>(first: readonly Item[], then: readonly Item[]): readonly Item[] {
-  if (then.length === 0) return first;
-  return first.length === 0 ? then : [...first, ...then];
+export function replacePeer(state: Draft, peer: PeerRecord): void {
+  state.peers = state.peers.map((other) => (other.node === peer.node ? peer : other));
 }
