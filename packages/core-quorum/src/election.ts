@@ -221,8 +221,9 @@ export function expireCandidacy(state: QuorumState, nowUs: number): Reason[] {
   if (candidacy === null || state.wonTerm !== null) return [];
   const { heartbeatUs } = promiseTiming(state);
   // Its time runs from when the others could first hear of it: writing the vote down may have taken long.
-  candidacy.askedAtUs ??= Math.min(nowUs, candidacy.sinceUs + SLOW_DISK_HEARTBEATS * heartbeatUs);
-  const endUs = candidacy.askedAtUs + CANDIDACY_HEARTBEATS * heartbeatUs;
+  const { askedAtUs = Math.min(nowUs, candidacy.sinceUs + SLOW_DISK_HEARTBEATS * heartbeatUs) } = candidacy;
+  state.candidacy = { ...candidacy, askedAtUs };
+  const endUs = askedAtUs + CANDIDACY_HEARTBEATS * heartbeatUs;
   return nowUs >= endUs ? [abandon(state, nowUs)] : [];
 }
 
