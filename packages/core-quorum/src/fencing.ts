@@ -1,6 +1,13 @@
 import { type Ballot, compareViews, type NodeId, type Reason } from "@quorate/contracts";
-import { electorateNodes, quorumValue } from "./quorum.ts";
-import { electoratesOf, promiseTiming, type Fencing, type QuorumState, withEntry } from "./state.ts";
+import { quorumValue } from "./quorum.ts";
+import {
+  electoratesOf,
+  listedNodes,
+  promiseTiming,
+  type Fencing,
+  type QuorumState,
+  withEntry,
+} from "./state.ts";
 
 /**
  * At the master: collects, for every node outside the view, when each adopter of this view granted it for the
@@ -74,9 +81,7 @@ export function nextFenceUs(state: QuorumState): number {
 
 export function absentNodes(state: QuorumState): NodeId[] {
   const members = state.durable.view.members;
-  return electorateNodes(electoratesOf(state)).filter(
-    (node) => !members.some((member) => member.node === node),
-  );
+  return listedNodes(state).filter((node) => !members.some((member) => member.node === node));
 }
 
 function changeFencing(state: QuorumState, node: NodeId, change: Partial<Fencing>): void {

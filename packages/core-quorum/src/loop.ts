@@ -176,7 +176,7 @@ export class QuorumLoop {
 
   #decide(input: QuorumLoopInput): Reason | null {
     const nowUs = this.#world.nowUs();
-    const whole = { drainedUs: this.#drainedUs, ...input };
+    const whole = { ...input, drainedUs: this.#drainedUs };
     const result = this.#world.recorder.run(this.#state, { input: whole, nowUs }, () =>
       stepQuorum(this.#state, whole, nowUs),
     );
@@ -184,7 +184,7 @@ export class QuorumLoop {
     this.#state = result.state;
     this.#readAhead(nowUs);
     const held = this.#held.length;
-    this.#held.push(...result.reasons);
+    for (const reason of result.reasons) this.#held.push(reason);
     const persist = result.effects.find((effect) => effect.kind === "persist");
     if (persist !== undefined) this.#unsaved = persist.state;
     const refusal = this.#save();

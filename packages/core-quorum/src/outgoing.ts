@@ -14,10 +14,10 @@ import { mayVote, ownAbility } from "./election.ts";
 import { absentNodes } from "./fencing.ts";
 import { DRAINED } from "./health.ts";
 import { runningPromise } from "./promise.ts";
-import { countVotes, electorateNodes } from "./quorum.ts";
+import { countVotes } from "./quorum.ts";
 import { setBackReason } from "./set-back.ts";
 import { costOfDisks, unwellHosts } from "./spare-hosts.ts";
-import { electoratesOf, leaseElectoratesOf, promiseTiming, type QuorumState } from "./state.ts";
+import { leaseElectoratesOf, listedNodes, promiseTiming, type QuorumState } from "./state.ts";
 import { standingToOther } from "./two-hosts.ts";
 import { isClean, quarantines } from "./view.ts";
 
@@ -67,7 +67,7 @@ export function buildBallot(state: QuorumState, nowUs: number): Ballot {
 
 export function buildEchoes(state: QuorumState, nowUs: number): Echo[] {
   const echoes: Echo[] = [];
-  for (const node of electorateNodes(electoratesOf(state))) {
+  for (const node of listedNodes(state)) {
     if (node === state.durable.node) continue;
     const peer = state.peers.get(node);
     const grant = state.lastGrants.get(node);
@@ -112,6 +112,7 @@ export function saysTheSame(ballot: Ballot, last: Ballot): boolean {
   );
 }
 
+/** Few of them leave: `reason` is for the step to fill in then, with `roleReason`. */
 export function buildGrant(state: QuorumState, nowUs: number): GrantMessage {
   const { durable } = state;
   const role = roleOf(state, nowUs);
@@ -126,7 +127,7 @@ export function buildGrant(state: QuorumState, nowUs: number): GrantMessage {
     close: state.closing !== null,
     view: { term: durable.view.term, number: durable.view.number },
     disarmed: state.disarmed,
-    reason: roleReason(state, nowUs),
+    reason: state.reason,
   };
   if (state.proveOff !== null) grant.proveOff = { node: state.proveOff.node, cut: state.proveOff.cut };
   return grant;
@@ -148,7 +149,7 @@ export function grantsTheSame(grant: GrantMessage, last: GrantMessage): boolean 
   );
 }
 
-function roleReason(state: QuorumState, nowUs: number): Reason {
+export function roleReason(state: QuorumState, nowUs: number): Reason {
   const { durable } = state;
   switch (roleOf(state, nowUs)) {
     case "master":

@@ -1,6 +1,5 @@
 import { type Ballot, calmUsOf, type Reason } from "@quorate/contracts";
-import { electorateNodes } from "./quorum.ts";
-import { electoratesOf, leaseTiming, promiseTiming, type QuorumState } from "./state.ts";
+import { leaseTiming, listedNodes, promiseTiming, type QuorumState } from "./state.ts";
 import { type Timing, timingOf } from "./timing.ts";
 
 /** So long after the last loss ballots go on at the double pace, in tokens. */
@@ -52,7 +51,8 @@ function isSettled(state: QuorumState, nowUs: number): boolean {
 
 /** The newest ballot's lease lasts as leases did when it was built: what follows it must not take longer than that. */
 function renewalTiming(state: QuorumState): Timing {
-  return timingOf(Math.min(leaseTiming(state).tokenUs, state.lastBallotTokenUs) / 1000);
+  const timing = leaseTiming(state);
+  return timing.tokenUs <= state.lastBallotTokenUs ? timing : timingOf(state.lastBallotTokenUs / 1000);
 }
 
 /** For how long a ballot may stay the newest before the next one is missed. */
@@ -67,7 +67,7 @@ export function missedAfterUs(state: QuorumState): number {
 function missesSomebody(state: QuorumState, nowUs: number): boolean {
   const { tokenUs } = promiseTiming(state);
   const afterUs = missedAfterUs(state);
-  for (const node of electorateNodes(electoratesOf(state))) {
+  for (const node of listedNodes(state)) {
     const peer = state.peers.get(node);
     if (peer === undefined || peer.ballot.leaving || nowUs - peer.receivedAtUs >= tokenUs) continue;
     if (nowUs > peer.receivedAtUs + afterUs) return true;

@@ -1,4 +1,4 @@
-import { memoized, type NodeId, quorumOf, type Voters } from "@quorate/contracts";
+import { type NodeId, quorumOf, type Voters } from "@quorate/contracts";
 
 /**
  * The configurations whose quorum must be had: the stored one first, then those of a change in flight.
@@ -78,15 +78,9 @@ export function withoutOther(electorates: Electorates, own: NodeId, other: NodeI
 
 /** Every node that any electorate names, sorted. */
 export function electorateNodes(electorates: Electorates): readonly NodeId[] {
-  return electorates.length === 1 ? nodesOfOne(electorates[0]) : nodesOf(electorates);
-}
-
-function nodesOf(electorates: Electorates): readonly NodeId[] {
   const ids = electorates.flatMap(({ nodes }) => nodes.map(({ id }) => id));
   return [...new Set(ids)].sort((left, right) => left - right);
 }
-
-const nodesOfOne = memoized((voters: Voters) => nodesOf([voters]));
 
 export function sameElectorate(left: Voters, right: Voters): boolean {
   return (

@@ -6,6 +6,7 @@ import {
   type EvaluatorState,
   type GrantMessage,
   type Issuer,
+  memoized,
   type Network,
   type NodeId,
   type PeerState,
@@ -15,7 +16,7 @@ import {
   type Voters,
   votersOf,
 } from "@quorate/contracts";
-import { type Electorates, withoutOther } from "./quorum.ts";
+import { electorateNodes, type Electorates, withoutOther } from "./quorum.ts";
 import { type Timing, timingOf } from "./timing.ts";
 
 /** What this host cannot do as it should. */
@@ -43,10 +44,10 @@ export type Closing = {
 };
 
 export type Candidacy = {
-  term: number;
-  sinceUs: number;
+  readonly term: number;
+  readonly sinceUs: number;
   /** The first step after the one that began it: what that one wrote and sent is out. */
-  askedAtUs?: number;
+  readonly askedAtUs?: number;
 };
 
 export type Fencing = {
@@ -257,7 +258,7 @@ export function startQuorum(
   const newBoot = remembered.bootId !== world.bootId;
   // While this host was away the other one of two may have decided alone.
   const durable = newBoot ? withoutRights(remembered) : remembered;
-  const timing = timingOf(widestToken(durable));
+  const timing = termsOf(durable).promises;
   const ownTerm = durable.follows === durable.node && durable.overTerm < durable.term;
   return {
     durable: {
@@ -351,29 +352,32 @@ export function withoutRights({ other: _given, ...rest }: EvaluatorState): Evalu
   return rest;
 }
 
-function widestToken(durable: EvaluatorState): number {
-  let { tokenMs } = durable.voters;
-  for (const voters of durable.jointWith) tokenMs = Math.max(tokenMs, voters.tokenMs);
-  return tokenMs;
-}
+/** What follows from the voters. It is asked for dozens of times in a step, and what is durable seldom changes. */
+const termsOf = memoized(({ node, voters, jointWith, other }: EvaluatorState) => {
+  const all: Electorates = [voters, ...jointWith];
+  const alone = other === undefined ? all : withoutOther(all, node, other.node);
+  const tokensMs = all.map(({ tokenMs }) => tokenMs);
+  return {
+    promises: timingOf(Math.max(...tokensMs)),
+    leases: timingOf(Math.min(...tokensMs)),
+    electorates: other?.is === "off" ? alone : all,
+    alone,
+    nodes: electorateNodes(all),
+  };
+});
 
 /** While a change of the token is in flight, promises last by the longest and leases by the shortest of them. */
-export function promiseTiming(state: QuorumState): Timing {
-  return timingOf(widestToken(state.durable));
+export function promiseTiming({ durable }: QuorumState): Timing {
+  return termsOf(durable).promises;
 }
 
-export function leaseTiming(state: QuorumState): Timing {
-  const { voters, jointWith } = state.durable;
-  let { tokenMs } = voters;
-  for (const other of jointWith) tokenMs = Math.min(tokenMs, other.tokenMs);
-  return timingOf(tokenMs);
+export function leaseTiming({ durable }: QuorumState): Timing {
+  return termsOf(durable).leases;
 }
 
 /** Whose quorums count: of two hosts one alone while the other is known to be off (two-hosts.ts). */
 export function electoratesOf({ durable }: QuorumState): Electorates {
-  const { node, voters, jointWith, other } = durable;
-  const all: Electorates = jointWith.length === 0 ? [voters] : [voters, ...jointWith];
-  return other?.is === "off" ? withoutOther(all, node, other.node) : all;
+  return termsOf(durable).electorates;
 }
 
 /**
@@ -381,10 +385,13 @@ export function electoratesOf({ durable }: QuorumState): Electorates {
  * lasts, nobody else's: two-hosts.ts.
  */
 export function leaseElectoratesOf(state: QuorumState): Electorates {
-  const { node, voters, jointWith, other } = state.durable;
   const isLeading = state.wonTerm !== null || state.resuming;
-  if (!isLeading || other === undefined) return electoratesOf(state);
-  return withoutOther([voters, ...jointWith], node, other.node);
+  return isLeading ? termsOf(state.durable).alone : electoratesOf(state);
+}
+
+/** Every node that any electorate names, sorted. */
+export function listedNodes({ durable }: QuorumState): readonly NodeId[] {
+  return termsOf(durable).nodes;
 }
 
 export function votersEntry(

@@ -42,17 +42,17 @@ import {
   grantsTheSame,
   noteFork,
   roleOf,
+  roleReason,
   saysTheSame,
 } from "./outgoing.ts";
 import { isAnswerDue, missedAfterUs, nextBallotAtUs, noteUrgency, ridesWithMaster } from "./pace.ts";
 import { renewPromise, runningPromise } from "./promise.ts";
 import { considerProof } from "./prove-off.ts";
 import { learnCommitted, takeStored } from "./register.ts";
-import { electorateNodes } from "./quorum.ts";
 import { isSetBack, noteSetBack } from "./set-back.ts";
 import {
-  electoratesOf,
   leaseTiming,
+  listedNodes,
   type PeerRecord,
   promiseTiming,
   type QuorumEffect,
@@ -79,14 +79,12 @@ export function stepQuorum(
   const state = { ...before };
   const durableBefore = state.durable;
   const reasons: Reason[] = [];
-  const note = (reason: Reason | null) => {
-    if (reason !== null) reasons.push(reason);
-  };
   let refusal: Reason | null = null;
   let answer = false;
 
   // What the clock has ended comes first, so that a process that was stopped acts on no lapsed right.
-  reasons.push(...expireMastership(state, nowUs), ...expireCandidacy(state, nowUs));
+  noteAll(reasons, expireMastership(state, nowUs));
+  noteAll(reasons, expireCandidacy(state, nowUs));
   switch (input.kind) {
     case "tick":
       break;
@@ -109,14 +107,14 @@ export function stepQuorum(
         state.isGrantLost = true;
         state.lastQuorumKey = null;
       }
-      note(takeShutConfirmation(state, input.report, nowUs));
-      note(takeProof(state, input.report));
+      note(reasons, takeShutConfirmation(state, input.report, nowUs));
+      note(reasons, takeProof(state, input.report));
       break;
     case "stored":
       state.register = input.ref;
       state.hasMachines = input.config.machines !== undefined;
       state.headStartUs = input.config.twoNode === undefined ? null : input.config.twoNode.headStartMs * 1000;
-      note(takeStored(state, input));
+      note(reasons, takeStored(state, input));
       break;
     case "disarmed":
       state.disarmed = input.disarmed;
@@ -126,17 +124,17 @@ export function stepQuorum(
       refusal = orderMove(state, input, nowUs);
       break;
     case "health":
-      note(changeOfHealth(state.trouble, input.trouble));
+      note(reasons, changeOfHealth(state.trouble, input.trouble));
       if (state.trouble === null) state.troubleSinceUs = nowUs;
       state.trouble = input.trouble;
       if (input.saved !== undefined) takeBack(state, input.saved);
       break;
     case "drain":
-      reasons.push(...orderDrain(state, nowUs));
+      noteAll(reasons, orderDrain(state, nowUs));
       break;
     case "suspended-host":
       voidLeases(state, nowUs, input.jumpUs);
-      note({
+      note(reasons, {
         code: "HOST_WAS_SUSPENDED",
         message:
           "This host stood still for a while (suspended or paused). Another node may be master now, so this one stops serving until it is confirmed again.",
@@ -147,22 +145,22 @@ export function stepQuorum(
       assertNever(input);
   }
 
-  reasons.push(...expireMastership(state, nowUs));
-  reasons.push(...tryWin(state, nowUs));
+  noteAll(reasons, expireMastership(state, nowUs));
+  noteAll(reasons, tryWin(state, nowUs));
   renewLeases(state);
-  note(outgrowActuator(state, nowUs));
-  note(learnCommitted(state, nowUs));
-  reasons.push(...reviseView(state, nowUs, input.drainedUs));
-  reasons.push(...judgeFences(state, nowUs));
-  note(considerLeaving(state, nowUs));
-  note(considerHandOver(state, nowUs, input.drainedUs));
+  note(reasons, outgrowActuator(state, nowUs));
+  note(reasons, learnCommitted(state, nowUs));
+  noteAll(reasons, reviseView(state, nowUs, input.drainedUs));
+  noteAll(reasons, judgeFences(state, nowUs));
+  note(reasons, considerLeaving(state, nowUs));
+  note(reasons, considerHandOver(state, nowUs, input.drainedUs));
   standBack(state, nowUs);
-  note(considerProof(state, nowUs, input.drainedUs));
+  note(reasons, considerProof(state, nowUs, input.drainedUs));
   reconsiderPreVotes(state, nowUs);
-  reasons.push(...reconsiderVotes(state, nowUs));
-  reasons.push(...advanceElection(state, nowUs));
+  noteAll(reasons, reconsiderVotes(state, nowUs));
+  noteAll(reasons, advanceElection(state, nowUs));
   // A single voter is its own quorum.
-  reasons.push(...tryWin(state, nowUs));
+  noteAll(reasons, tryWin(state, nowUs));
   const last = reasons.at(-1);
   if (last !== undefined) state.reason = last;
   noteUrgency(state, reasons, nowUs);
@@ -174,6 +172,15 @@ export function stepQuorum(
   }
   if (refusal !== null) effects.push({ kind: "refused", reason: refusal });
   return { state, effects, reasons, wakeAtUs: wakeAtUs(state, nowUs) };
+}
+
+function note(reasons: Reason[], reason: Reason | null): void {
+  if (reason !== null) reasons.push(reason);
+}
+
+/** Nearly always there is none, and to spread nothing still costs a call. */
+function noteAll(reasons: Reason[], more: readonly Reason[]): void {
+  if (more.length > 0) reasons.push(...more);
 }
 
 function withStatesOf(known: QuorumState["peerStates"], { peers }: Extract<QuorumInput, { kind: "peers" }>) {
@@ -194,14 +201,13 @@ function takeBallot(
   const { node } = ballot;
   if (node === state.durable.node || nowUs - receivedAtUs > timing.staleUs) return false;
   // Strangers are not heard. One who leads may be on a newer list than ours: it is to be had from him alone.
-  if (!ballot.master && !electorateNodes(electoratesOf(state)).includes(node)) return false;
+  if (!ballot.master && !listedNodes(state).includes(node)) return false;
   const last = state.peers.get(node);
   const known = last?.ballot.name;
   const retired = state.retiredBoots.get(node) ?? [];
   if (retired.includes(ballot.name.bootId) && !isAliveAfterAll(state, last, ballot, nowUs)) return false;
   if (isSetBack(state, last, ballot)) {
-    const reason = noteSetBack(state, ballot);
-    if (reason !== null) reasons.push(reason);
+    note(reasons, noteSetBack(state, ballot));
     return false;
   }
   if (state.setBack === node) state.setBack = null;
@@ -224,18 +230,15 @@ function takeBallot(
   const peer = { ballot, receivedAtUs, ableSinceUs, silentActuatorSinceUs: silentSinceUs };
   state.peers = withEntry(state.peers, node, peer);
   noteFork(state, ballot);
-  const push = (reason: Reason | null) => {
-    if (reason !== null) reasons.push(reason);
-  };
   renewPromise(state, ballot, receivedAtUs);
-  reasons.push(...yieldTo(state, ballot, nowUs));
-  push(liftTerm(state, ballot, nowUs));
-  push(considerFollowing(state, ballot, nowUs));
+  noteAll(reasons, yieldTo(state, ballot, nowUs));
+  note(reasons, liftTerm(state, ballot, nowUs));
+  note(reasons, considerFollowing(state, ballot, nowUs));
   considerPreVote(state, ballot, nowUs);
-  push(adoptView(state, ballot));
-  if (state.storedAhead?.from === node) push(takeStored(state, state.storedAhead));
-  push(hearOther(state, ballot));
-  if (mayPromise(state)) push(considerReadmission(state, ballot));
+  note(reasons, adoptView(state, ballot));
+  if (state.storedAhead?.from === node) note(reasons, takeStored(state, state.storedAhead));
+  note(reasons, hearOther(state, ballot));
+  if (mayPromise(state)) note(reasons, considerReadmission(state, ballot));
   // Who has not stored the last change of the votes would go on counting by the old ones.
   const counts = compareConfigRefs(ballot.stored, state.durable.electorateRef) >= 0;
   if (counts && mayVote(state, nowUs) && isMember(state, node, ballot.name.bootId)) {
@@ -243,7 +246,7 @@ function takeBallot(
   }
   takeAcknowledgements(state, ballot);
   collectFenceReports(state, ballot, receivedAtUs);
-  reasons.push(...tryStand(state, nowUs));
+  noteAll(reasons, tryStand(state, nowUs));
   return (
     isAnswerDue(state, ballot) ||
     ridesWithMaster(state, ballot, receivedAtUs - (last?.receivedAtUs ?? 0), nowUs)
@@ -331,6 +334,7 @@ function outgoing(state: QuorumState, nowUs: number, answer: boolean, news: bool
     }
     const grant = buildGrant(state, nowUs);
     if (isGrantDue(state, grant) && !isLeaseUnknown(state, grant)) {
+      grant.reason = roleReason(state, nowUs);
       state.lastGrant = grant;
       state.isGrantLost = false;
       effects.push({ kind: "grant", grant });
@@ -399,21 +403,24 @@ function wakeAtUs(state: QuorumState, nowUs: number): number {
   let nextUs = Math.min(state.nextQuorumUs, nowUs + nextFenceUs(state));
   if (!isSilent(state, nowUs)) nextUs = Math.min(nextUs, state.nextBallotUs);
   if (state.resuming) nextUs = Math.min(nextUs, state.startedAtUs + 5 * heartbeatUs);
-  /** The instants at which something ends: silence, a promise, a lease, a wait, a rank's delay, a candidacy. */
-  const consider = (edgeUs: number) => {
-    if (edgeUs > nowUs && edgeUs < nextUs) nextUs = edgeUs;
-  };
-  consider(state.silentUntilUs);
-  consider(state.promiseUntilUs);
-  consider(state.selfPromiseUntilUs);
-  consider(state.masterLeaseEndUs);
-  consider(state.nodeLeaseEndUs);
-  consider(state.standNotBeforeUs);
+  // The instants at which something ends: silence, a promise, a lease, a wait, a rank's delay, a candidacy.
+  const ahead = (edgeUs: number) => (edgeUs > nowUs ? edgeUs : Infinity);
+  nextUs = Math.min(
+    nextUs,
+    ahead(state.silentUntilUs),
+    ahead(state.promiseUntilUs),
+    ahead(state.selfPromiseUntilUs),
+    ahead(state.masterLeaseEndUs),
+    ahead(state.nodeLeaseEndUs),
+    ahead(state.standNotBeforeUs),
+  );
   if (state.eligibleSinceUs !== null)
-    for (let rank = 0; rank < 16; rank += 1) consider(state.eligibleSinceUs + rank * heartbeatUs);
-  if (state.candidacy !== null) consider(state.candidacy.sinceUs + 3 * heartbeatUs);
+    for (let rank = 0; rank < 16; rank += 1)
+      nextUs = Math.min(nextUs, ahead(state.eligibleSinceUs + rank * heartbeatUs));
+  if (state.candidacy !== null) nextUs = Math.min(nextUs, ahead(state.candidacy.sinceUs + 3 * heartbeatUs));
   const missedUs = missedAfterUs(state) + 1;
-  for (const { receivedAtUs } of state.peers.values()) consider(receivedAtUs + missedUs);
-  silencesEndUs(state).forEach(consider);
+  for (const { receivedAtUs } of state.peers.values())
+    nextUs = Math.min(nextUs, ahead(receivedAtUs + missedUs));
+  for (const endUs of silencesEndUs(state)) nextUs = Math.min(nextUs, ahead(endUs));
   return Math.max(nowUs, nextUs);
 }

@@ -15,7 +15,7 @@ export type Timing = {
   readonly staleUs: number;
 };
 
-/** Asked for many times in every step, and nearly always of the same token. */
+/** Asked for with every ballot, and nearly always of the same token. */
 let last: { readonly tokenMs: number; readonly timing: Timing } | null = null;
 
 export function timingOf(tokenMs: number): Timing {

@@ -8,8 +8,7 @@ import {
   type ViewMember,
 } from "@quorate/contracts";
 import { mayPromise } from "./health.ts";
-import { electorateNodes } from "./quorum.ts";
-import { electoratesOf, promiseTiming, type QuorumState, remember, withEntry } from "./state.ts";
+import { listedNodes, promiseTiming, type QuorumState, remember, withEntry } from "./state.ts";
 import { removalWithoutActuator } from "./without-actuator.ts";
 
 /** 32 T, half of what is remembered: whoever is quarantined is forgiven only after it has come back. */
@@ -69,7 +68,7 @@ export function reviseView(state: QuorumState, nowUs: number, drainedUs: number)
   if (nowUs >= state.masterLeaseEndUs || state.closing !== null) return [];
   if (!mayPromise(state)) return [];
   const readUntilUs = Math.min(drainedUs, state.peersStampUs);
-  const nodes = electorateNodes(electoratesOf(state));
+  const nodes = listedNodes(state);
   const reasons: Reason[] = [];
   const members: ViewMember[] = [];
   for (const member of durable.view.members) {
@@ -166,7 +165,7 @@ function removalReason(state: QuorumState, member: ViewMember, readUntilUs: numb
 export function quarantines(state: QuorumState, nowUs: number): NonNullable<QuorumMessage["quarantines"]> {
   const { durable, peerStates } = state;
   const present = durable.view.members.map(({ node }) => node);
-  return electorateNodes(electoratesOf(state))
+  return listedNodes(state)
     .filter((node) => node !== durable.node && !present.includes(node))
     .map((node) => {
       const membership = peerStates.get(node);
