@@ -91,7 +91,15 @@ export interface Timing {
 const OPENING_COST_US = 4 * KERNEL_TICK_US;
 const SECOND_US = 1_000_000;
 
+/** Asked for in every turn, and nearly always of the same token. */
+let last: Timing | null = null;
+
 export function timingOf(tokenUs: number): Timing {
+  if (last?.tokenUs !== tokenUs) last = derive(tokenUs);
+  return last;
+}
+
+function derive(tokenUs: number): Timing {
   const permitUs = permitUsOf(tokenUs);
   const validSeconds = Math.max(10, Math.ceil((tokenUs * 5) / SECOND_US));
   return {

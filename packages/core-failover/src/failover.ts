@@ -26,7 +26,7 @@ import {
   tell,
 } from "./state.ts";
 import type { StepOutcome } from "./step.ts";
-import { count, wakeAt } from "./turn.ts";
+import { count, sortedKeys, wakeAt } from "./turn.ts";
 
 export type FailoverInput =
   | { kind: "tick" }
@@ -235,12 +235,12 @@ function noteReported(turn: Turn, report: ReportMessage): void {
   }
   const found: Record<string, Reason> = {};
   for (const problem of report.problems) found[problem.code] ??= problem;
-  for (const name of Object.keys(found).sort()) {
+  for (const name of sortedKeys(found)) {
     const reason = found[name];
     if (reason === undefined || reported.problems[name] !== undefined) continue;
     tell(turn, { name: "problem_found", old: null, new: name, reason });
   }
-  for (const name of Object.keys(reported.problems).sort()) {
+  for (const name of sortedKeys(reported.problems)) {
     const reason = reported.problems[name];
     if (reason === undefined || found[name] !== undefined) continue;
     const over = { ...reason, message: `No longer a problem: ${reason.message}` };

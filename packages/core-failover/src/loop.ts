@@ -28,7 +28,7 @@ export class FailoverLoop {
   readonly #world: FailoverWorld;
   #state: FailoverState;
   #report: ReportMessage | null = null;
-  /** Without its time; null: to be said again. */
+  /** Null: to be said again. */
   #published: ReportMessage | null = null;
   #reportedAtUs = 0;
   #suspendedCheckUs = 0;
@@ -92,16 +92,16 @@ export class FailoverLoop {
   #publish(isSame: boolean, nowUs: number): void {
     const { last } = this.#state;
     if (last === null) return;
-    const report = { ...last.report, stampUs: nowUs };
+    // A whole turn has just made it; one that was passed over has left the old one.
+    const report = last.report.stampUs === nowUs ? last.report : { ...last.report, stampUs: nowUs };
     this.#report = report;
     // Not knowing yet is not being unable: the last report stands, for a token.
     if (report.able.code === "STARTING") return;
     const { tokenUs } = this.#state.config;
     const known = this.#published;
-    const content = isSame && known !== null ? known : { ...report, stampUs: 0 };
-    const isDue = nowUs >= this.#reportedAtUs + repeatReportUs(tokenUs).ridingUs;
-    if (!isDue && isSameJson(content, known)) return;
-    this.#published = content;
+    const isDue = known === null || nowUs >= this.#reportedAtUs + repeatReportUs(tokenUs).ridingUs;
+    if (!isDue && (isSame || isSameJson({ ...report, stampUs: known.stampUs }, known))) return;
+    this.#published = report;
     this.#reportedAtUs = nowUs;
     this.#world.publish(report);
   }

@@ -11,7 +11,7 @@ import {
   type Turn,
   note,
 } from "./state.ts";
-import { clearTrouble, orderStep, troubleOf, wakeAt } from "./turn.ts";
+import { clearTrouble, orderStep, sortedKeys, troubleOf, wakeAt } from "./turn.ts";
 
 export function planAddresses(turn: Turn, verdict: Verdict): void {
   planCarriers(turn, verdict);
@@ -50,7 +50,7 @@ function remove(turn: Turn, facts: AddressFacts): void {
 function planCarriers(turn: Turn, verdict: Verdict): void {
   const { state, timing } = turn;
   const used = sortedAddresses(state).map(({ ip }) => ip.device);
-  for (const device of Object.keys(state.carriers).sort()) {
+  for (const device of sortedKeys(state.carriers)) {
     const facts = state.carriers[device];
     if (facts === undefined) continue;
     if (!used.includes(device)) {

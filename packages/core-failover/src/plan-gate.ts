@@ -14,11 +14,11 @@ import {
   tell,
 } from "./state.ts";
 import { compareGrantNames } from "./step.ts";
-import { clearTrouble, orderStep, troubleOf, wakeAt } from "./turn.ts";
+import { clearTrouble, isEmpty, orderStep, troubleOf, wakeAt } from "./turn.ts";
 
 /** The gate as it must be by now: what was open until the past has been shut by the kernel. */
 export function gateNow(state: FailoverState, nowUs: number): "unknown" | "shut" | "open" {
-  if (guardedIps(state).length === 0) return "shut";
+  if (isEmpty(state.addresses)) return "shut";
   if (state.gate.tables !== "intact") return "unknown";
   const lapsed = state.gate.open === "open" && nowUs > state.gate.openUntilUs;
   const known = lapsed ? "shut" : state.gate.open;

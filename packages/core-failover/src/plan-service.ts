@@ -158,8 +158,7 @@ export function noteReadiness(turn: Turn, ready: boolean, message: string): void
 export function noteServiceFailure(turn: Turn, what: string, hopeless: boolean): void {
   const { nowUs } = turn;
   const { service } = turn.state;
-  service.failures.push(nowUs);
-  if (service.failures.length > 20) service.failures.shift();
+  service.failures = [...service.failures, nowUs].slice(-20);
   service.streak += 1;
   const wasReady = service.ready;
   service.startedAtUs = null;

@@ -1,6 +1,6 @@
 import type { ClusterIp } from "@quorate/contracts";
 import { type FailoverState, type Turn } from "./state.ts";
-import { orderStep, troubleOf, wakeAt } from "./turn.ts";
+import { orderStep, sortedKeys, troubleOf, wakeAt } from "./turn.ts";
 
 /** In tokens: silent for so long, he is out of reach. */
 const SILENT_TOKENS = 1;
@@ -16,7 +16,7 @@ export function planWitnesses(turn: Turn): void {
   const { state, nowUs, timing } = turn;
   // A router takes its time for that; nothing waits for it.
   const answerUs = Math.round(timing.tokenUs / 10);
-  for (const key of Object.keys(state.witnesses).sort()) {
+  for (const key of sortedKeys(state.witnesses)) {
     const facts = state.witnesses[key];
     if (facts === undefined || state.carriers[facts.ip.device]?.seen !== "up") continue;
     for (const tokens of [SILENT_TOKENS, SILENT_HELD_TOKENS]) {
@@ -38,7 +38,7 @@ export function applyAnswer(turn: Turn, ip: ClusterIp, isThere: boolean): void {
 /** The witness that does not answer this host any more; null when all do, or when he cannot be asked. */
 export function silentWitness(state: FailoverState, nowUs: number): ClusterIp | null {
   const tokens = state.holding === null ? SILENT_TOKENS : SILENT_HELD_TOKENS;
-  for (const key of Object.keys(state.witnesses).sort()) {
+  for (const key of sortedKeys(state.witnesses)) {
     const facts = state.witnesses[key];
     if (facts === undefined || troubleOf(state, stepKey(key), "ask-witness") !== undefined) continue;
     if (nowUs - facts.heardAtUs > tokens * state.config.tokenUs) return facts.ip;

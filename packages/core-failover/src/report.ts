@@ -6,9 +6,10 @@ import { SLOW_START_REMEDY } from "./plan-service.ts";
 import { silentWitness } from "./plan-witness.ts";
 import { compareGrantNames } from "./step.ts";
 import { type FailoverState, guardedIps, sortedAddresses } from "./state.ts";
-import { troubleOf } from "./turn.ts";
+import { sortedKeys, troubleOf } from "./turn.ts";
 
 type Able = ReportMessage["able"];
+type Guarantees = ReportMessage["guarantees"];
 
 /**
  * When a report that says nothing new is said again, counted from the last one: with a turn that comes anyway, as with
@@ -25,7 +26,7 @@ export function reportOf(state: FailoverState, verdict: Verdict, nowUs: number):
   const isNewest = compareGrantNames(state.grant, state.closed) >= 0;
   const newest = isNewest ? state.grant : state.closed;
   const heard = isNewest || state.grant === null ? null : state.grant;
-  return {
+  const report: ReportMessage = {
     stampUs: nowUs,
     term: newest?.term ?? 0,
     generation: newest?.generation ?? 0,
@@ -36,22 +37,22 @@ export function reportOf(state: FailoverState, verdict: Verdict, nowUs: number):
     address: addressOf(state),
     service: serviceOf(state, verdict),
     problems: problemsOf(state, verdict, able, nowUs),
-    guarantees: guaranteesOf(state),
-    ...(heard === null ? {} : { heard: { term: heard.term, generation: heard.generation } }),
-    ...provedOffOf(state),
+    guarantees: orKnown(guaranteesOf(state), state.last?.report.guarantees),
   };
+  if (heard !== null) report.heard = { term: heard.term, generation: heard.generation };
+  const { grant, power } = state;
+  if (grant?.proveOff !== undefined && power.offAskedAtUs !== null)
+    report.provedOff = { node: grant.proveOff.node, askedAtUs: power.offAskedAtUs };
+  return report;
 }
 
-function provedOffOf({ grant, power }: FailoverState): Pick<ReportMessage, "provedOff"> {
-  if (grant?.proveOff === undefined || power.offAskedAtUs === null) return {};
-  return { provedOff: { node: grant.proveOff.node, askedAtUs: power.offAskedAtUs } };
-}
+const ABLE: Able = { ok: true, code: "OK", message: "This node could serve as master." };
 
 function ableOf(state: FailoverState, verdict: Verdict, nowUs: number): Able {
   const no = (code: string, message: string): Able => ({ ok: false, code, message });
   const load = troubleOf(state, "gate", "load-gate");
   if (load !== undefined && state.gate.tables !== "intact") return no(load.error.code, load.error.message);
-  if (guardedIps(state).length > 0 && state.gate.loadedFor === "") {
+  if (state.gate.loadedFor === "" && guardedIps(state).length > 0) {
     return no("STARTING", "The packet filter rules of the gate have not been checked yet.");
   }
   for (const { device } of state.config.clusterIps) {
@@ -93,7 +94,7 @@ function ableOf(state: FailoverState, verdict: Verdict, nowUs: number): Able {
     const message = `The managed service is still being stopped on this node. After ${limit} it is killed (stop_timeout).`;
     return no("SERVICE_STOPPING", message);
   }
-  return { ok: true, code: "OK", message: "This node could serve as master." };
+  return ABLE;
 }
 
 /** Names the limit that struck: what the probe says last is not the cause. */
@@ -181,7 +182,7 @@ function problemsOf(state: FailoverState, verdict: Verdict, able: Able, nowUs: n
     const remedy = "Look at the service's own log. It is started again automatically, with growing pauses.";
     add("SERVICE_FAILED", `The managed service does not work on this node: ${state.service.message}`, remedy);
   }
-  for (const key of Object.keys(state.troubles).sort()) {
+  for (const key of sortedKeys(state.troubles)) {
     const trouble = state.troubles[key];
     if (trouble === undefined) continue;
     const { code, message, hint } = trouble.error;
@@ -206,7 +207,15 @@ function problemsOf(state: FailoverState, verdict: Verdict, able: Able, nowUs: n
   return problems;
 }
 
-function guaranteesOf(state: FailoverState): ReportMessage["guarantees"] {
+/** The list of the last report where it says the same, as it nearly always does: reports are compared after each turn. */
+function orKnown(fresh: Guarantees, known: Guarantees | undefined): Guarantees {
+  const isSame = known?.every(
+    ({ inForce, detail }, index) => inForce === fresh[index]?.inForce && detail === fresh[index].detail,
+  );
+  return known?.length === fresh.length && isSame === true ? known : fresh;
+}
+
+function guaranteesOf(state: FailoverState): Guarantees {
   const { gate } = state;
   const intact = gate.tables === "intact";
   const asked = sortedAddresses(state).every(
@@ -253,7 +262,7 @@ function guaranteesOf(state: FailoverState): ReportMessage["guarantees"] {
   ];
 }
 
-function fenceAgents({ config, power }: FailoverState): ReportMessage["guarantees"][number] {
+function fenceAgents({ config, power }: FailoverState): Guarantees[number] {
   const name = "fence agents";
   const { otherHost } = config;
   if (otherHost === null) return { name, inForce: false, detail: "Not configured." };

@@ -80,7 +80,7 @@ export interface ServiceFacts {
   lastReadyAtUs: number | null;
   checkedAtUs: number | null;
   /** Within the window, oldest first. */
-  failures: number[];
+  failures: readonly number[];
   streak: number;
   /** It cannot serve here (see SERVICE_FAILURES_LIMIT). */
   unable: boolean;
@@ -303,7 +303,7 @@ function copyState(state: FailoverState): FailoverState {
   const addresses = copyEach(state.addresses);
   for (const facts of Object.values(addresses))
     if (facts.announce !== null) facts.announce = { ...facts.announce };
-  const { flights, troubles, counters } = copyOrderBook(state);
+  const { flights, troubles } = copyOrderBook(state);
   return {
     ...state,
     holding: state.holding === null ? null : { ...state.holding },
@@ -313,12 +313,11 @@ function copyState(state: FailoverState): FailoverState {
     carriers: copyEach(state.carriers),
     witnesses: copyEach(state.witnesses),
     files: { lock: { ...state.files.lock }, marker: { ...state.files.marker } },
-    service: { ...state.service, failures: [...state.service.failures] },
+    service: { ...state.service },
     power: { ...state.power },
     reported: { ...state.reported },
     flights,
     troubles,
-    counters,
   };
 }
 

@@ -41,6 +41,7 @@ export interface OrderBook<Step> {
   flights: Record<string, Flight<Step>>;
   /** By key and kind of step. */
   troubles: Record<string, Trouble>;
+  /** Replaced, never changed. */
   counters: Record<string, number>;
 }
 
@@ -57,12 +58,10 @@ export function emptyOrderBook<Step>(): OrderBook<Step> {
 }
 
 /** What a turn changes of it, its own. */
-export function copyOrderBook<Step>({ nextStepId, flights, troubles, counters }: OrderBook<Step>) {
+export function copyOrderBook<Step>({ flights, troubles }: OrderBook<Step>) {
   return {
-    nextStepId,
     flights: copyEach(flights),
     troubles: { ...troubles },
-    counters: { ...counters },
   };
 }
 
@@ -149,11 +148,17 @@ export function clearTrouble<Step extends Named>(
 }
 
 /** Troubles are asked for a dozen times in a turn. Mostly there are none, and to put a name together costs most. */
-function isEmpty(record: Record<string, unknown>): boolean {
+export function isEmpty(record: Record<string, unknown>): boolean {
   for (const key in record) if (record[key] !== undefined) return false;
   return true;
 }
 
+/** In an order that does not depend on how the record came about. To sort costs even where there is nothing to sort. */
+export function sortedKeys(record: Record<string, unknown>): string[] {
+  const keys = Object.keys(record);
+  return keys.length < 2 ? keys : keys.sort();
+}
+
 export function count({ state }: { state: { counters: Record<string, number> } }, name: string): void {
-  state.counters[name] = (state.counters[name] ?? 0) + 1;
+  state.counters = { ...state.counters, [name]: (state.counters[name] ?? 0) + 1 };
 }
