@@ -7,7 +7,6 @@ import type {
   QuorumMessage,
   Reason,
   Role,
-  Voters,
 } from "@quorate/contracts";
 import { compareConfigRefs, compareViews, isSameJson } from "@quorate/contracts";
 import { mayVote, ownAbility } from "./election.ts";
@@ -106,7 +105,8 @@ export function saysTheSame(ballot: Ballot, last: Ballot): boolean {
     isSameJson(ballot.clean, last.clean) &&
     isSameJson(ballot.stored, last.stored) &&
     isSameJson(ballot.committed, last.committed) &&
-    isSameJson(ballot.votesSince, last.votesSince) &&
+    ballot.votesSince?.[0] === last.votesSince?.[0] &&
+    ballot.votesSince?.[1] === last.votesSince?.[1] &&
     (ballot.other === undefined || isSameJson(ballot.other, last.other)) &&
     (ballot.jointWith === undefined || isSameJson(ballot.jointWith, last.jointWith))
   );
@@ -214,7 +214,7 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
   const role = roleOf(state, nowUs);
   const running = runningPromise(state, nowUs);
   const leader = role === "master" ? durable.node : knownMaster(state, nowUs);
-  const counted = countVotes([durable.voters], (node) => {
+  const { present, total } = countVotes([durable.voters], (node) => {
     const peer = state.peers.get(node);
     return node === durable.node
       ? !durable.amnesic
@@ -225,9 +225,9 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
   });
   // Of two hosts a master needs nobody else's.
   const { quorum } = countVotes(leaseElectoratesOf(state), () => false);
-  const votes = { ...counted, quorum };
+  const votes = { present, total, quorum };
   const settling = nowUs < state.startedAtUs + 3 * tokenUs;
-  return {
+  const message: QuorumMessage = {
     stampUs: nowUs,
     node: durable.node,
     bootId: state.bootId,
@@ -263,16 +263,14 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
             .map((peer) => peer.ballot.node)
             .toSorted((left, right) => left - right)
         : [],
-    ...unwellHosts(state),
     problems: problems(state, nowUs),
     reason: roleReason(state, nowUs),
-    ...witnessOf(durable.voters),
   };
-}
-
-function witnessOf({ nodes }: Voters): { witness?: NodeId } {
-  const witness = nodes.find((node) => node.isWitness === true);
-  return witness === undefined ? {} : { witness: witness.id };
+  const unwell = unwellHosts(state);
+  if (unwell.length > 0) message.unwell = unwell;
+  const witness = durable.voters.nodes.find((node) => node.isWitness === true);
+  if (witness !== undefined) message.witness = witness.id;
+  return message;
 }
 
 function problems(state: QuorumState, nowUs: number): Reason[] {

@@ -10,19 +10,17 @@ const WITHOUT_A_VOTE: readonly string[] = ["DISK_REFUSED", "DISK_SLOW"];
 const WITHOUT_A_DISK = [...WITHOUT_A_VOTE, "DISK_FULL"];
 const UNWELL = [...WITHOUT_A_DISK, "MEMORY_LOW", "CPU_SHORT"];
 
+type Unwell = NonNullable<QuorumMessage["unwell"]>[number];
+
 /** For who places machines. A host's last word counts, however old: one that is short of CPU time is often late. */
-export function unwellHosts({
-  durable,
-  peers,
-  trouble,
-  wonTerm,
-}: QuorumState): Pick<QuorumMessage, "unwell"> {
-  if (wonTerm !== durable.term) return {};
-  const unwell = durable.view.members.flatMap(({ node }) => {
+export function unwellHosts({ durable, peers, trouble, wonTerm }: QuorumState): Unwell[] {
+  const unwell: Unwell[] = [];
+  if (wonTerm !== durable.term) return unwell;
+  for (const { node } of durable.view.members) {
     const code = (node === durable.node ? trouble : peers.get(node)?.ballot.able)?.code ?? "";
-    return UNWELL.includes(code) ? { node, writes: !WITHOUT_A_DISK.includes(code) } : [];
-  });
-  return unwell.length === 0 ? {} : { unwell };
+    if (UNWELL.includes(code)) unwell.push({ node, writes: !WITHOUT_A_DISK.includes(code) });
+  }
+  return unwell;
 }
 
 function hasDiskTrouble(state: QuorumState, node: NodeId, nowUs: number): boolean {

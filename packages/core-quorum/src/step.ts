@@ -3,7 +3,6 @@ import {
   type Ballot,
   compareConfigRefs,
   type GrantMessage,
-  isSameJson,
   type Reason,
   type ReportMessage,
   type Stepped,
@@ -184,8 +183,12 @@ function noteAll(reasons: Reason[], more: readonly Reason[]): void {
 }
 
 function withStatesOf(known: QuorumState["peerStates"], { peers }: Extract<QuorumInput, { kind: "peers" }>) {
-  const states = new Map(known);
-  for (const { node, state, sinceUs } of peers) states.set(node, { state, sinceUs });
+  let states = known;
+  for (const { node, state, sinceUs } of peers) {
+    const before = known.get(node);
+    if (before?.state !== state || before.sinceUs !== sinceUs)
+      states = withEntry(states, node, { state, sinceUs });
+  }
   return states;
 }
 
@@ -346,7 +349,7 @@ function outgoing(state: QuorumState, nowUs: number, answer: boolean, news: bool
     nowUs >= state.nextQuorumUs - (effects.length > 0 ? tokenUs * 0.22 : 0) ||
     effects.some((effect) => effect.kind === "ballot" && effect.ballot.changed);
   const key = quorumKey(state, nowUs);
-  if (due || news || !isSameJson(key, state.lastQuorumKey)) {
+  if (due || news || key.some((part, index) => part !== state.lastQuorumKey?.[index])) {
     state.lastQuorumKey = key;
     // Said again every T, with a ballot: its own time comes only when ballots fail to appear.
     state.nextQuorumUs = nowUs + tokenUs * 1.1;
@@ -383,7 +386,7 @@ function isGrantDue(state: QuorumState, grant: GrantMessage): boolean {
 }
 
 /** What of the judgement changes without a reason or a ballot of our own to tell. */
-function quorumKey(state: QuorumState, nowUs: number): unknown[] {
+function quorumKey(state: QuorumState, nowUs: number): (string | number | boolean | null)[] {
   const promised = runningPromise(state, nowUs)?.to ?? null;
   const leads = promised === null ? null : (state.peers.get(promised)?.ballot.master ?? null);
   const { hindrance, committed, forkedWith, disarmedUntil } = state;
