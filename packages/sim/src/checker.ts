@@ -73,7 +73,6 @@ export class Checker {
   private readonly chosenKeys = new Set<string>();
   /** What each node last said as a master: whom it takes for fenced. */
   private readonly judgements = new Map<NodeId, QuorumMessage>();
-  private readonly firstClaims = new Set<string>();
   private readonly said = new SaidAloud((node, bootId) => this.world.hosts.get(node)?.bootId === bootId);
   private readonly returns: Returns;
 
@@ -317,14 +316,12 @@ export class Checker {
 
   private noteMaster(host: Host, term: number, stored: ConfigRef): void {
     const known = this.masters.get(term);
-    if (known === undefined) {
-      this.masters.set(term, host.id);
-      this.elections += 1;
-    } else if (known !== host.id)
-      this.violate("INV-2", `term ${term} has the masters ${known} and ${host.id}`);
-    const claim = `${term}`;
-    if (this.firstClaims.has(claim)) return;
-    this.firstClaims.add(claim);
+    if (known !== undefined) {
+      if (known !== host.id) this.violate("INV-2", `term ${term} has the masters ${known} and ${host.id}`);
+      return;
+    }
+    this.masters.set(term, host.id);
+    this.elections += 1;
     const { chosen } = this;
     if (chosen !== null && chosen.ref.term < term && compareConfigRefs(stored, chosen.ref) < 0)
       this.violate(

@@ -5,10 +5,6 @@ export class EventQueue<Payload> {
   private readonly heap: Entry<Payload>[] = [];
   private orders = 0;
 
-  get size(): number {
-    return this.heap.length;
-  }
-
   push(atUs: number, payload: Payload): void {
     const { heap } = this;
     const entry = { atUs, order: this.orders++, payload };
@@ -35,11 +31,11 @@ export class EventQueue<Payload> {
   private sink(entry: Entry<Payload>): void {
     const { heap } = this;
     let index = 0;
-    for (;;) {
-      let child = index * 2 + 1;
+    // Never past the end: one such read makes all of them slow.
+    for (let child = 1; child < heap.length; child = index * 2 + 1) {
       let least = heap[child];
       if (least === undefined) break;
-      const right = heap[child + 1];
+      const right = child + 1 < heap.length ? heap[child + 1] : undefined;
       if (right !== undefined && isBefore(right, least)) {
         child += 1;
         least = right;

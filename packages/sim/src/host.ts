@@ -12,7 +12,7 @@ import type { Process, Surroundings } from "./process.ts";
 import { Random } from "./random.ts";
 import type { Routes } from "./routes.ts";
 import { type Ailment, PROCESS_NAMES, type ProcessName } from "./schedule.ts";
-import type { Timeline } from "./timeline.ts";
+import { LONG_AGO_US, type Timeline } from "./timeline.ts";
 import { VmKernel } from "./vm-kernel.ts";
 import type { SharedStorage } from "./vm-storage.ts";
 
@@ -73,9 +73,9 @@ export abstract class Host {
   unwell: { ailment: Ailment; fromUs: number; untilUs: number } | null = null;
   /** What CLOCK_MONOTONIC did not see of this boot. */
   suspendedForUs = 0;
-  suspendedUntilUs = 0;
+  suspendedUntilUs = LONG_AGO_US;
   /** Until then a process that judges others stood still, or will. */
-  stillUntilUs = 0;
+  stillUntilUs = LONG_AGO_US;
   wallStepMs = 0;
   wallStoppedAtUs: number | null = null;
   kernelSlowUpToUs = 0;
@@ -96,11 +96,12 @@ export abstract class Host {
     this.kernel = this.newKernel();
     this.vm = new NodeGates(this);
     this.vmKernel = this.newVmKernel();
+    const busRandom = this.random("bus");
     this.bus = new LocalBus({
       nowUs: () => world.nowUs,
       at: (atUs, run) => world.at(atUs, run),
-      delayUs: () => this.busDelayUs(),
-      reconnectUs: () => this.random("bus").between(BUS_RECONNECT_LEAST_US, BUS_RECONNECT_MOST_US),
+      delayUs: () => this.busDelayUs(busRandom),
+      reconnectUs: () => busRandom.between(BUS_RECONNECT_LEAST_US, BUS_RECONNECT_MOST_US),
       deliver: (to, topic, message) => this.deliver(to, topic, message),
       sent: (message) => world.sent(message),
       changed: () => world.routes.look(),
@@ -210,7 +211,7 @@ export abstract class Host {
     this.vmKernel = this.newVmKernel();
     this.bootedLocalUs = this.localUs();
     this.suspendedForUs = 0;
-    this.suspendedUntilUs = 0;
+    this.suspendedUntilUs = LONG_AGO_US;
     this.bus.lose(this.random("boot").between(BOOT_LEAST_US, BOOT_MOST_US) / 2);
     for (const name of PROCESS_NAMES)
       this.startLater(name, this.random("boot").between(BOOT_LEAST_US, BOOT_MOST_US));
@@ -285,8 +286,7 @@ export abstract class Host {
     return kernel;
   }
 
-  private busDelayUs(): number {
-    const random = this.random("bus");
+  private busDelayUs(random: Random): number {
     const usualUs = random.between(BUS_LEAST_US, BUS_MOST_US);
     const late = random.next() < this.world.noise().busLate;
     const lateUs = late ? random.between(0, this.world.tokenUs / 2) : 0;

@@ -26,6 +26,8 @@ export class Neighbours {
 
   /** Those that do not find the address at `holder`. */
   astray(holder: NodeId): NodeId[] {
-    return [...this.known].filter(([, at]) => at !== holder).map(([beside]) => beside);
+    const astray: NodeId[] = [];
+    for (const [beside, at] of this.known) if (at !== holder) astray.push(beside);
+    return astray;
   }
 }

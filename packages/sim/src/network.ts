@@ -3,6 +3,7 @@ import type { Envelope, Heartbeat } from "@quorate/core-membership";
 import type { ClusterSetup } from "./options.ts";
 import { Random } from "./random.ts";
 import type { Noise } from "./schedule.ts";
+import { LONG_AGO_US } from "./timeline.ts";
 
 const RECORDED = 128;
 const DELAY_LEAST_US = 100;
@@ -42,7 +43,7 @@ export class Network {
   readonly lossBy = new Map<NodeId, number>();
   readonly delayBy = new Map<NodeId, number>();
   /** Until then datagrams may arrive that were held up on their way. */
-  heldUpUntilUs = 0;
+  heldUpUntilUs = LONG_AGO_US;
   private readonly cuts = new Map<number, number>();
   private readonly links = new Map<number, Random>();
   private readonly senders = new Map<NodeId, Sender>();

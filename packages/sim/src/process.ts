@@ -1,4 +1,5 @@
 import type { ProcessName, TrapPoint } from "./schedule.ts";
+import { LONG_AGO_US } from "./timeline.ts";
 
 /** One thing that a process does to the world. Between any two of them it may be stopped or die. */
 export type Effect = {
@@ -36,8 +37,8 @@ export abstract class Process {
   life = 0;
   running = false;
   private readonly around: Surroundings;
-  private stoppedUntilUs = 0;
-  private busyUntilUs = 0;
+  private stoppedUntilUs = LONG_AGO_US;
+  private busyUntilUs = LONG_AGO_US;
   private inbox: (() => void)[] = [];
   private pending: Effect[] = [];
   private writing: Effect | null = null;
@@ -161,8 +162,8 @@ export abstract class Process {
   }
 
   private forget(): void {
-    this.stoppedUntilUs = 0;
-    this.busyUntilUs = 0;
+    this.stoppedUntilUs = LONG_AGO_US;
+    this.busyUntilUs = LONG_AGO_US;
     this.inbox = [];
     this.pending = [];
     this.writing = null;

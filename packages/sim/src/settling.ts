@@ -30,7 +30,7 @@ export class Settling {
   judge(): void {
     const { world } = this;
     if (!hasMajority(world, null)) return;
-    const missing = this.missing();
+    const missing = this.missing(this.holders());
     // Who came and went often is kept out for up to 64 tokens: told, not held against anybody.
     for (const { up, disk } of world.hosts.values())
       if (up && disk.evaluator?.out === true) world.checker.noteHole("still in quarantine at the end");
@@ -50,27 +50,28 @@ export class Settling {
   private look(): void {
     const { world } = this;
     const afterUs = world.nowUs - world.faultsEndUs;
-    const isHeld = this.holders().length === 1;
-    if (isHeld) {
+    const holders = this.holders();
+    if (holders.length === 1) {
       // An operator's wish that waited may move it once more: a hand-over's short gap is no outage.
       const gapUs = this.gapSinceUs === null ? 0 : world.nowUs - this.gapSinceUs;
       if (this.holderAfterUs === null || gapUs > world.tokenUs / 2) this.holderAfterUs = afterUs;
       this.gapSinceUs = null;
     } else this.gapSinceUs ??= world.nowUs;
-    if (this.missing().length === 0) this.settledAfterUs ??= afterUs;
+    if (this.missing(holders).length === 0) this.settledAfterUs ??= afterUs;
     else this.settledAfterUs = null;
     world.at(world.nowUs + LOOK_EVERY_US, () => this.look());
   }
 
   private holders(): Host[] {
-    return [...this.world.hosts.values()].filter((host) => host.answers);
+    const holders: Host[] = [];
+    for (const host of this.world.hosts.values()) if (host.answers) holders.push(host);
+    return holders;
   }
 
   /** What is not as it should be, in words. */
-  private missing(): string[] {
+  private missing(holders: readonly Host[]): string[] {
     const { world } = this;
     const missing: string[] = [];
-    const holders = this.holders();
     if (holders.length !== 1) missing.push(`${holders.length} nodes hold the address`);
     for (const host of holders) {
       const astray = world.neighbours.astray(host.id);

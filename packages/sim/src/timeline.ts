@@ -3,6 +3,12 @@ import { type Noise, QUIET } from "./schedule.ts";
 
 const TRACE_LIMIT = 200_000;
 
+/**
+ * Before every instant. Not 0: V8 takes a field that begins so for a small integer, and throws away all code that has read it
+ * when the first real instant comes.
+ */
+export const LONG_AGO_US = Number.NEGATIVE_INFINITY;
+
 export type TimelineOptions = {
   tokenUs: number;
   noiseSeed: number;

@@ -11,7 +11,7 @@ import { PowerDevices } from "./power-devices.ts";
 import { Random } from "./random.ts";
 import { Routes } from "./routes.ts";
 import type { Schedule } from "./schedule.ts";
-import { Timeline, type TimelineOptions } from "./timeline.ts";
+import { LONG_AGO_US, Timeline, type TimelineOptions } from "./timeline.ts";
 import { VmChecker } from "./vm-checker.ts";
 import { firstRecords, vmNames } from "./vm-first.ts";
 import { SharedStorage } from "./vm-storage.ts";
@@ -40,8 +40,8 @@ export class World extends Timeline {
   readonly vmChecker: VmChecker | null;
   readonly storage: SharedStorage;
   /** Since when and until when another machine answers for the address. */
-  foreignSinceUs = 0;
-  foreignUntilUs = 0;
+  foreignSinceUs = LONG_AGO_US;
+  foreignUntilUs = LONG_AGO_US;
   /** What `master:a` and `slave:a` of the schedule stand for. */
   readonly bindings = new Map<string, NodeId>();
   /** Who answered for the address last. */

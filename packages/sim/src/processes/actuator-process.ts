@@ -59,7 +59,12 @@ export class ActuatorProcess extends LoopProcess {
     this.gate = new LeaseGate(
       { nowUs: () => host.localUs() },
       new SimulatedFilter(host.kernel, {
-        give: (name, act, answered) => this.give(life, name, act, answered),
+        give: (name, act, answered) =>
+          this.give(life, name, act, (answer) => {
+            answered(answer);
+            // The gate goes on in a microtask, at this same instant.
+            host.world.drainMicrotasks();
+          }),
       }),
       { firstPermit: host.random("actuator").between(1, 2 ** 30) },
     );

@@ -76,12 +76,7 @@ export abstract class LoopProcess extends Process {
         if (host.boot !== boot || !host.up) return;
         const answer = act();
         host.world.at(host.nowUs() + host.random(this.name).between(100, 600), () => {
-          if (this.life !== life) return;
-          this.deliver(() => {
-            answered(answer);
-            // The gate goes on in a microtask, at this same instant.
-            host.world.drainMicrotasks();
-          });
+          if (this.life === life) this.deliver(() => answered(answer));
         });
       });
     };
