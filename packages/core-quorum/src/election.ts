@@ -321,8 +321,8 @@ function nextRandom(state: QuorumState): number {
   x ^= x << 13;
   x ^= x >>> 17;
   x ^= x << 5;
-  state.random = x >>> 0;
-  return state.random / 2 ** 32;
+  state.random = x;
+  return (x >>> 0) / 2 ** 32;
 }
 
 /** Answers a peer's question whether it could win. */
