@@ -1,5 +1,7 @@
+import { isDeepStrictEqual } from "node:util";
 import { describe, expect, test } from "vitest";
 import { type FaultAction, runCampaign, runSeed, type Schedule, shrink } from "../src/index.ts";
+import type { RecorderOf } from "../src/options.ts";
 import { QUIET } from "../src/schedule.ts";
 
 const short = { faultUs: 12_000_000, healUs: 6_000_000 };
@@ -23,6 +25,21 @@ describe("a run", () => {
     const frozen = await runSeed({ ...options, freeze: true });
     expect(frozen.violations).toEqual([]);
     expect(frozen.digest).toBe((await runSeed(options)).digest);
+  });
+
+  test("changes no state that a core was given", { timeout: 120_000 }, async () => {
+    const changed = new Set<string>();
+    const recorderOf: RecorderOf = (core) => ({
+      run: (state, _input, step) => {
+        const before = structuredClone(state);
+        const result = step();
+        if (!isDeepStrictEqual(state, before)) changed.add(core);
+        return result;
+      },
+    });
+    const result = await runSeed({ ...short, seed: 11, generator: "mixed", recorderOf });
+    expect(result.elections).toBeGreaterThan(0);
+    expect([...changed]).toEqual([]);
   });
 
   test("of another seed is another", async () => {
