@@ -5,7 +5,7 @@ import { HostClock } from "./clock.ts";
 import { Disk, RunDirectory } from "./disk.ts";
 import { configOf } from "./documents.ts";
 import { Kernel } from "./kernel.ts";
-import { LocalBus, type LocalMessages, type Topic } from "./local-bus.ts";
+import { LocalBus, type Subscribers } from "./local-bus.ts";
 import { NodeGates } from "./node-gates.ts";
 import type { ClusterSetup, RecorderOf } from "./options.ts";
 import type { Process, Surroundings } from "./process.ts";
@@ -97,12 +97,10 @@ export abstract class Host {
     this.vm = new NodeGates(this);
     this.vmKernel = this.newVmKernel();
     const busRandom = this.random("bus");
-    this.bus = new LocalBus({
-      nowUs: () => world.nowUs,
-      at: (atUs, run) => world.at(atUs, run),
+    this.bus = new LocalBus(world, {
       delayUs: () => this.busDelayUs(busRandom),
       reconnectUs: () => busRandom.between(BUS_RECONNECT_LEAST_US, BUS_RECONNECT_MOST_US),
-      deliver: (to, topic, message) => this.deliver(to, topic, message),
+      subscribers: () => this.subscribers,
       sent: (message) => world.sent(message),
       changed: () => world.routes.look(),
       reconnected: (process) => this.reconnected(process),
@@ -114,11 +112,7 @@ export abstract class Host {
   abstract get processes(): readonly Process[];
   /** The one that does this one's work: on the witness's machine always the witness. */
   abstract process(name: ProcessName): Process;
-  protected abstract deliver<Name extends Topic>(
-    to: ProcessName,
-    topic: Name,
-    message: LocalMessages[Name],
-  ): void;
+  protected abstract readonly subscribers: Subscribers;
   /** The process has found the bus again. */
   protected abstract reconnected(process: ProcessName): void;
 
@@ -178,10 +172,7 @@ export abstract class Host {
   surroundings(name: ProcessName): Surroundings {
     const random = this.random(`${name} fate`);
     return {
-      nowUs: () => this.world.nowUs,
-      at: (atUs, run) => this.world.at(atUs, run),
       chance: (probability) => random.chance(probability),
-      between: (low, high) => random.between(low, high),
       tell: (text) => this.world.tell(() => `node ${this.id} ${text()}`),
       struck: (kind) => this.world.struck(kind),
       startAfter: (process, downUs) => this.startLater(process, downUs),

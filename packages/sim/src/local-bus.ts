@@ -9,9 +9,10 @@ import type {
   StoredMessage,
 } from "@quorate/contracts";
 import type { ProcessName } from "./schedule.ts";
+import type { Time } from "./timeline.ts";
 
 /** The local topics and what they carry. */
-export type LocalMessages = {
+type LocalMessages = {
   ballot: BallotMessage;
   heard: HeardMessage;
   peers: PeersMessage;
@@ -21,27 +22,19 @@ export type LocalMessages = {
   stored: StoredMessage;
   config: ConfigMessage;
 };
-export type Topic = keyof LocalMessages;
+type Topic = keyof LocalMessages;
 
-const SUBSCRIBERS: Record<Topic, readonly ProcessName[]> = {
-  ballot: ["membership"],
-  heard: ["evaluator"],
-  peers: ["evaluator", "distributor"],
-  grant: ["actuator"],
-  quorum: ["distributor"],
-  report: ["evaluator"],
-  stored: ["evaluator"],
-  config: ["membership", "actuator"],
+/** Who takes what off the bus. */
+export type Subscribers = {
+  [Name in Topic]: [to: ProcessName, take: (message: LocalMessages[Name]) => void][];
 };
 
 export type BusSurroundings = {
-  nowUs(): number;
-  at(atUs: number, run: () => void): void;
   /** How long one message takes from one process to another. */
   delayUs(): number;
   /** How long a client takes to find a server that is back. */
   reconnectUs(): number;
-  deliver<Name extends Topic>(to: ProcessName, topic: Name, message: LocalMessages[Name]): void;
+  subscribers(): Subscribers;
   reconnected(process: ProcessName): void;
   /** Every message, as it leaves. */
   sent(message: object): void;
@@ -61,9 +54,11 @@ export class LocalBus {
   private readonly connected = new Map<ProcessName, number>();
   /** When the newest message arrives, by receiver and sender. */
   private readonly lastUs = new Map<ProcessName, Map<ProcessName, number>>();
+  private readonly time: Time;
   private readonly around: BusSurroundings;
 
-  constructor(around: BusSurroundings) {
+  constructor(time: Time, around: BusSurroundings) {
+    this.time = time;
     this.around = around;
   }
 
@@ -84,28 +79,28 @@ export class LocalBus {
   }
 
   isConnected(process: ProcessName): boolean {
-    return this.up && (this.connected.get(process) ?? Number.POSITIVE_INFINITY) <= this.around.nowUs();
+    return this.up && (this.connected.get(process) ?? Number.POSITIVE_INFINITY) <= this.time.nowUs;
   }
 
   publish<Name extends Topic>(from: ProcessName, topic: Name, message: LocalMessages[Name]): void {
     if (!this.isConnected(from)) return;
     this.around.sent(message);
     const { life } = this;
-    for (const to of SUBSCRIBERS[topic]) {
-      this.around.at(this.arrivalUs(from, to), () => {
-        if (this.life === life && this.isConnected(to)) this.around.deliver(to, topic, message);
+    for (const [to, take] of this.around.subscribers()[topic]) {
+      this.time.at(this.arrivalUs(from, to), () => {
+        if (this.life === life && this.isConnected(to)) take(message);
       });
     }
   }
 
   /** When everything that is under way to `to` has been handed in; null when the server cannot say. */
   barrier(to: ProcessName, answer: (reached: boolean) => void): void {
-    const nowUs = this.around.nowUs();
-    if (!this.isConnected(to)) return this.around.at(nowUs, () => answer(false));
+    const nowUs = this.time.nowUs;
+    if (!this.isConnected(to)) return this.time.at(nowUs, () => answer(false));
     let reachedUs = nowUs + this.around.delayUs();
     for (const lastUs of this.lastUs.get(to)?.values() ?? []) reachedUs = Math.max(reachedUs, lastUs);
     const { life } = this;
-    this.around.at(reachedUs, () => answer(this.life === life && this.isConnected(to)));
+    this.time.at(reachedUs, () => answer(this.life === life && this.isConnected(to)));
   }
 
   /** The server dies and is started again after `downUs`. */
@@ -116,7 +111,7 @@ export class LocalBus {
     this.lastUs.clear();
     this.around.changed();
     const { life } = this;
-    this.around.at(this.around.nowUs() + downUs, () => {
+    this.time.at(this.time.nowUs + downUs, () => {
       if (this.life !== life) return;
       this.up = true;
       this.around.changed();
@@ -125,10 +120,10 @@ export class LocalBus {
   }
 
   private connectLater(process: ProcessName): void {
-    const atUs = this.around.nowUs() + this.around.reconnectUs();
+    const atUs = this.time.nowUs + this.around.reconnectUs();
     this.connected.set(process, atUs);
     const { life } = this;
-    this.around.at(atUs, () => {
+    this.time.at(atUs, () => {
       if (this.life === life && this.connected.get(process) === atUs) this.around.reconnected(process);
     });
   }
@@ -139,7 +134,7 @@ export class LocalBus {
       bySender = new Map();
       this.lastUs.set(to, bySender);
     }
-    const atUs = Math.max(this.around.nowUs() + this.around.delayUs(), (bySender.get(from) ?? 0) + 1);
+    const atUs = Math.max(this.time.nowUs + this.around.delayUs(), (bySender.get(from) ?? 0) + 1);
     bySender.set(from, atUs);
     return atUs;
   }

@@ -3,7 +3,7 @@ import type { Envelope, Heartbeat } from "@quorate/core-membership";
 import type { ClusterSetup } from "./options.ts";
 import { Random } from "./random.ts";
 import type { Noise } from "./schedule.ts";
-import { LONG_AGO_US } from "./timeline.ts";
+import { LONG_AGO_US, type Time } from "./timeline.ts";
 
 const RECORDED = 128;
 const DELAY_LEAST_US = 100;
@@ -23,8 +23,6 @@ type Station = {
 };
 
 export type NetworkSurroundings = {
-  nowUs(): number;
-  at(atUs: number, run: () => void): void;
   hosts(): ReadonlyMap<NodeId, Station>;
   noise(): Noise;
   tokenUs: number;
@@ -47,9 +45,11 @@ export class Network {
   private readonly cuts = new Map<number, number>();
   private readonly links = new Map<number, Random>();
   private readonly senders = new Map<NodeId, Sender>();
+  private readonly time: Time;
   private readonly around: NetworkSurroundings;
 
-  constructor(around: NetworkSurroundings) {
+  constructor(time: Time, around: NetworkSurroundings) {
+    this.time = time;
     this.around = around;
   }
 
@@ -129,16 +129,19 @@ export class Network {
     const { loss, late, duplicate } = this.around.noise();
     const lossRate = (losesOwn ? loss + this.lossOf(from) : 0) + (this.lossBy.get(to.id) ?? 0);
     // As many draws whatever happens, so that one fault less leaves the rest of the noise alone.
-    const fates = [random.next(), random.next(), random.next(), random.next()] as const;
-    if (fates[0] < lossRate) return;
-    this.arrive(to, datagram, this.delayUs(random, from, to.id, fates[1] < late));
-    if (fates[2] < duplicate) this.arrive(to, datagram, this.delayUs(random, from, to.id, fates[3] < 0.5));
+    const isLost = random.chance(lossRate);
+    const isLate = random.chance(late);
+    const isDoubled = random.chance(duplicate);
+    const isDoubleLate = random.chance(0.5);
+    if (isLost) return;
+    this.arrive(to, datagram, this.delayUs(random, from, to.id, isLate));
+    if (isDoubled) this.arrive(to, datagram, this.delayUs(random, from, to.id, isDoubleLate));
   }
 
   private arrive(to: Station, datagram: Datagram, delayUs: number): void {
     if (delayUs > HELD_UP * this.around.tokenUs)
-      this.heldUpUntilUs = Math.max(this.heldUpUntilUs, this.around.nowUs() + delayUs);
-    this.around.at(this.around.nowUs() + delayUs, () => to.datagram(datagram));
+      this.heldUpUntilUs = Math.max(this.heldUpUntilUs, this.time.nowUs + delayUs);
+    this.time.at(this.time.nowUs + delayUs, () => to.datagram(datagram));
   }
 
   private delayUs(random: Random, from: NodeId, to: NodeId, isLate: boolean): number {

@@ -1,7 +1,7 @@
 import type { NodeId } from "@quorate/contracts";
 import { firstDocument } from "./documents.ts";
 import { Host, type HostWorld } from "./host.ts";
-import type { LocalMessages, Topic } from "./local-bus.ts";
+import type { Subscribers } from "./local-bus.ts";
 import type { Datagram, Network } from "./network.ts";
 import type { Process } from "./process.ts";
 import { ActuatorProcess } from "./processes/actuator-process.ts";
@@ -20,8 +20,6 @@ type NodeWorld = HostWorld &
     readonly vmChecker: VmChecker | null;
   };
 
-type Takers = { [Each in Topic]?: (message: LocalMessages[Each]) => void };
-
 /** A host on which Quorate is installed: the four processes, or the witness. */
 export class Node extends Host {
   readonly membership: MembershipProcess;
@@ -31,26 +29,21 @@ export class Node extends Host {
   /** On the witness's machine it runs in the place of the four, which are never started there. */
   readonly witness: WitnessProcess | null;
   private readonly bootIds: string[] = [];
-  /** Who takes what off the bus. */
-  private readonly takers: Record<ProcessName, Takers> = {
-    membership: {
-      ballot: (message) => this.membership.ballot(message),
-      config: (message) => this.membership.configure(message),
-    },
-    evaluator: {
-      heard: (message) => this.evaluator.heard(message),
-      peers: (message) => this.evaluator.peers(message),
-      report: (message) => this.evaluator.report(message),
-      stored: (message) => this.evaluator.stored(message),
-    },
-    actuator: {
-      grant: (message) => this.actuator.grant(message),
-      config: (message) => this.actuator.configure(message),
-    },
-    distributor: {
-      quorum: (message) => this.distributor.quorum(message),
-      peers: (message) => this.distributor.peers(message),
-    },
+  protected readonly subscribers: Subscribers = {
+    ballot: [["membership", (message) => this.membership.ballot(message)]],
+    heard: [["evaluator", (message) => this.evaluator.heard(message)]],
+    peers: [
+      ["evaluator", (message) => this.evaluator.peers(message)],
+      ["distributor", (message) => this.distributor.peers(message)],
+    ],
+    grant: [["actuator", (message) => this.actuator.grant(message)]],
+    quorum: [["distributor", (message) => this.distributor.quorum(message)]],
+    report: [["evaluator", (message) => this.evaluator.report(message)]],
+    stored: [["evaluator", (message) => this.evaluator.stored(message)]],
+    config: [
+      ["membership", (message) => this.membership.configure(message)],
+      ["actuator", (message) => this.actuator.configure(message)],
+    ],
   };
 
   /** As `quorate init` leaves it, with this text. */
@@ -82,10 +75,6 @@ export class Node extends Host {
 
   datagram(datagram: Datagram): void {
     (this.witness ?? this.membership).datagram(datagram);
-  }
-
-  protected deliver<Name extends Topic>(to: ProcessName, topic: Name, message: LocalMessages[Name]): void {
-    this.takers[to][topic]?.(message);
   }
 
   protected reconnected(process: ProcessName): void {

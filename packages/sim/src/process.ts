@@ -1,5 +1,5 @@
 import type { ProcessName, TrapPoint } from "./schedule.ts";
-import { LONG_AGO_US } from "./timeline.ts";
+import { LONG_AGO_US, type Time } from "./timeline.ts";
 
 /** One thing that a process does to the world. Between any two of them it may be stopped or die. */
 export type Effect = {
@@ -11,11 +11,8 @@ export type Effect = {
 
 /** What a process needs of its host and world. */
 export type Surroundings = {
-  nowUs(): number;
-  at(atUs: number, run: () => void): void;
-  /** A fraction in [0, 1), from the process's own stream. */
+  /** From the process's own stream. */
   chance(probability: number): boolean;
-  between(low: number, high: number): number;
   tell(text: () => string): void;
   struck(kind: string): void;
   startAfter(name: ProcessName, downUs: number): void;
@@ -36,6 +33,7 @@ export abstract class Process {
   /** Counts the lives: what belongs to an earlier one is void. */
   life = 0;
   running = false;
+  private readonly time: Time;
   private readonly around: Surroundings;
   private stoppedUntilUs = LONG_AGO_US;
   private busyUntilUs = LONG_AGO_US;
@@ -50,7 +48,8 @@ export abstract class Process {
   private timerWaits = false;
   private working = false;
 
-  constructor(name: ProcessName, around: Surroundings) {
+  constructor(name: ProcessName, time: Time, around: Surroundings) {
+    this.time = time;
     this.name = name;
     this.around = around;
   }
@@ -78,21 +77,21 @@ export abstract class Process {
   /** SIGSTOP, and SIGCONT after `forUs`. */
   pause(forUs: number): void {
     if (!this.running) return;
-    this.stoppedUntilUs = Math.max(this.stoppedUntilUs, this.around.nowUs() + forUs);
+    this.stoppedUntilUs = Math.max(this.stoppedUntilUs, this.time.nowUs + forUs);
     this.around.standsStill(this.stoppedUntilUs);
     this.resumeAt(this.stoppedUntilUs);
   }
 
   /** SIGCONT at once. */
   thaw(): void {
-    this.stoppedUntilUs = Math.min(this.stoppedUntilUs, this.around.nowUs());
+    this.stoppedUntilUs = Math.min(this.stoppedUntilUs, this.time.nowUs);
     this.slow = { untilUs: 0, eachUs: 0 };
     this.traps = [];
-    if (this.running) this.resumeAt(this.around.nowUs());
+    if (this.running) this.resumeAt(this.time.nowUs);
   }
 
   setSlow(eachUs: number, forUs: number): void {
-    this.slow = { untilUs: this.around.nowUs() + forUs, eachUs };
+    this.slow = { untilUs: this.time.nowUs + forUs, eachUs };
   }
 
   setTrap(point: TrapPoint, strike: "crash" | "pause", forUs: number): void {
@@ -100,7 +99,7 @@ export abstract class Process {
   }
 
   get stopped(): boolean {
-    return this.around.nowUs() < this.stoppedUntilUs;
+    return this.time.nowUs < this.stoppedUntilUs;
   }
 
   /** Something arrives: done now, or when the process gets to it. Lost when it is dead. */
@@ -136,7 +135,7 @@ export abstract class Process {
   }
 
   protected get blocked(): boolean {
-    const nowUs = this.around.nowUs();
+    const nowUs = this.time.nowUs;
     return this.working || nowUs < this.stoppedUntilUs || nowUs < this.busyUntilUs || this.pending.length > 0;
   }
 
@@ -180,7 +179,7 @@ export abstract class Process {
     task();
     if (this.life !== life) return;
     this.working = false;
-    const nowUs = this.around.nowUs();
+    const nowUs = this.time.nowUs;
     if (nowUs < this.slow.untilUs) this.busy(this.slow.eachUs);
     this.proceed();
     if (this.life === life && this.inbox.length > 0 && !this.blocked) this.resumeAt(nowUs);
@@ -190,7 +189,7 @@ export abstract class Process {
     const { life } = this;
     for (;;) {
       const effect = this.pending[0];
-      const nowUs = this.around.nowUs();
+      const nowUs = this.time.nowUs;
       if (effect === undefined || nowUs < this.stoppedUntilUs || nowUs < this.busyUntilUs) return;
       if (this.writing === null) {
         if (!this.passedBefore) {
@@ -213,13 +212,13 @@ export abstract class Process {
   }
 
   private busy(forUs: number): void {
-    this.busyUntilUs = Math.max(this.busyUntilUs, this.around.nowUs() + forUs);
+    this.busyUntilUs = Math.max(this.busyUntilUs, this.time.nowUs + forUs);
     this.resumeAt(this.busyUntilUs);
   }
 
   private resumeAt(atUs: number): void {
     const { life } = this;
-    this.around.at(atUs, () => {
+    this.time.at(atUs, () => {
       if (this.life === life) this.resume();
     });
   }
@@ -247,10 +246,10 @@ export abstract class Process {
     if (this.timerArmedUs <= atUs) return;
     this.timerArmedUs = atUs;
     const { life } = this;
-    this.around.at(atUs, () => {
+    this.time.at(atUs, () => {
       if (this.life !== life || this.timerArmedUs !== atUs) return;
       this.timerArmedUs = Number.POSITIVE_INFINITY;
-      if (this.around.nowUs() < this.timerDueUs) {
+      if (this.time.nowUs < this.timerDueUs) {
         if (this.timerDueUs < Number.POSITIVE_INFINITY) this.arm(this.timerDueUs);
         return;
       }

@@ -1,13 +1,12 @@
 import type { NodeId } from "@quorate/contracts";
 import type { Random } from "./random.ts";
+import type { Time } from "./timeline.ts";
 
 const CROSS_LEAST_US = 500;
 const CROSS_MOST_US = 3000;
 const SECOND_US = 1_000_000;
 
 export type RoutesSurroundings = {
-  nowUs(): number;
-  at(atUs: number, run: () => void): void;
   hosts(): ReadonlyMap<NodeId, { readonly up: boolean; readonly bus: { readonly isUp: boolean } }>;
   connects(left: NodeId, right: NodeId): boolean;
   random: Random;
@@ -30,9 +29,11 @@ export class Routes {
   /** Nodes that no route reaches, whatever the heartbeats do: a port that is blocked. */
   readonly blocked = new Set<NodeId>();
   private readonly routes = new Map<string, Route>();
+  private readonly time: Time;
   private readonly around: RoutesSurroundings;
 
-  constructor(around: RoutesSurroundings) {
+  constructor(time: Time, around: RoutesSurroundings) {
+    this.time = time;
     this.around = around;
   }
 
@@ -45,10 +46,10 @@ export class Routes {
   }
 
   carry(from: NodeId, to: NodeId, arrive: () => void): void {
-    const { random, nowUs, at } = this.around;
+    const { random } = this.around;
     const crossUs = random.between(CROSS_LEAST_US, CROSS_MOST_US);
     if (!this.carries(from, to)) return;
-    at(nowUs() + crossUs, () => {
+    this.time.at(this.time.nowUs + crossUs, () => {
       if (this.carries(from, to)) arrive();
     });
   }
@@ -57,7 +58,7 @@ export class Routes {
   breakBetween(left: NodeId, right: NodeId): void {
     const route = this.route(left, right);
     if (!route.connected || !route.served) return;
-    const soonUs = this.around.nowUs() + this.around.random.between(SECOND_US / 5, SECOND_US);
+    const soonUs = this.time.nowUs + this.around.random.between(SECOND_US / 5, SECOND_US);
     route.healsAtUs = Math.min(route.healsAtUs, soonUs);
   }
 
@@ -68,24 +69,25 @@ export class Routes {
 
   private carries(from: NodeId, to: NodeId): boolean {
     const route = this.route(from, to);
-    return route.connected && route.served && this.around.nowUs() >= route.healsAtUs;
+    return route.connected && route.served && this.time.nowUs >= route.healsAtUs;
   }
 
   private lookAt(left: NodeId, right: NodeId): void {
-    const { random, nowUs } = this.around;
+    const { random } = this.around;
+    const { nowUs } = this.time;
     const route = this.route(left, right);
     const connected = this.reaches(left, right);
     const served = this.serves(left) && this.serves(right);
-    if (!connected && route.connected) route.cutAtUs = nowUs();
-    if (connected && !route.connected) route.lastBreak = { fromUs: route.cutAtUs, toUs: nowUs() };
+    if (!connected && route.connected) route.cutAtUs = nowUs;
+    if (connected && !route.connected) route.lastBreak = { fromUs: route.cutAtUs, toUs: nowUs };
     // A server that starts dials anew; sockets that were cut for long wait for their next attempt.
-    const isStale = connected && !route.connected && nowUs() - route.cutAtUs >= 3 * SECOND_US;
+    const isStale = connected && !route.connected && nowUs - route.cutAtUs >= 3 * SECOND_US;
     if ((connected && !route.connected) || (served && !route.served)) {
       const waitUs =
         isStale && route.served
           ? random.between(SECOND_US, 7 * SECOND_US)
           : random.between(SECOND_US / 10, (SECOND_US * 3) / 2);
-      route.healsAtUs = nowUs() + waitUs;
+      route.healsAtUs = nowUs + waitUs;
     }
     route.connected = connected;
     route.served = served;

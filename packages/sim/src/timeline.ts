@@ -20,6 +20,9 @@ export type TimelineOptions = {
   listen?: (line: string) => void;
 };
 
+/** What every part of the world needs of it. */
+export type Time = Pick<Timeline, "at"> & { readonly nowUs: number };
+
 /** Real time: one event after the other, first with faults and then without, and the story that is told of them. */
 export class Timeline {
   nowUs = 0;

@@ -60,12 +60,8 @@ export class World extends Timeline {
     this.vmNames = vmNames(schedule.machines ?? 0);
     this.vmChecker = this.vmNames.length > 0 ? new VmChecker(this) : null;
     this.storage = new SharedStorage((invariant, message) => this.checker.violate(invariant, message));
-    const nowUs = () => this.nowUs;
-    const at = (atUs: number, run: () => void) => this.at(atUs, run);
     const hosts = () => this.hosts;
-    this.network = new Network({
-      nowUs,
-      at,
+    this.network = new Network(this, {
       hosts,
       noise: () => this.noise(),
       tokenUs: this.tokenUs,
@@ -73,9 +69,7 @@ export class World extends Timeline {
       changed: () => this.routes.look(),
       sent: (datagram) => this.sent(datagram),
     });
-    this.routes = new Routes({
-      nowUs,
-      at,
+    this.routes = new Routes(this, {
       hosts,
       connects: (left, right) => this.network.connects(left, right, cluster),
       random: Random.forked(noiseSeed, "routes"),

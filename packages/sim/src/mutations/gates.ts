@@ -10,8 +10,8 @@ const REPORT = "packages/core-failover/src/report.ts";
 /** One process's messages to another come in order: what the local bus promises, and the first belt of some rules. */
 const IN_ORDER: Edit = {
   file: "packages/sim/src/local-bus.ts",
-  find: "const atUs = Math.max(this.around.nowUs() + this.around.delayUs(), (bySender.get(from) ?? 0) + 1);",
-  replace: "const atUs = this.around.nowUs() + this.around.delayUs();",
+  find: "const atUs = Math.max(this.time.nowUs + this.around.delayUs(), (bySender.get(from) ?? 0) + 1);",
+  replace: "const atUs = this.time.nowUs + this.around.delayUs();",
 };
 
 /** The permit kept for the next renewal is believed to end when it was meant to. */

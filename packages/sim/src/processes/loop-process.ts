@@ -16,7 +16,7 @@ export abstract class LoopProcess extends Process {
   private putOff: (() => void)[] = [];
 
   constructor(name: ProcessName, host: Host) {
-    super(name, host.surroundings(name));
+    super(name, host.world, host.surroundings(name));
     this.host = host;
   }
 
