@@ -13,9 +13,7 @@ export const ToleranceSchema = z.object({
   hosts: z.int().describe("So many may die at once, whichever: every machine runs again."),
   end: z
     .enum(["machines", "votes", "not-tried"])
-    .describe(
-      "What stands against one more: a VM stays down, the votes are too few, or it was not tried.",
-    ),
+    .describe("What stands against one more: a VM stays down, the votes are too few, or it was not tried."),
   down: z.array(NodeIdSchema).describe("Without these some machines stay down."),
   left: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })).describe("These."),
   sentence: z.string(),

@@ -9,7 +9,6 @@ export type Lineage = { vm: string; id: number };
  */
 export class SharedStorage {
   private readonly current = new Map<string, number>();
-  private readonly writes = new Map<string, number>();
   private readonly starts = new Map<string, number[]>();
   private nextId = 1;
   private readonly violate: Violate;
@@ -28,10 +27,7 @@ export class SharedStorage {
 
   arrive(lineage: Lineage, from: string): void {
     const current = this.current.get(lineage.vm);
-    if (current === lineage.id) {
-      this.writes.set(lineage.vm, (this.writes.get(lineage.vm) ?? 0) + 1);
-      return;
-    }
+    if (current === lineage.id) return;
     this.violate(
       "INV-3",
       `a write of execution ${lineage.id} of ${lineage.vm}, from ${from}, arrives after execution ${current} began`,
@@ -40,9 +36,5 @@ export class SharedStorage {
 
   startsSince(vm: string, fromUs: number): number {
     return (this.starts.get(vm) ?? []).filter((atUs) => atUs >= fromUs).length;
-  }
-
-  writesOf(vm: string): number {
-    return this.writes.get(vm) ?? 0;
   }
 }

@@ -35,9 +35,7 @@ export function runningDisks(ran: string, live: string): string | null {
   const replaced = followDisks(ran, live, ran);
   const domain = parseDomain(replaced ?? ran, "the definition");
   const known = disksOf(domain);
-  const given = [...disksOf(parseDomain(live, "the running VM"))].filter(
-    ([target]) => !known.has(target),
-  );
+  const given = [...disksOf(parseDomain(live, "the running VM"))].filter(([target]) => !known.has(target));
   const devices = child(domain, "devices");
   if (given.length === 0 || devices === null) return replaced;
   for (const [, disk] of given) {

@@ -143,7 +143,8 @@ export class MoveTunnels {
   #take({ id, from, number, data }: VmTunnel): void {
     const channel = this.#channels.get(id);
     // Its end did not arrive there, or this process is a new one.
-    if (channel === undefined && data === "") this.#send(from, { id, from: this.#bus.nodeId, number: 0, data: null });
+    if (channel === undefined && data === "")
+      this.#send(from, { id, from: this.#bus.nodeId, number: 0, data: null });
     if (channel === undefined || channel.peer !== from) return;
     // The bus promises no delivery: a stream with a hole in it is none.
     if (data === null || number !== channel.received) return this.#end(id);
