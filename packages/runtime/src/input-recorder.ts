@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
-import { gzip } from "node:zlib";
 import { QuorateError } from "@quorate/contracts";
 import { PackedList } from "./packed-list.ts";
 import { RECORDING_FORMAT } from "./sealed-recording.ts";
@@ -10,7 +9,7 @@ import { QUORATE_VERSION } from "./version.ts";
 
 /** What one segment may hold; two are kept. With three nodes a segment is 20 seconds or more. */
 const SEGMENT_STEPS = 1024;
-const SEGMENT_BYTES = 500_000;
+const SEGMENT_BYTES = 700_000;
 /** Steps written between two turns of the event loop while a recording is made. */
 const WRITE_BATCH = 32;
 
@@ -29,8 +28,6 @@ export interface RecordingSource {
   core?: string;
 }
 
-const compress = promisify(gzip);
-
 /** Of this process: what they have is written down when it ends by an error that nobody expected. */
 const recorders = new Set<{ lastWords(): string }>();
 
@@ -41,7 +38,7 @@ export function lastWordsOfAll(): string {
 
 /**
  * Keeps what a core was given and what it decided, so that the same core can be asked again (`quorate replay`).
- * States, inputs and decisions are plain data that nobody changes, and are made text only when somebody asks. Bounded in steps
+ * States, inputs and decisions are plain data that nobody changes, and steps are kept as their text. Bounded in steps
  * and in bytes: the older of two segments is dropped when the younger is full.
  * Holds nothing but what cores see; no key and no password is among that.
  */
@@ -69,9 +66,9 @@ export class InputRecorder<State, Input> {
     this.#last = state;
     try {
       const result = step();
-      const { state: after, ...decided } = result;
-      this.#last = after;
-      this.#keep(state, [input, decided]);
+      this.#last = result.state;
+      // What is undefined is not written; a rest pattern would cost more than many a step.
+      this.#keep(state, [input, { ...result, state: undefined }]);
       return result;
     } catch (error) {
       this.#keep(state, [input, { thrown: String(error) }]);
@@ -99,7 +96,9 @@ export class InputRecorder<State, Input> {
       lines.push(line);
       if (lines.length % WRITE_BATCH === 0) await new Promise((resolve) => setImmediate(resolve));
     }
-    return compress(`${lines.join("\n")}\n`, { level: 1 });
+    // Loaded only now: most processes are never asked.
+    const { gzip } = process.getBuiltinModule("node:zlib");
+    return promisify(gzip)(`${lines.join("\n")}\n`, { level: 1 });
   }
 
   /** The same lines at once, for a process that is about to end. Throws as `dump`; empty when there was no step. */

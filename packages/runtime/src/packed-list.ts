@@ -1,4 +1,4 @@
-import { deserialize, serialize } from "node:v8";
+import { decodeTagged, encodeTagged } from "./tagged-json.ts";
 
 /** Few enough to be packed before the garbage collector takes them for long-lived. */
 const BATCH = 8;
@@ -7,7 +7,8 @@ const LARGE_BYTES = 32_000;
 
 /**
  * A list of plain data that is kept as bytes, outside of V8's heap. What lives there for a minute is copied twice by the
- * garbage collector, and then lies as garbage among the old objects until a full collection.
+ * garbage collector, and then lies as garbage among the old objects until a full collection. Not by `v8.serialize`: its
+ * serializer holds on to all that it was given until such a collection.
  */
 export class PackedList<Item> {
   #memory: Buffer;
@@ -35,11 +36,11 @@ export class PackedList<Item> {
   push(item: Item): void {
     this.#length += 1;
     if (this.#loose.push(item) < this.#batch) return;
-    const batch = serialize(this.#loose.splice(0));
+    const batch = encodeTagged(this.#loose.splice(0));
     this.#batch = batch.length > LARGE_BYTES ? 1 : Math.min(BATCH, 2 * this.#batch);
-    const end = this.bytes + batch.length;
+    const end = this.bytes + Buffer.byteLength(batch);
     if (end > this.#memory.length) this.#memory = Buffer.concat([this.#memory], end);
-    batch.copy(this.#memory, this.bytes);
+    this.#memory.write(batch, this.bytes);
     this.#ends.push(end);
   }
 
@@ -59,6 +60,6 @@ export class PackedList<Item> {
 
 function* unpacked<Item>(memory: Buffer, ends: readonly number[], loose: readonly Item[]): Generator<Item> {
   for (const [index, end] of ends.entries())
-    yield* deserialize(memory.subarray(ends[index - 1] ?? 0, end)) as Item[];
+    yield* decodeTagged(memory.toString("utf8", ends[index - 1] ?? 0, end)) as Item[];
   yield* loose;
 }

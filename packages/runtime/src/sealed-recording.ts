@@ -1,5 +1,4 @@
 import { createHash } from "node:crypto";
-import { gzipSync } from "node:zlib";
 import { QUORATE_VERSION } from "./version.ts";
 
 /** The form of a recording's lines, and of the cores' states in them. A recording of another one is refused. */
@@ -18,5 +17,7 @@ export function sealRecording(origin: RecordingOrigin, services: readonly string
   const body = `${JSON.stringify(first)}\n${services.join("")}`;
   const sha256 = createHash("sha256").update(body).digest("hex");
   const seal = { kind: "seal", lines: body.split("\n").length - 1, sha256 };
+  // Loaded only now: most processes never seal one.
+  const { gzipSync } = process.getBuiltinModule("node:zlib");
   return gzipSync(`${body}${JSON.stringify(seal)}\n`, { level: 1 });
 }

@@ -5,12 +5,13 @@
  * are compared. Members that are undefined are left out, as JSON does. Throws TypeError for what is no plain data.
  */
 export function encodeTagged(value: unknown): string {
-  return JSON.stringify(value, tag);
+  return JSON.stringify(tagged(value));
 }
 
 const UNDEFINED = { $undefined: true };
 
-function tag(_key: string, value: unknown): unknown {
+/** Copies only what has a tag within. As a replacer of JSON.stringify this takes three times as long. */
+function tagged(value: unknown): unknown {
   switch (typeof value) {
     case "bigint":
       return { $bigint: value.toString() };
@@ -21,24 +22,39 @@ function tag(_key: string, value: unknown): unknown {
     case "symbol":
       throw new TypeError(`a ${typeof value} cannot be recorded`);
     case "object":
-      return value === null ? null : tagObject(value);
+      if (value === null) return null;
+      return Array.isArray(value) ? taggedList(value) : taggedObject(value);
     default:
       return value;
   }
 }
 
-function tagObject(value: object): unknown {
-  if (value instanceof Map) return { $map: [...value] };
-  if (value instanceof Set) return { $set: [...value] };
-  // A Buffer has been taken apart by its toJSON before it comes here.
-  const isBuffer = "type" in value && value.type === "Buffer" && "data" in value && Array.isArray(value.data);
-  if (isBuffer || ArrayBuffer.isView(value)) throw new TypeError("bytes cannot be recorded");
-  if (Array.isArray(value)) {
-    return value.includes(undefined) ? value.map((item) => (item === undefined ? UNDEFINED : item)) : value;
+function taggedList(items: readonly unknown[]): readonly unknown[] {
+  let copy: unknown[] | undefined;
+  for (let index = 0; index < items.length; index++) {
+    const item = items[index];
+    const written = item === undefined ? UNDEFINED : tagged(item);
+    if (written === item) continue;
+    copy ??= [...items];
+    copy[index] = written;
   }
-  if (value === UNDEFINED) return value;
-  for (const key in value) if (key.startsWith("$")) return { $object: Object.entries(value) };
-  return value;
+  return copy ?? items;
+}
+
+function taggedObject(value: object): unknown {
+  if (value instanceof Map) return { $map: taggedList([...value]) };
+  if (value instanceof Set) return { $set: taggedList([...value]) };
+  if (ArrayBuffer.isView(value)) throw new TypeError("bytes cannot be recorded");
+  let copy: Record<string, unknown> | undefined;
+  for (const key in value) {
+    if (key[0] === "$") return { $object: taggedList(Object.entries(value)) };
+    const member = (value as Record<string, unknown>)[key];
+    const written = tagged(member);
+    if (written === member) continue;
+    copy ??= { ...value };
+    copy[key] = written;
+  }
+  return copy ?? value;
 }
 
 /** The value whose text this is. Throws SyntaxError when it is not JSON, TypeError when a tag is not known. */

@@ -86,7 +86,12 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   const onOutcome = (what: "fetch" | "proposal" | "store", outcome: string) =>
     outcomes.inc({ what, outcome });
   const clock = new LoopClock();
-  const recorder = new InputRecorder<RegisterState, RegisterGiven>({ service: SERVICE, node: nodeId });
+  // With its few steps that is more than a minute.
+  const limits = { bytes: 250_000 };
+  const recorder = new InputRecorder<RegisterState, RegisterGiven>(
+    { service: SERVICE, node: nodeId },
+    limits,
+  );
   const world = registerWorld({
     bus,
     store,
