@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { NodeIdSchema } from "./cluster-config.ts";
+import { compiled } from "./compiled.ts";
 import { VotersSchema } from "./voters.ts";
 
 /** An instant or a duration in whole microseconds; instants are CLOCK_MONOTONIC of the node that wrote them. */
@@ -143,13 +144,15 @@ export const CarriedBallotSchema = z.object({
 export type CarriedBallot = z.infer<typeof CarriedBallotSchema>;
 
 export function carryBallot(ballot: Ballot): CarriedBallot {
-  const { node, name, leaving, stored, ...rest } = ballot;
+  const { node, name, leaving, stored } = ballot;
+  // JSON leaves out what is undefined. A rest pattern would copy field by field, outside of compiled code.
+  const rest = { ...ballot, node: undefined, name: undefined, leaving: undefined, stored: undefined };
   return { node, name, leaving, stored, text: JSON.stringify(rest) };
 }
 
 /** Null when the text has not the agreed form. */
 export function readBallot(carried: CarriedBallot): Ballot | null {
-  const { text, ...open } = carried;
+  const { node, name, leaving, stored, text } = carried;
   let rest: unknown;
   try {
     rest = JSON.parse(text);
@@ -157,6 +160,6 @@ export function readBallot(carried: CarriedBallot): Ballot | null {
     return null;
   }
   if (typeof rest !== "object" || rest === null) return null;
-  const parsed = BallotSchema.safeParse({ ...rest, ...open });
+  const parsed = compiled(BallotSchema).safeParse(Object.assign(rest, { node, name, leaving, stored }));
   return parsed.success ? parsed.data : null;
 }

@@ -1,6 +1,7 @@
 import {
   BALLOT_TEXT_MAX,
   BootIdSchema,
+  compiled,
   ConfigRefSchema,
   MicrosecondsSchema,
   NodeIdSchema,
@@ -87,7 +88,7 @@ export function readHeartbeat(content: Buffer): Said | null {
   } catch {
     return null;
   }
-  const parsed = HeadSchema.safeParse(value);
+  const parsed = compiled(HeadSchema).safeParse(value);
   if (!parsed.success) return null;
   const { ballot, table, key, ...head } = parsed.data;
   const keys = { table, own: key };
