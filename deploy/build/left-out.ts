@@ -5,6 +5,8 @@ import type { Plugin } from "rolldown";
 const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   // A process logs in to its own host's server, by a password.
   "@nats-io/nats-core": ["@nats-io/nkeys"],
+  // Its transport, with TLS and the resolver: packages/runtime/src/loopback-transport.ts stands in.
+  "@nats-io/transport-node": ["./connect"],
   // Lines are written by LogOutput, as they are.
   pino: [
     "./lib/transport",

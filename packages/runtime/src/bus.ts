@@ -1,4 +1,5 @@
 import {
+  compiled,
   localSubject,
   type LocalTopic,
   type NodeId,
@@ -6,7 +7,7 @@ import {
   requestSubject,
   type ServiceName,
 } from "@quorate/contracts";
-import { connect, type Msg, type NatsConnection, type Subscription } from "nats";
+import type { Msg, NatsConnection, Subscription } from "nats";
 import type { z } from "zod";
 import { monotonicUs } from "./clock.ts";
 import {
@@ -20,6 +21,7 @@ import {
 } from "./bus-requests.ts";
 import { LOCAL_SCHEMAS, type LocalMessage } from "./local-topics.ts";
 import { type Logger, RateLimit } from "./logger.ts";
+import { connectOverLoopback } from "./loopback-transport.ts";
 import type { Metrics } from "./metrics.ts";
 import type { BusCredentials } from "./bus-credentials.ts";
 
@@ -62,6 +64,12 @@ interface Entry {
 
 /** Larger messages are counted and dropped unread; the server's own limit is 8 MiB. */
 const MESSAGE_LIMIT_BYTES = 8 * 1024 * 1024;
+
+/** A stopped server is noticed after 6 to 9 s. */
+const LOOK_AT_SILENCE_MS = 3000;
+const SILENT_LOOKS = 2;
+/** The longest that a timer can wait. */
+const NEVER_MS = 2 ** 31 - 1;
 
 /**
  * The node's bus: connects to the local nats-server only and retries for ever; never throws or waits because
@@ -180,7 +188,9 @@ export class Bus {
     options: LocalSubscribeOptions = {},
   ): BusSubscription {
     const schema: z.ZodType<{ stampUs: number }> = LOCAL_SCHEMAS[topic];
-    return this.subscribe(localSubject(this.clusterName, this.nodeId, topic), schema, (message) => {
+    return this.#add(this.#localSubjectOf(topic), (received) => {
+      const message = this.#read(received, compiled(schema))?.data;
+      if (message === undefined) return;
       if (options.maxAgeUs !== undefined && monotonicUs() - message.stampUs > options.maxAgeUs) {
         this.#counters.stale += 1;
         return;
@@ -304,7 +314,8 @@ export class Bus {
       this.#refuse(`own message on ${subject} is too large and was not sent`, undefined);
       return false;
     }
-    this.#connection.publish(subject, text);
+    // From Node's pool: the client would take new memory from outside of the heap for each text.
+    this.#connection.publish(subject, Buffer.from(text));
     this.#counters.sent += 1;
     return true;
   }
@@ -360,7 +371,7 @@ export class Bus {
     while (!this.#closed) {
       let connection: NatsConnection;
       try {
-        connection = await connect({
+        connection = await connectOverLoopback({
           servers: credentials.url,
           user: credentials.user,
           pass: credentials.password,
@@ -373,9 +384,8 @@ export class Bus {
           noRandomize: true,
           noAsyncTraces: true,
           timeout: 2000,
-          // A server that is stopped (SIGSTOP) keeps the socket open: only pings show it.
-          pingInterval: 3000,
-          maxPingOut: 2,
+          // The client would ask however much it hears: #watchSilence does instead.
+          pingInterval: NEVER_MS,
         });
       } catch (error) {
         this.#options.logger.warn({ error: String(error) }, "the bus could not connect");
@@ -389,6 +399,7 @@ export class Bus {
       this.#connection = connection;
       for (const entry of this.#entries) this.#activate(entry, connection);
       this.#setConnected(true);
+      const watch = this.#watchSilence(connection);
       for await (const status of connection.status()) {
         if (status.type === "disconnect" || status.type === "staleConnection") this.#setConnected(false);
         if (status.type === "reconnect") {
@@ -399,9 +410,28 @@ export class Bus {
           this.#options.logger.warn({ error: status.error.message }, "the NATS server refused something");
         }
       }
+      clearInterval(watch);
       this.#connection = undefined;
       this.#setConnected(false);
     }
+  }
+
+  /**
+   * A server that is stopped (SIGSTOP) keeps the socket open: only its silence shows it. One that delivers messages is not
+   * asked whether it lives, which would wake it and this process once more.
+   */
+  #watchSilence(connection: NatsConnection): NodeJS.Timeout {
+    let received = this.#counters.received;
+    let silentLooks = 0;
+    const judge = () => {
+      if (!this.#connected || received !== this.#counters.received) silentLooks = 0;
+      received = this.#counters.received;
+      silentLooks += 1;
+      if (silentLooks > SILENT_LOOKS) connection.reconnect().catch(() => undefined);
+      else if (silentLooks > 1) void this.barrier().then(() => (silentLooks = 0));
+    };
+    // After the socket was read: this process may be the one that stood still.
+    return setInterval(() => setImmediate(judge), LOOK_AT_SILENCE_MS);
   }
 
   /** Fast while the supervisor is probably restarting the server, cheap when it stays away. */

@@ -7,7 +7,7 @@ import {
 } from "@quorate/contracts";
 import fc from "fast-check";
 import { connect } from "nats";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { type Bus, monotonicUs } from "../src/index.ts";
 import { freePort } from "./free-port.ts";
 import { credentials, makeBus, NatsFixture, plainConf, until } from "./nats-fixture.ts";
@@ -103,6 +103,39 @@ describe("bus", () => {
     await until("noticed", () => !bus.connected);
     server.signal("SIGCONT");
     await until("back", () => bus.connected);
+  });
+
+  it("asks a silent server whether it lives, and none that delivers", async () => {
+    vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const bus = await connected();
+    const asked = vi.spyOn(bus, "barrier");
+    const look = async () => {
+      vi.advanceTimersByTime(3000);
+      await new Promise((resolve) => setImmediate(resolve));
+      await asked.mock.results.at(-1)?.value;
+    };
+    bus.subscribeLocal("peers", () => {});
+    for (let count = 1; count <= 4; count++) {
+      bus.publishLocal("peers", peersMessage(count));
+      await until("delivered", () => bus.counters.received === count);
+      await look();
+    }
+    expect(asked).not.toHaveBeenCalled();
+    for (let count = 1; count <= 6; count++) await look();
+    expect(asked).toHaveBeenCalledTimes(3);
+    expect([bus.connected, bus.counters.reconnects]).toEqual([true, 0]);
+  });
+
+  it("carries messages that take many reads, each whole", async () => {
+    const bus = await connected();
+    const texts = ["a", "ü", "c"].map((letter) => letter.repeat(300_000));
+    const heard: string[] = [];
+    bus.subscribeLocal("config", ({ text }) => heard.push(text));
+    const ref = { term: 1, version: 1, digest: "0".repeat(64) };
+    for (const text of texts) bus.publishLocal("config", { stampUs: 1, ref, text });
+    await until("all heard", () => heard.length === texts.length);
+    expect(heard.map((text, index) => text === texts[index])).toEqual([true, true, true]);
   });
 
   it("asks and answers across nodes; failures come back as they were thrown", async () => {
