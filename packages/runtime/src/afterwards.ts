@@ -46,6 +46,15 @@ export class Afterwards {
     this.#timer = setTimeout(() => this.flush(), Math.min(QUIET_MS, Math.max(0, LONGEST_MS - waitedMs)));
   }
 
+  /** For what most likely tells nothing, and is not worth a wake of its own: at the end of this turn, unless others wait. */
+  addQuiet(work: () => void): void {
+    if (this.#waiting.length > 0) return this.add(work);
+    this.#waiting.push({ work, at: { wallMs: Date.now(), monoUs: monotonicUs() } });
+    setImmediate(() => {
+      if (this.#waiting.length === 1 && this.#waiting[0]?.work === work) this.flush();
+    });
+  }
+
   /** Does at once what still waits; what throws is not done again, and the rest waits on. */
   flush(): void {
     clearTimeout(this.#timer);

@@ -2,7 +2,9 @@ import { openSync, readFileSync, readSync } from "node:fs";
 
 /** CLOCK_MONOTONIC of this host in whole microseconds; all processes of a host share it. */
 export function monotonicUs(): number {
-  return Number(process.hrtime.bigint() / 1000n);
+  // Not as a bigint: to divide one takes several times as long as to read the clock.
+  const time = process.hrtime();
+  return time[0] * 1_000_000 + Math.floor(time[1] / 1000);
 }
 
 let cachedBootId: string | undefined;

@@ -1,5 +1,4 @@
-import { constants } from "node:fs";
-import { open } from "node:fs/promises";
+import { constants, writeFile } from "node:fs";
 import { join } from "node:path";
 import { writeFailure } from "./durable-file.ts";
 import { LITTLE_ROOM_BYTES, roomInBytes } from "./room.ts";
@@ -10,6 +9,8 @@ const LOOK_AGAIN_MS = 250;
 /** So many good answers in a row end a trouble. */
 const GOOD_ANSWERS = 3;
 const BLOCK = Buffer.alloc(512, "quorate tries its disk\n");
+/** Flushed by the write itself: each call more wakes a thread, and then this one again. */
+const WRITE_OVER = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW | constants.O_DSYNC;
 
 export type DiskAnswer =
   | { kind: "well" }
@@ -23,6 +24,7 @@ export type DiskAnswer =
  */
 export class DiskWatch {
   readonly #folder: string;
+  readonly #path: string;
   readonly #slowMs: () => number;
   readonly #tell: (answer: DiskAnswer) => void;
   #timer: NodeJS.Timeout | undefined;
@@ -36,6 +38,7 @@ export class DiskWatch {
   /** `tell` hears every answer that is sure. */
   constructor(folder: string, slowMs: () => number, tell: (answer: DiskAnswer) => void) {
     this.#folder = folder;
+    this.#path = join(folder, "disk-watch");
     this.#slowMs = slowMs;
     this.#tell = tell;
     this.#look();
@@ -82,21 +85,15 @@ export class DiskWatch {
     else this.#judge({ kind: "well" });
   }
 
-  async #write(): Promise<Error | null> {
-    const path = join(this.#folder, "disk-watch");
-    try {
-      const file = await open(path, constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW, 0o600);
-      try {
-        await file.write(BLOCK, 0, BLOCK.length, 0);
-        await file.datasync();
-      } finally {
-        await file.close();
-      }
-      return null;
-    } catch (error) {
-      // Its first block finds no room on a full disk. Votes have theirs.
-      return (error as NodeJS.ErrnoException).code === "ENOSPC" ? null : writeFailure(path, error);
-    }
+  #write(): Promise<Error | null> {
+    return new Promise((resolve) => {
+      // Node takes flags as a number here too; its types don't say so.
+      const flag = WRITE_OVER as unknown as string;
+      writeFile(this.#path, BLOCK, { flag, mode: 0o600 }, (error) => {
+        // Its first block finds no room on a full disk. Votes have theirs.
+        resolve(error === null || error.code === "ENOSPC" ? null : writeFailure(this.#path, error));
+      });
+    });
   }
 
   /** One good answer is no proof: a disk that fails does so now and then. */

@@ -40,7 +40,7 @@ export function messageIdentity(
   told: ReadonlyMap<NodeId, string> = new Map(),
   nowS: number = Date.now() / 1000,
 ): MessageIdentity {
-  const authority = clusterAuthority(clusterName, routePassword);
+  const authority = authorityOf(clusterName, routePassword);
   const caFile = join(runDir, "authorities.crt");
   keep(caFile, `${authority.certificatePem}${readText(join(keysDir, KEY_FILES.ca))}`);
   const keysOf = nodes.map(({ id, keys = [COMMON_KEY] }) => [
@@ -78,6 +78,15 @@ export function messageIdentity(
 export function certificateEnd(runDir: string): string | null {
   const until = /^# \S+ (\d+)$/m.exec(readText(join(runDir, IDENTITY)))?.[1];
   return until === undefined ? null : new Date(Number(until) * 1000).toISOString();
+}
+
+let made: { clusterName: string; secret: string; authority: ReturnType<typeof clusterAuthority> } | undefined;
+
+/** It is asked for every few seconds, and to make it takes a key and a signature. */
+function authorityOf(clusterName: string, secret: string): ReturnType<typeof clusterAuthority> {
+  if (made?.clusterName !== clusterName || made.secret !== secret)
+    made = { clusterName, secret, authority: clusterAuthority(clusterName, secret) };
+  return made.authority;
 }
 
 function keep(path: string, text: string): void {

@@ -23,6 +23,24 @@ describe("Afterwards", () => {
     expect(done).toEqual(["turn", "sent", "first", "second"]);
   });
 
+  it("does what is quiet at the end of the turn, but never ahead of what waits or comes with it", async () => {
+    const done: string[] = [];
+    const afterwards = new Afterwards();
+    const turn = () => new Promise((resolve) => setImmediate(resolve));
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    afterwards.addQuiet(() => done.push("alone"));
+    expect(done).toEqual([]);
+    await turn();
+    expect(done).toEqual(["alone"]);
+    afterwards.addQuiet(() => done.push("before"));
+    afterwards.add(() => done.push("news"));
+    afterwards.addQuiet(() => done.push("after"));
+    await turn();
+    expect(done).toEqual(["alone"]);
+    vi.runAllTimers();
+    expect(done).toEqual(["alone", "before", "news", "after"]);
+  });
+
   it("waits while more comes, but not for ever, and dates what it tells", () => {
     vi.useFakeTimers({ now: 10_000 });
     const dates: number[] = [];

@@ -12,7 +12,8 @@ beforeEach(() => {
 });
 afterEach(() => {
   watch?.stop();
-  rmSync(parent, { recursive: true, force: true });
+  // A try that is under way may make its file meanwhile.
+  rmSync(parent, { recursive: true, force: true, maxRetries: 3 });
 });
 
 it("tells at once that writes are refused, and when they are taken again", async () => {

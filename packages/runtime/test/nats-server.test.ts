@@ -1,9 +1,9 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventSubject, localSubject, requestSubject } from "@quorate/contracts";
 import { connect, type NatsConnection } from "nats";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { breakRoute, makeHostKey } from "../src/index.ts";
 import { type NatsServerCredentials, renderNatsServerConf } from "../src/nats-server.ts";
 import { type MessageIdentity, messageIdentity } from "../src/message-identity.ts";
@@ -249,4 +249,16 @@ describe("nats-server of a node", () => {
     expect(receiver.isClosed()).toBe(false);
     expect(receiver.stats().inMsgs).toBe(got);
   });
+});
+
+it("writes the authority anew when the route password or the cluster's name is another", () => {
+  const folder = temporaryFolder();
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const config = makeConfig(1, ["127.0.0.1"]);
+  const authority = (clusterName: string, password: string) => {
+    const place = { runDir: folder, keysDir: folder, nodeId: 1 };
+    return readFileSync(messageIdentity(place, { ...config, clusterName }, password).caFile, "utf8");
+  };
+  const all = [authority("a", "x"), authority("a", "y"), authority("b", "y"), authority("a", "x")];
+  expect(all.map((text) => all.indexOf(text))).toEqual([0, 1, 2, 0]);
 });

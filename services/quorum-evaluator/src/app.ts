@@ -125,8 +125,8 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
       else bus.publishLocal("grant", effect.grant);
     },
     publish: (message) => bus.publishLocal("quorum", message),
-    tell: (message, reasons) =>
-      afterwards.add(() => {
+    tell(message, reasons) {
+      const work = () => {
         decisions?.know({
           term: message.term,
           view: `${message.view.term}.${message.view.number}`,
@@ -137,7 +137,11 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
           decisions?.record({ reason });
         }
         diff.publish(message, reasons);
-      }),
+      };
+      // Without a reason it is mostly the judgement that is repeated every token.
+      if (reasons.length === 0) afterwards.addQuiet(work);
+      else afterwards.add(work);
+    },
     soon: setImmediate,
     later: (work) => afterwards.add(work),
     barrier: (answer) => void bus.barrier().then(answer),

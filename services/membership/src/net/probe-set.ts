@@ -42,17 +42,22 @@ export class ProbeSet {
     );
   }
 
-  /** `covered` are the interfaces that carry a ring. One whose address is gone with its carrier keeps its socket. */
+  /**
+   * `covered` are the interfaces that carry a ring. One whose address is gone with its carrier keeps its socket. False: one
+   * could not be opened.
+   */
   async reconcile(
     config: ClusterConfig,
     covered: readonly string[],
     hosts: readonly HostAddress[],
     bridges: readonly string[] = [],
-  ): Promise<void> {
+  ): Promise<boolean> {
     const wanted = new Set([...config.clusterIps.map(({ device }) => device), ...bridges]);
     for (const device of covered) wanted.delete(device);
     for (const device of this.#open.keys()) if (!wanted.has(device)) this.#shut(device);
-    for (const device of wanted) await this.#reconcileOne(config, device, hosts);
+    let areOpen = true;
+    for (const device of wanted) if (!(await this.#reconcileOne(config, device, hosts))) areOpen = false;
+    return areOpen;
   }
 
   close(): void {
@@ -64,10 +69,14 @@ export class ProbeSet {
     this.#open.delete(device);
   }
 
-  async #reconcileOne(config: ClusterConfig, device: string, hosts: readonly HostAddress[]): Promise<void> {
+  async #reconcileOne(
+    config: ClusterConfig,
+    device: string,
+    hosts: readonly HostAddress[],
+  ): Promise<boolean> {
     const binding = probeBinding(config, device, hosts);
     const current = this.#open.get(device);
-    if (binding === null || current?.binding.address === binding.address) return;
+    if (binding === null || current?.binding.address === binding.address) return true;
     this.#shut(device);
     try {
       const socket = await RingSocket.open(binding, {
@@ -78,10 +87,12 @@ export class ProbeSet {
       });
       this.#open.set(device, socket);
       this.#options.logger.info({ device, address: binding.address }, "probes are heard on this network");
+      return true;
     } catch (error) {
       // An address that has just come is not ready for a moment. It is tried again every second.
       if (!(error instanceof QuorateError)) throw error;
       this.#options.logger.debug({ device, code: error.code }, error.message);
+      return false;
     }
   }
 }

@@ -1,5 +1,5 @@
 import type { ClusterConfig, NodeId } from "@quorate/contracts";
-import { QuorateError } from "@quorate/contracts";
+import { isSameJson, QuorateError } from "@quorate/contracts";
 import type { Observed } from "@quorate/core-membership";
 import { allAddresses, type HostAddress, type Logger } from "@quorate/runtime";
 import { chooseBinding, sameBinding } from "./bind-rule.ts";
@@ -48,6 +48,8 @@ export class RingSet {
   #reopened = 0;
   /** All addresses as they were when those with carrier were `key`. */
   #seen: { key: string; hosts: readonly HostAddress[]; untilMs: number } = { key: "", hosts: [], untilMs: 0 };
+  /** What the last comparison went by, if it left nothing to be tried again. */
+  #settled: unknown = null;
 
   constructor(config: ClusterConfig, options: RingSetOptions) {
     this.#config = config;
@@ -128,6 +130,9 @@ export class RingSet {
     const config = this.#config;
     const own = config.nodes.find((node) => node.id === this.#options.self)?.addresses ?? [];
     const hosts = this.#options.addresses?.() ?? (await this.#addressesWith(own));
+    const bridges = this.#bridges;
+    const given = { config, bridges, hosts };
+    if (isSameJson(this.#settled, [given, this.observes])) return;
     const wanted = new Set(config.rings.map((ring) => ring.ring));
     for (const ring of [...this.#open.keys(), ...this.#problems.keys()]) {
       if (!wanted.has(ring)) this.#shut(ring);
@@ -137,7 +142,8 @@ export class RingSet {
       else await this.#reconcileRing(config, ring.ring, hosts);
     }
     const covered = [...this.#open.values()].map(({ binding }) => binding.interfaceName);
-    await this.#probes.reconcile(config, covered, hosts, this.#bridges);
+    const areOpen = await this.#probes.reconcile(config, covered, hosts, bridges);
+    this.#settled = areOpen && this.#problems.size === 0 ? [given, this.observes] : null;
     if (this.#closed) this.#probes.close();
     this.#tell();
   }
@@ -198,6 +204,7 @@ export class RingSet {
 
   #broken(ring: number, error: Error): void {
     this.#open.delete(ring);
+    this.#settled = null;
     this.#options.logger.warn({ ring, error: error.message }, "a ring's socket broke; it is opened anew");
     void this.reconcile();
   }
