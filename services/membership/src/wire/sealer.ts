@@ -15,9 +15,13 @@ import type { ClusterKey } from "./key-file.ts";
 
 /**
  * Above this content is deflated, so that a datagram fits an Ethernet frame where possible: 1500 bytes less the
- * headers of IPv6, UDP and ours. Three nodes stay below; deflating costs more than all else in a heartbeat.
+ * headers of IPv6, UDP and ours. Three nodes are just below, or just above; deflating costs more than all else in a heartbeat.
  */
 const DEFLATE_ABOVE_BYTES = 1380;
+
+/** zlib takes a quarter of a megabyte from the kernel each time unless it is told otherwise. Up to its window this packs as well. */
+const SMALL = { windowBits: 12, memLevel: 5, chunkSize: 4096 };
+const SMALL_BYTES = 3800;
 
 /** Seals one content on one ring with a key; who is sent the same key's gets the same datagram. */
 export type Seal = (ring: number, key: ClusterKey) => Buffer;
@@ -45,7 +49,7 @@ export class Sealer {
     invariant(said.heartbeat.incarnation === this.incarnation, "the heartbeat is of the sealed incarnation");
     const plain = writeHeartbeat(said);
     const deflated = plain.length > DEFLATE_ABOVE_BYTES;
-    const content = deflated ? deflateRawSync(plain) : plain;
+    const content = deflated ? deflateRawSync(plain, plain.length <= SMALL_BYTES ? SMALL : {}) : plain;
     if (content.length > DATAGRAM_BYTES_MAX - HEADER_BYTES - TAG_BYTES) return null;
     return this.#prepare(rings, content, deflated);
   }
