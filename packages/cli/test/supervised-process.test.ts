@@ -86,6 +86,12 @@ describe("supervised process", () => {
     expect(readPidFile(pidFilePath(places.runDir, "napper"))).toEqual(current(one));
   });
 
+  // Only root may say so for another process.
+  it.runIf(process.getuid?.() === 0)("has the slack for its timers that its program asks for", () => {
+    const { pid } = current(supervise({ ...napper(), timerSlackUs: 5000 }));
+    expect(readFileSync(`/proc/${pid}/timerslack_ns`, "utf8")).toBe("5000000\n");
+  });
+
   it("waits longer each time when it keeps ending, and says the last words", async () => {
     supervise(napper('echo \'{"message":"the port is taken.","hint":"Free it."}\'; exit 7'));
     await until("three ends", () => seen.ended.length >= 3);

@@ -10,6 +10,8 @@ export interface Program {
   environment: Record<string, string>;
   /** Leases and gates wait for it: before others when the cores are busy. */
   urgent: boolean;
+  /** The kernel may wake it so much later than it asked for; what comes in wakes it at once. */
+  timerSlackUs?: number;
   /** A service of ours: its successor loads while it still works. */
   hasSuccessors: boolean;
   /** Beside command, arguments and environment, what makes it another program than one that runs. */
@@ -32,7 +34,7 @@ const UNHURRIED_FLAGS = [
   // No machine code: 10 MB less, and a tenth more time. There is no WebAssembly then, and so no fetch().
   "--lite-mode",
   "--memory-saver-mode",
-  "--incremental-marking-soft-trigger=30",
+  "--incremental-marking-soft-trigger=15",
 ];
 
 const URGENT_FLAGS = [
@@ -112,6 +114,8 @@ export function nodePrograms(places: NodePlaces): Program[] {
     // With its default, Go lets 4 MB of garbage pile up, and with this one 1 MB.
     environment: { GOMAXPROCS: "1", GOGC: "25", GOMEMLIMIT: "64MiB" },
     urgent: true,
+    // After each message Go's monitor thread looks around every 20 us: that was half of the server's wakes.
+    timerSlackUs: 5000,
     hasSuccessors: false,
     // All else it takes over while it runs.
     content: () => [listenLines(join(runDir, "nats-server.conf"))],

@@ -263,6 +263,7 @@ export class SupervisedProcess {
     this.#current = identity;
     this.#writePidFile(identity);
     if (this.program.urgent) prefer(identity.pid);
+    if (this.program.timerSlackUs !== undefined) setTimerSlack(identity.pid, this.program.timerSlackUs);
     return identity;
   }
 
@@ -293,6 +294,18 @@ export class SupervisedProcess {
 function setUrgency(pid: number, niceness: number): void {
   try {
     for (const thread of readdirSync(`/proc/${pid}/task`)) setPriority(Number(thread), niceness);
+  } catch {
+    // A wish; refused in some containers.
+  }
+}
+
+/** The first thread first: those that it starts from then on inherit it, and the others are listed by then. */
+function setTimerSlack(pid: number, slackUs: number): void {
+  try {
+    const set = (thread: number | string) =>
+      writeFileSync(`/proc/${thread}/timerslack_ns`, String(slackUs * 1000));
+    set(pid);
+    for (const thread of readdirSync(`/proc/${pid}/task`)) set(thread);
   } catch {
     // A wish; refused in some containers.
   }
