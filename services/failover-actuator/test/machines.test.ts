@@ -356,6 +356,9 @@ describe("a host that was away", () => {
     // Cut off from its evaluator: its gates run out while its process lives.
     two.speak(null);
     await until("its gates are shut", () => !two.passes(1).network && !two.passes(1).storage);
+    await until("its copy is paused", () => two.state("vm1") === "paused");
+    // Or the master's order might take that away before the other one runs.
+    two.machines.isDown = true;
     four.speak({ number: 2, members: [4], fenced: [2] });
     await until("it runs on the other node", () => four.isOpen(1));
     expect(four.room.definitions.peek(digest)?.xml).toBe(definitionOf("vm1", 1));
@@ -363,6 +366,7 @@ describe("a host that was away", () => {
     expect(two.state("vm1")).not.toBe("running");
     expect(four.reportUnder(1).strays).toEqual([2]);
     expect(two.reportUnder(1).cleanUnderTerm).toBeNull();
+    two.machines.isDown = false;
     // It learns of its removal, and what it has is taken away before it is clean.
     two.speak({ number: 2, members: [4], out: true });
     await until("its copy is gone", () => two.state("vm1") === "none");
