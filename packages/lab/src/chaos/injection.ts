@@ -4,6 +4,9 @@ import type { CommandResult } from "../command.ts";
 import type { Lab } from "../lab.ts";
 import type { Converged } from "../converged.ts";
 
+/** Nodes start one after the other: the hosts share the machine's cores, and three at once take them from all guests. */
+const START_MS = 5000;
+
 /** One fault as it is done: on whom, when it began and ended, what was seen meanwhile. */
 export class Injection {
   readonly bench: BenchLab;
@@ -66,7 +69,10 @@ export class Injection {
     for (const pid of inits) process.kill(pid, "SIGSTOP");
     try {
       await Promise.all(nodes.map((node) => this.lab.signalNamed(node, "supervisor", "SIGTERM")));
-      await this.wait(forMs);
+      for (const [index, pid] of inits.entries()) {
+        await this.wait(index === 0 ? forMs : START_MS);
+        process.kill(pid, "SIGCONT");
+      }
     } finally {
       for (const pid of inits) process.kill(pid, "SIGCONT");
     }
