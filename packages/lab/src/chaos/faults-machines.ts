@@ -69,6 +69,7 @@ const STORAGE_MS = 12_000;
 function storageAway(title: string, isForAll: boolean, forMs = STORAGE_MS): Draft {
   return {
     title,
+    hosts: "two-rings",
     samplesPerLab: 3,
     reach: [NO_GAP],
     expectedCause: { asked: "struck", kind: /^STORAGE_GONE: / },
@@ -88,7 +89,6 @@ const STRANDED_MS = 45_000;
 
 const stranded: Draft = {
   ...storageAway(`a host does not reach the VMs' storage for ${STRANDED_MS / 1000} s`, false, STRANDED_MS),
-  hosts: "two-rings",
   expectedCause: { asked: "other", kind: /^(VM_STRANDED|VM_PLACED|STORAGE_GONE): / },
 };
 
