@@ -12,7 +12,7 @@ const sources: readonly { file: string; from?: string; pattern: RegExp }[] = [
   { file: "services/membership/src/net/ring-set.ts", pattern: /(?<=code: .*)"([A-Z_]+)"/g },
   {
     file: "packages/core-membership/src/receive.ts",
-    from: "function duplicateNode(",
+    from: "function noteDuplicateNode(",
     pattern: /code: "([a-z-]+)"/g,
   },
   { file: "packages/core-quorum/src/outgoing.ts", from: "function problems(", pattern: /code: "([A-Z_]+)"/g },

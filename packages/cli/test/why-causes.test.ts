@@ -113,7 +113,7 @@ describe("quorate why names the cause", () => {
         ...LOST,
       ],
       "not-reached",
-      /hands over to node 2: On vmbr0 .* \(cable, switch port, VLAN or a firewall\)/,
+      /because on vmbr0 .* \(cable, switch port, VLAN or a firewall\)/,
     ],
     [
       "no such interface",
