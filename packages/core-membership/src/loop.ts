@@ -76,16 +76,18 @@ export class MembershipLoop {
   /** What was opened and is authentic. */
   heartbeat(envelope: Envelope, heartbeat: Heartbeat, receivedAtUs: number): void {
     this.input({ kind: "datagram", envelope, heartbeat, receivedAtUs });
-    // A look at the clock costs little in a turn that comes anyway, and a wake of its own otherwise.
-    const { health, config } = this.#state;
-    if (this.#world.nowUs() - health.lastTickUs >= config.timing.heartbeatUs) this.#tickWhenRead();
   }
 
   input(input: Exclude<MembershipInput, { kind: "tick" }>): void {
-    const { waitingBallot, health } = this.#state;
-    this.#step(input, this.#world.nowUs());
+    const { waitingBallot, health, config } = this.#state;
+    const nowUs = this.#world.nowUs();
+    this.#step(input, nowUs);
     const waits = waitingBallot === null && this.#state.waitingBallot !== null;
     if (waits || this.#state.health.nextTickUs !== health.nextTickUs) this.#arm();
+    // A look at the clock costs little in a turn that comes anyway. After the own ballot has left, nobody waits for it, and
+    // no heartbeat is due before the next one.
+    if (input.kind === "ballot" && nowUs - health.lastTickUs >= config.timing.heartbeatUs)
+      this.#tickWhenRead();
   }
 
   /** Takes a new configuration of the same cluster; what is known of nodes that stay is kept. */

@@ -1,7 +1,7 @@
 import type { NodeId } from "@quorate/contracts";
 import { beforeEach, expect, it } from "vitest";
 import { type Heartbeat, type MembershipInput, MembershipLoop, type MembershipWorld } from "../src/index.ts";
-import { bootOf, configOf, T } from "./world.ts";
+import { ballotOf, bootOf, configOf, T } from "./world.ts";
 
 let nowUs: number;
 /** Who waits until the sockets have been read. */
@@ -13,6 +13,7 @@ class Member {
   readonly loop: MembershipLoop;
   heartbeat: Heartbeat | null = null;
   wake: () => void = () => undefined;
+  wakeAtUs = 0;
   private counter = 0;
   private readonly node: NodeId;
 
@@ -26,7 +27,8 @@ class Member {
         },
       },
       nowUs: () => nowUs,
-      wakeAfter: (_delayUs, wake) => {
+      wakeAfter: (delayUs, wake) => {
+        this.wakeAtUs = nowUs + delayUs;
         this.wake = wake;
       },
       whenRead: (answer) => reading.push(answer),
@@ -50,6 +52,10 @@ class Member {
     this.loop.heartbeat(envelope, other.heartbeat, nowUs);
   }
 
+  vote(): void {
+    this.loop.input({ kind: "ballot", stampUs: nowUs, ballot: ballotOf(this.node, nowUs) });
+  }
+
   get ticks(): number[] {
     return this.given.filter(({ input }) => input.kind === "tick").map((each) => each.nowUs);
   }
@@ -70,16 +76,38 @@ it("looks at the clock by the time until which its sockets were read", () => {
   expect(one.ticks).toEqual([readUntilUs]);
 });
 
-it("looks along when a heartbeat comes, once for many", () => {
-  const [one, two] = [new Member(1), new Member(2)];
+it("looks along when its ballot has left, once for many", () => {
+  const one = new Member(1);
   nowUs += T / 20;
-  one.hear(two);
+  one.vote();
   expect(reading).toHaveLength(0);
   nowUs += T / 10;
-  one.hear(two);
-  one.hear(two);
+  one.vote();
+  expect(reading).toHaveLength(1);
+  one.vote();
   one.wake();
   expect(reading).toHaveLength(1);
+});
+
+it("needs no wake of its own between calm ballots", () => {
+  const [master, follower] = [new Member(1), new Member(2)];
+  const thenRead = (act: () => void) => {
+    act();
+    for (const answer of reading.splice(0)) answer(nowUs);
+  };
+  const wokenAtUs: number[] = [];
+  for (const endUs = nowUs + 5 * T; nowUs < endUs; nowUs += T / 100) {
+    for (const member of [master, follower].filter(({ wakeAtUs }) => wakeAtUs <= nowUs)) {
+      wokenAtUs.push(nowUs);
+      thenRead(member.wake);
+    }
+    if (nowUs % (T / 4) !== 0) continue;
+    thenRead(() => master.vote());
+    thenRead(() => follower.hear(master));
+    thenRead(() => follower.vote());
+    thenRead(() => master.hear(follower));
+  }
+  expect(wokenAtUs.filter((atUs) => atUs > nowUs - 3 * T)).toEqual([]);
 });
 
 it("reads its sockets before it judges by a new token", () => {
