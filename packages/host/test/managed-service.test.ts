@@ -107,6 +107,8 @@ describe.each([
     expect(await service.inspect()).toMatchObject({ kind: "failed" });
     await service.start();
     expect(await service.inspect()).toMatchObject({ kind: "running" });
+    await world.crash();
+    await expect.poll(() => ended, { timeout: 3_000 }).toBe(2);
     await service.close();
   });
 });

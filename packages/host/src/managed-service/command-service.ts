@@ -63,7 +63,7 @@ class CommandService implements ManagedService {
       await this.#endGroup(remembered, 0);
     }
     removePidFile(this.#options.pidFile);
-    this.#watch.watch(await this.#spawn());
+    await this.#spawn();
   }
 
   async stop(graceUs: number): Promise<void> {
@@ -92,7 +92,7 @@ class CommandService implements ManagedService {
     this.#watch.watch(undefined);
   }
 
-  async #spawn(): Promise<ProcessIdentity> {
+  async #spawn(): Promise<void> {
     const { command, pidFile, logFile, environment } = this.#options;
     const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_APPEND | constants.O_NOFOLLOW;
     const log = await open(logFile ?? "/dev/null", flags, 0o640).catch((error: NodeJS.ErrnoException) => {
@@ -119,7 +119,7 @@ class CommandService implements ManagedService {
         this.#ending = signal === null ? `ended with exit code ${exitCode}` : `was killed by ${signal}`;
       });
       child.unref();
-      return await this.#remembered(() => over, file);
+      this.#watch.watch(await this.#remembered(() => over, file), child);
     } finally {
       await log.close();
     }
