@@ -1,4 +1,4 @@
-import { writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
@@ -141,6 +141,28 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     const answer = await nowhere.inspect().catch((error: unknown) => (error as { code: string }).code);
     expect(answer).toBe("HYPERVISOR_DOWN");
     await nowhere.close();
+  });
+
+  it("are asked for the states without a new process each time, and not believed once libvirtd is gone", async () => {
+    const dying = await startLibvirtd();
+    const log = join(tmpdir(), `tools-${process.pid}`);
+    const prefix = ["sh", "-c", 'echo "$*" >> "$0"; exec "$@"', log];
+    const commandPrefix = [...prefix, ...(dying.context.commandPrefix ?? [])];
+    const hypervisor = createRealHypervisor({ ...dying.context, commandPrefix }, { uri: URI });
+    try {
+      await hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: machineNumber(UUID) }));
+      await hypervisor.inspect();
+      await hypervisor.inspect();
+      writeFileSync(log, "");
+      expect(await hypervisor.inspect()).toMatchObject([{ name: "a", state: "running" }]);
+      expect(readFileSync(log, "utf8")).toBe("");
+      process.kill(dying.libvirtdPid, "SIGKILL");
+      await expect(hypervisor.inspect()).rejects.toMatchObject({ code: "HYPERVISOR_DOWN" });
+    } finally {
+      await hypervisor.close();
+      await dying.end();
+      rmSync(log, { force: true });
+    }
   });
 
   it("take no machine for gone when libvirtd dies before it has answered", async () => {

@@ -21,6 +21,7 @@ import {
 import { endIn } from "../src/hypervisor/domain-events.ts";
 import { nameOfRunning } from "../src/hypervisor/domain-xml.ts";
 import { Moves } from "../src/hypervisor/moves.ts";
+import { statesInSession } from "../src/hypervisor/state-query.ts";
 import { meaningOf } from "../src/hypervisor/virsh.ts";
 import { definitionOf, hypervisorSuite, type HypervisorWorld } from "./hypervisor-suite.ts";
 
@@ -208,6 +209,18 @@ describe("what libvirt says", () => {
       "f running",
       "g paused",
     ]);
+  });
+
+  it("in a virsh that stays open counts only when nothing else is said", () => {
+    const states = "Domain: 'a'\n  state.state=1\n  state.reason=1\n";
+    const [asked, end] = ["virsh # domstats --state --list-active\n", "virsh # quorate_end_7\n"];
+    const running = [{ name: "a", process: "running" }];
+    expect(statesInSession(asked + states + end)).toEqual(running);
+    expect(statesInSession(asked + end)).toEqual([]);
+    // One that was built without readline repeats nothing.
+    expect(statesInSession(`virsh # ${states}virsh # `)).toEqual(running);
+    expect(statesInSession(`${asked}error: failed to connect to the hypervisor\n${end}`)).toBeNull();
+    expect(statesInSession(`${asked}error: Reconnected to the hypervisor\n${states}${end}`)).toBeNull();
   });
 
   it("of jobs: who leaves, who arrives, who has arrived", async () => {

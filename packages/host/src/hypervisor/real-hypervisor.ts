@@ -4,13 +4,7 @@ import { dirname, join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { DomainEvents } from "./domain-events.ts";
-import {
-  domainJobsCommand,
-  type DomainJobs,
-  type DomainProcess,
-  parseDomainJobs,
-  parseDomainStates,
-} from "./domain-states.ts";
+import { domainJobsCommand, type DomainJobs, type DomainProcess, parseDomainJobs } from "./domain-states.ts";
 import type {
   HostCapacity,
   Hypervisor,
@@ -26,11 +20,13 @@ import { markOf, STATUS_FOLDER, StatusFolder } from "./live-machines.ts";
 import { hasLooseTap, type HostLink, lostPorts, parsePorts } from "./lost-ports.ts";
 import { machineNumber } from "./machine-number.ts";
 import { Moves } from "./moves.ts";
+import { StateQuery } from "./state-query.ts";
 import { runTool, runToolOrThrow } from "../tools/run-tool.ts";
 import {
   type DomainCommand,
   domainHandle,
   linesOf,
+  SYSTEM_URI,
   virsh,
   type VirshOptions,
   virshOfDomain,
@@ -52,12 +48,11 @@ const START_TIMEOUT_MS = 60_000;
 const DESTROY_TIMEOUT_MS = 40_000;
 const WARM_UP_TIMEOUT_MS = 120_000;
 const MIGRATE_TIMEOUT_MS = 3_600_000;
-const SYSTEM_URI = "qemu:///system";
 const UUID_LENGTH = 36;
 /** Libvirt keeps a folder for each machine's process in it. */
 const PROCESSES_FOLDER = "/var/lib/libvirt/qemu";
 
-/** Libvirt by its own command line, one process for each command (20 to 35 ms) and one for its events. */
+/** Libvirt by its own command line, one process for each command (20 to 35 ms), one for its events, one for the states. */
 export function createRealHypervisor(context: HostContext, options: RealHypervisorOptions): Hypervisor {
   return new RealHypervisor(context, options);
 }
@@ -67,6 +62,7 @@ class RealHypervisor implements Hypervisor {
   readonly #uri: string;
   readonly #timeoutMs: number;
   readonly #events: DomainEvents;
+  readonly #states: StateQuery;
   readonly #moves = new Moves();
   readonly #statusFolder: string;
   #status: StatusFolder | undefined;
@@ -77,6 +73,7 @@ class RealHypervisor implements Hypervisor {
     this.#uri = uri;
     this.#timeoutMs = timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#events = new DomainEvents(context, uri);
+    this.#states = new StateQuery(context, this.#options());
   }
 
   /** Libvirt's folder in /run outlives its daemon, and has the sockets by which systemd starts that. Docker makes an empty one. */
@@ -92,7 +89,7 @@ class RealHypervisor implements Hypervisor {
   }
 
   async inspect(): Promise<SeenMachine[]> {
-    return this.#moves.judge(await this.#processes(), (domains) => this.#jobsOf(domains));
+    return this.#moves.judge(await this.#states.ask(), (domains) => this.#jobsOf(domains));
   }
 
   async live(names: readonly string[]): Promise<LiveMachine[]> {
@@ -195,7 +192,7 @@ class RealHypervisor implements Hypervisor {
     } catch (error) {
       // It ran already.
       const isRunning = (each: DomainProcess) => each.name === name && each.process === "running";
-      if (!(await this.#processes()).some(isRunning)) throw error;
+      if (!(await this.#states.ask()).some(isRunning)) throw error;
     }
     // Libvirt forgets how it came here, or it would pass for untouched once it is paused again.
     if (this.#moves.settle(name))
@@ -277,7 +274,7 @@ class RealHypervisor implements Hypervisor {
   close(): Promise<void> {
     this.#events.close();
     this.#status?.close();
-    return Promise.resolve();
+    return this.#states.close();
   }
 
   /** Waits for the event, not for the clock. */
@@ -305,10 +302,6 @@ class RealHypervisor implements Hypervisor {
       `Libvirt has no running domain ${name}.`,
       "Its state is checked again automatically.",
     );
-  }
-
-  async #processes(): Promise<DomainProcess[]> {
-    return parseDomainStates(await this.#virsh(["domstats", "--state", "--list-active"]));
   }
 
   async #jobsOf(domains: readonly DomainProcess[]): Promise<Map<string, DomainJobs>> {

@@ -61,6 +61,8 @@ const MEANINGS: readonly (readonly [RegExp, QuorateError["code"], string])[] = [
   ],
 ];
 
+export const SYSTEM_URI = "qemu:///system";
+
 export interface VirshOptions {
   readonly uri: string;
   readonly timeoutMs: number;
@@ -83,20 +85,23 @@ export async function virsh(
       ...(outputLimitBytes === undefined ? {} : { outputLimitBytes }),
     });
   } catch (error) {
-    if (error instanceof QuorateError && /did not end within/.test(error.message)) {
-      throw new QuorateError(
-        "HYPERVISOR_DOWN",
-        `Libvirt did not answer "${what}" within ${timeoutMs} ms.`,
-        "libvirtd may hang: try `virsh list` on this host. It is tried again automatically.",
-        { cause: error },
-      );
-    }
+    if (error instanceof QuorateError && /did not end within/.test(error.message))
+      throw unanswered(what, timeoutMs, error);
     throw error;
   }
   // Several commands are judged by the last one, whatever the others met.
   const isWhole = !(command[0]?.includes(";") === true && CONNECTION_LOST.test(result.errorOutput));
   if (result.exitCode === 0 && isWhole) return result.output;
   throw meaningOf(what, result.errorOutput.replace(/^error: /gm, "").trim());
+}
+
+export function unanswered(what: string, timeoutMs: number, cause?: unknown): QuorateError {
+  return new QuorateError(
+    "HYPERVISOR_DOWN",
+    `Libvirt did not answer "${what}" within ${timeoutMs} ms.`,
+    "libvirtd may hang: try `virsh list` on this host. It is tried again automatically.",
+    { cause },
+  );
 }
 
 /** Which domain is meant: one that has a process, or any that libvirt knows. */

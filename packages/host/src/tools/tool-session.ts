@@ -45,7 +45,7 @@ const START_MS = 2_000;
 /**
  * A tool that reads commands line by line, kept open over a pipe so that a command costs no process start.
  *
- * Neither nft nor ip confirms a success, so every line is followed by a word that the tool does not know: its complaint
+ * None of them confirms a success, so every line is followed by a word that the tool does not know: its complaint
  * about that word proves that the line before has been carried out (one process, in order), and costs no kernel call.
  * One line at a time. A tool that doesn't answer in time is killed, so that nothing it still holds is carried out later.
  */
@@ -141,8 +141,8 @@ export class ToolSession {
     // Complaints and listings through one pipe, so that their order is the tool's own.
     const script = 'exec "$0" "$@" 2>&1';
     const [file, rest] = toolCommand(this.#context, ["sh", "-c", script, tool, ...this.#options.arguments]);
-    // No home, so that nft leaves no .nft.history in it.
-    const environment = { ...toolEnvironment(), HOME: "/nonexistent" };
+    // No home that could be made, so that the tool leaves no history of its lines.
+    const environment = { ...toolEnvironment(), HOME: "/dev/null" };
     const child = spawn(file, rest, { stdio: ["pipe", "pipe", "ignore"], env: environment });
     this.#child = child;
     child.stdin.on("error", () => {});

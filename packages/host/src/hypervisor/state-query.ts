@@ -1,0 +1,65 @@
+import type { HostContext } from "../tools/host-context.ts";
+import { ToolSession } from "../tools/tool-session.ts";
+import { type DomainProcess, parseDomainStates } from "./domain-states.ts";
+import { SYSTEM_URI, unanswered, virsh, type VirshOptions } from "./virsh.ts";
+
+const COMMAND = ["domstats", "--state", "--list-active"];
+const LINE = COMMAND.join(" ");
+const PROMPT = /^virsh [#>] /gm;
+const STATE_LINE = /^(Domain: '.*'| +state\.\w+=\d+|quorate_end_\d+|)$/;
+
+/** What a virsh that stays open has said of the domains; null unless it is an answer and nothing else. */
+export function statesInSession(text: string): DomainProcess[] | null {
+  const lines = text.replace(PROMPT, "").split("\n");
+  const isAnswer = lines.every((line) => line === LINE || STATE_LINE.test(line));
+  return isAnswer ? parseDomainStates(lines.join("\n")) : null;
+}
+
+/**
+ * Asks which domains have a process, which every host does every few seconds. To start a virsh costs 40 ms of a core, so one
+ * stays open while libvirt answers. It has no exit code: whatever else it says, the question goes to a virsh of its own.
+ */
+export class StateQuery {
+  readonly #context: HostContext;
+  readonly #options: VirshOptions;
+  readonly #session: ToolSession;
+  #isAnswering = false;
+  #closed = false;
+
+  constructor(context: HostContext, options: VirshOptions) {
+    this.#context = context;
+    this.#options = options;
+    this.#session = new ToolSession(context, {
+      tool: "virsh",
+      arguments: ["--quiet", "-c", options.uri],
+      complaintAt(text, mark) {
+        const at = text.lastIndexOf(`error: unknown command: '${mark}'\n`);
+        return at < 0 ? undefined : at;
+      },
+    });
+  }
+
+  /** Throws as `Hypervisor` says. */
+  async ask(): Promise<DomainProcess[]> {
+    if (this.#isAnswering && !this.#closed) {
+      const { timeoutMs } = this.#options;
+      const answer = await this.#session.execute(LINE, timeoutMs);
+      const states = answer.kind === "answered" ? statesInSession(answer.text) : null;
+      // A question that waited for its turn may have started another after the end.
+      if (states !== null && !this.#closed) return states;
+      this.#isAnswering = false;
+      await this.#session.close();
+      if (answer.kind === "lost" && answer.message.includes("did not answer"))
+        throw unanswered("domstats", timeoutMs);
+    }
+    const states = parseDomainStates(await virsh(this.#context, this.#options, COMMAND));
+    // A session has no home folder, and other connections may need theirs.
+    this.#isAnswering = this.#options.uri === SYSTEM_URI;
+    return states;
+  }
+
+  close(): Promise<void> {
+    this.#closed = true;
+    return this.#session.close();
+  }
+}
