@@ -23,6 +23,7 @@ import { LOCAL_SCHEMAS, type LocalMessage } from "./local-topics.ts";
 import { type Logger, RateLimit } from "./logger.ts";
 import { connectOverLoopback } from "./loopback-transport.ts";
 import type { Metrics } from "./metrics.ts";
+import { RepeatedMessages } from "./repeated-messages.ts";
 import type { BusCredentials } from "./bus-credentials.ts";
 
 export interface BusOptions {
@@ -57,8 +58,8 @@ export interface BusCounters {
 }
 
 interface Entry {
-  subject: string;
-  receive: (message: Msg) => void;
+  readonly subject: string;
+  readonly receivers: Set<(message: Msg) => void>;
   active: Subscription | undefined;
 }
 
@@ -81,7 +82,7 @@ export class Bus {
   readonly nodeId: NodeId;
   readonly #options: BusOptions;
   readonly #localSubjects = new Map<LocalTopic, string>();
-  readonly #entries = new Set<Entry>();
+  readonly #entries = new Map<string, Entry>();
   readonly #listeners = new Set<(connected: boolean) => void>();
   readonly #complaints = new RateLimit(5000);
   readonly #counters: BusCounters = {
@@ -92,6 +93,7 @@ export class Bus {
     stale: 0,
     reconnects: 0,
   };
+  #newestLocal: { received: Msg; message: { stampUs: number } | undefined } | undefined;
   #connection: NatsConnection | undefined;
   #connected = false;
   #closed = false;
@@ -181,7 +183,24 @@ export class Bus {
     });
   }
 
-  /** `subscribe` on this node's local topic. */
+  /** `subscribe` for what is mostly the same as the last time. The handler must not change it. */
+  subscribeRepeated<Message extends object>(
+    subject: string,
+    schema: z.ZodType<Message>,
+    handler: (message: Message) => void,
+  ): BusSubscription {
+    const repeated = new RepeatedMessages<Message>();
+    return this.#add(subject, (received) => {
+      const message = repeated.take(
+        received.subject,
+        received.data,
+        () => this.#read(received, schema)?.data,
+      );
+      if (message !== undefined) handler(message);
+    });
+  }
+
+  /** `subscribe` on this node's local topic. Several handlers are given the same message, and must not change it. */
   subscribeLocal<Topic extends LocalTopic>(
     topic: Topic,
     handler: (message: LocalMessage<Topic>) => void,
@@ -189,7 +208,9 @@ export class Bus {
   ): BusSubscription {
     const schema: z.ZodType<{ stampUs: number }> = LOCAL_SCHEMAS[topic];
     return this.#add(this.#localSubjectOf(topic), (received) => {
-      const message = this.#read(received, compiled(schema))?.data;
+      if (received !== this.#newestLocal?.received)
+        this.#newestLocal = { received, message: this.#read(received, compiled(schema))?.data };
+      const { message } = this.#newestLocal;
       if (message === undefined) return;
       if (options.maxAgeUs !== undefined && monotonicUs() - message.stampUs > options.maxAgeUs) {
         this.#counters.stale += 1;
@@ -320,13 +341,16 @@ export class Bus {
     return true;
   }
 
+  /** The server sends a message once, however many in this process want it. */
   #add(subject: string, receive: (message: Msg) => void): BusSubscription {
-    const entry: Entry = { subject, receive, active: undefined };
-    this.#entries.add(entry);
-    if (this.#connection !== undefined) this.#activate(entry, this.#connection);
+    const entry = this.#entries.get(subject) ?? { subject, receivers: new Set(), active: undefined };
+    if (entry.receivers.size === 0 && this.#connection !== undefined) this.#activate(entry, this.#connection);
+    this.#entries.set(subject, entry);
+    entry.receivers.add(receive);
     return {
       unsubscribe: () => {
-        this.#entries.delete(entry);
+        if (!entry.receivers.delete(receive) || entry.receivers.size > 0) return;
+        this.#entries.delete(subject);
         entry.active?.unsubscribe();
       },
     };
@@ -339,8 +363,9 @@ export class Bus {
           this.#refuse(`subscription ${entry.subject} was refused: ${error.message}`, undefined);
           return;
         }
+        this.#counters.received += 1;
         try {
-          entry.receive(message);
+          for (const receive of entry.receivers) receive(message);
         } catch (thrown) {
           // Thrown here it would only break the client's reader.
           crash(thrown);
@@ -350,7 +375,6 @@ export class Bus {
   }
 
   #read<Schema extends z.ZodType>(message: Msg, schema: Schema): { data: z.output<Schema> } | undefined {
-    this.#counters.received += 1;
     const value = message.data.length > MESSAGE_LIMIT_BYTES ? undefined : parseJson(message.data);
     const parsed = schema.safeParse(value);
     if (parsed.success) return { data: parsed.data };
@@ -397,7 +421,7 @@ export class Bus {
         return;
       }
       this.#connection = connection;
-      for (const entry of this.#entries) this.#activate(entry, connection);
+      for (const entry of this.#entries.values()) this.#activate(entry, connection);
       this.#setConnected(true);
       const watch = this.#watchSilence(connection);
       for await (const status of connection.status()) {

@@ -62,6 +62,22 @@ describe("bus", () => {
     expect(receiver.counters.stale).toBe(1);
   });
 
+  it("gives a message to all its handlers, read once, and to none that has left", async () => {
+    const [sender, receiver] = [await connected(), await connected()];
+    const got: PeersMessage[][] = [[], []];
+    const [first] = got.map((list) => receiver.subscribeLocal("peers", (message) => list.push(message)));
+    await receiverReady(receiver);
+    sender.publishLocal("peers", peersMessage(1));
+    await until("the first", () => got[1]?.length === 1);
+    expect(got[0]?.[0]).toBe(got[1]?.[0]);
+    first?.unsubscribe();
+    first?.unsubscribe();
+    sender.publishLocal("peers", peersMessage(2));
+    await until("the second", () => got[1]?.length === 2);
+    expect(got[0]).toHaveLength(1);
+    expect(receiver.counters.received).toBe(2);
+  });
+
   it("refuses to send a message without the form, and counts it", async () => {
     const bus = await connected();
     const message = { ...peersMessage(1), incarnation: 1.5 };

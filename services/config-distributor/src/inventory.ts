@@ -21,13 +21,18 @@ export class Inventory {
   #store: InventoryStore | null = null;
   #subscription: BusSubscription | null = null;
   readonly #asking = new Set<string>();
+  /** Lists of records whose definitions are all here. A repeated report brings the same list. */
+  #complete = new WeakSet<VmReport["records"]>();
   readonly #sweeper: NodeJS.Timeout;
 
   constructor(bus: Bus, stateDir: string, logger: Logger) {
     this.#bus = bus;
     this.#stateDir = stateDir;
     this.#logger = logger;
-    this.#sweeper = setInterval(() => this.#store?.sweep(), SWEEP_MS);
+    this.#sweeper = setInterval(() => {
+      this.#store?.sweep();
+      this.#complete = new WeakSet();
+    }, SWEEP_MS);
     bus.serve("config-distributor", "inventory", () => ({ records: this.#open().records() }));
     bus.serve("config-distributor", "machine-definition", ({ digest }) => {
       const xml = this.#open().definition(digest);
@@ -50,7 +55,7 @@ export class Inventory {
     if (setAside !== null)
       this.#logger.error({ setAside }, "the replica of the inventories was damaged; a new one is begun");
     this.#store = store;
-    this.#subscription = this.#bus.subscribe(
+    this.#subscription = this.#bus.subscribeRepeated(
       machineSubject(clusterName, "*", "report"),
       VmReportSchema,
       (report) => this.#take(report),
@@ -88,9 +93,10 @@ export class Inventory {
       this.#logger.error({ error: String(error), node: report.node }, "an inventory could not be copied");
       return;
     }
-    for (const { definition } of report.records) {
-      if (!store.hasDefinition(definition)) void this.#fetch(definition, report.node);
-    }
+    if (this.#complete.has(report.records)) return;
+    const missing = report.records.filter(({ definition }) => !store.hasDefinition(definition));
+    for (const { definition } of missing) void this.#fetch(definition, report.node);
+    if (missing.length === 0) this.#complete.add(report.records);
   }
 
   async #fetch(digest: string, node: NodeId): Promise<void> {

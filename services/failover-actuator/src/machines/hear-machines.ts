@@ -24,10 +24,10 @@ export function hearMachines(
       machines.onSeen(heard.map((each) => each.node));
       machines.onHeard(heard);
     }),
-    bus.subscribe(machineSubject(clusterName, "*", "report"), VmReportSchema, (report) =>
+    bus.subscribeRepeated(machineSubject(clusterName, "*", "report"), VmReportSchema, (report) =>
       machines.toMaster({ kind: "report", report }),
     ),
-    bus.subscribe(machineSubject(clusterName, node, "statement"), VmStatementSchema, (statement) => {
+    bus.subscribeRepeated(machineSubject(clusterName, node, "statement"), VmStatementSchema, (statement) => {
       upkeep.fetchFor(statement);
       machines.toHost({ kind: "statement", statement });
       upkeep.review();

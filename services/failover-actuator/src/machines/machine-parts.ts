@@ -4,6 +4,7 @@ import {
   type NodeId,
   QuorateError,
   type Reason,
+  compiled,
   VmReportSchema,
   VmStatementSchema,
 } from "@quorate/contracts";
@@ -117,11 +118,15 @@ export function assembleParts(
     suspendedUs: () => options.kernelPauseUs?.() ?? boottime.check(),
     carryOut: (step) => carryOutVmStep(step, doors),
     publishReport: (report) => {
-      const said = lost ? { ...report, recordsLost: true } : report;
-      bus.publish(machineSubject(clusterName, nodeId, "report"), VmReportSchema, said);
+      const said = lost ? { recordsLost: true, ...report } : report;
+      bus.publish(machineSubject(clusterName, nodeId, "report"), compiled(VmReportSchema), said);
     },
     publishStatement: (statement) =>
-      void bus.publish(machineSubject(clusterName, statement.to, "statement"), VmStatementSchema, statement),
+      void bus.publish(
+        machineSubject(clusterName, statement.to, "statement"),
+        compiled(VmStatementSchema),
+        statement,
+      ),
     loadReplica: () => replicas.records(),
     switchOff: (device, isWanted) => devices.switchOff(device, isWanted),
     logReason: tell,

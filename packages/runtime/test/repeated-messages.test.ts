@@ -1,0 +1,51 @@
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import { RepeatedMessages } from "../src/repeated-messages.ts";
+
+function reader() {
+  const repeated = new RepeatedMessages<object>();
+  const read: string[] = [];
+  const take = (subject: string, text: string) =>
+    repeated.take(subject, Buffer.from(`--${text}--`).subarray(2, -2), () => {
+      read.push(text);
+      return parsed(text);
+    });
+  return { take, read };
+}
+
+function parsed(text: string): object | undefined {
+  try {
+    return JSON.parse(text) as object;
+  } catch {
+    return undefined;
+  }
+}
+
+it("reads once what differs only in its sequence, for each subject", () => {
+  const { take, read } = reader();
+  const said = (node: number, sequence: number) => JSON.stringify({ node, records: ["a"], sequence });
+  for (const sequence of [9, 10, 11])
+    for (const node of [2, 4])
+      expect(take(`report.${node}`, said(node, sequence))).toEqual({ node, records: ["a"], sequence });
+  expect(take("statement", '{"number":1}')).toBe(take("statement", '{"number":1}'));
+  expect(read).toEqual([said(2, 9), said(4, 9), '{"number":1}']);
+});
+
+it("answers as if it had read everything", () => {
+  const heads = fc.constantFrom('{"a":1', '{"a":2', '{"a":1}', '{"a":{"b":1', '{"a":"\\', '{"sequence":5');
+  const ends = fc.constantFrom(
+    "",
+    "}",
+    ',"sequence":1}',
+    ',"sequence":20}',
+    ',"sequence":01}',
+    ',"sequence":1}}',
+  );
+  fc.assert(
+    fc.property(fc.array(fc.tuple(heads, ends), { minLength: 30, maxLength: 60 }), (parts) => {
+      const { take } = reader();
+      for (const text of parts.map((each) => each.join(""))) expect(take("one", text)).toEqual(parsed(text));
+    }),
+    { seed: 1, numRuns: 300 },
+  );
+});
