@@ -1,9 +1,8 @@
-import { type Mutation, seedsOf } from "./mutation.ts";
+import { guards, seedsOf } from "./mutation.ts";
 
 /** A host whose disk refuses writes: what it may go on with, and what not. */
-export const DISKS: readonly Mutation[] = [
-  {
-    name: "no-vote-without-a-disk",
+export const DISKS = guards({
+  "no-vote-without-a-disk": {
     rule: "Who can write nothing down votes for nobody.",
     edits: [
       {
@@ -17,11 +16,9 @@ export const DISKS: readonly Mutation[] = [
         replace: "!ballot.amnesic &&",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("disk-refuses-in-trouble", 20)],
   },
-  {
-    name: "no-view-without-a-disk",
+  "no-view-without-a-disk": {
     rule: "Who can write nothing down adopts no view.",
     edits: [
       {
@@ -30,11 +27,9 @@ export const DISKS: readonly Mutation[] = [
         replace: "",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("disk-refuses", 10)],
   },
-  {
-    name: "refused-is-taken-back",
+  "refused-is-taken-back": {
     rule: "What the disk refused is taken back before anything is said.",
     edits: [
       {
@@ -43,11 +38,9 @@ export const DISKS: readonly Mutation[] = [
         replace: "    ...state.durable,\n    overTerm",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("disk-refuses-in-trouble", 40)],
   },
-  {
-    name: "role-leaves-a-refusing-disk-if-one-can-be-elected",
+  "role-leaves-a-refusing-disk-if-one-can-be-elected": {
     rule: "A master whose disk refuses writes hands over only where those who can write are a quorum.",
     edits: [
       {
@@ -59,8 +52,7 @@ export const DISKS: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("disks-refuse", 10)],
   },
-  {
-    name: "shared-trouble-shows-first",
+  "shared-trouble-shows-first": {
     rule: "A master waits with that until it is known whose disks refuse too.",
     edits: [
       {
@@ -72,8 +64,7 @@ export const DISKS: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("disks-refuse", 20)],
   },
-  {
-    name: "no-lift-without-a-disk",
+  "no-lift-without-a-disk": {
     rule: "A master that can write nothing down lifts its term over nobody's.",
     edits: [
       {
@@ -82,11 +73,9 @@ export const DISKS: readonly Mutation[] = [
         replace: "state.closing !== null) return null;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("disk-refuses-a-higher-term", 30)],
   },
-  {
-    name: "no-win-without-a-disk",
+  "no-win-without-a-disk": {
     rule: "A candidate whose disk has begun to refuse does not win.",
     edits: [
       {
@@ -100,8 +89,7 @@ export const DISKS: readonly Mutation[] = [
     settled:
       "Its vote and its voters' are on disks, so its term is its own. What it lacks is a view of that term, without which it could take nobody in or out until the next election.",
   },
-  {
-    name: "no-document-without-a-disk",
+  "no-document-without-a-disk": {
     rule: "Who can write nothing down counts no new configuration as stored.",
     edits: [
       {
@@ -110,7 +98,6 @@ export const DISKS: readonly Mutation[] = [
         replace: "compareConfigRefs(stored.ref, durable.stored) <= 0",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("disk-refuses-in-trouble", 60)],
   },
-];
+});

@@ -1,4 +1,4 @@
-import { type Edit, type Mutation, seedsOf } from "./mutation.ts";
+import { type Edit, guards, seedsOf } from "./mutation.ts";
 
 const GRANT = "packages/core-failover/src/grant.ts";
 const PLAN_GATE = "packages/core-failover/src/plan-gate.ts";
@@ -22,30 +22,25 @@ const KEPT_AS_LONG: Edit = {
 };
 
 /** What stands between a decision and the network: grants, the kernel's gate, the order of steps, the marker. */
-export const GATES: readonly Mutation[] = [
-  {
-    name: "permit-on-renewals",
+export const GATES = guards({
+  "permit-on-renewals": {
     rule: "A command delayed by a freeze must not be able to open a gate †: permit and opening in one transaction.",
     edits: [
       { file: LEASE_GATE, find: "timeoutMs: Math.floor(permitUs / 1_000)", replace: "timeoutMs: 3_600_000" },
       { file: LEASE_GATE, find: "timeoutMs: Math.floor(keptUs / 1_000)", replace: "timeoutMs: 3_600_000" },
       KEPT_AS_LONG,
     ],
-    breaks: "safety",
     attempts: [seedsOf("frozen-command", 15)],
   },
-  {
-    name: "kept-permit-runs-out",
+  "kept-permit-runs-out": {
     rule: "A permit kept for the next renewal lives little longer than until then: its end bounds the lateness †.",
     edits: [
       { file: LEASE_GATE, find: "timeoutMs: Math.floor(keptUs / 1_000)", replace: "timeoutMs: 3_600_000" },
       KEPT_AS_LONG,
     ],
-    breaks: "safety",
     attempts: [seedsOf("frozen-command", 15)],
   },
-  {
-    name: "permit-deducted",
+  "permit-deducted": {
     rule: "Lateness is bounded by the permit's end, already subtracted: r = lease end - end of the permit - two kernel ticks.",
     edits: [
       {
@@ -54,11 +49,9 @@ export const GATES: readonly Mutation[] = [
         replace: "Math.floor((request.leaseEndUs - this.#context.nowUs()) / 1_000)",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("frozen-command", 20)],
   },
-  {
-    name: "clock-read-after-the-permit",
+  "clock-read-after-the-permit": {
     rule: "The clock is read after the acknowledgement of the permit, never before.",
     edits: [
       {
@@ -73,11 +66,9 @@ export const GATES: readonly Mutation[] = [
         replace: "endUs: nowUs + permitUs",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("frozen-command", 60)],
   },
-  {
-    name: "shut-overtakes-an-opening",
+  "shut-overtakes-an-opening": {
     rule: "A close refuses older generations: an opening under way when the gate is shut is void.",
     edits: [
       {
@@ -96,13 +87,11 @@ export const GATES: readonly Mutation[] = [
         replace: '    this.leaseUntilUs = Number.NEGATIVE_INFINITY;\n    return { kind: "done" };',
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("hand-over-unheard", 30), seedsOf("hand-over-in-trouble", 30)],
     settled:
       "A shut takes the permit away that a commit under way needs, the planner orders no opening while a shut is under way, and lateness is bounded by the permit (`permit-on-renewals`). With the permit left in the kernel too, 60 seeds broke nothing.",
   },
-  {
-    name: "close-is-sticky",
+  "close-is-sticky": {
     rule: "A close is sticky, over a restart too, and refuses older generations.",
     edits: [
       {
@@ -123,12 +112,10 @@ export const GATES: readonly Mutation[] = [
       },
       IN_ORDER,
     ],
-    breaks: "safety",
     attempts: [seedsOf("hand-over-in-trouble", 1500)],
     note: "A second belt: on the local bus nothing older comes after a close, as one process's messages come in order. Removed together with that order; the order alone is not missed in these seeds.",
   },
-  {
-    name: "stale-stamps-dropped",
+  "stale-stamps-dropped": {
     rule: "On the local bus every such message carries a stamp, and one older than T/5 is dropped.",
     edits: [
       {
@@ -137,13 +124,11 @@ export const GATES: readonly Mutation[] = [
         replace: "if (grant.stampUs <= state.voidUntilUs) {",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("slow-orders-near-cut", 100)],
     settled:
       "A second belt since returns are dated by what was really heard. A grant carries the end of its lease by the host's own clock, and an older one never takes the place of a newer: late, it opens nothing that is not still granted. 1,500 seeds broke nothing; before that change the tenth did.",
   },
-  {
-    name: "lease-ends-at-the-actuator",
+  "lease-ends-at-the-actuator": {
     rule: "The gate is opened only with a lease that runs.",
     edits: [
       { file: GRANT, find: "if (leaseEndUs <= nowUs) {", replace: "if (leaseEndUs < 0) {" },
@@ -165,11 +150,9 @@ export const GATES: readonly Mutation[] = [
           "const timeoutMs = Math.max(500, Math.floor((request.leaseEndUs - permit.endUs - 2 * this.#tickUs) / 1_000));",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("clean-cut", 10), seedsOf("slow-orders-near-cut", 30)],
   },
-  {
-    name: "gate-before-address",
+  "gate-before-address": {
     rule: "Gates close first: the address is not taken away behind an open gate.",
     edits: [
       {
@@ -178,11 +161,9 @@ export const GATES: readonly Mutation[] = [
         replace: "remove(turn, facts);",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("hand-over-in-trouble", 10)],
   },
-  {
-    name: "shut-confirmed-by-reading-back",
+  "shut-confirmed-by-reading-back": {
     rule: "The actuator shuts the gates and confirms by reading the kernel back.",
     edits: [
       {
@@ -191,11 +172,9 @@ export const GATES: readonly Mutation[] = [
         replace: "void closedPersisted;\n  void gate;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("hand-over-in-trouble", 15)],
   },
-  {
-    name: "clean-means-shut-and-gone",
+  "clean-means-shut-and-gone": {
     rule: "A node reports clean only with its gates shut and its addresses gone, both seen.",
     edits: [
       {
@@ -204,13 +183,11 @@ export const GATES: readonly Mutation[] = [
         replace: 'return gone || gateNow(state, nowUs) !== "shut" ? state.grant.term : state.grant.term;',
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("out-and-back", 15)],
     settled:
       "The evaluator asks for a shut gate itself before it calls itself clean, and the address's gate follows the master lease whoever is in the view. For machines the same rule is missed: `clean-before-the-return`.",
   },
-  {
-    name: "lapse-shuts",
+  "lapse-shuts": {
     rule: "If the lease has passed, shut at once.",
     edits: [
       {
@@ -224,8 +201,7 @@ export const GATES: readonly Mutation[] = [
     settled:
       "The kernel shuts by itself at the end of the lease, and every opening was made for less than that. Shutting at once is for a grant taken back early; the hand-over guards (shut-before-release) try that one.",
   },
-  {
-    name: "address-not-open-without-tables",
+  "address-not-open-without-tables": {
     rule: "If the table disappears, the node closes down as without a lease until it is back.",
     edits: [
       {
@@ -239,13 +215,11 @@ export const GATES: readonly Mutation[] = [
         replace: "if (!isLockSettled(turn, verdict)) return;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("mixed", 15)],
     settled:
       "Without tables nothing holds an address back, so what the rule shortens is a known hole (protocol.md, 5): the simulator counts it and does not call it a violation. The lab tries it: `npm run chaos -- --only ruleset-flushed`.",
   },
-  {
-    name: "foreign-holder-keeps-the-address-away",
+  "foreign-holder-keeps-the-address-away": {
     rule: "A foreign answer to our probe means that the address isn't taken.",
     edits: [
       {
@@ -254,11 +228,9 @@ export const GATES: readonly Mutation[] = [
         replace: '  if (outcome.foreignMac === null || outcome.foreignMac !== "") {\n    if (isOfClaim',
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("foreign-answers", 5)],
   },
-  {
-    name: "marker-check",
+  "marker-check": {
     rule: "A marker of an older term counts as missing: a move, not a plain restart.",
     edits: [
       {
@@ -270,4 +242,4 @@ export const GATES: readonly Mutation[] = [
     breaks: "any",
     attempts: [seedsOf("higher-term", 10)],
   },
-];
+});

@@ -1,11 +1,10 @@
-import { type Mutation, seedsOf } from "./mutation.ts";
+import { guards, seedsOf } from "./mutation.ts";
 
 const JUDGE = "packages/core-membership/src/judge.ts";
 
 /** Membership: what is let in, and whom it accuses. */
-export const HEARTBEATS: readonly Mutation[] = [
-  {
-    name: "sockets-read-before-the-clock",
+export const HEARTBEATS = guards({
+  "sockets-read-before-the-clock": {
     rule: "A tick comes when everything that had arrived before it has been read: a thawed process takes nobody for silent.",
     edits: [
       {
@@ -19,8 +18,7 @@ export const HEARTBEATS: readonly Mutation[] = [
     settled:
       "A thawed master that takes unread peers for silent removes them and takes them back: time, and no invariant. The loop's own test misses it.",
   },
-  {
-    name: "joined-means-both-ways",
+  "joined-means-both-ways": {
     rule: "A peer is joined when heard in both directions.",
     edits: [
       {
@@ -34,8 +32,7 @@ export const HEARTBEATS: readonly Mutation[] = [
     settled:
       "Standing, voting and coming back ask for ballots that answer, which one direction does not give: a node that counts too many as joined asks in vain. Availability while a way is one-way.",
   },
-  {
-    name: "lifeguard",
+  lifeguard: {
     rule: "When its own loop was late a node blames itself first and stretches its patience.",
     edits: [
       {
@@ -48,8 +45,7 @@ export const HEARTBEATS: readonly Mutation[] = [
     attempts: [seedsOf("freeze-near-cut", 10)],
     settled: "Fewer false alarms, not fewer dangers: what it saves is measured by `npm run sim:adaptive`.",
   },
-  {
-    name: "goodbye-only-when-leaving",
+  "goodbye-only-when-leaving": {
     rule: "A goodbye is said only when the node really goes, not when membership alone restarts.",
     edits: [
       {
@@ -63,4 +59,4 @@ export const HEARTBEATS: readonly Mutation[] = [
     settled:
       "Said in haste it costs a removal and a return. The simulator's supervisors say it only when a node really leaves, so nothing tries it there; the lab kills each process alone.",
   },
-];
+});

@@ -1,4 +1,4 @@
-import { type Mutation, seedsOf } from "./mutation.ts";
+import { guards, seedsOf } from "./mutation.ts";
 
 const SURVEY = "packages/core-failover/src/vm/survey.ts";
 const WORDS = "packages/core-failover/src/vm/words.ts";
@@ -41,9 +41,8 @@ const STRAYS_COME_BACK = {
 };
 
 /** Virtual machines: where one may start, what its gates let pass, and whose orders count. */
-export const MACHINES: readonly Mutation[] = [
-  {
-    name: "every-other-node-answered-or-fenced",
+export const MACHINES = guards({
+  "every-other-node-answered-or-fenced": {
     rule: "A VM is started only when every other node has answered under this term that it has no copy, or is fenced † (INV-4).",
     edits: [
       {
@@ -52,11 +51,9 @@ export const MACHINES: readonly Mutation[] = [
         replace: "(node) => node < 0 && !holdsNone(turn, node, vm) && !isFencedFor(turn, node, record));",
       },
     ],
-    breaks: "safety",
     attempts: RUNS,
   },
-  {
-    name: "silence-is-no-refusal",
+  "silence-is-no-refusal": {
     rule: "A VM is given to another node only after the owner refused, confirmed the stop, or is fenced; a timeout is none of these †.",
     edits: [
       {
@@ -71,11 +68,9 @@ export const MACHINES: readonly Mutation[] = [
           "  if (report === null) return true;\n  if (copyAt(turn, node, vm) !== null) return false;\n  const given",
       },
     ],
-    breaks: "safety",
     attempts: RUNS,
   },
-  {
-    name: "statements-on-their-way-count",
+  "statements-on-their-way-count": {
     rule: "A statement on its way counts as carried out, until the host has taken its withdrawal (INV-4).",
     edits: [
       {
@@ -84,12 +79,10 @@ export const MACHINES: readonly Mutation[] = [
         replace: "if (given === undefined || report !== null) return true;",
       },
     ],
-    breaks: "safety",
     attempts: OWN_WORLD,
     note: "Caught only in the world of core-failover's own random test: three hosts, a model of the quorum, and faults that the simulator's machines do not meet as often.",
   },
-  {
-    name: "answers-under-this-term",
+  "answers-under-this-term": {
     rule: "Only what a host answered under this term counts (INV-4).",
     edits: [
       {
@@ -99,11 +92,9 @@ export const MACHINES: readonly Mutation[] = [
           "return adopted !== undefined && (adopted.term !== term || adopted.number !== startNumber - 1);",
       },
     ],
-    breaks: "safety",
     attempts: [...RUNS, seedsOf("machines-restart-near-cut", 100), ...OWN_WORLD],
   },
-  {
-    name: "order-is-not-older",
+  "order-is-not-older": {
     rule: "Orders carry (term, view number, placement number); older than what the node has adopted: refused.",
     edits: [
       {
@@ -127,11 +118,9 @@ export const MACHINES: readonly Mutation[] = [
         replace: "",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("machines-late-orders", 30)],
   },
-  {
-    name: "order-for-this-life",
+  "order-for-this-life": {
     rule: "A statement for an earlier life of the process is refused.",
     edits: [
       {
@@ -140,13 +129,11 @@ export const MACHINES: readonly Mutation[] = [
         replace: "",
       },
     ],
-    breaks: "safety",
     attempts: RUNS,
     settled:
       "What was told to a host counts as given until the host has adopted a later number, in whichever life (`statements-on-their-way-count`), and statements of one master reach one host in order. Kept as a second belt: it makes an order's effect on a restarted process easy to reason about.",
   },
-  {
-    name: "per-vm-gate-lease",
+  "per-vm-gate-lease": {
     rule: "VM gates are per VM and open on lease and placement under this term: the lease.",
     edits: [
       {
@@ -158,8 +145,7 @@ export const MACHINES: readonly Mutation[] = [
     breaks: "any",
     attempts: RUNS,
   },
-  {
-    name: "per-vm-gate-placement",
+  "per-vm-gate-placement": {
     rule: "VM gates are per VM and open on lease and placement under this term: the placement.",
     edits: [
       {
@@ -169,11 +155,9 @@ export const MACHINES: readonly Mutation[] = [
           '  const { order } = held;\n  if (copy !== null) return { vm, network: true, storage: true };\n  if (order.kind === "destroy"',
       },
     ],
-    breaks: "safety",
     attempts: RUNS,
   },
-  {
-    name: "nothing-without-a-word",
+  "nothing-without-a-word": {
     rule: "A returning node runs, resumes or ungates nothing until it has learnt the current term and placements (INV-7).",
     edits: [
       {
@@ -187,12 +171,10 @@ export const MACHINES: readonly Mutation[] = [
         replace: "",
       },
     ],
-    breaks: "safety",
     attempts: RUNS,
     note: "Two belts, removed together: the copy and its gate each wait for the word.",
   },
-  {
-    name: "a-target-only-looks",
+  "a-target-only-looks": {
     rule: "The target of a live move reaches its storage, never the network, before it owns the machine (ADR 17).",
     edits: [
       {
@@ -201,11 +183,9 @@ export const MACHINES: readonly Mutation[] = [
         replace: "  if (mayLook(state, facts, order)) return { vm, network: true, storage: true };",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("machines-mixed", 40)],
   },
-  {
-    name: "reset-of-storage-sockets",
+  "reset-of-storage-sockets": {
     rule: "A shut storage gate resets TCP: bytes queued before the lease ended must never arrive later.",
     edits: [
       {
@@ -214,11 +194,9 @@ export const MACHINES: readonly Mutation[] = [
         replace: '  facts.storage = "clean";',
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("machines-away-and-back", 20)],
   },
-  {
-    name: "storage-settle",
+  "storage-settle": {
     rule: "A start waits storage_settle after the fence: what is already in the network or the array.",
     edits: [
       {
@@ -232,11 +210,9 @@ export const MACHINES: readonly Mutation[] = [
         replace: "if (facts.movedTo !== null || turn.nowUs >= 0) return true;",
       },
     ],
-    breaks: "safety",
     attempts: RUNS,
   },
-  {
-    name: "paused-may-have-run",
+  "paused-may-have-run": {
     rule: "Connections that were reset while a VM was paused are reset again when it has ended: anybody can have resumed it meanwhile.",
     edits: [
       {
@@ -245,11 +221,9 @@ export const MACHINES: readonly Mutation[] = [
         replace: "",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("machines-paused", 40)],
   },
-  {
-    name: "one-start-per-placement",
+  "one-start-per-placement": {
     rule: "A placement is one start: what was released under it is not started again.",
     edits: [
       {
@@ -263,13 +237,11 @@ export const MACHINES: readonly Mutation[] = [
         replace: "if (record === null || saved === null) return false;",
       },
     ],
-    breaks: "safety",
     attempts: RUNS,
     settled:
       "The record, the gate and what this life remembers of its one start each forbid it; and a start of a released placement would have to come between the owner's word and the master's next statement, a few milliseconds, on a host that the master hears and that does not hear it. Belts, kept: they are what `holdsNone` relies on when it takes the record's word.",
   },
-  {
-    name: "clean-before-the-return",
+  "clean-before-the-return": {
     rule: "It comes back only after it has destroyed every copy that the present placement does not give it †.",
     edits: [
       {
@@ -284,18 +256,14 @@ export const MACHINES: readonly Mutation[] = [
       },
       STRAYS_COME_BACK,
     ],
-    breaks: "safety",
     attempts: [seedsOf("machines-away-and-back", 200), seedsOf("machines-mixed", 100)],
   },
-  {
-    name: "no-return-with-anothers-copy",
+  "no-return-with-anothers-copy": {
     rule: "The present placement counts, not the one that it was clean under †.",
     edits: [STRAYS_COME_BACK],
-    breaks: "safety",
     attempts: [seedsOf("machines-restart-near-cut", 600), seedsOf("machines-mixed", 1500)],
   },
-  {
-    name: "owner-in-this-view",
+  "owner-in-this-view": {
     rule: "Only the word of a member of this very view says that its copy was never given away.",
     edits: [
       {
@@ -304,12 +272,10 @@ export const MACHINES: readonly Mutation[] = [
         replace: "if (best !== undefined && newer) {",
       },
     ],
-    breaks: "safety",
     attempts: OWN_WORLD,
     note: "Caught only in the world of core-failover's own random test: three hosts, a model of the quorum, and faults that the simulator's machines do not meet as often.",
   },
-  {
-    name: "migration-after-the-source-is-over",
+  "migration-after-the-source-is-over": {
     rule: "Ownership passes by a placement after A's gate is confirmed shut, then B's opens.",
     edits: [
       {
@@ -329,11 +295,9 @@ export const MACHINES: readonly Mutation[] = [
         replace: "const free = record !== null && isFreeBut(turn, vm, record, [moving.to, owner]);",
       },
     ],
-    breaks: "safety",
     attempts: [...RUNS, seedsOf("machines-mixed", 400), ...OWN_WORLD],
   },
-  {
-    name: "proof-ends-with-the-return",
+  "proof-ends-with-the-return": {
     rule: "A proof that a host is off ends with its return, and with any sign of life (ADR 18).",
     edits: [
       {
@@ -342,12 +306,10 @@ export const MACHINES: readonly Mutation[] = [
         replace: "    if (why === null || node > 0) continue;",
       },
     ],
-    breaks: "safety",
     attempts: OWN_WORLD_WITH_PROOFS,
     note: "That a proof ends with the mastership has no edit here: the reign that holds it is dropped whole, and the unit tests see to it.",
   },
-  {
-    name: "what-was-started-counts",
+  "what-was-started-counts": {
     rule: "A machine is fenced by a lease alone when the gates hold what was started, not only what would be started next.",
     edits: [
       {
@@ -356,11 +318,9 @@ export const MACHINES: readonly Mutation[] = [
         replace: "return gated && started !== undefined ? true : gated;",
       },
     ],
-    breaks: "safety",
     attempts: OWN_WORLD_WITH_PROOFS,
   },
-  {
-    name: "a-lease-alone-fences-no-ungated-machine",
+  "a-lease-alone-fences-no-ungated-machine": {
     rule: "What passes by the gates is not fenced by a lapsed lease: a proof that the host is off is needed (ADR 18).",
     edits: [
       {
@@ -369,11 +329,9 @@ export const MACHINES: readonly Mutation[] = [
         replace: "  return true;",
       },
     ],
-    breaks: "safety",
     attempts: OWN_WORLD_WITH_PROOFS,
   },
-  {
-    name: "watchdog-fed-under-the-lease-alone",
+  "watchdog-fed-under-the-lease-alone": {
     rule: "A host with a machine that no gate holds feeds its watchdog while its lease runs, and not after that (ADR 21).",
     edits: [
       {
@@ -382,18 +340,14 @@ export const MACHINES: readonly Mutation[] = [
         replace: "isIdle || nowUs > 0;",
       },
     ],
-    breaks: "safety",
     attempts: OWN_WORLD_WITH_WATCHDOGS,
   },
-  {
-    name: "a-reset-is-waited-for-as-late-as-it-may-come",
+  "a-reset-is-waited-for-as-late-as-it-may-come": {
     rule: "What fed a watchdog last may have done so when it was all but over, and the end of its process once more: T + 3 x its timeout (ADR 21).",
     edits: [{ file: SURVEY, find: "tokenUs + 3 * (newest", replace: "tokenUs + 2 * (newest" }],
-    breaks: "safety",
     attempts: OWN_WORLD_WITH_WATCHDOGS,
   },
-  {
-    name: "a-lost-watchdog-is-told-and-ends-its-machines",
+  "a-lost-watchdog-is-told-and-ends-its-machines": {
     rule: "A machine that was promised a watchdog is ended while the lease runs when that cannot be had any more, and until then its host says that nobody may count on it (ADR 21).",
     edits: [
       {
@@ -404,11 +358,9 @@ export const MACHINES: readonly Mutation[] = [
       },
       { file: SURVEY, find: "if (copy?.unguarded === true) return null;", replace: "" },
     ],
-    breaks: "safety",
     attempts: OWN_WORLD_WITH_WATCHDOGS,
   },
-  {
-    name: "what-runs-decides",
+  "what-runs-decides": {
     rule: "A machine whose guest writes to a snapshot's file of its host is started from that file and on that host, or not at all.",
     edits: [
       {
@@ -417,7 +369,6 @@ export const MACHINES: readonly Mutation[] = [
         replace: "facts.record = { ...record,",
       },
     ],
-    breaks: "safety",
     attempts: OWN_WORLD_WITH_SNAPSHOTS,
   },
-];
+});

@@ -40,6 +40,13 @@ export type Mutation = {
   readonly note?: string;
 };
 
+/** Guards by their names. Without one it is safety that breaks, unless it says otherwise. */
+export function guards(
+  byName: Record<string, Omit<Mutation, "name" | "breaks"> & Partial<Pick<Mutation, "breaks">>>,
+): readonly Mutation[] {
+  return Object.entries(byName).map(([name, guard]) => ({ name, breaks: "safety", ...guard }));
+}
+
 /** The source with the edit made. Throws when the text to be replaced is not there exactly once. */
 export function applyEdit(source: string, edit: Edit): string {
   const parts = source.split(edit.find);

@@ -1,4 +1,4 @@
-import { type Mutation, seedsOf } from "./mutation.ts";
+import { guards, seedsOf } from "./mutation.ts";
 
 const PROMISE = "packages/core-quorum/src/promise.ts";
 const ELECTION = "packages/core-quorum/src/election.ts";
@@ -11,9 +11,8 @@ const OUTGOING = "packages/core-quorum/src/outgoing.ts";
 const QUORUM = "packages/contracts/src/cluster-config.ts";
 
 /** Ballots, promises, leases and the end of a mastership: what keeps two masters apart. */
-export const PROMISES: readonly Mutation[] = [
-  {
-    name: "strict-majority",
+export const PROMISES = guards({
+  "strict-majority": {
     rule: "Quorum is a strict majority of all votes.",
     edits: [
       {
@@ -22,11 +21,9 @@ export const PROMISES: readonly Mutation[] = [
         replace: "return Math.ceil(totalVotes / 2);",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("halves", 5, { nodes: 4 })],
   },
-  {
-    name: "promise-wait",
+  "promise-wait": {
     rule: "A voter votes for nobody else while its promise runs.",
     edits: [
       {
@@ -35,18 +32,14 @@ export const PROMISES: readonly Mutation[] = [
         replace: "return promise === null || promise.to !== state.durable.node || promise.to === candidate;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("split-vote", 40)],
   },
-  {
-    name: "promise-renewed",
+  "promise-renewed": {
     rule: "The promise runs from the last receipt of a new ballot of Y.",
     edits: [{ file: PROMISE, find: "    promise(state, receivedAtUs);", replace: "    return;" }],
-    breaks: "safety",
     attempts: [seedsOf("clean-cut", 5)],
   },
-  {
-    name: "promise-from-vote",
+  "promise-from-vote": {
     rule: "The promise runs from the later of the vote † and the last receipt.",
     edits: [
       {
@@ -55,11 +48,9 @@ export const PROMISES: readonly Mutation[] = [
         replace: "",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("unheard-after-the-votes", 60)],
   },
-  {
-    name: "promise-after-restart",
+  "promise-after-restart": {
     rule: "After a restart in the same boot the promise runs anew from the restart †.",
     edits: [
       {
@@ -68,11 +59,9 @@ export const PROMISES: readonly Mutation[] = [
         replace: "\n    promiseUntilUs: world.nowUs,",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("deaf-voter-restarts", 10)],
   },
-  {
-    name: "silence-after-reboot",
+  "silence-after-reboot": {
     rule: "After a changed boot id the node is silent for T(1 + rho).",
     edits: [
       {
@@ -86,11 +75,9 @@ export const PROMISES: readonly Mutation[] = [
         replace: "\n    promiseUntilUs: world.nowUs + (newBoot ? 0 : timing.promiseUs),",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("deaf-voter-reboots", 10)],
   },
-  {
-    name: "reboot-ends-mastership",
+  "reboot-ends-mastership": {
     rule: "After a changed boot id the node is master of no earlier term.",
     edits: [
       {
@@ -102,8 +89,7 @@ export const PROMISES: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("reboot-near-cut", 10)],
   },
-  {
-    name: "promise-to-itself",
+  "promise-to-itself": {
     rule: "Y's promise to itself ends with its lease and its shut gate.",
     edits: [
       {
@@ -112,21 +98,17 @@ export const PROMISES: readonly Mutation[] = [
         replace: "return null;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("votes-too-soon", 20)],
   },
-  {
-    name: "drift-margin-lease",
+  "drift-margin-lease": {
     rule: "A lease lasts T(1 - rho), a promise T(1 + rho).",
     edits: [
       { file: TIMING, find: "Math.floor(tokenUs * (1 - CLOCK_RATE_ERROR))", replace: "tokenUs" },
       { file: TIMING, find: "Math.ceil(tokenUs * (1 + CLOCK_RATE_ERROR))", replace: "tokenUs" },
     ],
-    breaks: "safety",
     attempts: [seedsOf("clean-cut", 15, { tokenMs: 10_000 })],
   },
-  {
-    name: "lease-from-echoed-time",
+  "lease-from-echoed-time": {
     rule: "The lease counts from the echoed time.",
     edits: [
       {
@@ -135,18 +117,14 @@ export const PROMISES: readonly Mutation[] = [
         replace: "raised(state.receivedBy, ballot.node, state.lastNameUs + leaseUs);",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("clean-cut", 5)],
   },
-  {
-    name: "echo-of-this-boot",
+  "echo-of-this-boot": {
     rule: "A ballot is named by boot id and time †: an echo of another boot id is void.",
     edits: [{ file: LEASE, find: "name.bootId === state.bootId && ", replace: "" }],
-    breaks: "safety",
     attempts: [seedsOf("replays", 15)],
   },
-  {
-    name: "repeated-ballot-not-heard",
+  "repeated-ballot-not-heard": {
     rule: "A repeated or cached ballot is not heard, acks nothing, renews nothing †.",
     edits: [
       { file: STEP, find: "if (ballot.name.atUs <= known.atUs) return false;", replace: "" },
@@ -165,8 +143,7 @@ export const PROMISES: readonly Mutation[] = [
     attempts: [seedsOf("replays", 15), seedsOf("mixed", 15)],
     note: "Three belts, removed together: the replay window of the heartbeats, membership's newest ballot, the evaluator's.",
   },
-  {
-    name: "retired-boot-not-heard",
+  "retired-boot-not-heard": {
     rule: "A late ballot of a boot that is over is not heard †.",
     edits: [
       {
@@ -184,24 +161,19 @@ export const PROMISES: readonly Mutation[] = [
     breaks: "any",
     attempts: [seedsOf("replays", 30)],
   },
-  {
-    name: "stale-local-message-dropped",
+  "stale-local-message-dropped": {
     rule: "On the local bus every such message carries a stamp, and one older than T/5 is dropped.",
     edits: [{ file: STEP, find: " || nowUs - receivedAtUs > timing.staleUs", replace: "" }],
-    breaks: "safety",
     attempts: [seedsOf("slow-orders-near-cut", 20), seedsOf("half-heard", 10)],
     settled:
       "The instant of receipt travels with the ballot, so promises, grants and reports count from it however late the process reads; the service's loop drops old messages before the core does. Kept as a second belt.",
   },
-  {
-    name: "acks-of-followers-only",
+  "acks-of-followers-only": {
     rule: "The master lease counts voters of the same term that follow X.",
     edits: [{ file: LEASE, find: "if (follows && !tooOld", replace: "if (!tooOld" }],
-    breaks: "safety",
     attempts: [seedsOf("split-vote", 10), seedsOf("mixed", 40)],
   },
-  {
-    name: "persist-before-send",
+  "persist-before-send": {
     rule: "Persist, then send, then act (INV-6).",
     edits: [
       {
@@ -211,11 +183,9 @@ export const PROMISES: readonly Mutation[] = [
           "this.#emit(result.effects);\n    const refusal = this.#save();\n    if (refusal === null) void 0;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("split-vote", 5)],
   },
-  {
-    name: "vote-persisted",
+  "vote-persisted": {
     rule: "A vote once sent survives a crash of the process that made it (INV-6).",
     edits: [
       {
@@ -224,11 +194,9 @@ export const PROMISES: readonly Mutation[] = [
         replace: "    durable: {\n      ...durable,\n      follows: null,\n      bootId: world.bootId,",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("unheard-after-the-votes", 20)],
   },
-  {
-    name: "lapsed-mastership-is-over",
+  "lapsed-mastership-is-over": {
     rule: "A mastership whose lease has lapsed for T is over; only a higher term brings it back †.",
     edits: [
       {
@@ -240,8 +208,7 @@ export const PROMISES: readonly Mutation[] = [
     breaks: "any",
     attempts: [seedsOf("clean-cut", 10), seedsOf("mixed", 30)],
   },
-  {
-    name: "released-mastership-is-over",
+  "released-mastership-is-over": {
     rule: "A mastership that was released is over, persisted †.",
     edits: [
       {
@@ -253,8 +220,7 @@ export const PROMISES: readonly Mutation[] = [
     breaks: "any",
     attempts: [seedsOf("hand-over-in-trouble", 10)],
   },
-  {
-    name: "restarted-master-listens",
+  "restarted-master-listens": {
     rule: "A restarted master goes on only when a quorum shows that its lease has not lapsed for T (ADR 3).",
     edits: [
       {
@@ -263,11 +229,9 @@ export const PROMISES: readonly Mutation[] = [
         replace: "if (nowUs >= 0 || (voices && leaseUs > 0)) {",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("sleeping-master", 10)],
   },
-  {
-    name: "release-waits-for-the-lease",
+  "release-waits-for-the-lease": {
     rule: "A ballot says released only when the lease is over and the gate shut.",
     edits: [
       {
@@ -276,11 +240,9 @@ export const PROMISES: readonly Mutation[] = [
         replace: "durable.overTerm > 0",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("master-forgets", 20)],
   },
-  {
-    name: "shut-before-release",
+  "shut-before-release": {
     rule: "Hand-over: the gates are confirmed shut by reading the kernel back before the term is released.",
     edits: [
       {
@@ -289,11 +251,9 @@ export const PROMISES: readonly Mutation[] = [
         replace: "if (closing === null || wonTerm === null) return null;\n  void confirmed;\n  void durable;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("hand-over-unheard", 10)],
   },
-  {
-    name: "shut-of-this-generation",
+  "shut-of-this-generation": {
     rule: "The confirmation that counts is the one of this close: (term, generation).",
     edits: [
       {
@@ -302,11 +262,9 @@ export const PROMISES: readonly Mutation[] = [
         replace: "void durable;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("hand-over-unheard", 20)],
   },
-  {
-    name: "unconfirmed-shut-waits",
+  "unconfirmed-shut-waits": {
     rule: "A close that is not confirmed: the lease is waited out.",
     edits: [
       {
@@ -315,11 +273,9 @@ export const PROMISES: readonly Mutation[] = [
         replace: "    return [\n      release(",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("hand-over-unheard", 10)],
   },
-  {
-    name: "closing-renews-nothing",
+  "closing-renews-nothing": {
     rule: "While it closes, a master's lease is not renewed.",
     edits: [
       {
@@ -333,8 +289,7 @@ export const PROMISES: readonly Mutation[] = [
     settled:
       "While it closes a node gives no master lease to its actuator whatever the acknowledgements say; renewed, only the fallback of an unconfirmed shut would never end, with an actuator dead for good.",
   },
-  {
-    name: "candidate-gives-up",
+  "candidate-gives-up": {
     rule: "A candidate that hasn't won in 3 heartbeats releases its term.",
     edits: [
       {
@@ -348,8 +303,7 @@ export const PROMISES: readonly Mutation[] = [
     settled:
       "A voter takes every higher term, and a candidate that hears a master gives way, so an election goes on over one that does not give up: what it saves is time. Pre-vote lets hardly two stand at once.",
   },
-  {
-    name: "rank-is-a-delay",
+  "rank-is-a-delay": {
     rule: "Rank is a delay of one heartbeat per rank among those able, never a condition †.",
     edits: [
       {
@@ -361,8 +315,7 @@ export const PROMISES: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("cold-start", 5)],
   },
-  {
-    name: "members-stand-first",
+  "members-stand-first": {
     rule: "Members of the newest view stand before removed ones †.",
     edits: [
       {
@@ -374,8 +327,7 @@ export const PROMISES: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("removed-one-waits", 15)],
   },
-  {
-    name: "master-lifts-its-term",
+  "master-lifts-its-term": {
     rule: "A master that hears a higher term from a joined node lifts its own above it.",
     edits: [
       {
@@ -387,8 +339,7 @@ export const PROMISES: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("higher-term", 10)],
   },
-  {
-    name: "promise-is-to-the-node",
+  "promise-is-to-the-node": {
     rule: "While a promise runs, higher terms from others are ignored; its holder's own higher term is followed at once.",
     edits: [
       {
@@ -400,4 +351,4 @@ export const PROMISES: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("higher-term", 10)],
   },
-];
+});

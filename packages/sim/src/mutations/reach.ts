@@ -1,9 +1,8 @@
-import { type Mutation, seedsOf } from "./mutation.ts";
+import { guards, seedsOf } from "./mutation.ts";
 
 /** The network of the address: who is better placed there. */
-export const REACH: readonly Mutation[] = [
-  {
-    name: "role-goes-where-it-is-reached",
+export const REACH = guards({
+  "role-goes-where-it-is-reached": {
     rule: "A master that others don't reach on the network of the address hands over to one that they do.",
     edits: [
       {
@@ -15,8 +14,7 @@ export const REACH: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("address-port-silent", 12)],
   },
-  {
-    name: "parting-lasts-first",
+  "parting-lasts-first": {
     rule: "Hosts that seem apart on a network have to be so for 0.3 T: where the whole switch is gone the role stays.",
     edits: [
       {
@@ -28,4 +26,4 @@ export const REACH: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("address-switch-gone", 30)],
   },
-];
+});

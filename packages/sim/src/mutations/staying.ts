@@ -1,11 +1,10 @@
-import { type Mutation, seedsOf } from "./mutation.ts";
+import { guards, seedsOf } from "./mutation.ts";
 
 const REPORT = "packages/core-failover/src/vm/host-report.ts";
 
 /** When a VM is better left where it is. */
-export const STAYING: readonly Mutation[] = [
-  {
-    name: "storage-has-its-time",
+export const STAYING = guards({
+  "storage-has-its-time": {
     rule: "A VM whose storage is gone on its host keeps its memory for `storage_patience`.",
     edits: [
       {
@@ -17,8 +16,7 @@ export const STAYING: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("machines-storage-away", 30)],
   },
-  {
-    name: "announced-absence-is-waited-for",
+  "announced-absence-is-waited-for": {
     rule: "A VM that was left running on a host whose node comes back in a moment is started nowhere else meanwhile.",
     edits: [
       {
@@ -30,8 +28,7 @@ export const STAYING: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("machines-new-image", 40)],
   },
-  {
-    name: "what-cannot-move-stays",
+  "what-cannot-move-stays": {
     rule: "What could not be moved live in time is not shut down when its host's node comes back in a moment.",
     edits: [
       {
@@ -43,8 +40,7 @@ export const STAYING: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("machines-new-image", 40)],
   },
-  {
-    name: "served-is-not-stranded",
+  "served-is-not-stranded": {
     rule: "A VM that the storage still serves is left alone, though that refuses new connections.",
     edits: [
       {
@@ -56,8 +52,7 @@ export const STAYING: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("machines-storage-away", 30)],
   },
-  {
-    name: "back-for-all-is-no-reason",
+  "back-for-all-is-no-reason": {
     rule: "A VM is ended for its storage only when another host has reached that for as long as hosts take to notice.",
     edits: [
       {
@@ -69,4 +64,4 @@ export const STAYING: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("machines-storage-away", 30)],
   },
-];
+});

@@ -1,13 +1,12 @@
-import { type Mutation, seedsOf } from "./mutation.ts";
+import { guards, seedsOf } from "./mutation.ts";
 
 const TWO_HOSTS = "packages/core-quorum/src/two-hosts.ts";
 const PROVE_OFF = "packages/core-quorum/src/prove-off.ts";
 const STATE = "packages/core-quorum/src/state.ts";
 
 /** What keeps two hosts without a third vote from deciding apart (ADR 42). */
-export const TWO_HOSTS_GUARDS: readonly Mutation[] = [
-  {
-    name: "alone-only-when-proved-off",
+export const TWO_HOSTS_GUARDS = guards({
+  "alone-only-when-proved-off": {
     rule: "Of two hosts one decides alone only when the other one is proved off.",
     edits: [
       {
@@ -17,11 +16,9 @@ export const TWO_HOSTS_GUARDS: readonly Mutation[] = [
           '  if (cut) state.durable = { ...state.durable, other: { node: other.node, is: "off" } };\n  if (!cut || before?.cut === true) return null;',
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("two-hosts-apart", 20, { nodes: 2 })],
   },
-  {
-    name: "boots-wait-for-the-other",
+  "boots-wait-for-the-other": {
     rule: "A host that has booted decides nothing alone until it has met the other one.",
     edits: [
       {
@@ -30,11 +27,9 @@ export const TWO_HOSTS_GUARDS: readonly Mutation[] = [
         replace: "const durable = remembered;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("two-hosts-boot-alone", 40, { nodes: 2 })],
   },
-  {
-    name: "met-with-all-that-was-decided",
+  "met-with-all-that-was-decided": {
     rule: "Two hosts have met when neither lacks what the other one decided alone.",
     edits: [
       {
@@ -43,11 +38,9 @@ export const TWO_HOSTS_GUARDS: readonly Mutation[] = [
         replace: ") return null;\n  remember",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("two-hosts-short-meeting", 60, { nodes: 2 })],
   },
-  {
-    name: "proof-after-the-last-sign-of-life",
+  "proof-after-the-last-sign-of-life": {
     rule: "A power device's word counts when it was asked for after the last sign of life.",
     edits: [
       {
@@ -56,11 +49,9 @@ export const TWO_HOSTS_GUARDS: readonly Mutation[] = [
         replace: "  void heardAtUs;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("two-hosts-late-word", 60, { nodes: 2 })],
   },
-  {
-    name: "one-has-the-head-start",
+  "one-has-the-head-start": {
     rule: "Of two hosts that could switch each other off the master goes first.",
     edits: [
       {
@@ -72,4 +63,4 @@ export const TWO_HOSTS_GUARDS: readonly Mutation[] = [
     breaks: "liveness",
     attempts: [seedsOf("two-hosts-head-start", 20, { nodes: 2 })],
   },
-];
+});

@@ -1,12 +1,11 @@
-import { type Mutation, seedsOf } from "./mutation.ts";
+import { guards, seedsOf } from "./mutation.ts";
 
 const VM = "packages/core-failover/src/vm";
 const UNHEARD = [seedsOf("machines-unprotected-unheard", 150), seedsOf("machines-mixed-unprotected", 100)];
 
 /** VMs that run on without a lease. */
-export const UNPROTECTED: readonly Mutation[] = [
-  {
-    name: "unprotected-is-not-fenced",
+export const UNPROTECTED = guards({
+  "unprotected-is-not-fenced": {
     rule: "An unprotected VM is not started elsewhere when its host's lease is over.",
     edits: [
       {
@@ -15,27 +14,21 @@ export const UNPROTECTED: readonly Mutation[] = [
         replace: "",
       },
     ],
-    breaks: "safety",
     attempts: UNHEARD,
   },
-  {
-    name: "marked-before-open",
+  "marked-before-open": {
     rule: "A VM's gates lose their end only when every host has stored its mark.",
     edits: [
       { file: `${VM}/marks.ts`, find: "nodes.every((node) =>", replace: "nodes.every((node) => true ||" },
     ],
-    breaks: "safety",
     attempts: UNHEARD,
   },
-  {
-    name: "marks-count",
+  "marks-count": {
     rule: "A master goes by the hosts' marks where he has not heard the VM's own record.",
     edits: [{ file: `${VM}/marks.ts`, find: "of report.marks ?? [])", replace: "of [])" }],
-    breaks: "safety",
     attempts: UNHEARD,
   },
-  {
-    name: "end-before-protected",
+  "end-before-protected": {
     rule: "A VM counts as protected again only when its gates have an end.",
     edits: [
       {
@@ -44,21 +37,17 @@ export const UNPROTECTED: readonly Mutation[] = [
         replace: ") return;",
       },
     ],
-    breaks: "safety",
     attempts: UNHEARD,
   },
-  {
-    name: "settled-before-protected",
+  "settled-before-protected": {
     rule: "Nor before what passed until they were shut has reached the storage.",
     edits: [{ file: `${VM}/host-protection.ts`, find: "turn.nowUs < settledUs", replace: "turn.nowUs < 0" }],
-    breaks: "safety",
     attempts: [seedsOf("machines-mixed-unprotected", 200)],
   },
-  {
-    name: "unprotected-is-not-overtaken",
+  "unprotected-is-not-overtaken": {
     rule: "An unprotected VM keeps its memory when its host comes back while another one is away.",
     edits: [{ file: `${VM}/recognise.ts`, find: '?.stage === "open"', replace: '?.stage === "never"' }],
     breaks: "liveness",
     attempts: [seedsOf("machines-unprotected", 100)],
   },
-];
+});

@@ -1,4 +1,4 @@
-import { type Mutation, seedsOf } from "./mutation.ts";
+import { guards, seedsOf } from "./mutation.ts";
 
 const STATE = "packages/core-quorum/src/state.ts";
 const STEP = "packages/core-quorum/src/step.ts";
@@ -9,9 +9,8 @@ const TIMING = "packages/core-quorum/src/timing.ts";
 const LEASE = "packages/core-quorum/src/lease.ts";
 
 /** Views, node leases, fencing and the way back: what lets a master say that a node holds nothing any more. */
-export const VIEWS: readonly Mutation[] = [
-  {
-    name: "grant-only-in-the-view",
+export const VIEWS = guards({
+  "grant-only-in-the-view": {
     rule: "A voter grants only to nodes in its adopted view.",
     edits: [
       {
@@ -20,11 +19,9 @@ export const VIEWS: readonly Mutation[] = [
         replace: "if (counts && mayVote(state, nowUs)) {",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("half-heard", 10)],
   },
-  {
-    name: "grants-of-a-view-are-by-boot",
+  "grants-of-a-view-are-by-boot": {
     rule: "A changed boot id counts as removed and returned.",
     edits: [
       {
@@ -43,11 +40,9 @@ export const VIEWS: readonly Mutation[] = [
         replace: "entry === undefined",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("boots-together", 10)],
   },
-  {
-    name: "view-persisted",
+  "view-persisted": {
     rule: "Voters adopt only higher views, persist, then report; numbers continue from the persisted one.",
     edits: [
       {
@@ -57,11 +52,9 @@ export const VIEWS: readonly Mutation[] = [
           "    durable: {\n      ...durable,\n      view: { term: 0, number: 0, members: durable.voters.nodes.map(({ id }) => ({ node: id, bootId: null })) },\n      bootId: world.bootId,",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("view-forgotten", 15)],
   },
-  {
-    name: "adopt-only-higher-views",
+  "adopt-only-higher-views": {
     rule: "Voters adopt only higher (term, number); a view has one content for ever †.",
     edits: [
       { file: VIEW, find: "if (compareViews(view, durable.view) <= 0) return null;", replace: "" },
@@ -77,12 +70,10 @@ export const VIEWS: readonly Mutation[] = [
         replace: "return true;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("replays", 15), seedsOf("mixed", 15)],
     note: "Alone it is a second belt: an older view comes only in an older ballot, which is not heard. Removed together with that.",
   },
-  {
-    name: "numbers-from-the-persisted-view",
+  "numbers-from-the-persisted-view": {
     rule: "Numbers continue from the persisted one; a view (term, number) has one content for ever †.",
     edits: [
       { file: VIEW, find: "if (durable.view.term === durable.term) return null;", replace: "" },
@@ -93,11 +84,9 @@ export const VIEWS: readonly Mutation[] = [
           "remember(state, { view: { ...durable.view, number: 0 } });\n  return takeView(state, { term: durable.term, number: 1, members: newest.members });",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("master-restarts-cut", 10)],
   },
-  {
-    name: "newest-view-from-the-quorum",
+  "newest-view-from-the-quorum": {
     rule: "The winner first publishes the newest view in its quorum's votes, removing nobody.",
     edits: [
       {
@@ -106,11 +95,9 @@ export const VIEWS: readonly Mutation[] = [
         replace: "for (const ballot of votes) if (ballot.node < 0) newest = ballot.view;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("machines-heir", 20)],
   },
-  {
-    name: "views-only-with-a-lease",
+  "views-only-with-a-lease": {
     rule: "Later views, and verdicts on who is fenced, only while the master lease is valid: a thawed master must not remove everybody.",
     edits: [
       {
@@ -125,8 +112,7 @@ export const VIEWS: readonly Mutation[] = [
     settled:
       "A view is adopted only by who still follows that master, whose rights it could have taken with a lease as well; who was removed by mistake is back as soon as both speak, having been joined all along. Verdicts count only beside a running lease: whoever acts on them looks (relocator, checker). Availability; `drained-queue-before-removing` is the part that is missed.",
   },
-  {
-    name: "drained-queue-before-removing",
+  "drained-queue-before-removing": {
     rule: "Later views only while the input queue is drained: a thawed master must not remove everybody.",
     edits: [
       {
@@ -138,8 +124,7 @@ export const VIEWS: readonly Mutation[] = [
     breaks: "any",
     attempts: [seedsOf("thawed-reads", 10)],
   },
-  {
-    name: "fence-waits-for-the-last-lease",
+  "fence-waits-for-the-last-lease": {
     rule: "fence(X) = last grant + T(1 + 2 rho).",
     edits: [
       {
@@ -148,21 +133,17 @@ export const VIEWS: readonly Mutation[] = [
         replace: "const fenceUs = lastGrantUs + promiseTiming(state).fenceUs / 2;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("half-heard", 10)],
   },
-  {
-    name: "drift-margin-fence",
+  "drift-margin-fence": {
     rule: "fence(X) = last grant + T(1 + 2 rho), a lease T(1 - rho).",
     edits: [
       { file: TIMING, find: "Math.ceil(tokenUs * (1 + 2 * CLOCK_RATE_ERROR))", replace: "tokenUs" },
       { file: TIMING, find: "Math.floor(tokenUs * (1 - CLOCK_RATE_ERROR))", replace: "tokenUs" },
     ],
-    breaks: "safety",
     attempts: [seedsOf("half-heard", 300, { tokenMs: 10_000 })],
   },
-  {
-    name: "fence-is-max-over-adopters",
+  "fence-is-max-over-adopters": {
     rule: "fence(X) = max over the adopters of this view, a quorum.",
     edits: [
       {
@@ -171,11 +152,9 @@ export const VIEWS: readonly Mutation[] = [
         replace: "return report === undefined ? -own : -Math.min(own, report);",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("half-heard", 15)],
   },
-  {
-    name: "fence-counts-a-quorum",
+  "fence-counts-a-quorum": {
     rule: "The adopters whose reports count are a quorum.",
     edits: [
       {
@@ -184,11 +163,9 @@ export const VIEWS: readonly Mutation[] = [
         replace: "return report === undefined ? -own : -report;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("half-heard", 15)],
   },
-  {
-    name: "fence-reports-of-this-view",
+  "fence-reports-of-this-view": {
     rule: "Reports count from ballots whose adopted view is this one.",
     edits: [
       {
@@ -197,11 +174,9 @@ export const VIEWS: readonly Mutation[] = [
         replace: "if (ballot.amnesic) return;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("half-adopted", 20)],
   },
-  {
-    name: "forgotten-grants-count-from-the-restart",
+  "forgotten-grants-count-from-the-restart": {
     rule: "A voter that forgot its last grant reports 0, counting up from the restart.",
     edits: [
       {
@@ -215,11 +190,9 @@ export const VIEWS: readonly Mutation[] = [
         replace: "const own = state.lastGrants.get(node)?.atUs ?? -1e12;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("grant-forgotten", 10)],
   },
-  {
-    name: "own-report-of-this-term",
+  "own-report-of-this-term": {
     rule: 'X\'s own report "out, gates shut" counts under this term and view.',
     edits: [
       {
@@ -228,11 +201,9 @@ export const VIEWS: readonly Mutation[] = [
         replace: "        clean !== undefined;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("out-with-open-gates", 15)],
   },
-  {
-    name: "out-persisted",
+  "out-persisted": {
     rule: "The removed node persists out when it learns it.",
     edits: [
       {
@@ -244,8 +215,7 @@ export const VIEWS: readonly Mutation[] = [
     breaks: "any",
     attempts: [seedsOf("out-and-back", 15)],
   },
-  {
-    name: "out-holds-nothing",
+  "out-holds-nothing": {
     rule: "A removed node has no node lease, whatever was granted to it before.",
     edits: [
       {
@@ -259,11 +229,9 @@ export const VIEWS: readonly Mutation[] = [
         replace: "  void out;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("half-heard", 10), seedsOf("out-and-back", 10)],
   },
-  {
-    name: "return-after-adopting-the-removal",
+  "return-after-adopting-the-removal": {
     rule: "It comes back only after it has adopted the removal, and reported so under this term †.",
     edits: [
       {
@@ -277,11 +245,9 @@ export const VIEWS: readonly Mutation[] = [
         replace: "",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("out-and-back", 15), seedsOf("mixed", 15)],
   },
-  {
-    name: "return-reported-clean",
+  "return-reported-clean": {
     rule: "It comes back only after it has reported itself out and clean †.",
     edits: [
       {
@@ -290,11 +256,9 @@ export const VIEWS: readonly Mutation[] = [
         replace: "if (ballot === undefined || ballot.amnesic || ballot.leaving) return null;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("out-and-back", 15)],
   },
-  {
-    name: "return-after-joined-for-a-token",
+  "return-after-joined-for-a-token": {
     rule: "It comes back only when joined both ways for T, doubling when it flaps †.",
     edits: [
       {
@@ -306,8 +270,7 @@ export const VIEWS: readonly Mutation[] = [
     breaks: "any",
     attempts: [seedsOf("out-and-back", 10)],
   },
-  {
-    name: "one-way-node-removed",
+  "one-way-node-removed": {
     rule: "A node which is one-way to the master is removed.",
     edits: [
       {
@@ -321,8 +284,7 @@ export const VIEWS: readonly Mutation[] = [
     settled:
       "A node that does not hear its master but hears a quorum keeps a lease by their grants and does no harm; the rule gives its machines to hosts that can be told things. Liveness is judged when every way is open again.",
   },
-  {
-    name: "amnesia",
+  amnesia: {
     rule: "A voter with missing state has no vote, no grant and no place in any quorum until it is re-admitted †.",
     edits: [
       {
@@ -331,11 +293,9 @@ export const VIEWS: readonly Mutation[] = [
         replace: "return state;",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("forgetful-heirs", 20)],
   },
-  {
-    name: "amnesia-re-admitted-by-a-new-commit",
+  "amnesia-re-admitted-by-a-new-commit": {
     rule: "Who lost its state is silent for T(1 + rho), and re-admitted by a configuration committed without it, after the loss † (ADR 5).",
     edits: [
       {
@@ -349,7 +309,6 @@ export const VIEWS: readonly Mutation[] = [
         replace: "silentUntilUs: newBoot && !durable.amnesic ? world.nowUs + timing.promiseUs : world.nowUs,",
       },
     ],
-    breaks: "safety",
     attempts: [seedsOf("remembered-by-one", 20)],
   },
-];
+});
