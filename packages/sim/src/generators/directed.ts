@@ -6,8 +6,6 @@ import type { Generator, GeneratorInput } from "./generator.ts";
 /** A strike on one node: what comes within a token of a cut of the same node. */
 type Strike = (input: GeneratorInput, node: NodeRef, atUs: number) => FaultAction[];
 
-const between = (random: Random, tokenUs: number) => random.between(0, tokenUs);
-
 /**
  * Rounds of: a cut of one node, both ways or one way, and within a token of it, before or after, the strike. Between
  * rounds the cluster has a few tokens to come back, so that each begins with a master.
@@ -48,54 +46,33 @@ function nearCut(name: string, about: string, weight: number, strike: Strike): G
 const process = (random: Random) =>
   random.pick(["evaluator", "evaluator", "actuator", "membership", "all"] as const);
 
-const tokenChange = nearCut(
-  "token-change-near-cut",
-  "the token becomes up to three times as long, and what it was, near a cut and a restart",
-  1,
-  (input, node, atUs) => {
-    const { random, cluster, tokenUs, faultUs } = input;
-    // At the end it is what the checker goes by, and the change is over.
-    const isLast = atUs > faultUs - 12 * tokenUs;
-    const tokenMs = cluster.tokenMs * (isLast ? 1 : random.pick([1, 1.5, 2, 3] as const));
-    const crash: FaultAction = {
-      atUs: atUs + between(random, tokenUs),
-      kind: "crash",
-      node,
-      process: process(random),
-      downUs: drawLengthUs(random, tokenUs / 2),
-    };
-    return [{ atUs, kind: "set-token", tokenMs }, ...(isLast ? [] : [crash])];
-  },
-);
+function crash({ random, tokenUs }: GeneratorInput, node: NodeRef, atUs: number): FaultAction {
+  return { atUs, kind: "crash", node, process: process(random), downUs: drawLengthUs(random, tokenUs / 2) };
+}
+
+function pause({ random, tokenUs }: GeneratorInput, node: NodeRef, atUs: number): FaultAction {
+  return { atUs, kind: "pause", node, process: process(random), forUs: drawLengthUs(random, tokenUs) };
+}
+
+/** Within a token after that instant. */
+function soonAfter({ random, tokenUs }: GeneratorInput, atUs: number): number {
+  return atUs + random.between(0, tokenUs);
+}
 
 export const directed: readonly Generator[] = [
   nearCut(
     "restart-near-cut",
     "a process restarts within a token of a cut of its node",
     2,
-    (input, node, atUs) => [
-      {
-        atUs,
-        kind: "crash",
-        node,
-        process: process(input.random),
-        downUs: drawLengthUs(input.random, input.tokenUs / 2),
-      },
-    ],
+    (input, node, atUs) => [crash(input, node, atUs)],
   ),
   nearCut("double-crash-near-cut", "a process dies twice within a token of a cut", 2, (input, node, atUs) => {
-    const which = process(input.random);
-    const downUs = input.random.between(20_000, input.tokenUs / 3);
-    const againUs = atUs + downUs + between(input.random, input.tokenUs);
+    const { random, tokenUs } = input;
+    const dies = { kind: "crash", node, process: process(random) } as const;
+    const downUs = random.between(20_000, tokenUs / 3);
     return [
-      { atUs, kind: "crash", node, process: which, downUs },
-      {
-        atUs: againUs,
-        kind: "crash",
-        node,
-        process: which,
-        downUs: input.random.between(20_000, input.tokenUs),
-      },
+      { atUs, ...dies, downUs },
+      { atUs: soonAfter(input, atUs + downUs), ...dies, downUs: random.between(20_000, tokenUs) },
     ];
   }),
   nearCut(
@@ -106,64 +83,35 @@ export const directed: readonly Generator[] = [
       { atUs, kind: "power-cut", node, downUs: input.random.between(10_000, input.tokenUs * 2) },
     ],
   ),
-  nearCut("amnesia-near-cut", "a node loses its state within a token of a cut", 2, (input, node, atUs) => [
-    {
-      atUs,
-      kind: "lose-state",
-      node,
-      what: input.random.pick(["evaluator", "evaluator", "register"] as const),
-      downUs: drawLengthUs(input.random, input.tokenUs / 2),
-    },
-  ]),
+  nearCut("amnesia-near-cut", "a node loses its state within a token of a cut", 2, (input, node, atUs) => {
+    const what = input.random.pick(["evaluator", "evaluator", "register"] as const);
+    return [{ atUs, kind: "lose-state", node, what, downUs: drawLengthUs(input.random, input.tokenUs / 2) }];
+  }),
   nearCut("freeze-near-cut", "processes are frozen within a token of a cut", 3, (input, node, atUs) => [
-    {
-      atUs,
-      kind: "pause",
-      node,
-      process: process(input.random),
-      forUs: drawLengthUs(input.random, input.tokenUs),
-    },
+    pause(input, node, atUs),
   ]),
   nearCut("trap-near-cut", "a process is struck between two effects near a cut", 3, (input, node, atUs) => [
     drawTrap(input, node, atUs),
-    drawTrap(input, node, atUs + between(input.random, input.tokenUs)),
+    drawTrap(input, node, soonAfter(input, atUs)),
   ]),
   nearCut("hand-over-near-cut", "the mastership is moved within a token of a cut", 3, (input, node, atUs) => {
     const { random, tokenUs } = input;
     const order: FaultAction = random.chance(0.6)
       ? { atUs, kind: "move", target: `slave:${node}m` }
       : { atUs, kind: "drain", node, downUs: random.between(200_000, tokenUs) };
-    const then = random.pick(["none", "trap", "pause", "bus-slow", "crash"] as const);
+    const kind = random.pick(["none", "trap", "pause", "bus-slow", "crash"] as const);
     const laterUs = atUs + random.between(0, Math.round(tokenUs / 10));
-    switch (then) {
+    switch (kind) {
       case "trap":
         return [drawTrap(input, node, atUs), order];
       case "pause":
-        return [
-          order,
-          {
-            atUs: laterUs,
-            kind: "pause",
-            node,
-            process: process(random),
-            forUs: drawLengthUs(random, tokenUs),
-          },
-        ];
+        return [order, pause(input, node, laterUs)];
       case "bus-slow":
-        return [
-          { atUs, kind: "bus-slow", node, upToUs: drawLengthUs(random, tokenUs), forUs: tokenUs },
-          order,
-        ];
+        return [{ atUs, kind, node, upToUs: drawLengthUs(random, tokenUs), forUs: tokenUs }, order];
       case "crash":
         return [
           order,
-          {
-            atUs: laterUs,
-            kind: "crash",
-            node,
-            process: process(random),
-            downUs: random.between(20_000, tokenUs),
-          },
+          { atUs: laterUs, kind, node, process: process(random), downUs: random.between(20_000, tokenUs) },
         ];
       default:
         return [order];
@@ -175,42 +123,46 @@ export const directed: readonly Generator[] = [
     3,
     (input, node, atUs) => {
       const { random, tokenUs } = input;
-      const slow: FaultAction = random.chance(0.5)
-        ? { atUs, kind: "kernel-slow", node, upToUs: drawLengthUs(random, tokenUs), forUs: 2 * tokenUs }
-        : { atUs, kind: "bus-slow", node, upToUs: drawLengthUs(random, tokenUs), forUs: 2 * tokenUs };
-      if (random.chance(0.5)) return [slow];
-      return [
-        slow,
-        {
-          atUs: atUs + between(random, tokenUs),
-          kind: "pause",
-          node,
-          process: process(random),
-          forUs: drawLengthUs(random, tokenUs),
-        },
-      ];
+      const kind = random.chance(0.5) ? "kernel-slow" : "bus-slow";
+      const slow: FaultAction = {
+        atUs,
+        kind,
+        node,
+        upToUs: drawLengthUs(random, tokenUs),
+        forUs: 2 * tokenUs,
+      };
+      return random.chance(0.5) ? [slow] : [slow, pause(input, node, soonAfter(input, atUs))];
     },
   ),
   nearCut(
     "membership-change-near-cut",
     "votes, nodes and priorities change near a cut",
     2,
-    (input, node, atUs) => {
-      const { random, cluster } = input;
-      const change = random.pick(["set-prio", "set-prio", "set-votes", "add-node", "remove-node"] as const);
-      switch (change) {
+    ({ random, cluster }, node, atUs) => {
+      const kind = random.pick(["set-prio", "set-prio", "set-votes", "add-node", "remove-node"] as const);
+      switch (kind) {
         case "set-prio":
-          return [{ atUs, kind: "set-prio", node, prio: random.between(1, 300) }];
+          return [{ atUs, kind, node, prio: random.between(1, 300) }];
         case "set-votes":
-          return [{ atUs, kind: "set-votes", node, votes: random.between(1, 3) }];
+          return [{ atUs, kind, node, votes: random.between(1, 3) }];
         case "add-node":
-          return [
-            { atUs, kind: "add-node", node: cluster.nodes.length + 1 + random.between(0, 1), prio: 50 },
-          ];
+          return [{ atUs, kind, node: cluster.nodes.length + 1 + random.between(0, 1), prio: 50 }];
         case "remove-node":
-          return [{ atUs, kind: "remove-node", node }];
+          return [{ atUs, kind, node }];
       }
     },
   ),
-  tokenChange,
+  nearCut(
+    "token-change-near-cut",
+    "the token becomes up to three times as long, and what it was, near a cut and a restart",
+    1,
+    (input, node, atUs) => {
+      const { random, cluster, tokenUs, faultUs } = input;
+      // At the end it is what the checker goes by, and the change is over.
+      const isLast = atUs > faultUs - 12 * tokenUs;
+      const tokenMs = cluster.tokenMs * (isLast ? 1 : random.pick([1, 1.5, 2, 3] as const));
+      const restart = crash(input, node, soonAfter(input, atUs));
+      return [{ atUs, kind: "set-token", tokenMs }, ...(isLast ? [] : [restart])];
+    },
+  ),
 ];

@@ -3,8 +3,8 @@ import { drawLengthUs, drawNode, sorted } from "./building.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
 import { directed } from "./directed.ts";
 import { mixed } from "./mixed.ts";
+import { VMS } from "./rounds.ts";
 
-const MACHINES = 3;
 const MOVE_TOKENS = 2;
 
 /** What happens to machines beside everything else: guests that end, live moves, storages out of reach. */
@@ -13,7 +13,7 @@ function machineActions(input: GeneratorInput): FaultAction[] {
   const actions: FaultAction[] = [];
   let atUs = 3 * tokenUs;
   for (let round = 0; atUs < faultUs - tokenUs; round += 1) {
-    const vm = `vm${random.between(1, MACHINES)}`;
+    const vm = random.pick(VMS);
     const kind = random.pick([
       "vm-move",
       "vm-move",
@@ -45,7 +45,7 @@ function withProtection(base: Generator): Generator {
       const schedule = base.generate(input);
       const own: FaultAction[] = [];
       for (let atUs = 3 * tokenUs; atUs < faultUs; atUs += Math.round(2 * tokenUs * random.next())) {
-        const vm = `vm${random.between(1, MACHINES)}`;
+        const vm = random.pick(VMS);
         own.push({ atUs, kind: "vm-protection", vm, protected: random.chance(0.4) });
       }
       // What is unprotected on a node that goes for good rightly waits for ever: nobody here confirms that it is off.
@@ -55,12 +55,12 @@ function withProtection(base: Generator): Generator {
   };
 }
 
-export function withMachines(base: Generator, weight: number): Generator {
+export function withMachines(base: Generator): Generator {
   return {
     ...base,
     name: `machines-${base.name}`,
     about: `${base.about}; with virtual machines that move, end and lose their storage`,
-    weight,
+    weight: 0,
     generate(input) {
       const schedule = base.generate(input);
       const own = machineActions(input);
@@ -69,7 +69,7 @@ export function withMachines(base: Generator, weight: number): Generator {
         return isBackSoon ? { ...action, keepsMachines: true } : action;
       });
       const actions = sorted([...others, ...own]);
-      return { ...schedule, machines: MACHINES, actions };
+      return { ...schedule, machines: VMS.length, actions };
     },
   };
 }
@@ -85,7 +85,7 @@ const BASES = [
 
 /** Not drawn by seeds that name no generator: those stay what they were. */
 export const machines: readonly Generator[] = [
-  withMachines(mixed, 0),
-  withProtection(withMachines(mixed, 0)),
-  ...directed.filter(({ name }) => BASES.includes(name)).map((base) => withMachines(base, 0)),
+  withMachines(mixed),
+  withProtection(withMachines(mixed)),
+  ...directed.filter(({ name }) => BASES.includes(name)).map(withMachines),
 ];

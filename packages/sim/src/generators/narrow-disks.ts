@@ -8,10 +8,10 @@ const refusing = inRounds({
   play(round) {
     const { master } = round.seat();
     const at = 1.5 + round.between(0, 0.5);
-    round.at(at, { kind: "disk-full", node: master, forUs: round.us(9) });
+    round.diskFull(at, master, 9);
     // It waits whether other disks refuse too. Whoever dies before the role has moved is missed as little.
     const dies = round.random.pick([round.between(1.1, 3), round.between(5, 6)]);
-    round.at(at + dies, { kind: "power-cut", node: `slave:dies${round.number}`, downUs: round.us(2) });
+    round.powerCut(at + dies, `slave:dies${round.number}`, 2);
     for (const later of [0.1, 1.2, 2]) round.at(at + dies + later, { kind: "expect-reached" });
   },
 });
@@ -24,8 +24,7 @@ const refusingTwo = inRounds({
     const { master, others } = round.seat();
     const at = 1.5 + round.between(0, 0.5);
     const [, ...rest] = others;
-    for (const node of [master, ...rest])
-      round.at(at + round.between(0, 0.02), { kind: "disk-full", node, forUs: round.us(6) });
+    for (const node of [master, ...rest]) round.diskFull(at + round.between(0, 0.02), node, 6);
     for (const later of [0.6, 1.3, 3.5, 5.5]) round.expect(at + later, master);
   },
 });
@@ -39,25 +38,20 @@ const refusingInTrouble = inRounds({
     const at = 1 + round.between(0, 1);
     const [one, two] = others;
     const node = round.random.pick([master, one]);
-    const forUs = round.us(round.between(0.5, 5));
-    round.at(at, { kind: "disk-full", node, forUs });
+    const forTokens = round.between(0.5, 5);
+    round.diskFull(at, node, forTokens);
     const near = () => at + round.between(0, 2.5);
     for (let crashes = round.random.between(1, 3); crashes > 0; crashes -= 1)
-      round.at(near(), {
-        kind: "crash",
-        node,
-        process: "evaluator",
-        downUs: round.us(round.between(0.02, 0.5)),
-      });
+      round.crash(near(), node, "evaluator", round.between(0.02, 0.5));
     const cut = round.random.pick([master, one, two]);
-    round.at(near(), {
-      kind: "cut",
-      node: cut,
-      direction: round.random.pick(["both", "in", "out"] as const),
-      peers: round.random.chance(0.5) ? "all" : [round.random.pick([master, one, two])],
-      forUs: round.us(round.between(0.8, 3)),
-    });
-    if (round.random.chance(0.5)) round.at(near(), { kind: "power-cut", node, downUs: round.us(0.3) });
+    round.cut(
+      near(),
+      cut,
+      round.random.pick(["both", "in", "out"] as const),
+      round.random.chance(0.5) ? "all" : [round.random.pick([master, one, two])],
+      round.between(0.8, 3),
+    );
+    if (round.random.chance(0.5)) round.powerCut(near(), node, 0.3);
     if (round.random.chance(0.4)) round.at(near(), { kind: "move", target: two });
   },
 });
@@ -69,18 +63,10 @@ const refusingHigherTerm = inRounds({
   play(round) {
     const { master, others } = round.seat();
     const [candidate, voter] = others;
-    round.at(0, { kind: "crash", node: voter, process: "actuator", downUs: round.us(4) });
-    round.at(0.9, { kind: "disk-full", node: master, forUs: round.us(6) });
-    const forUs = round.us(round.between(1.15, 1.3));
-    round.at(1, { kind: "cut", node: master, direction: "out", peers: "all", forUs });
-    round.at(1.75, {
-      kind: "trap",
-      node: candidate,
-      process: "evaluator",
-      point: { effect: "persist", side: "after", skip: 0 },
-      strike: "pause",
-      forUs: round.us(0.8),
-    });
+    round.crash(0, voter, "actuator", 4);
+    round.diskFull(0.9, master, 6);
+    round.cut(1, master, "out", "all", round.between(1.15, 1.3));
+    round.trap(1.75, candidate, "evaluator", { effect: "persist", side: "after", skip: 0 }, "pause", 0.8);
   },
 });
 

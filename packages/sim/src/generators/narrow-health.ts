@@ -1,113 +1,98 @@
 import { AILMENTS } from "../schedule.ts";
 import type { Generator } from "./generator.ts";
-import { inRounds, type Round } from "./rounds.ts";
+import { inRounds, type Round, VMS } from "./rounds.ts";
 
-const VMS = ["vm1", "vm2", "vm3"];
 /** A host looks after itself each second, a write is slow after another, and a master waits 3 s whether others have the same. */
 const HANDED_OVER_US = 6_500_000;
 
 function sicken(round: Round, at: number, node: number, tokens: number): void {
   const ailment = round.random.pick([...AILMENTS, null]);
-  const forUs = round.us(tokens);
-  round.at(
-    at,
-    ailment === null ? { kind: "disk-full", node, forUs } : { kind: "unwell", node, ailment, forUs },
-  );
+  if (ailment === null) round.diskFull(at, node, tokens);
+  else round.at(at, { kind: "unwell", node, ailment, forUs: round.us(tokens) });
 }
-
-function expectStarts(round: Round, from: number, at: number, times: number, vms = VMS): void {
-  for (const vm of vms) round.at(at, { kind: "expect-started", vm, times, withinUs: round.us(at - from) });
-}
-
-const unwellMaster = inRounds({
-  name: "machines-unwell-master",
-  about:
-    "The master's disk refuses or hangs, or its memory or CPU run short: the role goes, the machines stay.",
-  tokens: 38,
-  machines: VMS.length,
-  play(round) {
-    const { master, others } = round.seat();
-    const at = round.between(4, 5);
-    const over = round.tokensOf(HANDED_OVER_US);
-    sicken(round, at, master, over + 5);
-    if (round.random.chance(0.5)) round.at(at, { kind: "wall-stop", node: master, forUs: round.us(over) });
-    if (others.some((other) => round.canLead(other)))
-      round.at(at + over + 1, { kind: "expect-reached", notAt: master });
-    expectStarts(round, at, at + over + 4, 0);
-  },
-});
-
-const unwellHeir = inRounds({
-  name: "machines-unwell-heir",
-  about:
-    "A host is unwell when the machines of another one need a place: they go to one that can start them.",
-  tokens: 38,
-  machines: VMS.length,
-  play(round) {
-    const [unwell, owner] = round.seat().others;
-    for (const vm of VMS) round.at(0.7, { kind: "vm-move", vm, to: owner });
-    sicken(round, 6, unwell, 28);
-    const at = round.between(14, 15);
-    // Of three hosts, two of which cannot write, none is proved to be fenced.
-    const dies = round.ids.length > 4 && round.random.chance(0.5);
-    if (dies) round.at(at, { kind: "power-cut", node: owner, downUs: round.us(15) });
-    else round.at(at, { kind: "drain", node: owner, downUs: round.us(15) });
-    expectStarts(round, at, at + 10, dies ? 1 : 0, ["vm1", "vm2"]);
-    // It is set to restart when it moves.
-    expectStarts(round, at, at + 10, 1, ["vm3"]);
-  },
-});
-
-const unwellInTrouble = inRounds({
-  name: "machines-unwell-in-trouble",
-  about: "Hosts are unwell while machines move, processes are struck and a host dies.",
-  tokens: 13,
-  machines: VMS.length,
-  play(round) {
-    const any = () => round.random.pick(round.ids);
-    for (const vm of VMS) {
-      if (round.random.chance(0.6)) sicken(round, round.between(0, 3), any(), round.between(0.5, 8));
-      round.at(round.between(0, 7), { kind: "vm-move", vm, to: any() });
-      round.strike(round.between(0, 7));
-    }
-    round.at(round.between(0, 7), {
-      kind: "power-cut",
-      node: any(),
-      downUs: round.us(round.between(0.3, 4)),
-    });
-  },
-});
-
-const restart = inRounds({
-  name: "machines-restart",
-  about:
-    "Quorate is restarted on all hosts, process by process; in half of the rounds something dies at any step of it.",
-  tokens: 38,
-  machines: VMS.length,
-  play(round) {
-    const from = 4;
-    const steps = round
-      .shuffled()
-      .slice(0, 5)
-      .flatMap((node) =>
-        (["distributor", "actuator", "evaluator", "membership"] as const).map((process) => ({
-          node,
-          process,
-        })),
-      );
-    const struck = round.random.chance(0.5) ? round.random.pick(steps) : null;
-    for (const [index, step] of steps.entries()) {
-      const at = from + 1.3 * index;
-      // Its successor has loaded its program already.
-      round.at(at, { kind: "crash", ...step, downUs: round.us(round.between(0.01, 0.1)) });
-      if (struck === null) round.at(at + round.between(0, 1), { kind: "expect-reached" });
-      if (step !== struck) continue;
-      round.strike(at);
-      round.at(at + round.between(0, 0.3), { kind: "power-cut", node: step.node, downUs: round.us(3) });
-    }
-    if (struck === null) expectStarts(round, from, from + 1.3 * steps.length + 2, 0);
-  },
-});
 
 /** Hosts that live and are unwell, or are restarted. Drawn only by name. */
-export const narrowHealth: readonly Generator[] = [unwellMaster, unwellHeir, unwellInTrouble, restart];
+export const narrowHealth: readonly Generator[] = [
+  inRounds({
+    name: "machines-unwell-master",
+    about:
+      "The master's disk refuses or hangs, or its memory or CPU run short: the role goes, the machines stay.",
+    tokens: 38,
+    machines: VMS.length,
+    play(round) {
+      const { master, others } = round.seat();
+      const at = round.between(4, 5);
+      const over = round.tokensOf(HANDED_OVER_US);
+      sicken(round, at, master, over + 5);
+      if (round.random.chance(0.5)) round.at(at, { kind: "wall-stop", node: master, forUs: round.us(over) });
+      if (others.some((other) => round.canLead(other)))
+        round.at(at + over + 1, { kind: "expect-reached", notAt: master });
+      round.expectStarts(at, at + over + 4, 0);
+    },
+  }),
+  inRounds({
+    name: "machines-unwell-heir",
+    about:
+      "A host is unwell when the machines of another one need a place: they go to one that can start them.",
+    tokens: 38,
+    machines: VMS.length,
+    play(round) {
+      const [unwell, owner] = round.seat().others;
+      for (const vm of VMS) round.at(0.7, { kind: "vm-move", vm, to: owner });
+      sicken(round, 6, unwell, 28);
+      const at = round.between(14, 15);
+      // Of three hosts, two of which cannot write, none is proved to be fenced.
+      const dies = round.ids.length > 4 && round.random.chance(0.5);
+      if (dies) round.powerCut(at, owner, 15);
+      else round.at(at, { kind: "drain", node: owner, downUs: round.us(15) });
+      round.expectStarts(at, at + 10, dies ? 1 : 0, ["vm1", "vm2"]);
+      // It is set to restart when it moves.
+      round.expectStarts(at, at + 10, 1, ["vm3"]);
+    },
+  }),
+  inRounds({
+    name: "machines-unwell-in-trouble",
+    about: "Hosts are unwell while machines move, processes are struck and a host dies.",
+    tokens: 13,
+    machines: VMS.length,
+    play(round) {
+      const any = () => round.random.pick(round.ids);
+      for (const vm of VMS) {
+        if (round.random.chance(0.6)) sicken(round, round.between(0, 3), any(), round.between(0.5, 8));
+        round.at(round.between(0, 7), { kind: "vm-move", vm, to: any() });
+        round.strike(round.between(0, 7));
+      }
+      round.powerCut(round.between(0, 7), any(), round.between(0.3, 4));
+    },
+  }),
+  inRounds({
+    name: "machines-restart",
+    about:
+      "Quorate is restarted on all hosts, process by process; in half of the rounds something dies at any step of it.",
+    tokens: 38,
+    machines: VMS.length,
+    play(round) {
+      const from = 4;
+      const steps = round
+        .shuffled()
+        .slice(0, 5)
+        .flatMap((node) =>
+          (["distributor", "actuator", "evaluator", "membership"] as const).map((process) => ({
+            node,
+            process,
+          })),
+        );
+      const struck = round.random.chance(0.5) ? round.random.pick(steps) : null;
+      for (const [index, step] of steps.entries()) {
+        const at = from + 1.3 * index;
+        // Its successor has loaded its program already.
+        round.at(at, { kind: "crash", ...step, downUs: round.us(round.between(0.01, 0.1)) });
+        if (struck === null) round.at(at + round.between(0, 1), { kind: "expect-reached" });
+        if (step !== struck) continue;
+        round.strike(at);
+        round.powerCut(at + round.between(0, 0.3), step.node, 3);
+      }
+      if (struck === null) round.expectStarts(from, from + 1.3 * steps.length + 2, 0);
+    },
+  }),
+];

@@ -1,272 +1,221 @@
 import { STORAGE_PATIENCE_US } from "../vm-actor.ts";
 import type { Generator } from "./generator.ts";
-import { inRounds, type Round } from "./rounds.ts";
-
-const MACHINES = 3;
-const VMS = ["vm1", "vm2", "vm3"] as const;
+import { inRounds, type Round, VMS } from "./rounds.ts";
 
 /** All machines are sent to one node, so that it is known whose they are. */
 function gather(round: Round, node: number): void {
   for (const vm of VMS) round.at(0.7, { kind: "vm-move", vm, to: node });
 }
 
-const heirWithMachines = inRounds({
-  name: "machines-heir",
-  about:
-    "A node is removed and its machines run at the master; the master goes, and the removed one, who knows of none of it, follows.",
-  tokens: 20,
-  machines: MACHINES,
-  play(round) {
-    const { master, others } = round.seat();
-    const [removed, voter] = others;
-    gather(round, removed);
-    const cutAt = 4;
-    round.at(cutAt, { kind: "cut", node: removed, direction: "both", peers: [master], forUs: round.us(10) });
-    // Its actuator is back only when the heir has been elected: it does not stand, and was told nothing.
-    const goneAt = cutAt + round.between(4, 5);
-    round.at(goneAt - 1.3, { kind: "crash", node: voter, process: "actuator", downUs: round.us(4) });
-    round.at(goneAt, { kind: "cut", node: master, direction: "both", peers: "all", forUs: round.us(5) });
-  },
-});
-
-const awayAndBack = inRounds({
-  name: "machines-away-and-back",
-  about: "A node and its machines are away until they run elsewhere; then the machines are moved back to it.",
-  tokens: 15,
-  machines: MACHINES,
-  play(round) {
-    const { others } = round.seat();
-    const [node] = others;
-    const process = round.random.pick(["actuator", "all", "all"] as const);
-    gather(round, node);
-    const awayTokens = round.between(2.5, 3.5);
-    round.at(4, { kind: "cut", node, direction: "both", peers: "all", forUs: round.us(awayTokens) });
-    if (round.random.chance(0.7))
-      round.at(4 + round.between(-0.3, 0.5), { kind: "pause", node, process, forUs: round.us(awayTokens) });
-    for (const at of [10, 12])
-      for (const vm of VMS) round.at(at + round.between(0, 1), { kind: "vm-move", vm, to: node });
-  },
-});
-
-const pausedByOthers = inRounds({
-  name: "machines-paused",
-  about:
-    "A backup pauses the machines of a node, which is away until they run elsewhere; they are resumed meanwhile, and moved back.",
-  tokens: 15,
-  machines: MACHINES,
-  play(round) {
-    const { others } = round.seat();
-    const [node] = others;
-    gather(round, node);
-    const awayTokens = round.between(2.5, 3.5);
-    for (const vm of VMS)
-      round.at(3.9 - round.between(0, 0.3), { kind: "vm-pause", vm, forUs: round.us(round.between(0.5, 4)) });
-    round.at(4, { kind: "cut", node, direction: "both", peers: "all", forUs: round.us(awayTokens) });
-    round.at(4, { kind: "pause", node, process: "actuator", forUs: round.us(awayTokens) });
-    for (const at of [10, 12])
-      for (const vm of VMS) round.at(at + round.between(0, 1), { kind: "vm-move", vm, to: node });
-  },
-});
-
-const lateOrders = inRounds({
-  name: "machines-late-orders",
-  about:
-    "A master stops with an order for a machine on its lips; another has given the machine away meanwhile.",
-  tokens: 14,
-  machines: MACHINES,
-  play(round) {
-    const { master } = round.seat();
-    const stopAt = 2;
-    const forUs = round.us(round.between(4.5, 5.5));
-    round.at(stopAt - 0.02, {
-      kind: "trap",
-      node: master,
-      process: "actuator",
-      point: { effect: "vm-statement", side: "before", skip: Math.floor(round.random.next() * 4) },
-      strike: "pause",
-      forUs,
-    });
-    for (const vm of VMS) round.at(stopAt - round.between(0.02, 0.6), { kind: "vm-end", vm });
-    round.at(stopAt + round.between(0, 0.1), {
-      kind: "cut",
-      node: master,
-      direction: "both",
-      peers: "all",
-      forUs: round.us(2.5),
-    });
-  },
-});
-
-const hiddenCopies = inRounds({
-  name: "machines-hidden",
-  about:
-    "A node that runs machines is not heard by the master while others still grant it, and the master changes.",
-  tokens: 11,
-  machines: MACHINES,
-  play(round) {
-    const { master, others } = round.seat();
-    const [node, voter] = others;
-    gather(round, node);
-    round.at(4, {
-      kind: "cut",
-      node,
-      direction: round.random.pick(["out", "both"]),
-      peers: [master],
-      forUs: round.us(round.between(0.3, 3)),
-    });
-    switch (round.random.pick(["move", "restart", "blocked", "none"] as const)) {
-      case "move":
-        round.at(4 + round.between(0, 0.4), { kind: "move", target: voter });
-        break;
-      case "restart":
-        round.at(4 + round.between(0, 0.8), {
-          kind: "crash",
-          node: master,
-          process: "actuator",
-          downUs: round.us(0.05),
-        });
-        break;
-      case "blocked":
-        round.at(4, { kind: "bus-loss", node, downUs: round.us(2) });
-        round.at(4.1, { kind: "move", target: voter });
-        break;
-      case "none":
-        break;
-    }
-  },
-});
+function protect(round: Round, at: number, isProtected: boolean): void {
+  for (const vm of VMS) round.at(at, { kind: "vm-protection", vm, protected: isProtected });
+}
 
 /** Shorter than is waited, and long enough for a start elsewhere and the news of it. */
 const [SHORT, LONG] = [0.7, 1.8];
 
-const storageAway = inRounds({
-  name: "machines-storage-away",
-  about:
-    "The storage is gone for the host that has the machines, shortly, for long or again and again; or for all; or for new connections.",
-  tokens: 28,
-  machines: MACHINES,
-  play(round) {
-    const node = round.random.pick(round.ids);
-    const patience = round.tokensOf(STORAGE_PATIENCE_US);
-    const kind = round.random.pick(["short", "long", "flapping", "all", "refuses"] as const);
-    const tokens = patience * (kind === "short" ? round.between(0.1, SHORT) : LONG);
-    gather(round, node);
-    const goneAt = 7;
-    round.at(goneAt, {
-      ...{ kind: "storage-gone", node: kind === "all" ? "all" : node, forUs: round.us(tokens) },
-      ...(kind === "refuses" ? { refuses: true } : {}),
-    });
-    if (kind === "flapping")
-      for (const later of [1, 1.5])
-        round.at(goneAt + tokens + later, { kind: "storage-gone", node, forUs: round.us(0.3) });
-    const moved = kind === "long" || kind === "flapping";
-    // Before the way is back: nobody waits for that where another host has one.
-    const seenAt = moved ? goneAt + tokens - 0.1 : goneAt + tokens + 2;
-    for (const at of [seenAt, goneAt + tokens + 3])
-      for (const vm of VMS)
-        round.at(at, {
-          ...{ kind: "expect-started", vm, times: moved ? 1 : 0 },
-          withinUs: round.us(at - goneAt),
-        });
-  },
-});
-
-const newImage = inRounds({
-  name: "machines-new-image",
-  about:
-    "A node is stopped only to come back, as for a new image, while no other host reaches the storage of its machines; they do again while it is away.",
-  tokens: 40,
-  machines: MACHINES,
-  play(round) {
-    const { master, others } = round.seat();
-    const [node, ...rest] = others;
-    gather(round, node);
-    const stopAt = 6;
-    for (const other of [master, ...rest])
-      round.at(stopAt - 0.5, {
-        ...{ kind: "storage-gone", node: other },
-        forUs: round.us(round.between(8, 14)),
-      });
-    const downUs = round.us(round.between(2, 12));
-    round.at(stopAt, { kind: "drain", node, downUs, keepsMachines: true });
-    const seenAt = 36;
-    for (const vm of VMS)
-      round.at(seenAt, { kind: "expect-started", vm, times: 0, withinUs: round.us(seenAt - stopAt + 1) });
-  },
-});
-
-const unprotectedStop = inRounds({
-  name: "machines-unprotected",
-  about:
-    "The machines are left unprotected; then Quorate is stopped on some hosts or on all, or loses its quorum, and they run on.",
-  tokens: 40,
-  machines: MACHINES,
-  play(round) {
-    const { others } = round.seat();
-    const [node] = others;
-    gather(round, node);
-    for (const vm of VMS) round.at(5, { kind: "vm-protection", vm, protected: false });
-    const stopAt = 8;
-    for (const each of round.ids) {
-      if (each !== node && round.random.chance(0.5)) continue;
-      const at = stopAt + round.between(0, 4);
-      const forUs = round.us(round.between(4, 12));
-      const kind = round.random.pick(["drain", "drain", "cut", "crash"] as const);
-      if (kind === "drain") round.at(at, { kind, node: each, downUs: forUs });
-      else if (kind === "cut") round.at(at, { kind, node: each, direction: "both", peers: "all", forUs });
-      else round.at(at, { kind, node: each, process: "actuator", downUs: forUs });
-    }
-    for (const vm of VMS) {
-      round.at(35, { kind: "vm-protection", vm, protected: true });
-      for (let at = stopAt; at < 40; at += 1)
-        round.at(at, { kind: "expect-started", vm, times: 0, withinUs: round.us(at - 5) });
-    }
-  },
-});
-
-const unprotectedUnheard = inRounds({
-  name: "machines-unprotected-unheard",
-  about:
-    "Machines are left unprotected, or protected again, just when their node is cut off; who leads next has heard nothing of it from that node.",
-  tokens: 24,
-  machines: MACHINES,
-  play(round) {
-    const { master, others } = round.seat();
-    const [slave, heir] = others;
-    const kind = round.random.pick(["nobody-hears", "heir-does-not-hear", "protected-again"] as const);
-    const node = kind === "nobody-hears" ? master : slave;
-    const cutAt = 8;
-    gather(round, node);
-    if (kind === "nobody-hears")
-      for (const other of others)
-        round.at(cutAt - 2, { kind: "crash", node: other, process: "actuator", downUs: round.us(2.2) });
-    if (kind === "heir-does-not-hear")
-      round.at(cutAt - 2, { kind: "cut", node, direction: "both", peers: [heir], forUs: round.us(11) });
-    const wishAt = kind === "protected-again" ? 4 : cutAt - round.between(0, 1.6);
-    for (const vm of VMS) round.at(wishAt, { kind: "vm-protection", vm, protected: false });
-    if (kind === "protected-again") {
-      const protectAt = cutAt + round.between(-0.3, 0.1);
-      const slow = { kind: "kernel-slow", node, upToUs: round.us(1), forUs: round.us(2) } as const;
-      if (round.random.chance(0.5)) round.at(protectAt - 0.3, slow);
-      for (const vm of VMS) round.at(protectAt, { kind: "vm-protection", vm, protected: true });
-    }
-    round.at(cutAt, { kind: "cut", node, direction: "both", peers: "all", forUs: round.us(9) });
-    if (round.random.chance(0.6))
-      round.at(cutAt, { kind: "pause", node, process: "all", forUs: round.us(9) });
-    if (node !== master) round.at(cutAt + 1.5, { kind: "move", target: heir });
-    for (const vm of VMS) round.at(21, { kind: "vm-protection", vm, protected: true });
-  },
-});
-
 /** What tries the rules of machines where they are thin. */
 export const narrowMachines: readonly Generator[] = [
-  heirWithMachines,
-  awayAndBack,
-  pausedByOthers,
-  lateOrders,
-  hiddenCopies,
-  storageAway,
-  newImage,
-  unprotectedStop,
-  unprotectedUnheard,
+  inRounds({
+    name: "machines-heir",
+    about:
+      "A node is removed and its machines run at the master; the master goes, and the removed one, who knows of none of it, follows.",
+    tokens: 20,
+    machines: VMS.length,
+    play(round) {
+      const { master, others } = round.seat();
+      const [removed, voter] = others;
+      gather(round, removed);
+      const cutAt = 4;
+      round.cut(cutAt, removed, "both", [master], 10);
+      // Its actuator is back only when the heir has been elected: it does not stand, and was told nothing.
+      const goneAt = cutAt + round.between(4, 5);
+      round.crash(goneAt - 1.3, voter, "actuator", 4);
+      round.isolate(goneAt, master, 5);
+    },
+  }),
+  inRounds({
+    name: "machines-away-and-back",
+    about:
+      "A node and its machines are away until they run elsewhere; then the machines are moved back to it.",
+    tokens: 15,
+    machines: VMS.length,
+    play(round) {
+      const [node] = round.seat().others;
+      const process = round.random.pick(["actuator", "all", "all"] as const);
+      gather(round, node);
+      const awayTokens = round.between(2.5, 3.5);
+      round.isolate(4, node, awayTokens);
+      if (round.random.chance(0.7)) round.pause(4 + round.between(-0.3, 0.5), node, process, awayTokens);
+      for (const at of [10, 12])
+        for (const vm of VMS) round.at(at + round.between(0, 1), { kind: "vm-move", vm, to: node });
+    },
+  }),
+  inRounds({
+    name: "machines-paused",
+    about:
+      "A backup pauses the machines of a node, which is away until they run elsewhere; they are resumed meanwhile, and moved back.",
+    tokens: 15,
+    machines: VMS.length,
+    play(round) {
+      const [node] = round.seat().others;
+      gather(round, node);
+      const awayTokens = round.between(2.5, 3.5);
+      for (const vm of VMS)
+        round.at(3.9 - round.between(0, 0.3), {
+          kind: "vm-pause",
+          vm,
+          forUs: round.us(round.between(0.5, 4)),
+        });
+      round.isolate(4, node, awayTokens);
+      round.pause(4, node, "actuator", awayTokens);
+      for (const at of [10, 12])
+        for (const vm of VMS) round.at(at + round.between(0, 1), { kind: "vm-move", vm, to: node });
+    },
+  }),
+  inRounds({
+    name: "machines-late-orders",
+    about:
+      "A master stops with an order for a machine on its lips; another has given the machine away meanwhile.",
+    tokens: 14,
+    machines: VMS.length,
+    play(round) {
+      const { master } = round.seat();
+      const stopAt = 2;
+      const forTokens = round.between(4.5, 5.5);
+      round.trap(
+        stopAt - 0.02,
+        master,
+        "actuator",
+        { effect: "vm-statement", side: "before", skip: round.random.between(0, 3) },
+        "pause",
+        forTokens,
+      );
+      for (const vm of VMS) round.at(stopAt - round.between(0.02, 0.6), { kind: "vm-end", vm });
+      round.isolate(stopAt + round.between(0, 0.1), master, 2.5);
+    },
+  }),
+  inRounds({
+    name: "machines-hidden",
+    about:
+      "A node that runs machines is not heard by the master while others still grant it, and the master changes.",
+    tokens: 11,
+    machines: VMS.length,
+    play(round) {
+      const { master, others } = round.seat();
+      const [node, voter] = others;
+      gather(round, node);
+      round.cut(4, node, round.random.pick(["out", "both"]), [master], round.between(0.3, 3));
+      round.oneOf(
+        () => round.at(4 + round.between(0, 0.4), { kind: "move", target: voter }),
+        () => round.crash(4 + round.between(0, 0.8), master, "actuator", 0.05),
+        () => {
+          round.at(4, { kind: "bus-loss", node, downUs: round.us(2) });
+          round.at(4.1, { kind: "move", target: voter });
+        },
+        () => {},
+      );
+    },
+  }),
+  inRounds({
+    name: "machines-storage-away",
+    about:
+      "The storage is gone for the host that has the machines, shortly, for long or again and again; or for all; or for new connections.",
+    tokens: 28,
+    machines: VMS.length,
+    play(round) {
+      const node = round.random.pick(round.ids);
+      const patience = round.tokensOf(STORAGE_PATIENCE_US);
+      const kind = round.random.pick(["short", "long", "flapping", "all", "refuses"] as const);
+      const tokens = patience * (kind === "short" ? round.between(0.1, SHORT) : LONG);
+      gather(round, node);
+      const goneAt = 7;
+      round.at(goneAt, {
+        kind: "storage-gone",
+        node: kind === "all" ? "all" : node,
+        forUs: round.us(tokens),
+        ...(kind === "refuses" ? { refuses: true } : {}),
+      });
+      if (kind === "flapping")
+        for (const later of [1, 1.5])
+          round.at(goneAt + tokens + later, { kind: "storage-gone", node, forUs: round.us(0.3) });
+      const moved = kind === "long" || kind === "flapping";
+      // Before the way is back: nobody waits for that where another host has one.
+      const seenAt = moved ? goneAt + tokens - 0.1 : goneAt + tokens + 2;
+      for (const at of [seenAt, goneAt + tokens + 3]) round.expectStarts(goneAt, at, moved ? 1 : 0);
+    },
+  }),
+  inRounds({
+    name: "machines-new-image",
+    about:
+      "A node is stopped only to come back, as for a new image, while no other host reaches the storage of its machines; they do again while it is away.",
+    tokens: 40,
+    machines: VMS.length,
+    play(round) {
+      const { master, others } = round.seat();
+      const [node, ...rest] = others;
+      gather(round, node);
+      const stopAt = 6;
+      for (const other of [master, ...rest])
+        round.at(stopAt - 0.5, { kind: "storage-gone", node: other, forUs: round.us(round.between(8, 14)) });
+      const downTokens = round.between(2, 12);
+      round.at(stopAt, { kind: "drain", node, downUs: round.us(downTokens), keepsMachines: true });
+      round.expectStarts(stopAt - 1, 36, 0);
+    },
+  }),
+  inRounds({
+    name: "machines-unprotected",
+    about:
+      "The machines are left unprotected; then Quorate is stopped on some hosts or on all, or loses its quorum, and they run on.",
+    tokens: 40,
+    machines: VMS.length,
+    play(round) {
+      const [node] = round.seat().others;
+      gather(round, node);
+      protect(round, 5, false);
+      const stopAt = 8;
+      for (const each of round.ids) {
+        if (each !== node && round.random.chance(0.5)) continue;
+        const at = stopAt + round.between(0, 4);
+        const forTokens = round.between(4, 12);
+        const kind = round.random.pick(["drain", "drain", "cut", "crash"] as const);
+        if (kind === "drain") round.at(at, { kind: "drain", node: each, downUs: round.us(forTokens) });
+        else if (kind === "cut") round.isolate(at, each, forTokens);
+        else round.crash(at, each, "actuator", forTokens);
+      }
+      for (const vm of VMS) {
+        round.at(35, { kind: "vm-protection", vm, protected: true });
+        for (let at = stopAt; at < 40; at += 1)
+          round.at(at, { kind: "expect-started", vm, times: 0, withinUs: round.us(at - 5) });
+      }
+    },
+  }),
+  inRounds({
+    name: "machines-unprotected-unheard",
+    about:
+      "Machines are left unprotected, or protected again, just when their node is cut off; who leads next has heard nothing of it from that node.",
+    tokens: 24,
+    machines: VMS.length,
+    play(round) {
+      const { master, others } = round.seat();
+      const [slave, heir] = others;
+      const kind = round.random.pick(["nobody-hears", "heir-does-not-hear", "protected-again"] as const);
+      const node = kind === "nobody-hears" ? master : slave;
+      const cutAt = 8;
+      gather(round, node);
+      if (kind === "nobody-hears") for (const other of others) round.crash(cutAt - 2, other, "actuator", 2.2);
+      if (kind === "heir-does-not-hear") round.cut(cutAt - 2, node, "both", [heir], 11);
+      const wishAt = kind === "protected-again" ? 4 : cutAt - round.between(0, 1.6);
+      protect(round, wishAt, false);
+      if (kind === "protected-again") {
+        const protectAt = cutAt + round.between(-0.3, 0.1);
+        if (round.random.chance(0.5)) round.delay(protectAt - 0.3, "kernel-slow", node, 1, 2);
+        protect(round, protectAt, true);
+      }
+      round.isolate(cutAt, node, 9);
+      if (round.random.chance(0.6)) round.pause(cutAt, node, "all", 9);
+      if (node !== master) round.at(cutAt + 1.5, { kind: "move", target: heir });
+      protect(round, 21, true);
+    },
+  }),
 ];

@@ -5,8 +5,13 @@ import { inRounds, type Round } from "./rounds.ts";
 /** The ring that runs over the interface of the address. */
 const ADDRESS_RING = 0;
 
-function silence(round: Round, fromTokens: number, node: NodeId, tokens: number): void {
-  const direction = round.random.pick(["both", "in", "out"] as const);
+function silence(
+  round: Round,
+  fromTokens: number,
+  node: NodeId,
+  tokens: number,
+  direction = round.random.pick(["both", "in", "out"] as const),
+): void {
   const forUs = round.us(tokens);
   round.at(fromTokens, { kind: "cut", node, direction, peers: "all", rings: [ADDRESS_RING], forUs });
 }
@@ -39,15 +44,7 @@ const switchGone = inRounds({
     const { master } = round.seat();
     if (!round.hasSpareRing) return;
     const at = 1.5 + round.between(0, 0.3);
-    for (const node of round.ids)
-      round.at(at, {
-        kind: "cut",
-        node,
-        direction: "both",
-        peers: "all",
-        rings: [ADDRESS_RING],
-        forUs: round.us(4),
-      });
+    for (const node of round.ids) silence(round, at, node, 4, "both");
     for (const later of [1.4, 2, 4.1, 5.5]) round.expect(at + later, master);
   },
 });

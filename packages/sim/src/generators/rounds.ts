@@ -1,11 +1,24 @@
 import type { NodeId } from "@quorate/contracts";
 import type { Random } from "../random.ts";
-import { type FaultAction, type FaultKind, type NodeRef, type Noise, QUIET } from "../schedule.ts";
-import { drawTrap } from "./building.ts";
+import {
+  type FaultAction,
+  type FaultKind,
+  type NodeRef,
+  type ProcessName,
+  QUIET,
+  type Target,
+  type TrapPoint,
+} from "../schedule.ts";
+import { drawTrap, sorted } from "./building.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
 
 /** Long enough after the start for a first master and its first commit. */
 const SETTLE_TOKENS = 4;
+
+export const VMS: readonly string[] = ["vm1", "vm2", "vm3"];
+
+type Direction = "both" | "in" | "out";
+type Delay = "network-delay" | "bus-slow" | "disk-slow" | "kernel-slow";
 
 /** What a round is made with. Instants and durations are in tokens, counted from the start of the round. */
 export class Round {
@@ -16,10 +29,8 @@ export class Round {
   readonly master: `master:${string}`;
   /** Whether another ring joins the hosts when that of the address is away. */
   readonly hasSpareRing: boolean;
-  private readonly leaders: readonly NodeId[];
   private readonly actions: FaultAction[];
   private readonly fromUs: number;
-  private readonly tokenUs: number;
   private readonly input: GeneratorInput;
 
   constructor(input: GeneratorInput, number: number, fromUs: number, actions: FaultAction[]) {
@@ -27,11 +38,9 @@ export class Round {
     this.input = input;
     this.random = input.random;
     this.ids = input.cluster.nodes.map((node) => node.id);
-    this.leaders = input.cluster.nodes.flatMap(({ id, prio }) => (prio > 0 ? id : []));
     this.master = `master:r${number}`;
     this.hasSpareRing = input.cluster.rings > 1;
     this.fromUs = fromUs;
-    this.tokenUs = input.tokenUs;
     this.actions = actions;
   }
 
@@ -41,15 +50,68 @@ export class Round {
   }
 
   us(tokens: number): number {
-    return Math.round(tokens * this.tokenUs);
+    return Math.round(tokens * this.input.tokenUs);
   }
 
   tokensOf(us: number): number {
-    return us / this.tokenUs;
+    return us / this.input.tokenUs;
   }
 
+  /** Any fault. Those that most stories have follow: each takes when it begins first, and how long it lasts last. */
   at(tokens: number, fault: FaultKind): void {
     this.actions.push({ ...fault, atUs: this.fromUs + this.us(tokens) });
+  }
+
+  cut(at: number, node: NodeRef, direction: Direction, peers: NodeRef[] | "all", tokens: number): void {
+    this.at(at, { kind: "cut", node, direction, peers, forUs: this.us(tokens) });
+  }
+
+  isolate(at: number, node: NodeRef, tokens: number): void {
+    this.cut(at, node, "both", "all", tokens);
+  }
+
+  crash(at: number, node: NodeRef, process: Target["process"], tokens: number): void {
+    this.at(at, { kind: "crash", node, process, downUs: this.us(tokens) });
+  }
+
+  pause(at: number, node: NodeRef, process: Target["process"], tokens: number): void {
+    this.at(at, { kind: "pause", node, process, forUs: this.us(tokens) });
+  }
+
+  trap(
+    at: number,
+    node: NodeRef,
+    process: ProcessName,
+    point: TrapPoint,
+    strike: "crash" | "pause",
+    tokens: number,
+  ): void {
+    this.at(at, { kind: "trap", node, process, point, strike, forUs: this.us(tokens) });
+  }
+
+  powerCut(at: number, node: NodeRef, tokens: number): void {
+    this.at(at, { kind: "power-cut", node, downUs: this.us(tokens) });
+  }
+
+  delay(at: number, kind: Delay, node: NodeRef, upToTokens: number, tokens: number): void {
+    this.at(at, { kind, node, upToUs: this.us(upToTokens), forUs: this.us(tokens) });
+  }
+
+  diskFull(at: number, node: NodeRef, tokens: number): void {
+    this.at(at, { kind: "disk-full", node, forUs: this.us(tokens) });
+  }
+
+  loseState(at: number, node: NodeRef, what: "evaluator" | "register", tokens: number): void {
+    this.at(at, { kind: "lose-state", node, what, downUs: this.us(tokens) });
+  }
+
+  setPrio(at: number, node: NodeRef, prio: number): void {
+    this.at(at, { kind: "set-prio", node, prio });
+  }
+
+  /** The story goes on in one of these ways; one that stands twice is twice as likely. */
+  oneOf(...ways: (() => void)[]): void {
+    this.random.pick(ways)();
   }
 
   /** A process is killed or stopped somewhere in what it does, from then on. */
@@ -70,9 +132,14 @@ export class Round {
     if (this.ids.length === 3) this.at(tokens, { kind: "expect", holder, members });
   }
 
+  /** The machines are served at `at`, and were started so many times since `from`. */
+  expectStarts(from: number, at: number, times: number, vms = VMS): void {
+    for (const vm of vms) this.at(at, { kind: "expect-started", vm, times, withinUs: this.us(at - from) });
+  }
+
   /** Whether it may be master at all. */
   canLead(node: NodeId): boolean {
-    return this.leaders.includes(node);
+    return this.input.cluster.nodes.some(({ id, prio }) => id === node && prio > 0);
   }
 
   /** Hands the mastership to a node drawn at random; all of the story after that knows who is who. */
@@ -102,7 +169,6 @@ export function inRounds(story: {
   about: string;
   /** How long a round is, the rest included. */
   tokens: number;
-  noise?: Noise;
   /** Virtual machines, when it is about them. Such stories are drawn only by name. */
   machines?: number;
   hasWitness?: true;
@@ -127,9 +193,8 @@ export function inRounds(story: {
         number += 1;
         story.play(new Round(input, number, fromUs, actions));
       }
-      actions.sort((left, right) => left.atUs - right.atUs);
-      const { noise = QUIET, machines } = story;
-      return machines === undefined ? { noise, actions } : { noise, machines, actions };
+      const { machines } = story;
+      return { noise: QUIET, ...(machines === undefined ? {} : { machines }), actions: sorted(actions) };
     },
   };
 }

@@ -44,13 +44,7 @@ const apart = inRounds({
     const { random } = round;
     const direction = random.pick(["both", "both", "in", "out"] as const);
     const node = random.pick([FIRST, SECOND] as const);
-    round.at(round.between(0, 1), {
-      kind: "cut",
-      node,
-      direction,
-      peers: "all",
-      forUs: round.us(round.between(4, 18)),
-    });
+    round.cut(round.between(0, 1), node, direction, "all", round.between(4, 18));
     if (random.chance(0.4))
       round.at(0, {
         kind: "device-silent",
@@ -60,13 +54,7 @@ const apart = inRounds({
     if (random.chance(0.4))
       round.at(0, { kind: "devices-late", upToUs: round.us(round.between(0.2, 6)), forUs: round.us(14) });
     // Who stood still himself hears nobody either.
-    if (random.chance(0.3))
-      round.at(round.between(0, 3), {
-        kind: "pause",
-        node,
-        process: "all",
-        forUs: round.us(round.between(3, 14)),
-      });
+    if (random.chance(0.3)) round.pause(round.between(0, 3), node, "all", round.between(3, 14));
     for (let strikes = random.between(0, 3); strikes > 0; strikes -= 1) round.strike(round.between(0, 14));
   },
 });
@@ -80,20 +68,13 @@ const boots = inRounds({
   play(round) {
     const [away, left] = round.random.chance(0.5) ? [FIRST, SECOND] : [SECOND, FIRST];
     const backAt = round.between(7, 9);
-    round.at(0, { kind: "power-cut", node: away, downUs: round.us(backAt) });
+    round.powerCut(0, away, backAt);
     // What only the one that is left has.
-    round.at(round.between(3, 6), { kind: "set-prio", node: left, prio: round.random.between(1, 300) });
+    round.setPrio(round.between(3, 6), left, round.random.between(1, 300));
     const lostAt = backAt + round.between(-1, 3);
     const isCut = round.random.chance(0.5);
-    if (isCut)
-      round.at(backAt - 0.5, {
-        kind: "cut",
-        node: away,
-        direction: "both",
-        peers: "all",
-        forUs: round.us(8),
-      });
-    round.at(lostAt, { kind: "power-cut", node: left, downUs: round.us(round.between(5, 10)) });
+    if (isCut) round.isolate(backAt - 0.5, away, 8);
+    round.powerCut(lostAt, left, round.between(5, 10));
   },
 });
 
@@ -108,7 +89,7 @@ const headStart = inRounds({
     const master = round.random.pick([FIRST, SECOND] as const);
     round.at(0, { kind: "move", target: master });
     const cutAt = round.between(3, 4);
-    round.at(cutAt, { kind: "cut", node: master, direction: "both", peers: "all", forUs: round.us(20) });
+    round.isolate(cutAt, master, 20);
     round.at(cutAt + 14, { kind: "expect", holder: master, members: [] });
   },
 });
@@ -123,14 +104,8 @@ const lateWord = inRounds({
     const node = round.random.pick([FIRST, SECOND] as const);
     round.at(0, { kind: "devices-late", upToUs: round.us(9), forUs: round.us(16) });
     const downFor = round.between(1.3, 2.5);
-    round.at(0.1, { kind: "power-cut", node, downUs: round.us(downFor) });
-    round.at(downFor + round.between(2, 3.5), {
-      kind: "cut",
-      node,
-      direction: "both",
-      peers: "all",
-      forUs: round.us(round.between(4, 9)),
-    });
+    round.powerCut(0.1, node, downFor);
+    round.isolate(downFor + round.between(2, 3.5), node, round.between(4, 9));
   },
 });
 
@@ -143,10 +118,10 @@ const shortMeeting = inRounds({
   play(round) {
     const [away, left] = round.random.chance(0.5) ? [FIRST, SECOND] : [SECOND, FIRST];
     const bootAt = 6;
-    round.at(0, { kind: "power-cut", node: away, downUs: round.us(bootAt) });
-    round.at(4, { kind: "set-prio", node: left, prio: round.random.between(1, 300) });
-    round.at(bootAt - 0.5, { kind: "power-cut", node: left, downUs: round.us(0.5) });
-    round.at(bootAt + round.between(1.1, 2), { kind: "power-cut", node: left, downUs: round.us(6) });
+    round.powerCut(0, away, bootAt);
+    round.setPrio(4, left, round.random.between(1, 300));
+    round.powerCut(bootAt - 0.5, left, 0.5);
+    round.powerCut(bootAt + round.between(1.1, 2), left, 6);
   },
 });
 
@@ -157,6 +132,6 @@ export const twoHosts: readonly Generator[] = [
   shortMeeting,
   headStart,
   lateWord,
-  withMachines(mixedWithDevices, 0),
-  withMachines(apart, 0),
+  withMachines(mixedWithDevices),
+  withMachines(apart),
 ];

@@ -25,14 +25,9 @@ const setBack = inRounds({
   play(round) {
     round.at(0, { kind: "move", target: FIRST });
     round.at(1, { kind: "set-back", node: WITNESS, afterUs: round.us(round.between(4, 5)) });
-    const apart = (at: number, peer: number, tokens: number) =>
-      round.at(at, { kind: "cut", node: FIRST, direction: "both", peers: [peer], forUs: round.us(tokens) });
+    const apart = (at: number, peer: number, tokens: number) => round.cut(at, FIRST, "both", [peer], tokens);
     apart(1.2, SECOND, 8);
-    round.at(round.between(2.6, 3.2), {
-      kind: "set-prio",
-      node: FIRST,
-      prio: 1 + Math.floor(round.random.next() * 90),
-    });
+    round.setPrio(round.between(2.6, 3.2), FIRST, round.random.between(1, 90));
     apart(round.between(4, 5), WITNESS, 4);
   },
 });
