@@ -26,17 +26,8 @@ const WHOLE_S = 5;
 
 async function runRule({ name, withRule, seeds }: Order): Promise<Tally> {
   const rule = ADAPTIVE_RULES.find((each) => each.name === name);
-  const [first, ...others] = rule?.off ?? [];
-  if (rule === undefined || first === undefined) throw new Error(`no adaptive rule ${name}`);
-  const loaded = withRule
-    ? new Set<string>()
-    : loadMutated({
-        name,
-        rule: rule.rule,
-        edits: [first, ...others],
-        breaks: "any",
-        attempts: [],
-      });
+  if (rule === undefined) throw new Error(`no adaptive rule ${name}`);
+  const loaded = withRule ? new Set<string>() : loadMutated({ edits: rule.off });
   const { runSeed } = await import("../run.ts");
   const tally: Tally = { hours: 0, falseAlarms: 0, viewChanges: 0, violations: 0, filesLoaded: 0 };
   for (let seed = 1; seed <= seeds; seed += 1) {

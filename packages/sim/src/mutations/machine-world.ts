@@ -3,15 +3,24 @@ import { pathToFileURL } from "node:url";
 import { ROOT } from "./load-mutated.ts";
 
 type MachineWorld = { violations: readonly string[]; nowUs: number; blockedReasons(): string[] };
-type Schedules = {
-  runSchedule(seed: number): MachineWorld;
-  runProofSchedule(seed: number): MachineWorld;
-  runWatchdogSchedule(seed: number): MachineWorld;
-  runSnapshotSchedule(seed: number): MachineWorld;
+
+/** By the names that stand for them in the place of a generator: what runs a seed of each. */
+const RUNS = {
+  machines: "runSchedule",
+  "machines-proofs": "runProofSchedule",
+  "machines-watchdogs": "runWatchdogSchedule",
+  "machines-snapshots": "runSnapshotSchedule",
+} as const;
+type Name = keyof typeof RUNS;
+type Schedules = Record<(typeof RUNS)[Name], (seed: number) => MachineWorld> & {
   hasConverged(world: MachineWorld): boolean;
 };
 
 const SCHEDULES = "packages/core-failover/test/vm-schedule.ts";
+
+export function isMachineWorld(name: string): name is Name {
+  return name in RUNS;
+}
 
 /**
  * One seed of core-failover's own world of virtual machines: three hosts, shared storage, live moves, a model of the
@@ -21,21 +30,16 @@ const SCHEDULES = "packages/core-failover/test/vm-schedule.ts";
  */
 export async function runMachines(
   seed: number,
-  beside: "gates" | "proofs" | "watchdogs" | "snapshots",
+  name: string,
 ): Promise<{ invariant: string; message: string; atUs: number } | null> {
-  const { runSchedule, runProofSchedule, runWatchdogSchedule, runSnapshotSchedule, hasConverged } =
-    (await import(pathToFileURL(join(ROOT, SCHEDULES)).href)) as Schedules;
-  const run = {
-    ...{ gates: runSchedule, proofs: runProofSchedule },
-    ...{ watchdogs: runWatchdogSchedule, snapshots: runSnapshotSchedule },
-  }[beside];
-  const world = run(seed);
+  const schedules = (await import(pathToFileURL(join(ROOT, SCHEDULES)).href)) as Schedules;
+  const world = schedules[RUNS[isMachineWorld(name) ? name : "machines"]](seed);
   const [message] = world.violations;
   const atUs = Math.round(world.nowUs);
   // What it says without a number is of a gate that outlives its lease, or of a disk written twice.
   if (message !== undefined)
     return { invariant: /^(INV-\d|LOST)/.exec(message)?.[0] ?? "INV-3", message, atUs };
-  if (!hasConverged(world))
+  if (!schedules.hasConverged(world))
     return { invariant: "LIVENESS", message: world.blockedReasons().join("; "), atUs };
   return null;
 }

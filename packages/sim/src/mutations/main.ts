@@ -84,7 +84,7 @@ function origin(): string {
 
 async function main(): Promise<number> {
   const options = readOptions();
-  const records = Records.open(join(ROOT, RECORDS));
+  const records = new Records(join(ROOT, RECORDS));
   const mutations = chosen(options.only);
   const seedsLimit = wholeNumber("seeds", options.seeds);
   const isKnown = (mutation: Mutation) => {

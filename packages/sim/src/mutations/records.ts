@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import type { Mutation } from "./mutation.ts";
 import type { Row } from "./run-table.ts";
 
-type Kept = Omit<Row, "mutation">;
+type Kept = Record<string, { key: string; row: Omit<Row, "mutation"> }>;
 
 /**
  * What earlier runs found, by guard, so that the table may be made in parts. A row belongs to the edits and seeds it
@@ -11,15 +11,11 @@ type Kept = Omit<Row, "mutation">;
  */
 export class Records {
   private readonly path: string;
-  private rows: Record<string, { key: string; row: Kept }>;
+  private rows: Kept;
 
-  private constructor(path: string, rows: Record<string, { key: string; row: Kept }>) {
+  constructor(path: string) {
     this.path = path;
-    this.rows = rows;
-  }
-
-  static open(path: string): Records {
-    return new Records(path, read(path));
+    this.rows = read(path);
   }
 
   of(mutation: Mutation): Row | null {
@@ -38,9 +34,9 @@ export class Records {
   }
 }
 
-function read(path: string): Record<string, { key: string; row: Kept }> {
+function read(path: string): Kept {
   try {
-    return JSON.parse(readFileSync(path, "utf8")) as Record<string, { key: string; row: Kept }>;
+    return JSON.parse(readFileSync(path, "utf8")) as Kept;
   } catch {
     // None yet, or not readable: they are only made again.
     return {};

@@ -105,21 +105,15 @@ export function isCaught(row: Row): boolean {
   return row.caught !== null && row.failure === null;
 }
 
-/** Runs them all, `jobs` at a time; tells of each when it is done, and answers in the order given. */
+/** Runs them all, `jobs` at a time; tells of each when it is done. */
 export async function runMutations(
   mutations: readonly Mutation[],
   options: { jobs: number; seedsLimit: number | null; done(row: Row): void },
-): Promise<Row[]> {
-  const rows: Row[] = [];
-  const waiting = [...mutations.entries()];
+): Promise<void> {
+  const waiting = [...mutations];
   const worker = async () => {
-    for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
-      const [index, mutation] = next;
-      const row = await runMutation(mutation, options.seedsLimit);
-      rows[index] = row;
-      options.done(row);
-    }
+    for (let next = waiting.shift(); next !== undefined; next = waiting.shift())
+      options.done(await runMutation(next, options.seedsLimit));
   };
   await Promise.all(Array.from({ length: options.jobs }, worker));
-  return rows;
 }

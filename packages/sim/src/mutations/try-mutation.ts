@@ -2,18 +2,13 @@
  * Runs one mutation, or its control, in a process of its own, and prints what came of it as one line of JSON.
  *   node try-mutation.ts '{"mutation": NAME, "guarded": false, "attempts": [...]}'
  */
+import type { RunOptions } from "../options.ts";
 import { MUTATIONS } from "./index.ts";
 import { loadMutated } from "./load-mutated.ts";
+import { isMachineWorld, runMachines } from "./machine-world.ts";
 import { type Attempt, isCatch, type Mutation } from "./mutation.ts";
 
 const DEFAULT_TOKEN_MS = 1000;
-/** The generators' names for runs of core-failover's own world of virtual machines, and what ends those beside the gates. */
-const MACHINE_WORLDS: Readonly<Record<string, "gates" | "proofs" | "watchdogs" | "snapshots">> = {
-  machines: "gates",
-  "machines-proofs": "proofs",
-  "machines-watchdogs": "watchdogs",
-  "machines-snapshots": "snapshots",
-};
 
 export type Order = {
   mutation: string;
@@ -50,24 +45,13 @@ function lengths(mutation: Mutation, tokenMs: number) {
   };
 }
 
-type Found = { invariant: string; message: string; atUs: number };
-type Options = {
-  generator: string;
-  seed: number;
-  nodes: number;
-  tokenMs: number;
-  faultUs: number;
-  healUs: number;
-};
-
 /** What runs a seed: the whole world, or the one of virtual machines. Loaded only now, with the cores as they are. */
-async function runnerOf(attempts: Order["attempts"]): Promise<(options: Options) => Promise<Found | null>> {
-  if (attempts.some(({ generator }) => generator in MACHINE_WORLDS)) {
-    const { runMachines } = await import("./machine-world.ts");
-    return ({ seed, generator }) => runMachines(seed, MACHINE_WORLDS[generator] ?? "gates");
-  }
+async function runnerOf(attempts: Order["attempts"]) {
+  type Options = RunOptions & { generator: string };
+  if (attempts.some(({ generator }) => isMachineWorld(generator)))
+    return ({ seed, generator }: Options) => runMachines(seed, generator);
   const { runSeed } = await import("../run.ts");
-  return async (options) => (await runSeed(options)).violations[0] ?? null;
+  return async (options: Options) => (await runSeed(options)).violations[0] ?? null;
 }
 
 async function tryMutation(order: Order): Promise<Answer> {
