@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import {
   type ClusterConfig,
+  compareConfigRefs,
   type ConfigRef,
   type MachinesConfig,
   type NodeId,
@@ -172,4 +173,11 @@ export function refOf(term: number, text: string): ConfigRef {
 export function firstDocument(text: string): StoredDocument {
   const reason = { code: "INIT", message: "Written by `quorate init`." };
   return { ref: refOf(0, text), text, from: null, reason, stickinessDue: false };
+}
+
+/** Of at least one host. */
+export function newestDocument(hosts: readonly { disk: { document: StoredDocument } }[]): StoredDocument {
+  return hosts
+    .map((host) => host.disk.document)
+    .reduce((newest, document) => (compareConfigRefs(document.ref, newest.ref) > 0 ? document : newest));
 }

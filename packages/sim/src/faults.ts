@@ -1,8 +1,7 @@
 import { assertNever, compareConfigRefs, type NodeId, WITNESS_RING } from "@quorate/contracts";
-import { configOf, firstDocument, withToken } from "./documents.ts";
+import { configOf, newestDocument, withToken } from "./documents.ts";
 import type { Node } from "./node.ts";
-import type { Process } from "./process.ts";
-import { type FaultAction, type NodeRef, PROCESS_NAMES, type ProcessName } from "./schedule.ts";
+import { type FaultKind, type NodeRef, PROCESS_NAMES, type ProcessName, type Target } from "./schedule.ts";
 import { hasMajority } from "./settling.ts";
 import { applyMachineFault, healMachines } from "./vm-faults.ts";
 import type { World } from "./world.ts";
@@ -10,18 +9,23 @@ import type { World } from "./world.ts";
 const REBOOT_AT_HEAL_US = 100_000;
 const RESTART_AT_HEAL_US = 250_000;
 
+const READERS = {
+  evaluator: ["evaluator"],
+  register: ["distributor", "evaluator"],
+  incarnation: ["membership"],
+} as const;
+
 /** Does one action. False when it had nothing to strike, or would have left no majority. */
-export function applyFault(world: World, action: FaultAction): boolean {
+export function applyFault(world: World, action: FaultKind): boolean {
   switch (action.kind) {
     case "crash":
-      return onProcesses(world, action, (host, process) => {
-        process.kill();
-        host.startLater(process.name, action.downUs);
-      });
+      return onProcesses(world, action, (host, name) => host.restart([name], action.downUs));
     case "pause":
-      return onProcesses(world, action, (_host, process) => process.pause(action.forUs));
+      return onProcesses(world, action, (host, name) => host.process(name).pause(action.forUs));
     case "slow":
-      return onProcesses(world, action, (_host, process) => process.setSlow(action.eachUs, action.forUs));
+      return onProcesses(world, action, (host, name) =>
+        host.process(name).setSlow(action.eachUs, action.forUs),
+      );
     case "trap":
       return onHost(world, action.node, (host) =>
         host.process(action.process).setTrap(action.point, action.strike, action.forUs),
@@ -29,7 +33,7 @@ export function applyFault(world: World, action: FaultAction): boolean {
     case "power-cut":
       return onHost(world, action.node, (host) => {
         host.powerOff();
-        world.at(world.nowUs + action.downUs, () => host.powerOn());
+        world.after(action.downUs, () => host.powerOn());
       });
     case "suspend-host":
       return onHost(world, action.node, (host) => suspend(world, host, action.forUs));
@@ -43,25 +47,19 @@ export function applyFault(world: World, action: FaultAction): boolean {
       return cutPairs(world, across, action.forUs);
     }
     case "loss":
-      return onPart(world, action.node, (id) => {
-        add(world.network.lossBy, id, action.rate);
-        world.at(world.nowUs + action.forUs, () => add(world.network.lossBy, id, -action.rate));
-      });
+      return addFor(world, action, world.network.lossBy, action.rate);
     case "network-delay":
-      return onPart(world, action.node, (id) => {
-        add(world.network.delayBy, id, action.upToUs);
-        world.at(world.nowUs + action.forUs, () => add(world.network.delayBy, id, -action.upToUs));
-      });
+      return addFor(world, action, world.network.delayBy, action.upToUs);
     case "replay":
       return onHost(world, action.from, (host) => world.network.replay(host.id, action.count));
     case "bus-loss":
       return onHost(world, action.node, (host) => host.bus.lose(action.downUs));
     case "bus-slow":
-      return lasting(world, action.node, action.forUs, (host, on) => {
+      return lasting(world, action, (host, on) => {
         host.busSlowUpToUs = on ? action.upToUs : 0;
       });
     case "disk-full":
-      return lasting(world, action.node, action.forUs, (host, on) => {
+      return lasting(world, action, (host, on) => {
         host.disk.isFull = on;
       });
     case "unwell":
@@ -69,7 +67,7 @@ export function applyFault(world: World, action: FaultAction): boolean {
         host.unwell = { ailment: action.ailment, fromUs: world.nowUs, untilUs: world.nowUs + action.forUs };
       });
     case "disk-slow":
-      return lasting(world, action.node, action.forUs, (host, on) => {
+      return lasting(world, action, (host, on) => {
         host.disk.slowUpToUs = on ? action.upToUs : 0;
       });
     case "lose-state":
@@ -79,16 +77,16 @@ export function applyFault(world: World, action: FaultAction): boolean {
     case "device-silent":
       return onPart(world, action.node, (id) => {
         world.powerDevices.silent.add(id);
-        world.at(world.nowUs + action.forUs, () => world.powerDevices.silent.delete(id));
+        world.after(action.forUs, () => world.powerDevices.silent.delete(id));
       });
     case "devices-late":
       world.powerDevices.lateUpTo = action.upToUs / world.tokenUs;
-      world.at(world.nowUs + action.forUs, () => {
+      world.after(action.forUs, () => {
         world.powerDevices.lateUpTo = 0;
       });
       return true;
     case "kernel-slow":
-      return lasting(world, action.node, action.forUs, (host, on) => {
+      return lasting(world, action, (host, on) => {
         host.kernelSlowUpToUs = on ? action.upToUs : 0;
       });
     case "flush-ruleset":
@@ -103,7 +101,7 @@ export function applyFault(world: World, action: FaultAction): boolean {
       world.announced(null);
       return true;
     case "no-carrier":
-      return lasting(world, action.node, action.forUs, (host, on) => setCarrier(world, host, !on));
+      return lasting(world, action, (host, on) => setCarrier(world, host, !on));
     case "service-crash":
       return onHost(world, action.node, (host) => {
         if (host.kernel.service !== "running") return;
@@ -111,27 +109,23 @@ export function applyFault(world: World, action: FaultAction): boolean {
         host.actuator.told({ kind: "changed", what: "service" });
       });
     case "service-broken":
-      return lasting(world, action.node, action.forUs, (host, on) => {
+      return lasting(world, action, (host, on) => {
         host.serviceBroken = on;
       });
     case "service-slow":
-      return lasting(world, action.node, action.forUs, (host, on) => {
+      return lasting(world, action, (host, on) => {
         host.serviceSlowUs = on ? action.startUs : 0;
       });
     case "wall-stop":
-      return lasting(world, action.node, action.forUs, (host, on) => {
+      return lasting(world, action, (host, on) => {
         host.wallStoppedAtUs = on ? world.nowUs : null;
       });
     case "wall-step":
       return onHost(world, action.node, (host) => {
         host.wallStepMs += action.byMs;
       });
-    case "move": {
-      const target = resolve(world, action.target);
-      if (target === null) return false;
-      world.operator.move(target.id);
-      return true;
-    }
+    case "move":
+      return onPart(world, action.target, (id) => world.operator.move(id));
     case "drain":
       return onHost(world, action.node, (host) => world.operator.drain(host, action));
     case "vm-end":
@@ -142,22 +136,19 @@ export function applyFault(world: World, action: FaultAction): boolean {
     case "expect-started":
       return applyMachineFault(world, action, (ref) => resolve(world, ref));
     case "set-prio":
-      return onHost(world, action.node, (host) => {
-        const via = anyUp(world, null);
-        if (via !== null) world.operator.setPrio(via, host.id, action.prio);
-      });
     case "set-votes":
       return onHost(world, action.node, (host) => {
-        const via = anyUp(world, null);
-        if (via !== null) world.operator.setVotes(via, host.id, action.votes);
+        const via = anyUp(world);
+        const fields = action.kind === "set-prio" ? { prio: action.prio } : { votes: action.votes };
+        if (via !== null) world.operator.changeNode(via, host.id, fields);
       });
     case "set-token": {
-      const via = anyUp(world, null);
+      const via = anyUp(world);
       if (via !== null) world.operator.change(via, (text) => withToken(text, action.tokenMs));
       return via !== null;
     }
     case "add-node": {
-      const via = anyUp(world, null);
+      const via = anyUp(world);
       if (via === null || world.hosts.has(action.node)) return false;
       world.operator.addNode(via, action.node, action.prio);
       return true;
@@ -197,7 +188,7 @@ export function healFaults(world: World): void {
     // Also those of a host without power: what was to strike them must not do so after the end.
     for (const process of host.processes) process.thaw();
     if (!host.up) {
-      world.at(world.nowUs + REBOOT_AT_HEAL_US, () => host.powerOn());
+      world.after(REBOOT_AT_HEAL_US, () => host.powerOn());
       continue;
     }
     // A drained evaluator has stopped for good: its supervisor starts it anew.
@@ -207,25 +198,26 @@ export function healFaults(world: World): void {
   }
 }
 
-/** The node that a reference means now; null when there is none. */
-export function resolve(world: World, ref: NodeRef): Node | null {
-  if (typeof ref === "number") return world.hosts.get(ref) ?? null;
-  const bound = world.bindings.get(ref);
-  if (bound !== undefined) return world.hosts.get(bound) ?? null;
-  const hosts = [...world.hosts.values()];
-  const holder = hosts.find((host) => host.answers)?.id ?? world.lastHolder;
-  const found = ref.startsWith("master")
-    ? (world.hosts.get(holder) ?? null)
-    : (hosts.find((host) => host.up && host.id !== holder) ?? null);
+/** Who is meant at this instant; null when there is none. */
+export function nodeNow(world: World, word: NodeId | "master" | "slave"): Node | null {
+  if (typeof word === "number") return world.hosts.get(word) ?? null;
+  const holder = world.holders[0]?.id ?? world.lastHolder;
+  return world.all.find(({ id, up }) => (word === "master" ? id === holder : up && id !== holder)) ?? null;
+}
+
+/** The same, but a reference stays with the first node that it meant. */
+function resolve(world: World, ref: NodeRef): Node | null {
+  if (typeof ref === "number") return nodeNow(world, ref);
+  const found = nodeNow(world, world.bindings.get(ref) ?? (ref.startsWith("master") ? "master" : "slave"));
   if (found !== null) world.bindings.set(ref, found.id);
   return found;
 }
 
 /** Says nothing of a cluster that has changed since the story was made. */
-function expect(world: World, { holder, members }: Extract<FaultAction, { kind: "expect" }>): boolean {
+function expect(world: World, { holder, members }: Extract<FaultKind, { kind: "expect" }>): boolean {
   const wanted = resolve(world, holder);
   if (wanted === null) return false;
-  const holders = [...world.hosts.values()].filter((host) => host.answers).map(({ id }) => id);
+  const holders = world.holders.map(({ id }) => id);
   const inView = wanted.disk.evaluator?.view.members.map(({ node }) => node) ?? [];
   const absent = members.flatMap((ref) => resolve(world, ref)?.id ?? []).filter((id) => !inView.includes(id));
   const what =
@@ -241,9 +233,8 @@ function expect(world: World, { holder, members }: Extract<FaultAction, { kind: 
 function expectReached(world: World, notAt: NodeRef | undefined): boolean {
   if (notAt !== undefined && resolve(world, notAt)?.answers === true)
     world.checker.violate("LIVENESS", `node ${notAt} should have given the address away by now`);
-  const up = [...world.hosts.values()].filter((host) => host.up);
-  const reaches = (one: Node, other: Node) =>
-    world.network.carries(one.id, other.id, 0) && world.network.carries(other.id, one.id, 0);
+  const up = world.all.filter((host) => host.up);
+  const reaches = (one: Node, other: Node) => world.network.joins(one.id, other.id, 0);
   const sideOf = (host: Node) => {
     const side = [host];
     for (const one of side) side.push(...up.filter((other) => !side.includes(other) && reaches(one, other)));
@@ -267,19 +258,20 @@ function onHost(world: World, ref: NodeRef, act: (host: Node) => void): boolean 
 
 function onProcesses(
   world: World,
-  target: { node: NodeRef; process: ProcessName | "all" },
-  act: (host: Node, process: Process) => void,
+  { node, process }: Target,
+  act: (host: Node, name: ProcessName) => void,
 ): boolean {
-  return onHost(world, target.node, (host) => {
-    const names = target.process === "all" ? PROCESS_NAMES : [target.process];
-    for (const name of names) act(host, host.process(name));
+  return onHost(world, node, (host) => {
+    for (const name of process === "all" ? PROCESS_NAMES : [process]) act(host, name);
   });
 }
 
-function lasting(world: World, ref: NodeRef, forUs: number, set: (host: Node, on: boolean) => void): boolean {
-  return onHost(world, ref, (host) => {
+type Lasting = { node: NodeRef; forUs: number };
+
+function lasting(world: World, { node, forUs }: Lasting, set: (host: Node, on: boolean) => void): boolean {
+  return onHost(world, node, (host) => {
     set(host, true);
-    world.at(world.nowUs + forUs, () => set(host, false));
+    world.after(forUs, () => set(host, false));
   });
 }
 
@@ -291,8 +283,17 @@ function onPart(world: World, ref: NodeRef | undefined, act: (id: NodeId) => voi
   return true;
 }
 
-function add(amounts: Map<NodeId, number>, id: NodeId, amount: number): void {
-  amounts.set(id, Math.max(0, (amounts.get(id) ?? 0) + amount));
+function addFor(
+  world: World,
+  { node, forUs }: { node?: NodeRef; forUs: number },
+  amounts: Map<NodeId, number>,
+  amount: number,
+): boolean {
+  return onPart(world, node, (id) => {
+    const add = (more: number) => amounts.set(id, Math.max(0, (amounts.get(id) ?? 0) + more));
+    add(amount);
+    world.after(forUs, () => add(-amount));
+  });
 }
 
 type Pair = { from: NodeId; to: NodeId; ring: number };
@@ -309,7 +310,7 @@ function allPairs(world: World): Pair[] {
   );
 }
 
-function cut(world: World, action: Extract<FaultAction, { kind: "cut" }>): boolean {
+function cut(world: World, action: Extract<FaultKind, { kind: "cut" }>): boolean {
   const node = resolve(world, action.node)?.id;
   if (node === undefined) return false;
   const peers =
@@ -330,7 +331,7 @@ function cut(world: World, action: Extract<FaultAction, { kind: "cut" }>): boole
 function cutPairs(world: World, pairs: readonly Pair[], forUs: number): boolean {
   if (pairs.length === 0) return false;
   for (const { from, to, ring } of pairs) world.network.cut(from, to, ring, 1);
-  world.at(world.nowUs + forUs, () => {
+  world.after(forUs, () => {
     for (const { from, to, ring } of pairs) world.network.cut(from, to, ring, -1);
   });
   return true;
@@ -349,44 +350,32 @@ function suspend(world: World, host: Node, forUs: number): void {
   host.suspendedUntilUs = world.nowUs + forUs;
   for (const process of host.processes) process.pause(forUs);
   host.clock.standStill(forUs);
-  world.at(world.nowUs + forUs, () => {
+  world.after(forUs, () => {
     if (host.boot !== boot) return;
     host.suspendedForUs += forUs;
     world.checker.noteAnswering(host);
   });
 }
 
-function loseState(world: World, action: Extract<FaultAction, { kind: "lose-state" }>): boolean {
+function loseState(world: World, action: Extract<FaultKind, { kind: "lose-state" }>): boolean {
   const host = resolve(world, action.node);
   if (host === null || !host.up) return false;
   // Enough nodes must remember: at most one has lost its state at a time, and the others are a majority.
   const isSpared =
-    [...world.hosts.values()].some((each) => lacksState(world, each)) ||
+    world.all.some((each) => lacksState(world, each)) ||
     !(hasMajority(world, host.id) || othersDecideAlone(world, host)) ||
     // A witness has no copy of the configuration: one of two hosts may be the only one that has it.
     (world.cluster.witness !== undefined && host.witness === null);
   if (action.what !== "incarnation" && isSpared) return false;
-  const readers: ProcessName[] =
-    action.what === "incarnation"
-      ? ["membership"]
-      : action.what === "evaluator"
-        ? ["evaluator"]
-        : ["distributor", "evaluator"];
-  for (const name of readers) {
-    host.process(name).kill();
-    host.startLater(name, action.downUs);
-  }
-  if (action.what === "incarnation") host.disk.incarnation = null;
-  else if (action.what === "evaluator") {
-    host.disk.evaluator = null;
-    world.checker.noteVotesLost(host);
-  } else host.disk.document = firstDocument(host.firstText);
+  host.restart(READERS[action.what], action.downUs);
+  host.lose(action.what);
+  if (action.what === "evaluator") world.checker.noteVotesLost(host);
   return true;
 }
 
 /** Of two hosts one that has met the other, and has what that one has, goes on when that one forgets. */
 function othersDecideAlone(world: World, { id, disk }: Node): boolean {
-  return [...world.hosts.values()].some(
+  return world.all.some(
     (other) =>
       other.up &&
       other.disk.evaluator?.other?.node === id &&
@@ -397,7 +386,7 @@ function othersDecideAlone(world: World, { id, disk }: Node): boolean {
 /** A copy of what is on the disk now takes its place later, under a process that is started anew. */
 function setBack(world: World, host: Node, afterUs: number): void {
   const { evaluator, document, incarnation } = host.disk;
-  world.at(world.nowUs + afterUs, () => {
+  world.after(afterUs, () => {
     for (const process of host.processes) process.kill();
     Object.assign(host.disk, { evaluator, document, incarnation });
     world.checker.noteSetBack(host);
@@ -415,17 +404,13 @@ function lacksState(world: World, host: Node): boolean {
   );
 }
 
-function anyUp(world: World, except: Node | null): Node | null {
-  return (
-    [...world.hosts.values()].find((host) => host !== except && host.up && host.distributor.running) ?? null
-  );
+/** Who could be asked for a change. */
+export function anyUp(world: World, except?: Node): Node | null {
+  return world.all.find((host) => host !== except && host.up && host.distributor.running) ?? null;
 }
 
 /** Everybody on the newest list. */
 function listedNodes(world: World): NodeId[] {
-  const newest = [...world.hosts.values()]
-    .map((host) => host.disk.document)
-    .reduce((best, document) => (compareConfigRefs(document.ref, best.ref) > 0 ? document : best));
-  const { nodes, witness } = configOf(newest.text);
+  const { nodes, witness } = configOf(newestDocument(world.all).text);
   return [...nodes.map((node) => node.id), ...(witness === undefined ? [] : [witness.id])];
 }

@@ -3,7 +3,7 @@ import type { StoredDocument } from "@quorate/core-config";
 import { initialState, withBootState } from "@quorate/core-quorum";
 import { HostClock } from "./clock.ts";
 import { Disk, RunDirectory } from "./disk.ts";
-import { configOf } from "./documents.ts";
+import { configOf, firstDocument } from "./documents.ts";
 import { Kernel } from "./kernel.ts";
 import { LocalBus, type Subscribers } from "./local-bus.ts";
 import { NodeGates } from "./node-gates.ts";
@@ -60,8 +60,7 @@ export abstract class Host {
   vmKernel: VmKernel | null;
   /** When this boot began, by its own clock. */
   bootedLocalUs = 0;
-  /** The shared storage cannot be reached from here. */
-  /** `refuses`: only new connections. */
+  /** The shared storage cannot be reached from here. `refuses`: only by new connections. */
   storageGone: "silent" | "refuses" | null = null;
   up = false;
   boot = 0;
@@ -88,11 +87,7 @@ export abstract class Host {
     this.firstText = document.text;
     const config = configOf(document.text);
     this.disk = new Disk(this.random("disk"), initialState(config, document.ref, id), document);
-    this.clock = HostClock.drawn(
-      this.random("clock"),
-      world.nowUs,
-      this.random("clock").between(0, 10 ** 12),
-    );
+    this.clock = this.newClock(0, 10 ** 12);
     this.kernel = this.newKernel();
     this.vm = new NodeGates(this);
     this.vmKernel = this.newVmKernel();
@@ -159,6 +154,13 @@ export abstract class Host {
     return this.up && this.world.nowUs >= this.suspendedUntilUs && this.kernel.answers;
   }
 
+  /** The machine runs here, and the network reaches it. */
+  serves(vm: string): boolean {
+    return (
+      this.up && this.vmKernel?.copies.get(vm)?.state === "running" && this.vmKernel.isOpen(vm, "network")
+    );
+  }
+
   /** A stream of its own for each part, so that what one draws leaves the others alone. */
   random(part: string): Random {
     let random = this.streams.get(part);
@@ -189,13 +191,7 @@ export abstract class Host {
     this.up = true;
     this.boot += 1;
     const { world } = this;
-    if (this.boot > 1) {
-      this.clock = HostClock.drawn(
-        this.random("clock"),
-        world.nowUs,
-        this.random("clock").between(10 ** 6, 10 ** 8),
-      );
-    }
+    if (this.boot > 1) this.clock = this.newClock(10 ** 6, 10 ** 8);
     this.kernel = this.newKernel();
     this.run = new RunDirectory();
     this.vm = new NodeGates(this);
@@ -220,9 +216,28 @@ export abstract class Host {
 
   /** The supervisor starts a process that is not there; not before the host itself runs. */
   startLater(name: ProcessName, afterUs: number): void {
+    this.inThisBoot(afterUs, () => this.process(name).start());
+  }
+
+  /** SIGKILL for each of them; the supervisor starts them again. */
+  restart(names: readonly ProcessName[], downUs: number): void {
+    for (const name of names) {
+      this.process(name).kill();
+      this.startLater(name, downUs);
+    }
+  }
+
+  /** The state folder loses a file; the register goes back to the first document. */
+  lose(what: "evaluator" | "register" | "incarnation"): void {
+    if (what === "register") this.disk.document = firstDocument(this.firstText);
+    else this.disk[what] = null;
+  }
+
+  /** So much later, unless the host has lost its power meanwhile. */
+  inThisBoot(afterUs: number, act: () => void): void {
     const { boot } = this;
-    this.world.at(this.world.nowUs + afterUs, () => {
-      if (this.up && this.boot === boot) this.process(name).start();
+    this.world.after(afterUs, () => {
+      if (this.up && this.boot === boot) act();
     });
   }
 
@@ -250,6 +265,11 @@ export abstract class Host {
     }
   }
 
+  private newClock(leastUs: number, mostUs: number): HostClock {
+    const random = this.random("clock");
+    return HostClock.drawn(random, this.world.nowUs, random.between(leastUs, mostUs));
+  }
+
   private newKernel(): Kernel {
     const random = this.random("ticks");
     return new Kernel({
@@ -269,7 +289,7 @@ export abstract class Host {
       opened: (vm) => {
         this.world.vmChecker?.noteOpened(this, vm);
         // What waits in a socket goes out with the next attempt.
-        this.world.at(this.world.nowUs + random.between(0, 5_000), () => {
+        this.world.after(random.between(0, 5_000), () => {
           if (this.boot === boot && this.up) this.flushSockets(kernel, vm);
         });
       },

@@ -111,7 +111,7 @@ export class LocalBus {
     this.lastUs.clear();
     this.around.changed();
     const { life } = this;
-    this.time.at(this.time.nowUs + downUs, () => {
+    this.time.after(downUs, () => {
       if (this.life !== life) return;
       this.up = true;
       this.around.changed();

@@ -23,7 +23,7 @@ type Station = {
 };
 
 export type NetworkSurroundings = {
-  hosts(): ReadonlyMap<NodeId, Station>;
+  hosts: ReadonlyMap<NodeId, Station>;
   noise(): Noise;
   tokenUs: number;
   noiseSeed: number;
@@ -70,9 +70,14 @@ export class Network {
   }
 
   carries(from: NodeId, to: NodeId, ring: number): boolean {
-    const hosts = this.around.hosts();
+    const hosts = this.around.hosts;
     const plugged = (node: NodeId) => ring !== 0 || hosts.get(node)?.kernel.carrier !== false;
     return !this.cuts.has(linkKey(from, to, ring)) && plugged(from) && plugged(to);
+  }
+
+  /** In both directions. */
+  joins(left: NodeId, right: NodeId, ring: number): boolean {
+    return this.carries(left, right, ring) && this.carries(right, left, ring);
   }
 
   /** Whether what arrives was sent just before. */
@@ -83,11 +88,9 @@ export class Network {
 
   /** Whether something that needs both directions gets through on any ring. */
   connects(left: NodeId, right: NodeId, { rings, addressApart, witness }: ClusterSetup): boolean {
-    const isWithWitness = left === witness || right === witness;
-    if (isWithWitness)
-      return this.carries(left, right, WITNESS_RING) && this.carries(right, left, WITNESS_RING);
+    if (left === witness || right === witness) return this.joins(left, right, WITNESS_RING);
     for (let ring = addressApart === true ? 1 : 0; ring < rings; ring += 1)
-      if (this.carries(left, right, ring) && this.carries(right, left, ring)) return true;
+      if (this.joins(left, right, ring)) return true;
     return false;
   }
 
@@ -97,7 +100,7 @@ export class Network {
     const multicast = config.transport === "udp";
     const { loss, replay } = this.around.noise();
     if (multicast && this.sender(from).out.chance(loss + this.lossOf(from))) return;
-    for (const host of this.around.hosts().values()) {
+    for (const host of this.around.hosts.values()) {
       if (host.id === from) continue;
       if (!multicast && !config.nodes.some((node) => node.id === host.id)) continue;
       this.carry(from, host, datagram, !multicast);
@@ -108,7 +111,7 @@ export class Network {
   /** To some: on the network of the address, or between the witness and the hosts. */
   sendTo(from: NodeId, datagram: Datagram, to: readonly NodeId[]): void {
     this.around.sent(datagram);
-    for (const host of this.around.hosts().values())
+    for (const host of this.around.hosts.values())
       if (to.includes(host.id)) this.carry(from, host, datagram, true);
   }
 
@@ -117,7 +120,7 @@ export class Network {
     const { recorded, replay: random } = this.sender(from);
     for (let index = 0; index < count && recorded.length > 0; index += 1) {
       const datagram = random.pick(recorded);
-      for (const host of this.around.hosts().values())
+      for (const host of this.around.hosts.values())
         if (host.id !== from) this.carry(from, host, datagram, false);
     }
   }
@@ -141,7 +144,7 @@ export class Network {
   private arrive(to: Station, datagram: Datagram, delayUs: number): void {
     if (delayUs > HELD_UP * this.around.tokenUs)
       this.heldUpUntilUs = Math.max(this.heldUpUntilUs, this.time.nowUs + delayUs);
-    this.time.at(this.time.nowUs + delayUs, () => to.datagram(datagram));
+    this.time.after(delayUs, () => to.datagram(datagram));
   }
 
   private delayUs(random: Random, from: NodeId, to: NodeId, isLate: boolean): number {

@@ -43,7 +43,7 @@ export class Operator {
       if (!here()) return;
       const leftUs = Math.max(0, leaveUntilUs - world.nowUs);
       const departure = host.actuator.leave(leftUs, keepsMachines);
-      if (departure?.mayGo !== true && leftUs > 0) return world.at(world.nowUs + ASK_US, evacuate);
+      if (departure?.mayGo !== true && leftUs > 0) return world.after(ASK_US, evacuate);
       world.struck(departure?.mayGo === true ? "vm-host-emptied" : "vm-host-cut-short");
       drain();
     };
@@ -51,21 +51,21 @@ export class Operator {
     const drain = () => {
       host.evaluator.order({ kind: "drain" }, () => {});
       drainedUs = world.nowUs + 2 * world.tokenUs;
-      world.at(world.nowUs + LOOK_US, awaitDrained);
+      world.after(LOOK_US, awaitDrained);
     };
     const awaitDrained = () => {
       if (!here()) return;
       if (!host.evaluator.isDrained && host.evaluator.running && world.nowUs < drainedUs)
-        return world.at(world.nowUs + LOOK_US, awaitDrained);
+        return world.after(LOOK_US, awaitDrained);
       host.actuator.takeDown();
       awaitTakenDown(world.nowUs + 3_000_000);
     };
     const awaitTakenDown = (untilUs: number) => {
       if (!here()) return;
       if (!host.actuator.isTakenDown && host.actuator.running && world.nowUs < untilUs)
-        return world.at(world.nowUs + LOOK_US, () => awaitTakenDown(untilUs));
+        return world.after(LOOK_US, () => awaitTakenDown(untilUs));
       host.membership.goodbye();
-      world.at(world.nowUs + 50_000, () => {
+      world.after(50_000, () => {
         if (!here()) return;
         this.draining.delete(host);
         for (const process of host.processes) {
@@ -93,13 +93,13 @@ export class Operator {
       if (world.nowUs >= untilUs || !world.faulty) return;
       const asked = via.distributor.state?.stored;
       const text = asked === undefined ? null : edit(asked.text);
-      if (asked === undefined) return world.at(world.nowUs + AGAIN_US, attempt);
+      if (asked === undefined) return world.after(AGAIN_US, attempt);
       if (text === null) return;
       // Made before, by an answer that was lost; that it is stored there does not mean that it will stay.
       const committed = via.evaluator.state?.committed ?? null;
       if (text === asked.text && committed !== null && compareConfigRefs(committed, asked.ref) === 0)
         return made();
-      if (text === asked.text) return world.at(world.nowUs + AGAIN_US, attempt);
+      if (text === asked.text) return world.after(AGAIN_US, attempt);
       let answered = false;
       const reason = { code: "OPERATOR", message: "An operator's change." };
       via.distributor.propose({ base: asked.ref, text, reason, forwarded: false }, (result) => {
@@ -108,26 +108,19 @@ export class Operator {
           () => `node ${via.id} operator change: ${result.ok ? "made" : `${result.code} ${result.message}`}`,
         );
         if (result.ok) made();
-        else world.at(world.nowUs + AGAIN_US, attempt);
+        else world.after(AGAIN_US, attempt);
       });
-      world.at(world.nowUs + 7_000_000, () => {
+      world.after(7_000_000, () => {
         if (!answered) attempt();
       });
     };
     attempt();
   }
 
-  setPrio(via: Node, id: NodeId, prio: number): void {
+  changeNode(via: Node, id: NodeId, fields: { prio: number } | { votes: number }): void {
     this.change(via, (text) => {
       const node = configOf(text).nodes.find((each) => each.id === id);
-      return node === undefined ? null : withNode(text, id, { ...node, prio });
-    });
-  }
-
-  setVotes(via: Node, id: NodeId, votes: number): void {
-    this.change(via, (text) => {
-      const node = configOf(text).nodes.find((each) => each.id === id);
-      return node === undefined ? null : withNode(text, id, { ...node, votes });
+      return node === undefined ? null : withNode(text, id, { ...node, ...fields });
     });
   }
 

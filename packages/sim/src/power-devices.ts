@@ -57,6 +57,6 @@ export class PowerDevices {
   private after(host: Host, { least, most }: { least: number; most: number }, act: () => void): void {
     const { world } = this;
     const tokens = least + host.random("power device").next() * (most - least);
-    world.at(world.nowUs + Math.round(tokens * world.tokenUs), act);
+    world.after(Math.round(tokens * world.tokenUs), act);
   }
 }

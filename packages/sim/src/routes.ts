@@ -7,7 +7,7 @@ const CROSS_MOST_US = 3000;
 const SECOND_US = 1_000_000;
 
 export type RoutesSurroundings = {
-  hosts(): ReadonlyMap<NodeId, { readonly up: boolean; readonly bus: { readonly isUp: boolean } }>;
+  hosts: ReadonlyMap<NodeId, { readonly up: boolean; readonly bus: { readonly isUp: boolean } }>;
   connects(left: NodeId, right: NodeId): boolean;
   random: Random;
 };
@@ -27,7 +27,7 @@ type Route = {
  */
 export class Routes {
   /** Nodes that no route reaches, whatever the heartbeats do: a port that is blocked. */
-  readonly blocked = new Set<NodeId>();
+  private readonly blocked = new Set<NodeId>();
   private readonly routes = new Map<string, Route>();
   private readonly time: Time;
   private readonly around: RoutesSurroundings;
@@ -39,17 +39,27 @@ export class Routes {
 
   /** The network or a server has changed: looks at every pair anew. */
   look(): void {
-    const nodes = [...this.around.hosts().keys()];
+    const nodes = [...this.around.hosts.keys()];
     for (const left of nodes) {
       for (const right of nodes) if (left < right) this.lookAt(left, right);
     }
+  }
+
+  /** Heartbeats pass, the bus between this node and the others does not. */
+  block(node: NodeId, forUs: number): void {
+    this.blocked.add(node);
+    this.look();
+    this.time.after(forUs, () => {
+      this.blocked.delete(node);
+      this.look();
+    });
   }
 
   carry(from: NodeId, to: NodeId, arrive: () => void): void {
     const { random } = this.around;
     const crossUs = random.between(CROSS_LEAST_US, CROSS_MOST_US);
     if (!this.carries(from, to)) return;
-    this.time.at(this.time.nowUs + crossUs, () => {
+    this.time.after(crossUs, () => {
       if (this.carries(from, to)) arrive();
     });
   }
@@ -94,7 +104,7 @@ export class Routes {
   }
 
   private serves(node: NodeId): boolean {
-    const host = this.around.hosts().get(node);
+    const host = this.around.hosts.get(node);
     return host !== undefined && host.up && host.bus.isUp;
   }
 

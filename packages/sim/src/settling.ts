@@ -1,11 +1,11 @@
 import { compareConfigRefs, type NodeId, quorumOf } from "@quorate/contracts";
-import { configOf } from "./documents.ts";
+import { configOf, newestDocument } from "./documents.ts";
 import type { Host } from "./host.ts";
 import type { World } from "./world.ts";
 
 const LOOK_EVERY_US = 20_000;
 /** Processes that were dead at the end of the faults are back by then. */
-export const RESTART_US = 300_000;
+const RESTART_US = 300_000;
 
 /**
  * Liveness, from outside: once the faults are over one node holds the address within 3 T (a vote may split, and what
@@ -22,20 +22,16 @@ export class Settling {
     this.world = world;
   }
 
-  begin(): void {
-    this.look();
-  }
-
   /** At the end of the run. */
   judge(): void {
     const { world } = this;
     if (!hasMajority(world, null)) return;
-    const missing = this.missing(this.holders());
+    const missing = this.missing(world.holders);
     // Who came and went often is kept out for up to 64 tokens: told, not held against anybody.
     for (const { up, disk } of world.hosts.values())
       if (up && disk.evaluator?.out === true) world.checker.noteHole("still in quarantine at the end");
     if (missing.length > 0) world.checker.violate("LIVENESS", missing.join("; "));
-    const limitUs = this.holderLimitUs;
+    const limitUs = 3 * world.tokenUs + RESTART_US;
     if (this.holderAfterUs !== null && this.holderAfterUs > limitUs)
       world.checker.violate(
         "LIVENESS",
@@ -43,14 +39,11 @@ export class Settling {
       );
   }
 
-  get holderLimitUs(): number {
-    return 3 * this.world.tokenUs + RESTART_US;
-  }
-
-  private look(): void {
+  /** From now on, again and again. */
+  look(): void {
     const { world } = this;
     const afterUs = world.nowUs - world.faultsEndUs;
-    const holders = this.holders();
+    const { holders } = world;
     if (holders.length === 1) {
       // An operator's wish that waited may move it once more: a hand-over's short gap is no outage.
       const gapUs = this.gapSinceUs === null ? 0 : world.nowUs - this.gapSinceUs;
@@ -59,13 +52,7 @@ export class Settling {
     } else this.gapSinceUs ??= world.nowUs;
     if (this.missing(holders).length === 0) this.settledAfterUs ??= afterUs;
     else this.settledAfterUs = null;
-    world.at(world.nowUs + LOOK_EVERY_US, () => this.look());
-  }
-
-  private holders(): Host[] {
-    const holders: Host[] = [];
-    for (const host of this.world.hosts.values()) if (host.answers) holders.push(host);
-    return holders;
+    world.after(LOOK_EVERY_US, () => this.look());
   }
 
   /** What is not as it should be, in words. */
@@ -85,7 +72,7 @@ export class Settling {
         missing.push(`the marker on node ${host.id} is not of its term ${term}`);
     }
     missing.push(...(world.vmChecker?.missing() ?? []));
-    const newest = this.newest();
+    const newest = newestDocument(world.all);
     for (const { id } of configOf(newest.text).nodes) {
       const host = world.hosts.get(id);
       if (host === undefined || !host.up) continue;
@@ -97,12 +84,6 @@ export class Settling {
     const witness = world.hosts.get(world.cluster.witness ?? 0)?.disk.evaluator;
     if (witness?.amnesic === true) missing.push("the witness has no vote");
     return missing;
-  }
-
-  private newest() {
-    return [...this.world.hosts.values()]
-      .map((host) => host.disk.document)
-      .reduce((newest, document) => (compareConfigRefs(document.ref, newest.ref) > 0 ? document : newest));
   }
 }
 
@@ -116,7 +97,7 @@ export function hasMajority(world: World, without: NodeId | null): boolean {
     const state = host?.disk.evaluator ?? null;
     return id !== without && host?.up === true && state !== null && !state.amnesic;
   };
-  const electorates = [...world.hosts.values()].flatMap(({ disk }) =>
+  const electorates = world.all.flatMap(({ disk }) =>
     disk.evaluator === null || disk.evaluator.amnesic
       ? []
       : [disk.evaluator.voters, ...disk.evaluator.jointWith],

@@ -41,6 +41,6 @@ export class Simulation {
     this.world.faulty = false;
     this.world.tell(() => "the faults are over");
     healFaults(this.world);
-    this.settling.begin();
+    this.settling.look();
   }
 }

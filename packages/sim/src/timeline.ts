@@ -21,7 +21,7 @@ export type TimelineOptions = {
 };
 
 /** What every part of the world needs of it. */
-export type Time = Pick<Timeline, "at"> & { readonly nowUs: number };
+export type Time = Pick<Timeline, "at" | "after"> & { readonly nowUs: number };
 
 /** Real time: one event after the other, first with faults and then without, and the story that is told of them. */
 export class Timeline {
@@ -49,6 +49,10 @@ export class Timeline {
 
   at(atUs: number, run: () => void): void {
     this.queue.push(Math.max(atUs, this.nowUs), run);
+  }
+
+  after(delayUs: number, run: () => void): void {
+    this.at(this.nowUs + delayUs, run);
   }
 
   noise(): Noise {

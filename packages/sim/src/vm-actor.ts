@@ -1,12 +1,10 @@
-import type { GrantMessage, NodeId, QuorumMessage, ReportMessage } from "@quorate/contracts";
+import type { NodeId } from "@quorate/contracts";
 import {
   type Departure,
   MachinesLoop,
   type MachinesSettings,
   type MachinesWorld,
   type PlacementName,
-  type RelocatorInput,
-  type VmHostInput,
   type VmOutcome,
   type VmReport,
   type VmStatement,
@@ -24,12 +22,9 @@ const BOOT_GRACE_MS = 3000;
 const SHUTDOWN_GRACE_MS = 1000;
 /** As long as hosts here take to hear of each other what they lack, many times over. */
 export const STORAGE_PATIENCE_US = 2_500_000;
-const CAPACITY = { memoryMib: 8192, vcpus: 16 };
 
 /** Their actuator. */
 type Actuator = LoopProcess & {
-  /** For what belongs to this life of the process. */
-  machines(life: number, act: () => void): void;
   cleanChanged(): void;
   /** The same process of another host. */
   peer(node: NodeId): { machinesMessage(take: (actor: VmActor) => void): void } | undefined;
@@ -41,8 +36,7 @@ export class VmActor {
   private readonly actuator: Actuator;
   private readonly world: HypervisorWorld;
   private readonly hypervisor: Hypervisor;
-  private readonly life: number;
-  private readonly loop: MachinesLoop;
+  readonly loop: MachinesLoop;
   /** The newest statement that was taken, and when, in real time: what INV-7 is judged by. */
   private learnt: { adopted: PlacementName; atUs: number };
 
@@ -57,7 +51,6 @@ export class VmActor {
     this.host = host;
     this.world = world;
     this.hypervisor = new Hypervisor(host, kernel, world);
-    this.life = actuator.life;
     host.disk.vmIncarnation += 1;
     const start = {
       settings: this.settings(),
@@ -69,52 +62,29 @@ export class VmActor {
     this.learnt = { adopted: this.loop.host.adopted, atUs: Number.NEGATIVE_INFINITY };
   }
 
-  start(): void {
-    this.loop.onCapacity(CAPACITY);
-  }
-
   leave(leftUs: number, keepsMachines: boolean): Departure {
     return this.loop.leave(leftUs, configOf(this.host.disk.document.text), keepsMachines);
-  }
-
-  withMachines(report: ReportMessage): ReportMessage {
-    return this.loop.withMachines(report);
   }
 
   configure(): void {
     this.loop.configure(this.settings());
   }
 
-  onGrant(grant: GrantMessage): void {
-    this.loop.onGrant(grant);
-  }
-
-  onQuorum(message: QuorumMessage): void {
-    this.loop.onQuorum(message);
-  }
-
   onReport(report: VmReport): void {
     this.host.disk.vmReplica.set(report.node, report.records);
-    this.onMaster({ kind: "report", report });
+    this.loop.toMaster({ kind: "report", report });
   }
 
   onStatement(statement: VmStatement): void {
     const before = this.loop.host.adopted;
-    this.onHost({ kind: "statement", statement });
+    this.loop.toHost({ kind: "statement", statement });
     this.noteLearnt();
     if (this.loop.host.adopted !== before) this.world.vmChecker?.noteTaken(this.host, statement);
   }
 
-  onHost(input: VmHostInput): void {
-    this.loop.toHost(input);
-  }
-
-  onMaster(input: RelocatorInput): void {
-    this.loop.toMaster(input);
-  }
-
   private machinesWorld(loopWorld: Pick<MachinesWorld, "nowUs" | "suspendedUs">): MachinesWorld {
-    const { host, actuator, life } = this;
+    const { host, actuator } = this;
+    const { life } = actuator;
     const wakes = { host: 0, master: 0 };
     return {
       ...loopWorld,
@@ -123,10 +93,11 @@ export class VmActor {
         master: host.world.recorderOf("vm-master", host.id),
       },
       wakeAfter: (core, delayUs, wake) => {
+        const woken = actuator.answered(wake);
         const turn = (wakes[core] += 1);
         const waitUs = Math.max(1000, Math.ceil(delayUs / 1000) * 1000);
-        host.world.at(host.nowUs() + host.clock.realDurationUs(waitUs), () => {
-          if (wakes[core] === turn) this.whileAlive(wake);
+        host.world.after(host.clock.realDurationUs(waitUs), () => {
+          if (wakes[core] === turn) woken();
         });
       },
       begin: (step, answer) => this.begin(step, answer),
@@ -137,18 +108,17 @@ export class VmActor {
           this.send(statement.to, (actor) => actor.onStatement(statement)),
         );
       },
-      loadReplica: (answer) =>
-        host.world.at(host.nowUs() + host.random("machines").between(2000, 30_000), () => {
-          const records = [...host.disk.vmReplica].flatMap(([node, list]) =>
-            list.map((record) => ({ node, record })),
-          );
-          this.whileAlive(() => answer(records));
-        }),
+      loadReplica: (answer) => {
+        const loaded = actuator.answered(answer);
+        host.world.after(host.random("machines").between(2000, 30_000), () =>
+          loaded(
+            [...host.disk.vmReplica].flatMap(([node, list]) => list.map((record) => ({ node, record }))),
+          ),
+        );
+      },
       // No power devices here.
       switchOff: () => {},
-      tell: (reasons) => {
-        for (const reason of reasons) host.tellReason("actuator", reason);
-      },
+      tell: (reasons) => actuator.tellReasons(reasons),
       reportChanged: () => actuator.cleanChanged(),
     };
   }
@@ -159,9 +129,7 @@ export class VmActor {
     this.noteLearnt();
     this.world.vmChecker?.noteStep(host, step, this.learnt);
     const isFirstLook = this.loop.host.copiesSeenAtUs === null;
-    carryOutVm(this.actuator, this.hypervisor, step, isFirstLook, (outcome) =>
-      this.whileAlive(() => answer(outcome)),
-    );
+    carryOutVm(this.actuator, this.hypervisor, step, isFirstLook, this.actuator.answered(answer));
   }
 
   private noteLearnt(): void {
@@ -176,12 +144,8 @@ export class VmActor {
   private send(to: NodeId, take: (actor: VmActor) => void): void {
     const { host } = this;
     const arrive = () => this.actuator.peer(to)?.machinesMessage(take);
-    if (to === host.id) host.world.at(host.nowUs() + host.random("machines").between(100, 900), arrive);
+    if (to === host.id) host.world.after(host.random("machines").between(100, 900), arrive);
     else host.world.routes.carry(host.id, to, arrive);
-  }
-
-  private whileAlive(act: () => void): void {
-    this.actuator.machines(this.life, act);
   }
 
   private settings(): MachinesSettings {

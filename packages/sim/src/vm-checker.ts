@@ -107,12 +107,7 @@ export class VmChecker {
   /** Machines that should run and do not, in words. */
   missing(): string[] {
     return this.world.vmNames.flatMap((vm) => {
-      const at = [...this.world.hosts.values()].filter(
-        (host) =>
-          host.up &&
-          host.vmKernel?.copies.get(vm)?.state === "running" &&
-          host.vmKernel.isOpen(vm, "network"),
-      );
+      const at = [...this.world.hosts.values()].filter((host) => host.serves(vm));
       return at.length === 1 ? [] : [`${vm} runs on ${at.length} nodes`];
     });
   }

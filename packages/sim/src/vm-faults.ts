@@ -1,11 +1,11 @@
 import { assertNever } from "@quorate/contracts";
 import type { Node } from "./node.ts";
-import type { FaultAction, NodeRef } from "./schedule.ts";
+import type { FaultKind, NodeRef } from "./schedule.ts";
 import { guestRuns } from "./vm-hypervisor.ts";
 import type { World } from "./world.ts";
 
 type MachineFault = Extract<
-  FaultAction,
+  FaultKind,
   { kind: "vm-end" | "vm-pause" | "vm-protection" | "vm-move" | "storage-gone" | "expect-started" }
 >;
 
@@ -18,7 +18,7 @@ export function applyMachineFault(
   if (world.vmChecker === null) return false;
   switch (action.kind) {
     case "vm-end": {
-      const host = [...world.hosts.values()].find((each) => each.up && each.vmKernel?.copies.has(action.vm));
+      const host = world.all.find((each) => each.up && each.vmKernel?.copies.has(action.vm));
       if (host === undefined) return false;
       host.vmKernel?.copies.delete(action.vm);
       host.actuator.machinesChanged();
@@ -28,26 +28,30 @@ export function applyMachineFault(
       const { vm } = action;
       // Whoever pauses it for a backup resumes it when the faults are over, at the latest.
       const forUs = Math.min(action.forUs, Math.max(0, world.faultsEndUs - world.nowUs));
-      return [...world.hosts.values()].some((host) => host.up && pauseByOthers(world, host, vm, forUs));
+      return world.all.some((host) => host.up && pauseByOthers(world, host, vm, forUs));
     }
     case "vm-protection": {
       const input = { kind: "protection", vms: [action.vm], protected: action.protected, by: null } as const;
       // Only its owner heeds it.
-      for (const host of world.hosts.values()) host.actuator.machinesMessage((actor) => actor.onHost(input));
+      for (const host of world.hosts.values())
+        host.actuator.machinesMessage((actor) => actor.loop.toHost(input));
       return true;
     }
     case "vm-move": {
       const target = resolve(action.to);
       if (target === null) return false;
       // Only a master heeds it.
-      for (const host of world.hosts.values()) host.actuator.moveMachine(action.vm, target.id);
+      for (const host of world.hosts.values())
+        host.actuator.machinesMessage(({ loop }) =>
+          loop.toMaster({ kind: "move", vm: action.vm, to: target.id }),
+        );
       return true;
     }
     case "storage-gone": {
-      const struck = action.node === "all" ? [...world.hosts.values()] : [resolve(action.node)];
+      const struck = action.node === "all" ? world.all : [resolve(action.node)];
       const { refuses = false } = action;
       for (const host of struck) if (host !== null) setStorage(host, refuses ? "refuses" : "silent");
-      world.at(world.nowUs + action.forUs, () => {
+      world.after(action.forUs, () => {
         for (const host of struck) if (host !== null) setStorage(host, null);
       });
       return true;
@@ -55,13 +59,7 @@ export function applyMachineFault(
     case "expect-started": {
       const { vm, times, withinUs } = action;
       const started = world.storage.startsSince(vm, world.nowUs - withinUs);
-      const served = [...world.hosts.values()].filter(
-        (host) =>
-          host.up &&
-          host.vmKernel?.copies.get(vm)?.state === "running" &&
-          host.vmKernel.isOpen(vm, "network") &&
-          host.storageGone !== "silent",
-      );
+      const served = world.all.filter((host) => host.serves(vm) && host.storageGone !== "silent");
       if (started !== times || served.length !== 1)
         world.checker.violate(
           "LIVENESS",
@@ -85,14 +83,13 @@ function setStorage(host: Node, gone: Node["storageGone"]): void {
 
 /** Somebody pauses a running guest with the hypervisor's own tools, and resumes it later: a backup does that. */
 function pauseByOthers(world: World, host: Node, vm: string, forUs: number): boolean {
-  const { vmKernel: kernel, boot } = host;
+  const { vmKernel: kernel } = host;
   const copy = kernel?.copies.get(vm);
   if (kernel === null || copy?.state !== "running" || copy.migration !== null) return false;
   copy.state = "paused";
   host.actuator.machinesChanged();
-  world.at(world.nowUs + forUs, () => {
-    if (host.boot !== boot || !host.up || kernel.copies.get(vm) !== copy || copy.state !== "paused") return;
-    if (kernel.pausedByUs.has(vm)) return;
+  host.inThisBoot(forUs, () => {
+    if (kernel.copies.get(vm) !== copy || copy.state !== "paused" || kernel.pausedByUs.has(vm)) return;
     copy.state = "running";
     world.vmChecker?.noteActing(host, vm);
     guestRuns(host, kernel, vm);

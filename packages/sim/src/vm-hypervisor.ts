@@ -137,9 +137,9 @@ export function guestRuns(host: Host, kernel: VmKernel, vm: string): void {
     if (host.boot !== boot || !host.up || kernel.copies.get(vm) !== copy || copy?.state !== "running") return;
     if (copy.lineage !== null) kernel.queue(vm, copy.lineage);
     host.flushSockets(kernel, vm);
-    host.world.at(host.nowUs() + random.between(WRITE_LEAST_US, WRITE_MOST_US), write);
+    host.world.after(random.between(WRITE_LEAST_US, WRITE_MOST_US), write);
   };
-  host.world.at(host.nowUs() + random.between(0, WRITE_LEAST_US), write);
+  host.world.after(random.between(0, WRITE_LEAST_US), write);
 }
 
 export function failed(code: string): VmOutcome {

@@ -43,7 +43,7 @@ export function carryOutVm(
       return command(() => (kernel.resetStorage(step.vm) ? DONE : failed("GATE_OPEN")));
     case "save-records":
       return actuator.begun(life, step.kind, () => {
-        host.world.at(host.nowUs() + host.writeCostUs(), () => {
+        host.world.after(host.writeCostUs(), () => {
           // What a crash interrupts is not there; the file is replaced as a whole.
           if (actuator.life !== life) return;
           if (host.disk.isFull) return answer(failed("DISK_FULL"));
@@ -79,7 +79,7 @@ export function carryOutVm(
         const end = (): void => {
           if (!host.up || host.boot !== boot) return;
           if (step.kind === "migrate-copy" && hypervisor.migrationHangs(step.vm))
-            host.world.at(host.nowUs() + LOOK_AGAIN_US, end);
+            host.world.after(LOOK_AGAIN_US, end);
           else finish(hypervisor.carryOut(step));
         };
         host.world.at(fromUs + random.between(leastUs, mostUs), end);
@@ -114,7 +114,7 @@ function inspect(actuator: LoopProcess, kernel: VmKernel, isFirst: boolean, answ
   const { host, life } = actuator;
   const look = () => {
     if (actuator.life !== life) return;
-    if (isFirst && kernel.pending > 0) return host.world.at(host.nowUs() + LOOK_AGAIN_US, look);
+    if (isFirst && kernel.pending > 0) return host.world.after(LOOK_AGAIN_US, look);
     const copies = [...kernel.copies].map(([vm, { state }]) => ({
       ...{ vm, state },
       ...(state === "paused" && !kernel.pausedByUs.has(vm) ? { held: true as const } : {}),

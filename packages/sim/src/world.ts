@@ -60,7 +60,7 @@ export class World extends Timeline {
     this.vmNames = vmNames(schedule.machines ?? 0);
     this.vmChecker = this.vmNames.length > 0 ? new VmChecker(this) : null;
     this.storage = new SharedStorage((invariant, message) => this.checker.violate(invariant, message));
-    const hosts = () => this.hosts;
+    const { hosts } = this;
     this.network = new Network(this, {
       hosts,
       noise: () => this.noise(),
@@ -82,6 +82,16 @@ export class World extends Timeline {
       host.powerOn();
     }
     if (cluster.witness !== undefined) this.addHost(cluster.witness, firstText).powerOn();
+  }
+
+  /** Every host, up or not. */
+  get all(): Node[] {
+    return [...this.hosts.values()];
+  }
+
+  /** Those that answer for the address now. */
+  get holders(): Node[] {
+    return this.all.filter((host) => host.answers);
   }
 
   addHost(id: NodeId, text: string): Node {
@@ -113,8 +123,7 @@ export class World extends Timeline {
     if (this.nowUs < this.foreignUntilUs && host.kernel.carrier) return FOREIGN_MAC;
     for (const other of this.hosts.values()) {
       if (other === host || !other.answers) continue;
-      if (this.network.carries(host.id, other.id, 0) && this.network.carries(other.id, host.id, 0))
-        return macOf(other.id);
+      if (this.network.joins(host.id, other.id, 0)) return macOf(other.id);
     }
     return null;
   }

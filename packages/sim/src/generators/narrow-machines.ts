@@ -7,6 +7,12 @@ function gather(round: Round, node: number): void {
   for (const vm of VMS) round.at(0.7, { kind: "vm-move", vm, to: node });
 }
 
+/** Twice, when it has been back for a while. */
+function moveBack(round: Round, node: number): void {
+  for (const at of [10, 12])
+    for (const vm of VMS) round.at(at + round.between(0, 1), { kind: "vm-move", vm, to: node });
+}
+
 function protect(round: Round, at: number, isProtected: boolean): void {
   for (const vm of VMS) round.at(at, { kind: "vm-protection", vm, protected: isProtected });
 }
@@ -47,8 +53,7 @@ export const narrowMachines: readonly Generator[] = [
       const awayTokens = round.between(2.5, 3.5);
       round.isolate(4, node, awayTokens);
       if (round.random.chance(0.7)) round.pause(4 + round.between(-0.3, 0.5), node, process, awayTokens);
-      for (const at of [10, 12])
-        for (const vm of VMS) round.at(at + round.between(0, 1), { kind: "vm-move", vm, to: node });
+      moveBack(round, node);
     },
   }),
   inRounds({
@@ -69,8 +74,7 @@ export const narrowMachines: readonly Generator[] = [
         });
       round.isolate(4, node, awayTokens);
       round.pause(4, node, "actuator", awayTokens);
-      for (const at of [10, 12])
-        for (const vm of VMS) round.at(at + round.between(0, 1), { kind: "vm-move", vm, to: node });
+      moveBack(round, node);
     },
   }),
   inRounds({

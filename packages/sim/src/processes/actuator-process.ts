@@ -25,6 +25,8 @@ import type { HypervisorWorld } from "../vm-hypervisor.ts";
 import { carryOut, type StepWorld } from "./actuator-steps.ts";
 import { LoopProcess } from "./loop-process.ts";
 
+const CAPACITY = { memoryMib: 8192, vcpus: 16 };
+
 type ActuatorWorld = StepWorld & HypervisorWorld;
 
 /** The loop of services/failover-actuator, on a simulated bus and kernel. */
@@ -74,7 +76,7 @@ export class ActuatorProcess extends LoopProcess {
       recorder: host.world.recorderOf("failover-actuator", host.id),
       begin: (step, answer) => carryOut(this, step, this.answered(answer)),
       publish: (plain) => {
-        const report = this.actor?.withMachines(plain) ?? plain;
+        const report = this.actor?.loop.withMachines(plain) ?? plain;
         this.act("report", () => {
           this.world.checker.noteReport(host, report);
           host.bus.publish(this.name, "report", report);
@@ -86,7 +88,7 @@ export class ActuatorProcess extends LoopProcess {
     this.loop.input({ kind: "changed", what: "everything" });
     if (host.vmKernel === null) return;
     this.actor = new VmActor(this, host.vmKernel, this.loopWorld(), this.world);
-    this.actor.start();
+    this.actor.loop.onCapacity(CAPACITY);
     if (host.storageGone !== null) this.storageChanged();
   }
 
@@ -104,7 +106,7 @@ export class ActuatorProcess extends LoopProcess {
       if (loop === null) return;
       const { host } = this;
       if (host.vm.onGrant(grant, loop.state.config.tokenUs)) this.world.checker.noteNodeGate(host);
-      this.actor?.onGrant(grant);
+      this.actor?.loop.onGrant(grant);
       loop.input({ kind: "grant", grant });
     });
   }
@@ -122,8 +124,8 @@ export class ActuatorProcess extends LoopProcess {
   judged(message: QuorumMessage): void {
     const { host } = this;
     if (host.vmKernel === null || !host.bus.isConnected("evaluator")) return;
-    host.world.at(host.nowUs() + host.random("machines").between(100, 900), () => {
-      if (host.bus.isConnected(this.name)) this.deliver(() => this.actor?.onQuorum(message));
+    host.world.after(host.random("machines").between(100, 900), () => {
+      if (host.bus.isConnected(this.name)) this.deliver(() => this.actor?.loop.onQuorum(message));
     });
   }
 
@@ -137,12 +139,7 @@ export class ActuatorProcess extends LoopProcess {
     if (gone.join() === this.networksGone) return;
     this.networksGone = gone.join();
     const cutOff = Object.fromEntries(host.world.vmNames.map((vm) => [vm, gone]));
-    this.machinesMessage((actor) => actor.onHost({ kind: "network", gone, cutOff }));
-  }
-
-  /** For what belongs to this life of the process. */
-  machines(life: number, act: (actor: VmActor) => void): void {
-    if (this.life === life) this.machinesMessage(act);
+    this.machinesMessage((actor) => actor.loop.toHost({ kind: "network", gone, cutOff }));
   }
 
   /** Another host says something. */
@@ -154,7 +151,7 @@ export class ActuatorProcess extends LoopProcess {
 
   /** The hypervisor tells that something about a copy is different. */
   machinesChanged(): void {
-    this.machinesMessage((actor) => actor.onHost({ kind: "changed" }));
+    this.machinesMessage((actor) => actor.loop.toHost({ kind: "changed" }));
   }
 
   storageChanged(): void {
@@ -162,13 +159,9 @@ export class ActuatorProcess extends LoopProcess {
     const gone = storageGone === null ? [] : ["san"];
     const vms = storageGone === "silent" ? world.vmNames : [];
     this.machinesMessage((actor) => {
-      actor.onHost({ kind: "storage", gone });
-      actor.onHost({ kind: "unserved", vms });
+      actor.loop.toHost({ kind: "storage", gone });
+      actor.loop.toHost({ kind: "unserved", vms });
     });
-  }
-
-  moveMachine(vm: string, to: number): void {
-    this.machinesMessage((actor) => actor.onMaster({ kind: "move", vm, to }));
   }
 
   /** Its host is being stopped; null: nobody answers. */
@@ -198,7 +191,7 @@ export class ActuatorProcess extends LoopProcess {
   addressChanged(change: "added" | "removed"): void {
     const { host } = this;
     const { boot } = host;
-    host.world.at(host.nowUs() + host.random("kernel").between(200, 2000), () => {
+    host.world.after(host.random("kernel").between(200, 2000), () => {
       if (host.boot === boot)
         this.told({ kind: "changed", what: "address", address: CLUSTER_IP.address, change });
     });

@@ -1,5 +1,5 @@
 import { assertNever } from "@quorate/contracts";
-import type { FileName, FileState, Step, StepOutcome } from "@quorate/core-failover";
+import type { Step, StepOutcome } from "@quorate/core-failover";
 import type { LeaseGate } from "@quorate/host";
 import type { Checker } from "../checker.ts";
 import { CLUSTER_IP } from "../documents.ts";
@@ -83,15 +83,13 @@ export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
     case "inspect-carrier":
       return command(() => ({ kind: "carrier-seen", carrier: kernel.carrier ? "up" : "down" }));
     case "inspect-file":
-      return command(() => ({ kind: "file-seen", state: fileOf(run.files, step.file) }));
+      return command(() => ({ kind: "file-seen", state: run.files.get(step.file) ?? { kind: "absent" } }));
     case "write-file":
-      return write(actuator, step.kind, answer, () => {
-        run.files.set(step.file, { kind: "ours", term: step.term, node: step.node });
-      });
+      return write(actuator, step.kind, answer, () =>
+        run.files.set(step.file, { kind: "ours", term: step.term, node: step.node }),
+      );
     case "remove-file":
-      return write(actuator, step.kind, answer, () => {
-        run.files.delete(step.file);
-      });
+      return write(actuator, step.kind, answer, () => run.files.delete(step.file));
     case "relocate":
       return command(() => DONE);
     case "inspect-service":
@@ -101,19 +99,9 @@ export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
         message: kernel.service === "failed" ? "it ended" : "",
       }));
     case "start-service":
-      return actuator.give(
-        life,
-        step.kind,
-        () => DONE,
-        () => later(actuator, SERVICE_START_US, startService),
-      );
+      return askInit(SERVICE_START_US, startService);
     case "stop-service":
-      return actuator.give(
-        life,
-        step.kind,
-        () => DONE,
-        () => later(actuator, SERVICE_STOP_US, stopService),
-      );
+      return askInit(SERVICE_STOP_US, stopService);
     case "ask-power":
     case "cut-power":
       return actuator.begun(life, step.kind, () => useDevice(step));
@@ -125,6 +113,12 @@ export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
       });
     default:
       return assertNever(step);
+  }
+
+  /** What the init system does goes on without us; only the answer needs this life. */
+  function askInit(forUs: number, act: () => void): void {
+    const taken = () => host.inThisBoot(forUs, act);
+    actuator.give(life, step.kind, () => DONE, taken);
   }
 
   function useDevice({ kind, node }: Extract<Step, { kind: "ask-power" | "cut-power" }>): void {
@@ -152,30 +146,17 @@ export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
   }
 }
 
-/** What the init system does goes on without us; only the answer needs this life. */
-function later(actuator: LoopProcess, forUs: number, act: () => void): void {
-  const { host } = actuator;
-  const { boot } = host;
-  host.world.at(host.nowUs() + forUs, () => {
-    if (host.boot === boot && host.up) act();
-  });
-}
-
 /** Files of the run directory: written by the process itself, and lost with it while under way. */
 function write(actuator: LoopProcess, name: string, answer: Answer, act: () => void): void {
   const { host, life } = actuator;
   const begin = () => {
-    host.world.at(host.nowUs() + host.random("actuator").between(200, 4000), () => {
+    host.world.after(host.random("actuator").between(200, 4000), () => {
       if (actuator.life !== life) return;
       act();
       answer(DONE);
     });
   };
   actuator.begun(life, name, begin);
-}
-
-function fileOf(files: ReadonlyMap<FileName, FileState>, file: FileName): FileState {
-  return files.get(file) ?? { kind: "absent" };
 }
 
 function carryOutGate(
@@ -188,51 +169,33 @@ function carryOutGate(
   host.world.drainMicrotasks();
   const failed = (error: unknown) =>
     answer({ kind: "failed", error: { code: "TOOL_FAILED", message: String(error), hint: "Tried again." } });
+  const when = <Result>(asked: Promise<Result>, outcomeOf: (result: Result) => StepOutcome) => {
+    asked.then((result) => answer(outcomeOf(result)), failed);
+  };
   switch (step.kind) {
     case "load-gate":
-      gate.load(step.ips).then(() => answer(DONE), failed);
-      return;
+      return when(gate.load(step.ips), () => DONE);
     case "renew-gate":
-      gate
-        .renew(step)
-        .then(
-          (renewal) =>
-            answer(
-              renewal.outcome === "open"
-                ? { kind: "renewed", leaseEndUs: renewal.leaseEndUs }
-                : { kind: "refused", refusal: renewal.refusal, message: renewal.message },
-            ),
-          failed,
-        );
-      return;
-    case "prepare-gate":
-      gate.prepare(step.permitUs).then(() => answer(DONE), failed);
-      return;
-    case "shut-gate":
-      gate
-        .shut()
-        .then(
-          (shut) =>
-            answer(
-              shut.outcome === "confirmed"
-                ? { kind: "shut-confirmed" }
-                : { kind: "shut-unconfirmed", message: shut.message },
-            ),
-          failed,
-        );
-      return;
-    case "inspect-gate":
-      gate.inspect().then(
-        (seen) =>
-          answer({
-            kind: "gate-seen",
-            ...seen,
-            differences: [...seen.differences],
-            open: [...seen.open],
-          }),
-        failed,
+      return when(gate.renew(step), (renewal) =>
+        renewal.outcome === "open"
+          ? { kind: "renewed", leaseEndUs: renewal.leaseEndUs }
+          : { kind: "refused", refusal: renewal.refusal, message: renewal.message },
       );
-      return;
+    case "prepare-gate":
+      return when(gate.prepare(step.permitUs), () => DONE);
+    case "shut-gate":
+      return when(gate.shut(), (shut) =>
+        shut.outcome === "confirmed"
+          ? { kind: "shut-confirmed" }
+          : { kind: "shut-unconfirmed", message: shut.message },
+      );
+    case "inspect-gate":
+      return when(gate.inspect(), (seen) => ({
+        kind: "gate-seen",
+        ...seen,
+        differences: [...seen.differences],
+        open: [...seen.open],
+      }));
     default:
       assertNever(step);
   }

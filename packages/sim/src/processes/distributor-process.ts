@@ -118,7 +118,7 @@ export class DistributorProcess extends LoopProcess {
     const { host, life } = this;
     const take = this.answered(answer);
     this.onItsWay = document;
-    host.world.at(host.nowUs() + host.writeCostUs(), () => {
+    host.world.after(host.writeCostUs(), () => {
       if (this.life !== life) return;
       this.onItsWay = null;
       if (!host.disk.isFull) {
@@ -151,7 +151,7 @@ export class DistributorProcess extends LoopProcess {
       if (isOpen) taken(value);
       isOpen = false;
     };
-    host.world.at(host.nowUs() + host.clock.realDurationUs(limitMs * 1000), () => close(tooLate));
+    host.world.after(host.clock.realDurationUs(limitMs * 1000), () => close(tooLate));
     host.world.routes.carry(host.id, to, () => {
       const target = this.peer(to);
       if (target === undefined) return;

@@ -59,8 +59,8 @@ export abstract class LoopProcess extends Process {
     if (this.putOff.length > 1) return;
     const { host } = this;
     const delayUs = host.random(`${this.name} later`).between(0, LATER_MOST_US);
-    host.world.at(
-      host.nowUs() + delayUs,
+    host.world.after(
+      delayUs,
       this.answered(() => {
         for (const each of this.putOff.splice(0)) each();
       }),
@@ -70,17 +70,14 @@ export abstract class LoopProcess extends Process {
   /** Gives a command to the kernel. It is carried out whatever becomes of this process meanwhile. */
   give<Answer>(life: number, name: string, act: () => Answer, answered: (answer: Answer) => void): void {
     const { host } = this;
-    const { boot } = host;
-    const command = () => {
-      host.world.at(host.nowUs() + host.commandUs(), () => {
-        if (host.boot !== boot || !host.up) return;
+    this.begun(life, name, () =>
+      host.inThisBoot(host.commandUs(), () => {
         const answer = act();
-        host.world.at(host.nowUs() + host.random(this.name).between(100, 600), () => {
+        host.world.after(host.random(this.name).between(100, 600), () => {
           if (this.life === life) this.deliver(() => answered(answer));
         });
-      });
-    };
-    this.begun(life, name, command);
+      }),
+    );
   }
 
   /** Begins something, from a step or from a microtask: a stopped process does it later, a dead one never. */
@@ -89,16 +86,14 @@ export abstract class LoopProcess extends Process {
   }
 
   /** What an answer from outside does, if this life of the process is there to hear it. */
-  protected answered<Answer extends unknown[]>(
-    take: (...answer: Answer) => void,
-  ): (...answer: Answer) => void {
+  answered<Answer extends unknown[]>(take: (...answer: Answer) => void): (...answer: Answer) => void {
     const { life } = this;
     return (...answer) => {
       if (this.life === life) this.deliver(() => take(...answer));
     };
   }
 
-  protected tellReasons(reasons: readonly Reason[]): void {
+  tellReasons(reasons: readonly Reason[]): void {
     for (const reason of reasons) this.host.tellReason(this.name, reason);
   }
 }

@@ -1,12 +1,11 @@
 import { QuorateError } from "@quorate/contracts";
 import type { Violation } from "../options.ts";
-import { QUIET } from "../schedule.ts";
 import { Simulation } from "../simulation.ts";
-import type { World } from "../world.ts";
-import { deedOf } from "./deeds.ts";
+import { castOf, doStep } from "./deeds.ts";
 import type { Scenario } from "./folder.ts";
 import { renderLog } from "./render.ts";
 import type { ScriptStep } from "./script.ts";
+import { sentenceOf } from "./sentences.ts";
 import { seconds, stateOf, Story } from "./story.ts";
 
 /** A script's time begins when the cluster has come up and is at rest. */
@@ -38,35 +37,26 @@ export async function runScenario(
   const waiting = new Set<ScriptStep>();
   const missed: string[] = [];
   // Hosts boot, and say so, while the world is still being made.
-  let made: World | null = null;
-  const story: Story = new Story(
-    () => world,
-    beginUs,
-    (code, node) => onHeard(code, node),
-  );
+  let listen: (line: string) => void = () => {};
   const simulation = new Simulation({
     cluster,
-    schedule: {
-      noise: { ...QUIET, ...withoutUndefined(script.noise) },
-      actions: [],
-      machines: script.machines,
-    },
+    schedule: { noise: script.noise, actions: [], machines: script.machines },
     noiseSeed: script.seed,
     faultUs: endUs,
     healUs: Math.max(SETTLE_LEAST_US, SETTLE_TOKENS * tokenUs),
     trace: options.trace ?? false,
-    listen: (line) => {
-      if (made?.faulty === true) story.listen(line);
-    },
+    listen: (line) => listen(line),
   });
-  const world: World = simulation.world;
-  made = world;
+  const { world } = simulation;
+  const story = new Story(world, beginUs, onHeard);
+  listen = (line) => {
+    if (world.faulty) story.listen(line);
+  };
   story.watchAddress(endUs);
   begin(0);
   world.at(endUs - 1, () => end());
   await simulation.run();
-  if (world.violations.length === 0 && waiting.size > 0)
-    missed.push(...[...waiting].map((step) => unheard(step)));
+  if (world.violations.length === 0) missed.push(...[...waiting].map(unheard));
   if (missed.length > 0)
     throw new QuorateError(
       "SCENARIO_INVALID",
@@ -111,18 +101,18 @@ export async function runScenario(
     };
     // At once means before what was decided has left the process.
     if (first.later === undefined) next();
-    else world.at(world.nowUs + first.later, next);
+    else world.after(first.later, next);
   }
 
   function strike(step: ScriptStep): void {
-    const deed = deedOf(world, step);
+    const cast = castOf(world, step);
     const place = `steps[${script.steps.indexOf(step)}] (${step.do})`;
-    if (deed === null) {
+    if (cast === null) {
       missed.push(`${place}: there is no such node at that instant`);
       return;
     }
-    story.add(">>", "", deed.sentence);
-    const why = deed.strike();
+    story.add(">>", "", sentenceOf(cast, step));
+    const why = doStep(world, cast, step);
     if (why !== null) missed.push(`${place}: ${why}`);
   }
 
@@ -133,7 +123,7 @@ export async function runScenario(
 
   function end(): void {
     story.finish();
-    const holders = [...world.hosts.values()].filter((host) => host.answers).map((host) => host.id);
+    const holders = world.holders.map((host) => host.id);
     const who = holders.length === 0 ? "Nobody answers" : `Node ${holders.join(" ")} answers`;
     story.add("cluster", "", `${who} at the end. ${stateOf(world)}`);
     const without =
@@ -142,10 +132,4 @@ export async function runScenario(
         : `The address was without an answer for ${seconds(story.silentUs)} s, ${seconds(story.longestSilenceUs)} s at a stretch.`;
     story.add("cluster", "", without);
   }
-}
-
-function withoutUndefined<Part extends object>(
-  part: Part,
-): { [Key in keyof Part]?: Exclude<Part[Key], undefined> } {
-  return Object.fromEntries(Object.entries(part).filter(([, value]) => value !== undefined)) as never;
 }

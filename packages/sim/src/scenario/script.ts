@@ -18,9 +18,11 @@ const duration = z
 const node = z.union([z.int().positive(), z.enum(["master", "slave"])], {
   error: 'is no node; write its id, "master" (who answers for the address) or "slave" (the lowest other)',
 });
+export type NodeWord = z.infer<typeof node>;
 const listed = z.int().positive();
 const process = z.enum(PROCESS_NAMES);
 const rate = z.number().gt(0).lt(1);
+const noise = rate.default(0);
 const vm = z.string().regex(/^vm[1-9]\d*$/, 'is no machine; they are named "vm1", "vm2", … up to "machines"');
 const lasting = { for: duration };
 
@@ -122,9 +124,8 @@ const scriptSchema = z.strictObject({
   machines: z.int().min(0).max(20).default(0),
   /** What goes wrong all the time: fractions of messages. */
   noise: z
-    .strictObject({ loss: rate, duplicate: rate, late: rate, replay: rate, busLate: rate })
-    .partial()
-    .default({}),
+    .strictObject({ loss: noise, duplicate: noise, late: noise, replay: noise, busLate: noise })
+    .prefault({}),
   /** Codes that the log leaves out as a rule and that are the point here. */
   show: z.array(z.string()).default([]),
   steps: z

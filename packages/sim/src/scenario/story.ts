@@ -1,4 +1,4 @@
-import { compareConfigRefs, type NodeId } from "@quorate/contracts";
+import { compareConfigRefs, compareViews, type NodeId } from "@quorate/contracts";
 import { CLUSTER_IP } from "../documents.ts";
 import type { World } from "../world.ts";
 
@@ -25,11 +25,11 @@ export class Story {
   private answered = "";
   private holder: NodeId | null = null;
   private silentSinceUs: number | null = null;
-  private readonly world: () => World;
+  private readonly world: World;
   private readonly beginUs: number;
   private readonly heard: (code: string, node: NodeId) => void;
 
-  constructor(world: () => World, beginUs: number, heard: (code: string, node: NodeId) => void) {
+  constructor(world: World, beginUs: number, heard: (code: string, node: NodeId) => void) {
     this.world = world;
     this.beginUs = beginUs;
     this.heard = heard;
@@ -51,17 +51,17 @@ export class Story {
     const [, node, process, code = "", text = ""] = SPOKEN.exec(line) ?? [];
     if (node === undefined || process === undefined) return;
     this.add(Number(node), code, text);
-    if (this.world().nowUs >= this.beginUs) this.heard(code, Number(node));
+    if (this.world.nowUs >= this.beginUs) this.heard(code, Number(node));
   }
 
   add(who: Entry["who"], code: string, text: string): void {
-    const { nowUs } = this.world();
+    const { nowUs } = this.world;
     if (nowUs >= this.beginUs) this.entries.push({ atUs: nowUs - this.beginUs, who, code, text });
   }
 
   /** From the beginning on, for as long as the world runs until `endUs`. */
   watchAddress(endUs: number): void {
-    const world = this.world();
+    const { world } = this;
     world.at(this.beginUs, () => {
       this.holder = this.holderNow();
       this.add("cluster", "", this.greeting());
@@ -71,20 +71,20 @@ export class Story {
 
   /** At the end: what was still open is counted. */
   finish(): void {
-    if (this.silentSinceUs !== null) this.count(this.world().nowUs - this.silentSinceUs);
+    if (this.silentSinceUs !== null) this.count(this.world.nowUs - this.silentSinceUs);
     this.silentSinceUs = null;
   }
 
   private look(endUs: number): void {
-    const world = this.world();
+    const { world } = this;
     const holder = this.holderNow();
     if (holder !== this.holder) this.changed(holder);
     this.holder = holder;
-    if (world.nowUs + LOOK_US < endUs) world.at(world.nowUs + LOOK_US, () => this.look(endUs));
+    if (world.nowUs + LOOK_US < endUs) world.after(LOOK_US, () => this.look(endUs));
   }
 
   private changed(holder: NodeId | null): void {
-    const { nowUs } = this.world();
+    const { nowUs } = this.world;
     const { address } = CLUSTER_IP;
     if (holder === null) {
       this.silentSinceUs = nowUs;
@@ -104,31 +104,22 @@ export class Story {
   }
 
   private holderNow(): NodeId | null {
-    return [...this.world().hosts.values()].find((host) => host.answers)?.id ?? null;
+    return this.world.holders[0]?.id ?? null;
   }
 
   private greeting(): string {
     const who = this.holder === null ? "Nobody answers" : `Node ${this.holder} answers`;
-    return `${who} for ${CLUSTER_IP.address}. ${stateOf(this.world())}`;
+    return `${who} for ${CLUSTER_IP.address}. ${stateOf(this.world)}`;
   }
 }
 
 /** Term, view and configuration, from the disks of those who are up and have them newest. */
 export function stateOf(world: World): string {
-  const states = [...world.hosts.values()].flatMap((host) =>
-    host.up && host.disk.evaluator !== null ? [{ id: host.id, ...host.disk.evaluator }] : [],
+  const states = world.all.flatMap((host) =>
+    host.up && host.disk.evaluator !== null ? [host.disk.evaluator] : [],
   );
-  const newest = states.reduce<(typeof states)[number] | null>(
-    (best, state) =>
-      best === null ||
-      state.view.term > best.view.term ||
-      (state.view.term === best.view.term && state.view.number > best.view.number)
-        ? state
-        : best,
-    null,
-  );
-  if (newest === null) return "No node is up.";
-  const { view } = newest;
+  if (states.length === 0) return "No node is up.";
+  const { view } = states.reduce((best, state) => (compareViews(state.view, best.view) > 0 ? state : best));
   const stored = states
     .map((state) => state.stored)
     .reduce((best, ref) => (compareConfigRefs(ref, best) > 0 ? ref : best));

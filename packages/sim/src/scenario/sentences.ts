@@ -1,0 +1,112 @@
+import type { NodeId } from "@quorate/contracts";
+import type { NodeWord, ScriptStep } from "./script.ts";
+
+/** Whom a step means at the instant at which it is done. */
+export type Cast = {
+  /** 0 for a step that names none, or all. */
+  node: NodeId;
+  /** "node 2 (the master)". */
+  name: string;
+  /** Those of them that there are. */
+  nodes(words: readonly NodeWord[]): NodeId[];
+};
+
+/** `span` is how long the step lasts, in words. */
+type Words = Cast & { span: string };
+type Steps = { [Step in ScriptStep as Step["do"]]: Step };
+
+const LOST = {
+  evaluator: "its vote, its view and its promises",
+  register: "the newer configuration: it is back to the first one, as from a backup",
+  incarnation: "the number of its heartbeats' incarnation",
+};
+
+const SENTENCES: { [Name in keyof Steps]: (words: Words, step: Steps[Name]) => string } = {
+  "power-cut": ({ name, span }, { node }) =>
+    `The power of ${node === "all" ? "the whole site" : name} is cut for ${span}.`,
+  crash: ({ name, span }, { process }) =>
+    `${processesOf(process)} of ${name} killed (SIGKILL), and started again after ${span}.`,
+  pause: ({ name, span }, { process }) => `${processesOf(process)} of ${name} frozen (SIGSTOP) for ${span}.`,
+  slow: ({ name, span }, { process, each }) =>
+    `${processesOf(process)} of ${name} slow for ${span}: ${said(each)} more for each input.`,
+  trap: ({ name, span }, { process, strike, side, effect }) => {
+    const deed = strike === "crash" ? "killed" : `frozen for ${span}`;
+    return `The ${process} of ${name} will be ${deed} ${side} its next "${effect}".`;
+  },
+  "suspend-host": ({ name, span }) => `The kernel of ${name} is suspended for ${span}.`,
+  cut: ({ name, span, nodes }, { direction, peers, rings }) => {
+    const whom = peers === undefined ? "everybody" : listOf(nodes(peers));
+    const way = { both: `between ${name} and`, in: `to ${name} from`, out: `from ${name} to` }[direction];
+    const where = rings === undefined ? "" : ` on ring ${rings.join(", ")}`;
+    return `Nothing passes ${way} ${whom}${where} for ${span}.`;
+  },
+  partition: ({ span, nodes }, { side }) =>
+    `Nothing passes between ${listOf(nodes(side))} and the others for ${span}.`,
+  "switch-down": ({ span }) => `The switch is down for everybody for ${span}.`,
+  loss: (words, { rate }) => `${Math.round(rate * 100)} % of datagrams are lost ${onLinks(words)}.`,
+  "network-delay": (words, { upTo }) => `Datagrams take up to ${said(upTo)} more ${onLinks(words)}.`,
+  replay: ({ name }, { count }) => `${count} recorded datagrams of ${name} are sent again to everybody.`,
+  "routes-down": ({ name, span }) =>
+    `No nats-server of another node reaches that of ${name} for ${span}; heartbeats pass.`,
+  "bus-loss": ({ name, span }) => `The nats-server of ${name} is killed and does not start for ${span}.`,
+  "bus-slow": ({ name, span }, { upTo }) => `Local messages of ${name} take up to ${said(upTo)} for ${span}.`,
+  "disk-full": ({ name, span }) => `The disk of ${name} takes no writes for ${span}.`,
+  "lose-state": ({ name }, { what }) => `The state folder of ${name} loses ${LOST[what]}.`,
+  "make-anew": ({ span }) =>
+    `Operator: stops Quorate on every node, runs quorate init --force there, and starts it ${span} later.`,
+  "kernel-slow": ({ name, span }, { upTo }) =>
+    `The kernel of ${name} takes up to ${said(upTo)} for a command, for ${span}.`,
+  "flush-ruleset": ({ name }) => `Somebody flushes the nftables ruleset of ${name}.`,
+  "remove-address": ({ name }) => `Somebody removes the cluster address on ${name}.`,
+  "foreign-claim": ({ span }) => `A foreign machine claims the cluster address for ${span}.`,
+  "no-carrier": ({ name, span }) => `The cable of ${name} is pulled for ${span}.`,
+  "vm-move": ({ node }, { vm }) => `Operator: moves ${vm} live to node ${node}.`,
+  "vm-unprotect": (_, { vm }) => `Operator: leaves ${vm} unprotected.`,
+  "vm-protect": (_, { vm }) => `Operator: protects ${vm} again.`,
+  "vm-end": (_, { vm }) => `The guest of ${vm} ends.`,
+  "vm-pause": ({ span }, { vm }) => `The guest of ${vm} is paused for ${span} without Quorate.`,
+  "storage-gone": ({ name, span }, { node }) =>
+    `${node === "all" ? "No node" : `${name} no longer`} reaches the storage for ${span}.`,
+  "service-crash": ({ name }) => `The managed service of ${name} ends.`,
+  "service-broken": ({ name, span }) => `The managed service cannot be started on ${name} for ${span}.`,
+  "service-slow": ({ name }, { start }) => `The managed service needs ${said(start)} to start on ${name}.`,
+  unwell: ({ name, span }, { ailment }) => `The host of ${name} is unwell (${ailment}) for ${span}.`,
+  "wall-stop": ({ name, span }) => `The wall clock of ${name} stands still for ${span}.`,
+  "wall-step": ({ name }, { bySeconds }) => `The wall clock of ${name} is stepped by ${bySeconds} s.`,
+  move: ({ node }) => `Operator: quorate move ${node}`,
+  drain: ({ name, span }) => `Operator: stops Quorate on ${name} in good order, and starts it ${span} later.`,
+  "set-prio": ({ name }, { prio }) => `Operator: prio of ${name} becomes ${prio}.`,
+  "set-votes": ({ name }, { votes }) => `Operator: ${name} gets ${votes} votes.`,
+  "set-token": (_, { token }) => `Operator: the token becomes ${token / 1000} ms.`,
+  disarm: () => "Operator: quorate disarm",
+  arm: () => "Operator: quorate arm",
+  "add-node": (_, { node, prio }) =>
+    `Operator: puts a new host, node ${node} with prio ${prio}, on the list.`,
+  "remove-node": ({ name }) => `Operator: switches ${name} off and takes it off the list.`,
+};
+
+/** How the log says a step. */
+export function sentenceOf<Name extends keyof Steps>(
+  cast: Cast,
+  step: Steps[Name] & { do: Name; for?: number },
+): string {
+  return SENTENCES[step.do]({ ...cast, span: said(step.for ?? 0) }, step);
+}
+
+function onLinks({ node, name, span }: Words): string {
+  return `${node === 0 ? "everywhere" : `to and from ${name}`} for ${span}`;
+}
+
+function listOf(nodes: readonly NodeId[]): string {
+  return nodes.length === 1 ? `node ${nodes[0]}` : `nodes ${nodes.join(" ")}`;
+}
+
+function processesOf(process: string): string {
+  return process === "all" ? "All four processes" : `The ${process}`;
+}
+
+/** 1500000 as "1.5 s". */
+function said(us: number): string {
+  if (us >= 60_000_000 && us % 60_000_000 === 0) return `${us / 60_000_000} min`;
+  return us >= 1_000_000 ? `${us / 1_000_000} s` : `${us / 1000} ms`;
+}
