@@ -45,20 +45,17 @@ function lengths(mutation: Mutation, tokenMs: number) {
   };
 }
 
-/** What runs a seed: the whole world, or the one of virtual machines. Loaded only now, with the cores as they are. */
-async function runnerOf(attempts: Order["attempts"]) {
-  type Options = RunOptions & { generator: string };
-  if (attempts.some(({ generator }) => isMachineWorld(generator)))
-    return ({ seed, generator }: Options) => runMachines(seed, generator);
+/** Runs a seed in the whole world, or in the one of virtual machines. Loaded only now, with the cores as they are. */
+async function run(options: RunOptions & { generator: string }) {
+  if (isMachineWorld(options.generator)) return runMachines(options.seed, options.generator);
   const { runSeed } = await import("../run.ts");
-  return async (options: Options) => (await runSeed(options)).violations[0] ?? null;
+  return (await runSeed(options)).violations[0] ?? null;
 }
 
 async function tryMutation(order: Order): Promise<Answer> {
   const mutation = MUTATIONS.find(({ name }) => name === order.mutation);
   if (mutation === undefined) throw new Error(`no mutation ${order.mutation}`);
   const loaded = order.guarded ? new Set<string>() : loadMutated(mutation);
-  const run = await runnerOf(order.attempts);
   const answer: Answer = { caught: null, unexpected: [], seedsRun: 0, filesLoaded: 0 };
   for (const attempt of order.attempts) {
     const { generator, seeds, from = 1, nodes = 3, tokenMs = DEFAULT_TOKEN_MS } = attempt;
