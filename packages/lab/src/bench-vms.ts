@@ -2,15 +2,15 @@
  * `npm run bench:vms [-- --only NAME --n N --document]`: as bench:failover, for virtual machines. With --document what
  * is measured is written to docs/evidence/figures-machines.md too.
  */
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { reportUnlessInterrupted } from "./bench/bench-lab.ts";
 import { machineDocument } from "./bench/machine-document.ts";
 import { MachineBench } from "./bench/machine-bench.ts";
 import { MACHINE_SERIES } from "./bench/machine-series.ts";
 import { runBench } from "./bench/run-bench.ts";
+import { ROOT } from "./paths.ts";
 import { quoratePlan } from "./plan.ts";
 
-const ROOT = resolve(import.meta.dirname, "../../..");
 const LAB_NAME = "bench-vms";
 
 process.exitCode = await runBench({

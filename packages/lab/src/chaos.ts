@@ -3,10 +3,10 @@
  * prints the table. Exit code 1 when a reach is missed. It takes about two hours in full; it may be stopped and goes
  * on later. Needs root.
  */
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { EXIT_CODES } from "@quorate/contracts";
 import { Command } from "commander";
-import { BenchLab, INTERRUPTED, reportUnlessInterrupted, takeDownOnSignal } from "./bench/bench-lab.ts";
+import { BenchLab, reportUnlessInterrupted, takeDownOnSignal } from "./bench/bench-lab.ts";
 import { MachineBench } from "./bench/machine-bench.ts";
 import { buildDigest, Results } from "./bench/results.ts";
 import { lacks, sift, stoodStillText } from "./bench/stood-still.ts";
@@ -17,10 +17,10 @@ import { planOf } from "./chaos/hosts.ts";
 import { missedBy } from "./chaos/judge.ts";
 import { chaosTable, guestTable, isMet, rowOf } from "./chaos/table.ts";
 import { calm, keepEvidence, type Surroundings, takeSample } from "./chaos/take.ts";
+import { INTERRUPTED } from "./failure.ts";
 import { requireRoot } from "./lab.ts";
 import { wholeNumber } from "./options.ts";
-
-const ROOT = resolve(import.meta.dirname, "../../..");
+import { ROOT } from "./paths.ts";
 
 const LAB_FAILURES = 3;
 

@@ -1,5 +1,8 @@
 import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
 import { QuorateError } from "@quorate/contracts";
+import { signalPid } from "./processes.ts";
 
 export type CommandResult = { code: number; stdout: string; stderr: string };
 
@@ -13,47 +16,34 @@ export type CommandOptions = {
  * Runs a program to its end, or for `timeoutMs` (30 s) at most. Resolves whatever its exit code, 124 when it was
  * ended for taking too long; TOOL_MISSING when it cannot be started.
  */
-export function tryCommand(argv: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
+export async function tryCommand(
+  argv: readonly string[],
+  options: CommandOptions = {},
+): Promise<CommandResult> {
   const [file = "", ...rest] = argv;
-  return new Promise((resolve, reject) => {
-    // A group of its own: `nsenter` forks to enter a pid namespace, and its child has to end with it.
-    const child = spawn(file, rest, { detached: true, stdio: "pipe", env: options.env ?? process.env });
-    const said = { stdout: "", stderr: "" };
-    let isLate = false;
-    const timer = setTimeout(() => {
-      isLate = true;
-      killGroup(child.pid);
-    }, options.timeoutMs ?? 30_000);
-    child.stdout.setEncoding("utf8").on("data", (text: string) => {
-      said.stdout += text;
-    });
-    child.stderr.setEncoding("utf8").on("data", (text: string) => {
-      said.stderr += text;
-    });
-    child.on("error", (error) => {
-      clearTimeout(timer);
-      reject(
-        new QuorateError("TOOL_MISSING", `${file} cannot be started: ${error.message}`, "Run: npm run setup"),
-      );
-    });
-    child.on("close", (code) => {
-      clearTimeout(timer);
-      resolve({ code: isLate ? 124 : (code ?? 1), ...said });
-    });
-    // A program that ends without reading its input is no failure of ours.
-    child.stdin.on("error", () => {});
-    child.stdin.end(options.input ?? "");
+  // A group of its own: `nsenter` forks to enter a pid namespace, and its child has to end with it.
+  const child = spawn(file, rest, { detached: true, stdio: "pipe", env: options.env ?? process.env });
+  // A program that ends without reading its input is no failure of ours.
+  child.stdin.on("error", () => {}).end(options.input ?? "");
+  let isLate = false;
+  using _limit = setTimeout(() => {
+    isLate = true;
+    killGroup(child.pid);
+  }, options.timeoutMs ?? 30_000);
+  const closed = once(child, "close").catch((error: Error) => {
+    throw new QuorateError(
+      "TOOL_MISSING",
+      `${file} cannot be started: ${error.message}`,
+      "Run: npm run setup",
+    );
   });
+  const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr), closed]);
+  return { code: isLate ? 124 : (child.exitCode ?? 1), stdout, stderr };
 }
 
 /** Ends a process that leads its own group, and the group. */
 export function killGroup(pid: number | undefined): void {
-  if (pid === undefined) return;
-  try {
-    process.kill(-pid, "SIGKILL");
-  } catch {
-    // It is gone.
-  }
+  if (pid !== undefined) signalPid(-pid, "SIGKILL");
 }
 
 /** As tryCommand, but a non-zero exit is TOOL_FAILED with what the program said. */
@@ -78,11 +68,17 @@ function failed(argv: readonly string[], code: number, stderr: string): QuorateE
   );
 }
 
-export type NamespaceKind = "network" | "all";
-
 /** The command line that runs `argv` in the namespaces of process `pid`. */
-export function inNamespaces(pid: number, kind: NamespaceKind, argv: readonly string[]): string[] {
+export function inNamespaces(pid: number, kind: "network" | "all", argv: readonly string[]): string[] {
   // Not `ip netns exec`: it needs names under /run/netns, which outlive their processes.
   const which = kind === "network" ? ["--net"] : ["--mount", "--uts", "--net", "--pid", "--time"];
   return ["nsenter", "--target", String(pid), ...which, "--", ...argv];
 }
+
+/** As `command`, in the network of process `pid`. */
+export function commandAt(pid: number, argv: readonly string[], input = ""): Promise<string> {
+  return command(inNamespaces(pid, "network", argv), { input });
+}
+
+/** What is started so is killed when we end, however we do. */
+export const WITH_US = ["setpriv", "--pdeathsig", "KILL"];

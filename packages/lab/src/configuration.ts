@@ -1,6 +1,7 @@
 /** The lab's cluster.conf: the original's three-node file with one or two cluster addresses and our service. */
 import { join } from "node:path";
 import { machinesSection } from "./guest/guests.ts";
+import { ASSETS } from "./paths.ts";
 
 export type LabTopology = {
   /** How many hosts. */
@@ -54,7 +55,7 @@ export function ring1Address(address: string): string {
 
 /** The command that the failover-actuator starts on the master. */
 export function serviceCommand(node: string): string {
-  const script = join(import.meta.dirname, "../assets/service.mjs");
+  const script = join(ASSETS, "service.mjs");
   // It is idle but for one line per request: a small heap keeps it near Node's floor.
   return `exec ${node} --max-old-space-size=24 --max-semi-space-size=1 ${script} --port ${SERVICE_PORT}`;
 }

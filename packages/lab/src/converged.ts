@@ -2,6 +2,7 @@
 import { NodeIdSchema } from "@quorate/contracts";
 import { z } from "zod";
 import type { Lab } from "./lab.ts";
+import { ask } from "./question.ts";
 
 const ConvergedStatusSchema = z.object({
   node: z.object({ id: NodeIdSchema }),
@@ -47,19 +48,11 @@ export function convergedOf(
   };
 }
 
-/** What the host's node says; null when it has no power, does not answer in time, or says something else. */
-export async function readStatus(lab: Lab, id: number): Promise<ConvergedStatus | null> {
-  const record = lab.record();
-  if (record.hosts.find((host) => host.id === id)?.init === null) return null;
-  try {
-    // The one who asks must not take the time of those who are watched.
-    const argv = ["nice", "-n", "19", ...record.quorate, "status", "--json"];
-    const result = await lab.exec(id, argv, 10_000);
-    const parsed = ConvergedStatusSchema.safeParse(JSON.parse(result.stdout));
-    return parsed.success ? parsed.data : null;
-  } catch {
-    return null;
-  }
+/** What the host's node says, if anything. */
+export function readStatus(lab: Lab, id: number): Promise<ConvergedStatus | null> {
+  // The one who asks must not take the time of those who are watched.
+  const argv = ["nice", "-n", "19", ...lab.record().quorate, "status", "--json"];
+  return ask(lab, id, argv, ConvergedStatusSchema);
 }
 
 export async function readConverged(lab: Lab, ids: readonly number[]): Promise<Converged | null> {

@@ -8,7 +8,7 @@ import { killGroup } from "./command.ts";
 import { type MachineFigures, MachinesDrill } from "./drill-machines.ts";
 import { InOrder } from "./in-order.ts";
 import type { Lab } from "./lab.ts";
-import { commonVersion, readAllStatuses } from "./node-status.ts";
+import { readCommonVersion } from "./node-status.ts";
 import { type Answer, Observer } from "./watch/observer.ts";
 import { waitUntil } from "./processes.ts";
 import type { TallyReport } from "./watch/tally.ts";
@@ -149,7 +149,7 @@ async function settle(
   let version: number | null = null;
   await waitUntil(
     async () => {
-      version = commonVersion(await readAllStatuses(lab), ids);
+      version = await readCommonVersion(lab, ids);
       return version !== null && wanted(version);
     },
     limitMs,

@@ -1,8 +1,12 @@
-import { closeSync, fstatSync, globSync, openSync, readSync } from "node:fs";
+import { closeSync, globSync, openSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { hostDir } from "./host.ts";
 import type { Lab } from "./lab.ts";
+import { orNull } from "./or-null.ts";
+
+/** The exit code after Ctrl-C. */
+export const INTERRUPTED = 130;
 
 /** Prints an error as `quorate` does and answers the exit code. */
 export function reportFailure(error: unknown): number {
@@ -33,17 +37,17 @@ export function hostLogTails(lab: Lab): string {
 }
 
 function tail(path: string): string {
+  const read = () => readPart(path, Math.max(0, statSync(path).size - TAIL_BYTES), TAIL_BYTES).toString();
+  return orNull(read) ?? "(no log)";
+}
+
+/** At most `most` bytes of a file, from `offset` on. */
+export function readPart(path: string, offset: number, most: number): Buffer {
+  const file = openSync(path, "r");
   try {
-    const file = openSync(path, "r");
-    try {
-      const size = fstatSync(file).size;
-      const bytes = Buffer.alloc(Math.min(TAIL_BYTES, size));
-      readSync(file, bytes, 0, bytes.length, size - bytes.length);
-      return bytes.toString();
-    } finally {
-      closeSync(file);
-    }
-  } catch {
-    return "(no log)";
+    const bytes = Buffer.alloc(most);
+    return bytes.subarray(0, readSync(file, bytes, 0, most, offset));
+  } finally {
+    closeSync(file);
   }
 }

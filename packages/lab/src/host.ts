@@ -1,27 +1,27 @@
 /** One host: boot, power cut, freeze, and what runs inside. The lab (lab.ts) keeps the record. */
 import { randomUUID } from "node:crypto";
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { invariant, QuorateError } from "@quorate/contracts";
-import { commandNow, inNamespaces } from "./command.ts";
 import { LIBVIRTD_COMMAND, writeGuestFiles } from "./guest/libvirt-host.ts";
+import { ASSETS } from "./paths.ts";
 import {
-  childrenOf,
+  firstChildApart,
   type HostProcess,
   isAlive,
   isStopped,
   nameProcess,
-  type ProcessName,
   processesOfHost,
-  readNamespace,
+  type ProcessName,
+  readProc,
+  signalPid,
   signalProcess,
   waitUntil,
 } from "./processes.ts";
 import type { HostRecord, LabRecord } from "./record.ts";
 import { LAB_MARK } from "./switch.ts";
 
-const ASSETS = join(import.meta.dirname, "../assets");
 const TICKS_PER_SECOND = 100;
 
 /** The state folder of a host on the machine; it survives the host's power cuts and goes with the lab. */
@@ -95,35 +95,10 @@ export async function bootHost(record: LabRecord, host: HostRecord, runDir: stri
   const holderPid = child.pid ?? 0;
   const init = await firstChildApart(holderPid);
   const holder = nameProcess(holderPid);
-  if (holder === null || init === null) throw bootFailed(host, folder);
-  return {
-    holder,
-    init,
-    mount: () => tellAndWait(child, () => bootFailed(host, folder)),
-    run: () => {
-      child.stdin?.end("run\n");
-    },
-  };
-}
-
-/** The child of `unshare`: PID 1 as soon as it lives in a pid namespace other than ours. Null when it never does. */
-export async function firstChildApart(holderPid: number): Promise<ProcessName | null> {
-  const own = readNamespace(process.pid, "pid");
-  let initPid = 0;
-  const born = await waitUntil(
-    () => {
-      initPid = childrenOf(holderPid)[0] ?? 0;
-      const namespace = initPid === 0 ? null : readNamespace(initPid, "pid");
-      return namespace !== null && namespace !== own;
-    },
-    5000,
-    2,
-  );
-  return born ? nameProcess(initPid) : null;
-}
-
-function bootFailed(host: HostRecord, folder: string): QuorateError {
-  return new QuorateError("TOOL_FAILED", `host ${host.name} did not boot`, `See ${folder}/log/host.log`);
+  const failure = () =>
+    new QuorateError("TOOL_FAILED", `host ${host.name} did not boot`, `See ${folder}/log/host.log`);
+  if (holder === null || init === null) throw failure();
+  return { holder, init, mount: () => tellAndWait(child, failure), run: () => child.stdin?.end("run\n") };
 }
 
 /** Says "mount" to PID 1 and resolves at its "ready". */
@@ -142,30 +117,11 @@ function tellAndWait(child: ChildProcess, failure: () => QuorateError): Promise<
   });
 }
 
-/**
- * The power goes: the port leaves the switch and every process of the host dies in the same moment.
- * Returns that moment (ms of the wall clock, as the capture's timestamps). The port goes first: while the
- * host's namespace still winds up, its kernel would go on answering.
- */
-export function cutPower(switchPid: number, host: HostRecord): number {
-  // One message to the kernel per port: out of the bridge and down.
-  for (const port of host.ports) {
-    commandNow(inNamespaces(switchPid, "network", ["ip", "link", "set", port.name, "nomaster", "down"]));
-  }
-  // The holder follows its child and reaps it.
-  if (host.init !== null) signalProcess(host.init, "SIGKILL");
-  return Date.now();
-}
-
 /** The host's process `name` by its pid file (`PID STARTTIME` in the host's own numbers); null if none runs. */
 export function namedProcess(host: HostRecord, name: string): HostProcess | null {
   if (host.init === null) return null;
-  let text: string;
-  try {
-    text = readFileSync(`/proc/${host.init.pid}/root/run/quorate/pids/${name}.pid`, "utf8");
-  } catch {
-    return null;
-  }
+  const text = readProc(host.init.pid, `root/run/quorate/pids/${name}.pid`);
+  if (text === null) return null;
   const [pidInHost, startTime] = text.trim().split(/\s+/);
   const found = processesOfHost(host.init.pid).find((candidate) => candidate.pidInHost === Number(pidInHost));
   if (found === undefined) return null;
@@ -175,59 +131,35 @@ export function namedProcess(host: HostRecord, name: string): HostProcess | null
   return startTime === undefined || Math.abs(inside - Number(startTime)) <= 1 ? found : null;
 }
 
-/**
- * SIGSTOP to everything in the host except PID 1 and what `spared` names, until nothing new appears: the kernel
- * goes on, and so does what is spared.
- */
-export async function freezeHost(
-  initPid: number,
-  spared: (process: HostProcess) => boolean = () => false,
-): Promise<number[]> {
-  const stopped = new Set<number>();
-  const settled = await waitUntil(
-    () => {
-      const running = othersOf(initPid)
-        .filter((process) => !spared(process))
-        .map(({ pid }) => pid)
-        .filter((pid) => !isStopped(pid));
-      for (const pid of running) {
-        stopped.add(pid);
-        signal(pid, "SIGSTOP");
-      }
-      return running.length === 0;
-    },
-    5000,
-    1,
-  );
-  if (!settled) throw new QuorateError("TOOL_FAILED", "the host would not freeze", "Try again.");
-  return [...stopped];
+/** Picks the processes of a host that a fault leaves alone, beside its PID 1. */
+export type Spared = (process: HostProcess) => boolean;
+
+/** SIGSTOP to everything in the host, until nothing new appears: the kernel goes on, and so does what is spared. */
+export async function freezeHost(initPid: number, spared?: Spared): Promise<void> {
+  const isFrozen = () => {
+    const running = othersOf(initPid, spared).filter((pid) => !isStopped(pid));
+    for (const pid of running) signalPid(pid, "SIGSTOP");
+    return running.length === 0;
+  };
+  if (!(await waitUntil(isFrozen, 5000, 1))) {
+    throw new QuorateError("TOOL_FAILED", "the host would not freeze", "Try again.");
+  }
 }
 
 export function thawHost(initPid: number): void {
-  for (const { pid } of othersOf(initPid)) signal(pid, "SIGCONT");
+  for (const pid of othersOf(initPid)) signalPid(pid, "SIGCONT");
 }
 
-/** SIGKILL to everything in the host except PID 1 and what `spared` names, until none of them is left. */
-export async function killProcesses(
-  initPid: number,
-  spared: (process: HostProcess) => boolean,
-): Promise<void> {
-  const targets = othersOf(initPid).filter((process) => !spared(process));
-  const named = targets.map(({ pid }) => nameProcess(pid)).filter((process) => process !== null);
+/** SIGKILL to everything in the host, until none of it is left. */
+export async function killProcesses(initPid: number, spared: Spared): Promise<void> {
+  const named = othersOf(initPid, spared).flatMap((pid) => nameProcess(pid) ?? []);
   for (const process of named) signalProcess(process, "SIGKILL");
   if (!(await waitUntil(() => !named.some(isAlive), 5000, 2))) {
     throw new QuorateError("TOOL_FAILED", "the host's processes would not die", "Look at /proc.");
   }
 }
 
-function othersOf(initPid: number): HostProcess[] {
-  return processesOfHost(initPid).filter((process) => process.pid !== initPid);
-}
-
-function signal(pid: number, name: NodeJS.Signals): void {
-  try {
-    process.kill(pid, name);
-  } catch {
-    // It ended by itself.
-  }
+function othersOf(initPid: number, spared: Spared = () => false): number[] {
+  const others = processesOfHost(initPid).filter((process) => process.pid !== initPid && !spared(process));
+  return others.map(({ pid }) => pid);
 }

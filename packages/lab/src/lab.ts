@@ -14,16 +14,23 @@ import { startStorage } from "./guest/storage-host.ts";
 import {
   bootHost,
   clockOffsetS,
-  cutPower,
   freezeHost,
   guestImageFolder,
   hostDir,
   hostPath,
   killProcesses,
   namedProcess,
+  type Spared,
   thawHost,
 } from "./host.ts";
-import { type HostProcess, isAlive, nameProcess, waitUntil } from "./processes.ts";
+import {
+  type HostProcess,
+  isAlive,
+  nameProcess,
+  processesOfHost,
+  type ProcessName,
+  waitUntil,
+} from "./processes.ts";
 import {
   type HostRecord,
   type LabPlace,
@@ -42,25 +49,19 @@ import {
   applyRules,
   bridgeOf,
   buildSwitch,
+  cutPower,
   holdNetwork,
   LAB_MARK,
   moveToBridge,
   plugHost,
   removeLinks,
-  setBridge,
-  setCarrier,
-  setStorageLink,
+  setLinks,
+  STORAGE_PORT,
 } from "./switch.ts";
 
 /** More hosts than that begin one after the other. */
 const AT_ONCE = 8;
 const BEGIN_LIMIT_MS = 30_000;
-
-export type UpOptions = {
-  /** The lab belongs to this process: once it is dead, anybody may take the lab down. */
-  own?: boolean;
-  runRoot?: string;
-};
 
 export class Lab {
   readonly place: LabPlace;
@@ -70,17 +71,20 @@ export class Lab {
   }
 
   /** An existing lab; USAGE error when there is none of that name. */
-  static open(name: string, runRoot?: string): Lab {
-    const lab = new Lab(placeOf(name, runRoot));
+  static open(name: string): Lab {
+    const lab = new Lab(placeOf(name));
     lab.record();
     return lab;
   }
 
-  /** Builds the network and boots every host. When it fails, what was made is taken away again. */
-  static async up(name: string, plan: LabPlan, options: UpOptions = {}): Promise<Lab> {
+  /**
+   * Builds the network and boots every host. When it fails, what was made is taken away again. With `own` the lab belongs to
+   * this process: once that is dead, anybody may take the lab down.
+   */
+  static async up(name: string, plan: LabPlan, { own = false } = {}): Promise<Lab> {
     requireRoot();
     if (plan.guests > 0) requireGuestTools(plan.root);
-    const lab = new Lab(placeOf(name, options.runRoot));
+    const lab = new Lab(placeOf(name));
     await withLock(lab.place, async () => {
       if (readRecord(lab.place) !== null) {
         throw new QuorateError(
@@ -90,7 +94,7 @@ export class Lab {
         );
       }
       const record = firstRecord(name, plan);
-      if (options.own === true) record.owner = nameProcess(process.pid);
+      if (own) record.owner = nameProcess(process.pid);
       writeRecord(lab.place, record);
       for (const host of plan.hosts) {
         const folder = join(hostDir(record, host.id), "etc");
@@ -120,16 +124,16 @@ export class Lab {
   }
 
   /** Takes away whatever the record and the mark name; fine when there is nothing. */
-  static async down(name: string, runRoot?: string): Promise<void> {
+  static async down(name: string): Promise<void> {
     requireRoot();
-    const lab = new Lab(placeOf(name, runRoot));
-    await withLock(lab.place, () => clearLab(lab.place, readRemains(lab.place)));
-    removeIfEmpty(dirname(lab.place.runDir));
+    const place = placeOf(name);
+    await withLock(place, () => clearLab(place, readRemains(place)));
+    removeIfEmpty(dirname(place.runDir));
   }
 
   /** Takes down a lab whose owner died without doing so. ALREADY_RUNNING when it is in use. */
-  static async clearAbandoned(name: string, runRoot?: string): Promise<void> {
-    const record = readRecord(placeOf(name, runRoot));
+  static async clearAbandoned(name: string): Promise<void> {
+    const record = readRecord(placeOf(name));
     if (record === null) return;
     if (record.owner === null || isAlive(record.owner)) {
       throw new QuorateError(
@@ -138,7 +142,7 @@ export class Lab {
         `Take it down (quorate-lab down --lab ${name}) or choose another name with --lab.`,
       );
     }
-    await Lab.down(name, runRoot);
+    await Lab.down(name);
   }
 
   record(): LabRecord {
@@ -155,6 +159,11 @@ export class Lab {
 
   host(id: number): HostRecord {
     return hostOf(this.record(), id);
+  }
+
+  /** What runs in the host, its PID 1 included; nothing while it has no power. */
+  processes(id: number): HostProcess[] {
+    return processesOfHost(this.host(id).init?.pid ?? 0);
   }
 
   switchPid(): number {
@@ -174,6 +183,11 @@ export class Lab {
     return await tryCommand(this.enterHost(id, argv), { timeoutMs, env: this.hostEnvironment() });
   }
 
+  /** The same for `quorate ARGS`. */
+  quorate(id: number, args: readonly string[], timeoutMs?: number): Promise<CommandResult> {
+    return this.exec(id, [...this.record().quorate, ...args], timeoutMs);
+  }
+
   /** Starts a command in the host. With pipes it leads its own group: end it by killGroup. */
   spawn(id: number | "client", argv: readonly string[], stdio: "pipe" | "inherit" = "pipe"): ChildProcess {
     const [file, ...rest] = this.enterHost(id, argv);
@@ -181,7 +195,7 @@ export class Lab {
   }
 
   /** The command line that enters a host, or the client's network (all else there is the machine's). */
-  enterHost(id: number | "client", argv: readonly string[]): string[] {
+  private enterHost(id: number | "client", argv: readonly string[]): string[] {
     if (id === "client") return inNamespaces(this.clientPid(), "network", argv);
     return inNamespaces(this.poweredInit(id), "all", argv);
   }
@@ -194,12 +208,10 @@ export class Lab {
     return this.change(async (record) => {
       const host = hostOf(record, id);
       if (host.init === null) return Date.now();
-      const at = cutPower(alivePid(record.switch, "switch"), host);
+      cutPower(this.switchPid(), host.ports, host.init);
+      const at = Date.now();
       await this.gone(host);
-      await removeLinks(
-        alivePid(record.switch, "switch"),
-        host.ports.map((port) => port.name),
-      );
+      await removeLinks(this.switchPid(), namesOf(host.ports));
       host.holder = null;
       host.init = null;
       host.frozen = false;
@@ -222,7 +234,7 @@ export class Lab {
   }
 
   /** kill -9 of everything in the host but its PID 1, which starts the node's command again, and what is spared. */
-  async killAll(id: number, spared: (process: HostProcess) => boolean): Promise<void> {
+  async killAll(id: number, spared: Spared): Promise<void> {
     await this.change(() => killProcesses(this.poweredInit(id), spared));
   }
 
@@ -236,7 +248,7 @@ export class Lab {
   }
 
   /** SIGSTOP to every process of the host except its PID 1 and what is spared. */
-  async freeze(id: number, spared?: (process: HostProcess) => boolean): Promise<void> {
+  async freeze(id: number, spared?: Spared): Promise<void> {
     await this.change(async (record) => {
       const host = hostOf(record, id);
       host.frozen = true;
@@ -258,7 +270,7 @@ export class Lab {
       const ports = portsOf(hostOf(record, id), ring);
       for (const port of ports) port.link = "cut";
       // Together: a master that has one ring left for a moment hands over by it.
-      await setCarrier(alivePid(record.switch, "switch"), ports, false);
+      await setLinks(this.switchPid(), namesOf(ports), "down");
     });
   }
 
@@ -276,7 +288,7 @@ export class Lab {
           port.link = "partitioned";
           port.bridge = bridge;
         }
-        await moveToBridge(alivePid(record.switch, "switch"), moved, bridge);
+        await moveToBridge(this.switchPid(), moved, bridge);
       }
     });
   }
@@ -295,9 +307,10 @@ export class Lab {
   async cutStorage(host: number | null = null): Promise<void> {
     if (host !== null) return this.addRule({ kind: "storage-cut", host });
     await this.change(async (record) => {
-      if (record.storage === null) throw noGuests();
+      if (record.storage === null)
+        throw new QuorateError("USAGE", "the lab has no storage host", "Bring it up with --vms.");
       record.storage.link = "cut";
-      await setStorageLink(alivePid(record.switch, "switch"), false);
+      await setLinks(this.switchPid(), [STORAGE_PORT], "down");
     });
   }
 
@@ -309,7 +322,7 @@ export class Lab {
   /** Ends every fault of the network. Hosts without power and frozen ones stay as they are. */
   async heal(): Promise<void> {
     await this.change(async (record) => {
-      const switchPid = alivePid(record.switch, "switch");
+      const switchPid = this.switchPid();
       record.rules = [];
       await applyRules(record, switchPid, []);
       const sides = new Set<string>();
@@ -320,20 +333,20 @@ export class Lab {
             port.bridge = bridgeOf(port.ring);
             if (host.init !== null) await moveToBridge(switchPid, [port], port.bridge);
           }
-          if (port.link === "cut" && host.init !== null) await setCarrier(switchPid, [port], true);
+          if (port.link === "cut" && host.init !== null) await setLinks(switchPid, [port.name], "up");
           port.link = "up";
         }
       }
       await removeLinks(switchPid, [...sides].sort());
       if (record.storage?.link !== "cut") return;
-      await setStorageLink(switchPid, true);
+      await setLinks(switchPid, [STORAGE_PORT], "up");
       record.storage.link = "up";
     });
   }
 
   /** The switch itself: while it is down nobody hears anybody, every carrier stays. */
-  async setSwitch(up: boolean, ring = 0): Promise<void> {
-    await this.change((record) => setBridge(alivePid(record.switch, "switch"), bridgeOf(ring), up));
+  async setSwitch(up: boolean): Promise<void> {
+    await this.change(() => setLinks(this.switchPid(), [bridgeOf(0)], up ? "up" : "down"));
   }
 
   private async addRule(rule: Rule): Promise<void> {
@@ -343,7 +356,7 @@ export class Lab {
         (old) => !(rule.kind === "loss" && old.kind === "loss" && old.host === rule.host),
       );
       record.rules = [...rest, rule];
-      await applyRules(record, alivePid(record.switch, "switch"), record.rules);
+      await applyRules(record, this.switchPid(), record.rules);
     });
   }
 
@@ -376,22 +389,20 @@ export class Lab {
     host.holder = booted.holder;
     host.init = booted.init;
     writeRecord(this.place, record);
-    await plugHost(alivePid(record.switch, "switch"), host, booted.init.pid);
+    await plugHost(this.switchPid(), host, booted.init.pid);
     await booted.mount();
-    if (!host.prepared) await this.prepare(record, host, booted.init.pid);
+    if (!host.prepared) await this.prepare(record, host);
     writeRecord(this.place, record);
     return booted.run;
   }
 
-  private async prepare(record: LabRecord, host: HostRecord, initPid: number): Promise<void> {
+  private async prepare(record: LabRecord, host: HostRecord): Promise<void> {
     const keysOf = (id: number) => join(hostDir(record, id), "etc", record.keysDir);
     const donor = record.hosts.find((other) => other.prepared && existsSync(keysOf(other.id)));
     if (donor !== undefined)
       cpSync(keysOf(donor.id), keysOf(host.id), { recursive: true, preserveTimestamps: true });
     for (const argv of host.prepare) {
-      const result = await tryCommand(inNamespaces(initPid, "all", argv), {
-        env: this.hostEnvironment(record),
-      });
+      const result = await this.exec(host.id, argv);
       if (result.code !== 0) {
         throw new QuorateError(
           "TOOL_FAILED",
@@ -403,14 +414,11 @@ export class Lab {
     host.prepared = true;
   }
 
-  private hostEnvironment(record = this.record()): NodeJS.ProcessEnv {
-    return {
-      PATH: hostPath(record.root),
-      LANG: "C.UTF-8",
-      ...(process.env["NO_COLOR"] === undefined ? {} : { NO_COLOR: process.env["NO_COLOR"] }),
-      ...(process.env["TERM"] === undefined ? {} : { TERM: process.env["TERM"] }),
-      [LAB_MARK]: this.place.runDir,
-    };
+  private hostEnvironment(): NodeJS.ProcessEnv {
+    // What is undefined is not handed on.
+    const { NO_COLOR, TERM } = process.env;
+    const PATH = hostPath(this.record().root);
+    return { PATH, LANG: "C.UTF-8", NO_COLOR, TERM, [LAB_MARK]: this.place.runDir };
   }
 
   private poweredInit(id: number): number {
@@ -447,11 +455,11 @@ function hostOf(record: LabRecord, id: number): HostRecord {
   return host;
 }
 
-function noGuests(): QuorateError {
-  return new QuorateError("USAGE", "the lab has no storage host", "Bring it up with --vms.");
+function namesOf(ports: readonly PortRecord[]): string[] {
+  return ports.map(({ name }) => name);
 }
 
-function alivePid(process: { pid: number; startTime: string } | null, what: string): number {
+function alivePid(process: ProcessName | null, what: string): number {
   if (process === null || !isAlive(process)) {
     throw new QuorateError("USAGE", `the lab's ${what} is gone`, "Take the lab down and up again.");
   }

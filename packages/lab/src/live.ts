@@ -20,12 +20,8 @@ export function labText(lab: Lab, observer: Observer | null): string {
     const names = Object.keys(host.services).join(" ");
     const guests = host.guests.length === 0 ? "" : ` | ${host.guests.join(" ")}`;
     const answers = fresh === host.id ? "  <- answers" : "";
-    const line = [
-      host.name.padEnd(10),
-      (port?.address ?? "").padEnd(16),
-      power.padEnd(7),
-      linkText(host.ports),
-    ];
+    const links = host.ports.map(({ link }) => link).join(",");
+    const line = [host.name.padEnd(10), (port?.address ?? "").padEnd(16), power.padEnd(7), links.padEnd(12)];
     lines.push(`  ${line.join(" ")} ${names}${guests}${answers}`);
   }
   if (status.guests.length > 0) {
@@ -50,13 +46,6 @@ export function guestLines(machines: readonly CaredMachine[] | null): string {
     return `  ${vm.padEnd(10)} ${where.padEnd(8)} ${doing}${blocked === null ? "" : ` (${blocked})`}\n`;
   });
   return lines.join("");
-}
-
-function linkText(ports: readonly { link: string }[]): string {
-  return ports
-    .map((port) => port.link)
-    .join(",")
-    .padEnd(12);
 }
 
 /** One line of figures for the time since `observation` began. */

@@ -1,6 +1,5 @@
 /** `quorate-lab`: the lab's command line. */
 import { readFileSync } from "node:fs";
-import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { Command, CommanderError, Option } from "commander";
@@ -8,13 +7,13 @@ import { DEFAULT_TOPOLOGY } from "./configuration.ts";
 import { reportFailure } from "./failure.ts";
 import { Lab } from "./lab.ts";
 import { labText, observationText } from "./live.ts";
+import { ROOT } from "./paths.ts";
 import { Observer } from "./watch/observer.ts";
 import { addTopologyOptions, hostNumber, type TopologyOptions, topologyOf, wholeNumber } from "./options.ts";
 import { quoratePlan } from "./plan.ts";
 import { waitUntil } from "./processes.ts";
 import { areNodesRunning } from "./status.ts";
 
-const ROOT = resolve(import.meta.dirname, "../../..");
 const START_LIMIT_MS = 30_000;
 
 const program = new Command("quorate-lab")
@@ -29,115 +28,106 @@ function command(name: string, description: string): Command {
   return program.command(name).description(description).addOption(new Option("--lab <name>").hideHelp());
 }
 
-function nameOf(own: Command): string {
-  return own.opts<{ lab?: string }>().lab ?? program.opts<{ lab: string }>().lab;
+/** One whose first argument is a host. */
+function hostCommand(name: string, description: string): Command {
+  return command(name, description).argument("<host>", "node id", hostNumber);
 }
 
-function open(own: Command): Lab {
-  return Lab.open(nameOf(own));
-}
+let labName = "";
+program.hook("preAction", (_, own) => {
+  labName = own.opts<{ lab?: string }>().lab ?? program.opts<{ lab: string }>().lab;
+});
 
-const up = addTopologyOptions(command("up", "build the lab and boot its hosts"), DEFAULT_TOPOLOGY)
+const open = () => Lab.open(labName);
+
+addTopologyOptions(command("up", "build the lab and boot its hosts"), DEFAULT_TOPOLOGY)
   .option("--config <file>", "this file instead of the original's")
   .action(async (options: TopologyOptions & { config?: string }) => {
     const topology = topologyOf(options);
     const text = options.config === undefined ? undefined : readConfiguration(options.config);
-    const lab = await Lab.up(nameOf(up), quoratePlan(ROOT, nameOf(up), topology, text));
+    const lab = await Lab.up(labName, quoratePlan(ROOT, labName, topology, text));
     // A node that refuses its configuration never runs: then the table shows what does.
     await waitUntil(() => areNodesRunning(lab.status().hosts), START_LIMIT_MS, 100);
     print(labText(lab, null));
   });
 
-const down = command("down", "end every process of the lab and remove its folders").action(async () => {
-  await Lab.down(nameOf(down));
-});
+command("down", "end every process of the lab and remove its folders").action(() => Lab.down(labName));
 
-const status = command("status", "hosts, cables, namespaces and pids")
+command("status", "hosts, cables, namespaces and pids")
   .option("--json", "print JSON")
   .action((options: { json?: boolean }) => {
-    const lab = open(status);
+    const lab = open();
     print(options.json === true ? `${JSON.stringify(lab.status(), null, 2)}\n` : labText(lab, null));
   });
 
-const exec = command("exec", "run a command in a host, or in the client's network")
+command("exec", "run a command in a host, or in the client's network")
   .argument("<host>", "node id, or: client", (text) => (text === "client" ? text : hostNumber(text)))
   .argument("<command...>")
   .passThroughOptions()
   .action(async (host: number | "client", argv: string[]) => {
-    const child = open(exec).spawn(host, argv[0] === "--" ? argv.slice(1) : argv, "inherit");
+    const child = open().spawn(host, argv[0] === "--" ? argv.slice(1) : argv, "inherit");
     // The terminal's Ctrl-C is the command's.
     process.on("SIGINT", () => {});
     process.exitCode = await new Promise<number>((done) => child.once("exit", (code) => done(code ?? 1)));
   });
 
-const kill = command("kill", "power cut; with --process: end one process of the host")
-  .argument("<host>", "node id", hostNumber)
+hostCommand("kill", "power cut; with --process: end one process of the host")
   .option("--process <name>", "supervisor, nats-server or a service")
   .option("--signal <name>", "with --process", "SIGKILL")
   .action(async (host: number, options: { process?: string; signal: NodeJS.Signals }) => {
-    const lab = open(kill);
-    if (options.process === undefined) await lab.kill(host);
-    else await lab.signalNamed(host, options.process, options.signal);
+    if (options.process === undefined) await open().kill(host);
+    else await open().signalNamed(host, options.process, options.signal);
   });
 
-const start = command("start", "switch a host on again")
-  .argument("<host>", "node id", hostNumber)
-  .action((host: number) => open(start).start(host));
+hostCommand("start", "switch a host on again").action((host: number) => open().start(host));
 
-const freeze = command("freeze", "SIGSTOP to every process of the host, or to one")
-  .argument("<host>", "node id", hostNumber)
+hostCommand("freeze", "SIGSTOP to every process of the host, or to one")
   .option("--process <name>", "only this one")
-  .action((host: number, options: { process?: string }) => signalOr(open(freeze), host, options, "SIGSTOP"));
+  .action(signalOr("freeze", "SIGSTOP"));
 
-const thaw = command("thaw", "SIGCONT")
-  .argument("<host>", "node id", hostNumber)
+hostCommand("thaw", "SIGCONT")
   .option("--process <name>", "only this one")
-  .action((host: number, options: { process?: string }) => signalOr(open(thaw), host, options, "SIGCONT"));
+  .action(signalOr("thaw", "SIGCONT"));
 
-const cut = command("cut", "link cut: the switch's port goes down, the host has no carrier")
-  .argument("<host>", "node id", hostNumber)
+hostCommand("cut", "link cut: the switch's port goes down, the host has no carrier")
   .option("--ring <n>", "only on this network", wholeNumber)
-  .action((host: number, options: { ring?: number }) => open(cut).cut(host, options.ring ?? null));
+  .action((host: number, options: { ring?: number }) => open().cut(host, options.ring ?? null));
 
-const partition = command(
-  "partition",
-  "silent partition: these hosts leave the bridge together, carriers stay",
-)
+command("partition", "silent partition: these hosts leave the bridge together, carriers stay")
   .argument("<hosts...>", "node ids")
   .option("--ring <n>", "only on this network", wholeNumber)
   .action((hosts: string[], options: { ring?: number }) =>
-    open(partition).partition(hosts.map(hostNumber), options.ring ?? null),
+    open().partition(hosts.map(hostNumber), options.ring ?? null),
   );
 
-const oneway = command("oneway", "what FROM sends no longer reaches TO")
+command("oneway", "what FROM sends no longer reaches TO")
   .argument("<from>", "node id", hostNumber)
   .argument("<to>", "node id", hostNumber)
-  .action((from: number, to: number) => open(oneway).oneway(from, to));
+  .action((from: number, to: number) => open().oneway(from, to));
 
-const loss = command("loss", "drop this share of the datagrams to a host, each judged once")
-  .argument("<host>", "node id", hostNumber)
+hostCommand("loss", "drop this share of the datagrams to a host, each judged once")
   .argument("<percent>", "0 to 100", wholeNumber)
-  .action((host: number, percent: number) => open(loss).loss(host, percent));
+  .action((host: number, percent: number) => open().loss(host, percent));
 
-const cutStorage = command("cut-storage", "the storage host is silent, for one host or for all")
+command("cut-storage", "the storage host is silent, for one host or for all")
   .argument("[host]", "node id", hostNumber)
-  .action((host: number | undefined) => open(cutStorage).cutStorage(host ?? null));
+  .action((host: number | undefined) => open().cutStorage(host ?? null));
 
-const onlyStorage = command("only-storage", "the host's port carries the storage's VLAN and no other")
-  .argument("<host>", "node id", hostNumber)
-  .action((host: number) => open(onlyStorage).leaveOnlyStorage(host));
+hostCommand("only-storage", "the host's port carries the storage's VLAN and no other").action(
+  (host: number) => open().leaveOnlyStorage(host),
+);
 
-const heal = command("heal", "end every fault of the network").action(() => open(heal).heal());
+command("heal", "end every fault of the network").action(() => open().heal());
 
-const watch = command("watch", "who answers for the cluster address, second by second")
+command("watch", "who answers for the cluster address, second by second")
   .option("--for <seconds>", "end by itself", wholeNumber)
   .option("--json", "a line of JSON a second, the whole at the end")
-  .action((options: { for?: number; json?: boolean }) => watchLab(open(watch), options));
+  .action(watchLab);
 
-async function watchLab(lab: Lab, options: { for?: number; json?: boolean }): Promise<void> {
+async function watchLab(options: { for?: number; json?: boolean }): Promise<void> {
   const stop = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => stop.abort());
-  const observer = await Observer.start(lab);
+  const observer = await Observer.start(open());
   const whole = observer.observe();
   const end = options.for === undefined ? Number.POSITIVE_INFINITY : Date.now() + options.for * 1000;
   while (!stop.signal.aborted && Date.now() < end && observer.failure === null) {
@@ -154,15 +144,11 @@ async function watchLab(lab: Lab, options: { for?: number; json?: boolean }): Pr
     throw new QuorateError("TOOL_FAILED", observer.failure, "Start watching again.");
 }
 
-async function signalOr(
-  lab: Lab,
-  host: number,
-  options: { process?: string },
-  signal: "SIGSTOP" | "SIGCONT",
-): Promise<void> {
-  if (options.process !== undefined) await lab.signalNamed(host, options.process, signal);
-  else if (signal === "SIGSTOP") await lab.freeze(host);
-  else await lab.thaw(host);
+function signalOr(wholeHost: "freeze" | "thaw", signal: NodeJS.Signals) {
+  return async (host: number, options: { process?: string }) => {
+    if (options.process === undefined) await open()[wholeHost](host);
+    else await open().signalNamed(host, options.process, signal);
+  };
 }
 
 function readConfiguration(path: string): string {

@@ -1,23 +1,24 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
+import { orNull } from "./or-null.ts";
 
 /** A process named for good: pids are used again, a pid with its start time (clock ticks) is not. */
 export const ProcessNameSchema = z.object({ pid: z.int().min(1), startTime: z.string() });
 export type ProcessName = z.infer<typeof ProcessNameSchema>;
 
-type ProcStat = { state: string; parent: number; startTime: string };
+/** A file of /proc/PID; null when the process ended while we looked, or is a kernel thread without it. */
+export function readProc(pid: number, file: string): string | null {
+  return orNull(() => readFileSync(`/proc/${pid}/${file}`, "utf8"));
+}
 
 /** Field 22 and friends of /proc/PID/stat; null when there is no such process. */
-function readStat(pid: number): ProcStat | null {
-  try {
-    const text = readFileSync(`/proc/${pid}/stat`, "utf8");
-    // The program's name stands in brackets and may hold blanks and brackets itself.
-    const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
-    return { state: fields[0] ?? "", parent: Number(fields[1]), startTime: fields[19] ?? "" };
-  } catch {
-    return null;
-  }
+function readStat(pid: number): { state: string; parent: number; startTime: string } | null {
+  const text = readProc(pid, "stat");
+  if (text === null) return null;
+  // The program's name stands in brackets and may hold blanks and brackets itself.
+  const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
+  return { state: fields[0] ?? "", parent: Number(fields[1]), startTime: fields[19] ?? "" };
 }
 
 /** Names the process that has this pid now; null when there is none, or only its zombie. */
@@ -39,15 +40,14 @@ export function childrenOf(pid: number): number[] {
   return allPids().filter((candidate) => readStat(candidate)?.parent === pid);
 }
 
-/** Sends the signal if that very process still lives; false when it is gone. */
-export function signalProcess(target: ProcessName, signal: NodeJS.Signals): boolean {
-  if (!isAlive(target)) return false;
-  try {
-    process.kill(target.pid, signal);
-    return true;
-  } catch {
-    return false;
-  }
+/** One that has ended by itself needs no signal. */
+export function signalPid(pid: number, signal: NodeJS.Signals): void {
+  orNull(() => process.kill(pid, signal));
+}
+
+/** Sends the signal if that very process still lives. */
+export function signalProcess(target: ProcessName, signal: NodeJS.Signals): void {
+  if (isAlive(target)) signalPid(target.pid, signal);
 }
 
 export function allPids(): number[] {
@@ -63,21 +63,13 @@ export type HostProcess = { pid: number; pidInHost: number; command: string };
 export function processesOfHost(initPid: number): HostProcess[] {
   const namespace = readNamespace(initPid, "pid");
   if (namespace === null) return [];
-  const found: HostProcess[] = [];
-  for (const pid of allPids()) {
-    if (readNamespace(pid, "pid") !== namespace) continue;
-    try {
-      const status = readFileSync(`/proc/${pid}/status`, "utf8");
-      const pids = /^NSpid:\s*(.*)$/m.exec(status)?.[1]?.split(/\s+/) ?? [];
-      const words = readFileSync(`/proc/${pid}/cmdline`, "utf8")
-        .split("\0")
-        .filter((word) => word !== "");
-      found.push({ pid, pidInHost: Number(pids.at(-1)), command: words.join(" ") });
-    } catch {
-      // It ended while we looked.
-    }
-  }
-  return found;
+  return allPids().flatMap((pid) => {
+    if (readNamespace(pid, "pid") !== namespace) return [];
+    const [status, line] = [readProc(pid, "status"), readProc(pid, "cmdline")];
+    if (status === null || line === null) return [];
+    const pids = /^NSpid:\s*(.*)$/m.exec(status)?.[1]?.split(/\s+/) ?? [];
+    return { pid, pidInHost: Number(pids.at(-1)), command: line.split("\0").filter(Boolean).join(" ") };
+  });
 }
 
 /** The lab's managed service (assets/service.mjs): a process of the host, and none of the product's. */
@@ -97,38 +89,46 @@ export function guestOfProcess(process: { command: string }): string | null {
 
 /** The namespace's name as the kernel writes it, e.g. `net:[4026532000]`. */
 export function readNamespace(pid: number, kind: "net" | "mnt" | "uts" | "pid" | "time"): string | null {
-  try {
-    return readlinkSync(`/proc/${pid}/ns/${kind}`);
-  } catch {
-    return null;
-  }
+  return orNull(() => readlinkSync(`/proc/${pid}/ns/${kind}`));
+}
+
+/** The process, as soon as it lives in another namespace of this kind than ours. Null when it never does. */
+export async function whenApart(kind: "net" | "pid", pidOf: () => number | undefined) {
+  const own = readNamespace(process.pid, kind);
+  const look = () => {
+    const pid = pidOf() ?? 0;
+    return (readNamespace(pid, kind) ?? own) === own ? null : nameProcess(pid);
+  };
+  return await poll(look, 5000, 2);
+}
+
+/** The child of `unshare`, once it is a PID 1. */
+export function firstChildApart(holderPid: number): Promise<ProcessName | null> {
+  return whenApart("pid", () => childrenOf(holderPid)[0]);
 }
 
 /** Every process that was started with `NAME=value` in its environment. */
 export function processesWithEnvironment(name: string, value: string): ProcessName[] {
-  const found: ProcessName[] = [];
-  for (const pid of allPids()) {
-    try {
-      if (!readFileSync(`/proc/${pid}/environ`, "utf8").split("\0").includes(`${name}=${value}`)) continue;
-      const process = nameProcess(pid);
-      if (process !== null) found.push(process);
-    } catch {
-      // Ended, or a kernel thread.
-    }
-  }
-  return found;
+  return allPids()
+    .filter((pid) => readProc(pid, "environ")?.split("\0").includes(`${name}=${value}`))
+    .flatMap((pid) => nameProcess(pid) ?? []);
 }
 
-/** Waits until `condition` holds, looking every `everyMs`; false when `timeoutMs` passed first. */
-export async function waitUntil(
-  condition: () => boolean | Promise<boolean>,
+/** Looks every `everyMs` until something is found; null when `timeoutMs` passed first. */
+export async function poll<Found>(
+  look: () => Found | null | Promise<Found | null>,
   timeoutMs: number,
   everyMs = 10,
-): Promise<boolean> {
+): Promise<Found | null> {
   const end = performance.now() + timeoutMs;
-  while (!(await condition())) {
-    if (performance.now() > end) return false;
+  for (;;) {
+    const found = await look();
+    if (found !== null || performance.now() > end) return found;
     await sleep(everyMs);
   }
-  return true;
+}
+
+/** The same for a condition; false when it did not come to hold. */
+export async function waitUntil(holds: () => boolean | Promise<boolean>, timeoutMs: number, everyMs = 10) {
+  return (await poll(async () => ((await holds()) ? true : null), timeoutMs, everyMs)) !== null;
 }

@@ -6,13 +6,12 @@ import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } 
 import { dirname, join } from "node:path";
 import { NodeIdSchema, QuorateError } from "@quorate/contracts";
 import { z } from "zod";
+import { orNull } from "./or-null.ts";
 import { isAlive, nameProcess, ProcessNameSchema, waitUntil } from "./processes.ts";
 
 export const LAB_RUN_ROOT = "/run/quorate-lab";
 
-export const LINK_STATES = ["up", "cut", "partitioned", "absent"] as const;
-
-export const PortRecordSchema = z.object({
+const PortRecordSchema = z.object({
   /** The switch's end of the cable. */
   name: z.string(),
   /** The host's end, or the bridge that it is plugged into. */
@@ -23,13 +22,13 @@ export const PortRecordSchema = z.object({
   mac: z.string(),
   address: z.string(),
   prefixLength: z.int(),
-  link: z.enum(LINK_STATES),
+  link: z.enum(["up", "cut", "partitioned", "absent"]),
   /** The bridge that it is plugged into while `link` is "partitioned". */
   bridge: z.string(),
 });
 export type PortRecord = z.infer<typeof PortRecordSchema>;
 
-export const HostRecordSchema = z.object({
+const HostRecordSchema = z.object({
   id: NodeIdSchema,
   name: z.string(),
   ports: z.array(PortRecordSchema),
@@ -49,7 +48,7 @@ export const HostRecordSchema = z.object({
 });
 export type HostRecord = z.infer<typeof HostRecordSchema>;
 
-export const RuleSchema = z.discriminatedUnion("kind", [
+const RuleSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("oneway"), from: NodeIdSchema, to: NodeIdSchema }),
   z.object({ kind: z.literal("storage-cut"), host: NodeIdSchema }),
   z.object({ kind: z.literal("storage-only"), host: NodeIdSchema }),
@@ -64,7 +63,7 @@ const StorageRecordSchema = z.object({
 });
 export type StorageRecord = z.infer<typeof StorageRecordSchema>;
 
-export const LabRecordSchema = z.object({
+const LabRecordSchema = z.object({
   format: z.literal(1),
   name: z.string(),
   /** The checkout whose programs run. */
@@ -96,7 +95,7 @@ export type LabPlace = { name: string; runDir: string };
 
 const NAME_PATTERN = /^[a-z0-9][a-z0-9-]{0,31}$/;
 
-export function placeOf(name: string, runRoot = LAB_RUN_ROOT): LabPlace {
+export function placeOf(name: string): LabPlace {
   if (!NAME_PATTERN.test(name)) {
     throw new QuorateError(
       "USAGE",
@@ -104,7 +103,7 @@ export function placeOf(name: string, runRoot = LAB_RUN_ROOT): LabPlace {
       "Use small letters, digits and dashes.",
     );
   }
-  return { name, runDir: join(runRoot, name) };
+  return { name, runDir: join(LAB_RUN_ROOT, name) };
 }
 
 function recordPath(place: LabPlace): string {
@@ -113,13 +112,8 @@ function recordPath(place: LabPlace): string {
 
 /** The lab's record, or null when no lab of that name exists. A damaged record is an error, not absence. */
 export function readRecord(place: LabPlace): LabRecord | null {
-  let text: string;
-  try {
-    text = readFileSync(recordPath(place), "utf8");
-  } catch {
-    return null;
-  }
-  return LabRecordSchema.parse(JSON.parse(text));
+  const text = orNull(() => readFileSync(recordPath(place), "utf8"));
+  return text === null ? null : LabRecordSchema.parse(JSON.parse(text));
 }
 
 const RemainsSchema = z.object({
@@ -135,18 +129,19 @@ export type Remains = z.infer<typeof RemainsSchema>;
 
 /** What there is to clear, even from a damaged record or one that another version wrote. */
 export function readRemains(place: LabPlace): Remains | null {
-  try {
-    return RemainsSchema.parse(JSON.parse(readFileSync(recordPath(place), "utf8")));
-  } catch {
-    return null;
-  }
+  return orNull(() => RemainsSchema.parse(JSON.parse(readFileSync(recordPath(place), "utf8"))));
 }
 
 export function writeRecord(place: LabPlace, record: LabRecord): void {
   mkdirSync(place.runDir, { recursive: true, mode: 0o755 });
-  const temporary = `${recordPath(place)}.${process.pid}`;
-  writeFileSync(temporary, `${JSON.stringify(record, null, 2)}\n`);
-  renameSync(temporary, recordPath(place));
+  replaceFile(recordPath(place), `${JSON.stringify(record, null, 2)}\n`);
+}
+
+/** Who reads it meanwhile finds the old text or the new one. */
+export function replaceFile(path: string, text: string): void {
+  const temporary = `${path}.${process.pid}`;
+  writeFileSync(temporary, text);
+  renameSync(temporary, path);
 }
 
 /** Runs `body` while no other command changes this lab. A lock whose owner died is taken over. */
@@ -185,10 +180,6 @@ function takeLock(path: string, owner: string): boolean {
 }
 
 function ownerLives(path: string): boolean {
-  try {
-    const owner = ProcessNameSchema.safeParse(JSON.parse(readFileSync(path, "utf8")));
-    return owner.success && isAlive(owner.data);
-  } catch {
-    return true;
-  }
+  const owner = orNull(() => ProcessNameSchema.safeParse(JSON.parse(readFileSync(path, "utf8"))));
+  return owner === null || (owner.success && isAlive(owner.data));
 }

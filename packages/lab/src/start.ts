@@ -2,26 +2,27 @@
  * `npm start`: the lab, live, until Ctrl-C; with --drill the drill and the end. Either way nothing is left behind.
  * stdout's last line is the drill's JSON with --json.
  */
-import { resolve } from "node:path";
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { Command, Option } from "commander";
 import { DEFAULT_TOPOLOGY } from "./configuration.ts";
 import { drillSucceeded, runDrill } from "./drill.ts";
-import { hostLogTails, reportFailure } from "./failure.ts";
+import { hostLogTails, INTERRUPTED, reportFailure } from "./failure.ts";
 import { defineGuests, readMachines } from "./guest/care.ts";
 import { Lab } from "./lab.ts";
 import { guestLines, labText } from "./live.ts";
+import { ROOT } from "./paths.ts";
 import { Observer } from "./watch/observer.ts";
 import { addTopologyOptions, type TopologyOptions, topologyOf } from "./options.ts";
 import { quoratePlan } from "./plan.ts";
 
-const ROOT = resolve(import.meta.dirname, "../../..");
 const STATUS_EVERY_MS = 3000;
 
 type StartOptions = TopologyOptions & { lab: string; drill?: boolean; json?: boolean; keep?: boolean };
 
 const stop = new AbortController();
+const interrupted = once(stop.signal, "abort").then(() => false as const);
 
 async function main(): Promise<number> {
   const program = new Command("start").description("three hosts on this machine, described by one file");
@@ -41,7 +42,7 @@ async function main(): Promise<number> {
   try {
     return options.drill === true ? await drill(lab, options) : await live(lab);
   } catch (error) {
-    if (stop.signal.aborted) return 130;
+    if (stop.signal.aborted) return INTERRUPTED;
     process.stderr.write(`${hostLogTails(lab)}\n`);
     throw error;
   } finally {
@@ -50,13 +51,8 @@ async function main(): Promise<number> {
 }
 
 async function drill(lab: Lab, options: StartOptions): Promise<number> {
-  const interrupted = new Promise<never>((_resolve, reject) => {
-    const end = () =>
-      reject(new QuorateError("SERVICE_FAILED", "the drill was interrupted", "Start it again."));
-    if (stop.signal.aborted) end();
-    stop.signal.addEventListener("abort", end);
-  });
   const result = await Promise.race([runDrill(lab, print), interrupted]);
+  if (result === false) return INTERRUPTED;
   if (options.json === true) print(JSON.stringify(result));
   return drillSucceeded(result) ? EXIT_CODES.ok : EXIT_CODES.error;
 }
@@ -92,9 +88,6 @@ async function handOver(lab: Lab, observer: Observer): Promise<boolean> {
   const master = observer.lastHttp?.host;
   if (master === undefined) return false;
   const ids = lab.record().hosts.map((host) => host.id);
-  const interrupted = new Promise<false>((resolve) => {
-    stop.signal.addEventListener("abort", () => resolve(false), { once: true });
-  });
   const defined = defineGuests(lab, master, ids, STATUS_EVERY_MS).then(
     () => true,
     (error: unknown) => {
@@ -114,10 +107,9 @@ async function machinesText(lab: Lab, observer: Observer): Promise<string> {
 
 /** `quorate status` as `hostToAsk` says. */
 async function quorateStatus(lab: Lab, observer: Observer): Promise<string> {
-  const record = lab.record();
   const asked = hostToAsk(lab, observer);
   if (asked === undefined) return "No host has power.";
-  const result = await lab.exec(asked, [...record.quorate, "status"], 10_000).catch(() => null);
+  const result = await lab.quorate(asked, ["status"], 10_000).catch(() => null);
   if (result === null || stop.signal.aborted) return "";
   return `node-${asked}$ quorate status\n${result.stdout}${result.stderr}`;
 }

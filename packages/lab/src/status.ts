@@ -1,51 +1,13 @@
 import { readdirSync } from "node:fs";
 import { SERVICES } from "@quorate/contracts";
 import { namedProcess } from "./host.ts";
-import { type Guest, guestsOf } from "./guest/guests.ts";
+import { guestsOf } from "./guest/guests.ts";
+import { orNull } from "./or-null.ts";
 import { guestOfProcess, isAlive, processesOfHost, type ProcessName, readNamespace } from "./processes.ts";
-import type { HostRecord, LabRecord, PortRecord, Rule } from "./record.ts";
+import type { HostRecord, LabRecord } from "./record.ts";
 
-export type NamespaceSet = {
-  net: string | null;
-  mnt: string | null;
-  uts: string | null;
-  pid: string | null;
-  time: string | null;
-};
-
-export type HostStatus = {
-  id: number;
-  name: string;
-  power: "on" | "off";
-  frozen: boolean;
-  boots: number;
-  /** The host's PID 1 as the machine numbers it: the target for nsenter. */
-  pid: number | null;
-  enter: string | null;
-  namespaces: NamespaceSet | null;
-  ports: PortRecord[];
-  /** Named processes (/run/quorate/pids) with their pids on the machine. */
-  services: Record<string, number>;
-  processes: { pid: number; pidInHost: number; command: string }[];
-  /** Those whose QEMU is there, running or paused. */
-  guests: string[];
-};
-
-export type LabStatus = {
-  name: string;
-  runDir: string;
-  dataDir: string;
-  tokenMs: number;
-  vips: string[];
-  servicePort: number;
-  switch: { pid: number | null; alive: boolean; net: string | null; enter: string | null };
-  client: { pid: number | null; alive: boolean; net: string | null; enter: string | null };
-  /** The storage host; null in a lab without virtual machines. */
-  storage: LabStatus["switch"] | null;
-  guests: Guest[];
-  rules: Rule[];
-  hosts: HostStatus[];
-};
+export type LabStatus = ReturnType<typeof describeLab>;
+type HostStatus = ReturnType<typeof describeHost>;
 
 /** What a node runs, by the names of its pid files. */
 export const NODE_PROCESSES = ["nats-server", ...SERVICES, "supervisor"] as const;
@@ -58,7 +20,7 @@ export function areNodesRunning(hosts: readonly Pick<HostStatus, "power" | "serv
 }
 
 /** What the lab is now: the record, held against the kernel. */
-export function describeLab(record: LabRecord, runDir: string): LabStatus {
+export function describeLab(record: LabRecord, runDir: string) {
   return {
     name: record.name,
     runDir,
@@ -68,6 +30,7 @@ export function describeLab(record: LabRecord, runDir: string): LabStatus {
     servicePort: record.servicePort,
     switch: describeHolder(record.switch),
     client: describeHolder(record.client),
+    /** The storage host; null in a lab without virtual machines. */
     storage: record.storage === null ? null : describeHolder(record.storage.init),
     guests: guestsOf(record.guests),
     rules: record.rules,
@@ -75,7 +38,7 @@ export function describeLab(record: LabRecord, runDir: string): LabStatus {
   };
 }
 
-function describeHolder(holder: ProcessName | null): LabStatus["switch"] {
+function describeHolder(holder: ProcessName | null) {
   const alive = holder !== null && isAlive(holder);
   return {
     pid: holder?.pid ?? null,
@@ -85,42 +48,36 @@ function describeHolder(holder: ProcessName | null): LabStatus["switch"] {
   };
 }
 
-function describeHost(host: HostRecord): HostStatus {
+function describeHost(host: HostRecord) {
   const pid = host.init !== null && isAlive(host.init) ? host.init.pid : null;
   const processes = pid === null ? [] : processesOfHost(pid);
   return {
     id: host.id,
     name: host.name,
-    power: pid === null ? "off" : "on",
+    power: pid === null ? ("off" as const) : ("on" as const),
     frozen: host.frozen,
     boots: host.boots,
+    /** The host's PID 1 as the machine numbers it: the target for nsenter. */
     pid,
     enter: pid === null ? null : `nsenter --target ${pid} --mount --uts --net --pid --time`,
-    namespaces:
-      pid === null
-        ? null
-        : {
-            net: readNamespace(pid, "net"),
-            mnt: readNamespace(pid, "mnt"),
-            uts: readNamespace(pid, "uts"),
-            pid: readNamespace(pid, "pid"),
-            time: readNamespace(pid, "time"),
-          },
+    namespaces: pid === null ? null : namespacesOf(pid),
     ports: host.ports,
+    /** Named processes (/run/quorate/pids) with their pids on the machine. */
     services: pid === null ? {} : namedServices(host, pid),
     processes,
+    /** Those whose QEMU is there, running or paused. */
     guests: processes.flatMap((process) => guestOfProcess(process) ?? []).sort(),
   };
 }
 
+function namespacesOf(pid: number) {
+  const of = (kind: Parameters<typeof readNamespace>[1]) => readNamespace(pid, kind);
+  return { net: of("net"), mnt: of("mnt"), uts: of("uts"), pid: of("pid"), time: of("time") };
+}
+
 function namedServices(host: HostRecord, initPid: number): Record<string, number> {
   const found: Record<string, number> = {};
-  let files: string[];
-  try {
-    files = readdirSync(`/proc/${initPid}/root/run/quorate/pids`);
-  } catch {
-    return {};
-  }
+  const files = orNull(() => readdirSync(`/proc/${initPid}/root/run/quorate/pids`)) ?? [];
   for (const file of files.filter((name) => name.endsWith(".pid")).sort()) {
     const name = file.slice(0, -".pid".length);
     const process = namedProcess(host, name);

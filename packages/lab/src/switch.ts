@@ -6,15 +6,20 @@ import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { QuorateError } from "@quorate/contracts";
 import { z } from "zod";
-import { command, inNamespaces, tryCommand } from "./command.ts";
-import { nameProcess, type ProcessName, readNamespace, waitUntil } from "./processes.ts";
+import { commandAt, commandNow, inNamespaces, tryCommand } from "./command.ts";
+import { type ProcessName, signalProcess, waitUntil, whenApart } from "./processes.ts";
 import type { HostRecord, LabRecord, PortRecord, Rule } from "./record.ts";
 
 /** In the environment of every process of a lab: how `down` finds those that the record lost. */
 export const LAB_MARK = "QUORATE_LAB_RUN";
 
-export const CLIENT_PORT = "client";
-export const CLIENT_DEVICE = "vip0";
+/** The least environment for a process of the lab. */
+export function markedEnvironment(runDir: string): NodeJS.ProcessEnv {
+  return { PATH: process.env["PATH"], [LAB_MARK]: runDir };
+}
+
+const CLIENT_PORT = "client";
+const CLIENT_DEVICE = "vip0";
 /** The switch's end of the storage host's cable. */
 export const STORAGE_PORT = "storage";
 
@@ -24,61 +29,41 @@ export function bridgeOf(ring: number): string {
 
 /** Starts a process that does nothing but hold a new network namespace. */
 export async function holdNetwork(runDir: string): Promise<ProcessName> {
+  const env = markedEnvironment(runDir);
   const child = spawn("unshare", ["--net", "--", "sleep", "infinity"], {
     detached: true,
     stdio: "ignore",
-    env: { PATH: process.env["PATH"], [LAB_MARK]: runDir },
+    env,
   });
   child.unref();
-  const pid = child.pid;
-  const own = readNamespace(process.pid, "net");
-  const apart = () => {
-    const namespace = pid === undefined ? null : readNamespace(pid, "net");
-    return namespace !== null && namespace !== own;
-  };
-  const holder = (await waitUntil(apart, 5000, 2)) && pid !== undefined ? nameProcess(pid) : null;
-  if (holder === null) {
-    throw new QuorateError(
-      "TOOL_FAILED",
-      "no network namespace could be made",
-      "Run as root, not in a sandbox.",
-    );
-  }
-  return holder;
+  const holder = await whenApart("net", () => child.pid);
+  if (holder !== null) return holder;
+  throw new QuorateError(
+    "TOOL_FAILED",
+    "no network namespace could be made",
+    "Run as root, not in a sandbox.",
+  );
 }
 
 /** Runs `ip` commands, one per line, in the network namespace of `pid`. */
 export async function ipBatch(pid: number, lines: readonly string[]): Promise<void> {
-  await command(inNamespaces(pid, "network", ["ip", "-batch", "-"]), { input: `${lines.join("\n")}\n` });
+  await commandAt(pid, ["ip", "-batch", "-"], `${lines.join("\n")}\n`);
 }
 
 export async function buildSwitch(record: LabRecord, switchPid: number, clientPid: number): Promise<void> {
   // The ports themselves say nothing: no router solicitations, no neighbour discovery of their own.
-  await command(
-    inNamespaces(switchPid, "network", [
-      "sh",
-      "-c",
-      "echo 1 > /proc/sys/net/ipv6/conf/default/disable_ipv6; echo 1 > /proc/sys/net/ipv6/conf/all/disable_ipv6",
-    ]),
-  );
-  const lines = ["link set lo up"];
-  for (let ring = 0; ring < record.rings; ring += 1) {
-    lines.push(...bridgeLines(bridgeOf(ring)));
-  }
-  lines.push(
+  const noIpv6 = "for ports in default all; do echo 1 > /proc/sys/net/ipv6/conf/$ports/disable_ipv6; done";
+  await commandAt(switchPid, ["sh", "-c", noIpv6]);
+  await ipBatch(switchPid, [
+    "link set lo up",
+    ...Array.from({ length: record.rings }, (_, ring) => bridgeLines(bridgeOf(ring))).flat(),
     `address add ${record.observerAddress}/24 dev ${bridgeOf(0)}`,
     `link add ${CLIENT_PORT} type veth peer name ${CLIENT_DEVICE} netns ${clientPid}`,
     `link set ${CLIENT_PORT} master ${bridgeOf(0)} up`,
-  );
-  await ipBatch(switchPid, lines);
+  ]);
   // A client that had nobody to talk to asks again after 100 ms, not 1 s: its patience is not our gap.
-  await command(
-    inNamespaces(clientPid, "network", [
-      "sh",
-      "-c",
-      `echo 100 > /proc/sys/net/ipv4/neigh/${CLIENT_DEVICE}/retrans_time_ms`,
-    ]),
-  );
+  const impatient = `echo 100 > /proc/sys/net/ipv4/neigh/${CLIENT_DEVICE}/retrans_time_ms`;
+  await commandAt(clientPid, ["sh", "-c", impatient]);
   await ipBatch(clientPid, [
     "link set lo up",
     `link set ${CLIENT_DEVICE} up`,
@@ -135,23 +120,23 @@ export async function plugHost(switchPid: number, host: HostRecord, hostPid: num
   await ipBatch(hostPid, inside);
 }
 
-export async function setCarrier(
-  switchPid: number,
-  ports: readonly PortRecord[],
-  up: boolean,
-): Promise<void> {
-  await ipBatch(
-    switchPid,
-    ports.map(({ name }) => `link set ${name} ${up ? "up" : "down"}`),
-  );
+/** Ports or bridges, all in one go. */
+export function setLinks(switchPid: number, names: readonly string[], state: "up" | "down"): Promise<void> {
+  const lines = names.map((name) => `link set ${name} ${state}`);
+  return ipBatch(switchPid, lines);
 }
 
-export async function setStorageLink(switchPid: number, up: boolean): Promise<void> {
-  await ipBatch(switchPid, [`link set ${STORAGE_PORT} ${up ? "up" : "down"}`]);
-}
-
-export async function setBridge(switchPid: number, bridge: string, up: boolean): Promise<void> {
-  await ipBatch(switchPid, [`link set ${bridge} ${up ? "up" : "down"}`]);
+/**
+ * A host's power goes: its ports leave the switch and its PID 1 dies in the same moment, and all else with that. The ports go
+ * first: while the host's namespace still winds up, its kernel would go on answering.
+ */
+export function cutPower(switchPid: number, ports: readonly PortRecord[], init: ProcessName): void {
+  // One message to the kernel per port: out of the bridge and down.
+  for (const port of ports) {
+    commandNow(inNamespaces(switchPid, "network", ["ip", "link", "set", port.name, "nomaster", "down"]));
+  }
+  // The holder follows its child and reaps it.
+  signalProcess(init, "SIGKILL");
 }
 
 /** Moves ports to a bridge, made if it is new. Their carrier stays as it is. */
@@ -182,10 +167,9 @@ export async function removeLinks(switchPid: number, names: readonly string[]): 
 }
 
 const LinkSchema = z.object({ ifindex: z.int(), ifname: z.string(), address: z.string().optional() });
-export type SwitchLink = z.infer<typeof LinkSchema>;
 
-export async function readLinks(pid: number): Promise<SwitchLink[]> {
-  const text = await command(inNamespaces(pid, "network", ["ip", "-json", "link", "show"]));
+export async function readLinks(pid: number): Promise<z.infer<typeof LinkSchema>[]> {
+  const text = await commandAt(pid, ["ip", "-json", "link", "show"]);
   return z.array(LinkSchema).parse(JSON.parse(text));
 }
 
@@ -208,7 +192,7 @@ ${statements.map((statement) => `    ${statement}`).join("\n")}
   }
 }
 `;
-  await command(inNamespaces(switchPid, "network", ["nft", "-f", "-"]), { input: text });
+  await commandAt(switchPid, ["nft", "-f", "-"], text);
 }
 
 function ruleStatements(record: LabRecord, rule: Rule): string[] {
@@ -221,19 +205,15 @@ function ruleStatements(record: LabRecord, rule: Rule): string[] {
           .map((to) => `iifname "${from.name}" oifname "${to.name}" drop`),
       );
     case "storage-cut":
+    case "storage-only": {
+      const other = `${rule.kind === "storage-only" ? "!= " : ""}"${STORAGE_PORT}"`;
       return portsOf(rule.host)
         .filter(({ ring }) => ring === 0)
         .flatMap(({ name }) => [
-          `iifname "${name}" oifname "${STORAGE_PORT}" drop`,
-          `iifname "${STORAGE_PORT}" oifname "${name}" drop`,
+          `iifname "${name}" oifname ${other} drop`,
+          `iifname ${other} oifname "${name}" drop`,
         ]);
-    case "storage-only":
-      return portsOf(rule.host)
-        .filter(({ ring }) => ring === 0)
-        .flatMap(({ name }) => [
-          `iifname "${name}" oifname != "${STORAGE_PORT}" drop`,
-          `iifname != "${STORAGE_PORT}" oifname "${name}" drop`,
-        ]);
+    }
     case "loss":
       return portsOf(rule.host).map(
         (port) =>

@@ -2,7 +2,7 @@
 import { loadavg } from "node:os";
 import { QuorateError } from "@quorate/contracts";
 import { type Converged, readConverged } from "../converged.ts";
-import { hostLogTails, reportFailure } from "../failure.ts";
+import { hostLogTails, INTERRUPTED, reportFailure } from "../failure.ts";
 import { Lab } from "../lab.ts";
 import { readNodeStatus, type NodeStatus } from "../node-status.ts";
 import { type Observation, Observer } from "../watch/observer.ts";
@@ -118,9 +118,6 @@ export class BenchLab {
     );
   }
 }
-
-/** The exit code after Ctrl-C. */
-export const INTERRUPTED = 130;
 
 let isInterrupted = false;
 

@@ -1,7 +1,7 @@
 /** Many machines on one host: enough that it takes time to pause them one after the other. */
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { defineMachines, readMachines } from "../guest/care.ts";
+import { defineGuests, readMachines } from "../guest/care.ts";
 import { DEFINITION_FOLDER, tinyDomainXml } from "../guest/guests.ts";
 import { hostDir } from "../host.ts";
 import { waitUntil } from "../processes.ts";
@@ -21,7 +21,7 @@ export async function takeManyPaused(bench: MachineBench, round: number): Promis
   const host = hosts[round % hosts.length] ?? master;
   const names = Array.from({ length: COUNT }, (_, index) => `tiny${index + 1}`);
   writeDefinitions(bench, host, names);
-  await defineMachines(bench.lab, host, [host], names, WHOLE_LIMIT_MS);
+  await defineGuests(bench.lab, host, [host], WHOLE_LIMIT_MS, names);
   const isRunning = async () => {
     const machines = (await readMachines(bench.lab, host)) ?? [];
     return machines.filter(({ state, node }) => state === "running" && node === host).length === COUNT;

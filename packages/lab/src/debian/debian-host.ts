@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { invariant, QuorateError } from "@quorate/contracts";
 import { type CommandOptions, type CommandResult, commandNow, inNamespaces, tryCommand } from "../command.ts";
-import { firstChildApart } from "../host.ts";
-import { isAlive, type ProcessName, signalProcess, waitUntil } from "../processes.ts";
+import { ASSETS } from "../paths.ts";
+import { firstChildApart, isAlive, type ProcessName, signalProcess, waitUntil } from "../processes.ts";
 import type { PortRecord } from "../record.ts";
 import { ipBatch, removeLinks } from "../switch.ts";
 
-export const HOST_SCRIPT = join(import.meta.dirname, "../../assets/debian-host.sh");
+export const HOST_SCRIPT = join(ASSETS, "debian-host.sh");
 
 /** From the end of a reboot's first half to the kernel: longer than a token, as with every real machine. */
 const FIRMWARE_MS = 3000;

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { LAB_NODES, SERVICE_PORT, VIP } from "../configuration.ts";
 import { requireRoot } from "../lab.ts";
+import { ASSETS } from "../paths.ts";
 import { firstRecord } from "../plan.ts";
 import { childrenOf, nameProcess, type ProcessName, signalProcess } from "../processes.ts";
 import type { HostRecord, LabRecord } from "../record.ts";
@@ -17,7 +18,7 @@ import { writeLibvirtFiles } from "../guest/libvirt-host.ts";
 import { startStorage } from "../guest/storage-host.ts";
 import { DockerHost } from "./docker-host.ts";
 
-const SCRIPT = join(import.meta.dirname, "../../assets/docker-host.sh");
+const SCRIPT = join(ASSETS, "docker-host.sh");
 /** Where the hosts' disks are mounted; the machine itself sees an empty folder. */
 const DISKS = "/var/cache/quorate/docker";
 

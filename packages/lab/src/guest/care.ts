@@ -3,8 +3,8 @@ import { NodeIdSchema, QuorateError } from "@quorate/contracts";
 import { z } from "zod";
 import type { GuestWatch } from "../watch/guest-watch.ts";
 import type { Lab } from "../lab.ts";
-import { waitUntil } from "../processes.ts";
-import { question } from "../question.ts";
+import { poll, waitUntil } from "../processes.ts";
+import { ask, question } from "../question.ts";
 import { DEFINITION_FOLDER, guestsOf } from "./guests.ts";
 
 const LOOK_MS = 250;
@@ -26,25 +26,20 @@ export type CaredMachine = z.infer<typeof MachineListSchema>["machines"][number]
 
 /** The VMs as the node of this host sees them; null when it does not answer, or knows no master. */
 export async function readMachines(lab: Lab, id: number): Promise<CaredMachine[] | null> {
-  try {
-    const { stdout } = await lab.exec(id, question("vms"), COMMAND_LIMIT_MS);
-    const parsed = MachineListSchema.safeParse(JSON.parse(stdout));
-    return parsed.success && parsed.data.masterKnown ? parsed.data.machines : null;
-  } catch {
-    return null;
-  }
+  const list = await ask(lab, id, question("vms"), MachineListSchema, COMMAND_LIMIT_MS);
+  return list?.masterKnown === true ? list.machines : null;
 }
 
 /**
- * `quorate vm define` for each file of `names`, said in host `from`, the owners taken from `owners` in turn. Each is
- * tried again until `limitMs`: a host that has just got its power may not have its libvirtd yet.
+ * `quorate vm define` for each file of `names` (all guests of the lab unless told), said in host `from`, the owners taken from
+ * `owners` in turn. Each is tried again until `limitMs`: a host that has just got its power may not have its libvirtd yet.
  */
-export async function defineMachines(
+export async function defineGuests(
   lab: Lab,
   from: number,
   owners: readonly number[],
-  names: readonly string[],
   limitMs: number,
+  names = guestsOf(lab.record().guests).map(({ name }) => name),
 ): Promise<void> {
   for (const [index, name] of names.entries()) {
     const file = `${DEFINITION_FOLDER}/${name}.xml`;
@@ -61,17 +56,6 @@ export async function defineMachines(
   }
 }
 
-/** All guests of the lab, the first one on the first of `owners`. */
-export function defineGuests(
-  lab: Lab,
-  from: number,
-  owners: readonly number[],
-  limitMs: number,
-): Promise<void> {
-  const names = guestsOf(lab.record().guests).map(({ name }) => name);
-  return defineMachines(lab, from, owners, names, limitMs);
-}
-
 /**
  * Waits until every guest runs, as the product says on host `id`, and has answered since this call. Answers where each
  * runs; null when they do not come to it.
@@ -84,21 +68,13 @@ export async function guestsServe(
 ): Promise<CaredMachine[] | null> {
   const silent = new Set(watch.guests.map(({ name }) => name));
   const end = watch.listen(({ guest }) => silent.delete(guest));
-  let machines: CaredMachine[] | null = null;
-  try {
-    const isServing = await waitUntil(
-      async () => {
-        if (watch.failure !== null) return true;
-        machines = silent.size > 0 ? null : await readMachines(lab, id);
-        return machines?.every(isSettled) === true && machines.length >= watch.guests.length;
-      },
-      limitMs,
-      LOOK_MS,
-    );
-    return isServing && watch.failure === null ? machines : null;
-  } finally {
-    end();
-  }
+  const look = async () => {
+    if (watch.failure !== null) return [];
+    const machines = silent.size > 0 ? null : await readMachines(lab, id);
+    return machines?.every(isSettled) === true && machines.length >= watch.guests.length ? machines : null;
+  };
+  const machines = await poll(look, limitMs, LOOK_MS).finally(end);
+  return watch.failure === null ? machines : null;
 }
 
 function isSettled({ state, node, movingTo }: CaredMachine): boolean {

@@ -2,9 +2,7 @@
 const HEADER = "070701";
 const TRAILER = "TRAILER!!!";
 
-const DIRECTORY = 0o040_755;
-const FILE = 0o100_755;
-const DEVICE = 0o020_600;
+const MODES = { directory: 0o040_755, file: 0o100_755, device: 0o020_600, trailer: 0 };
 
 export type ArchiveEntry =
   | { kind: "directory"; path: string }
@@ -13,32 +11,14 @@ export type ArchiveEntry =
 
 /** Pure. A path needs its parents before it. */
 export function cpioArchive(entries: readonly ArchiveEntry[]): Buffer {
-  const parts = entries.flatMap((entry, index) => pack(entry, index + 1));
-  return Buffer.concat([...parts, ...member(TRAILER, 0, 0, 0, 0, Buffer.alloc(0))]);
+  const parts = entries.flatMap((entry, index) => member(entry, index + 1));
+  return Buffer.concat([...parts, ...member({ kind: "trailer", path: TRAILER }, 0)]);
 }
 
-function pack(entry: ArchiveEntry, inode: number): Buffer[] {
-  switch (entry.kind) {
-    case "directory":
-      return member(entry.path, inode, DIRECTORY, 0, 0, Buffer.alloc(0));
-    case "file":
-      return member(entry.path, inode, FILE, 0, 0, entry.content);
-    case "device":
-      return member(entry.path, inode, DEVICE, entry.major, entry.minor, Buffer.alloc(0));
-    default:
-      return entry satisfies never;
-  }
-}
+type Member = { kind: keyof typeof MODES; path: string; content?: Buffer; major?: number; minor?: number };
 
-function member(
-  path: string,
-  inode: number,
-  mode: number,
-  major: number,
-  minor: number,
-  content: Buffer,
-): Buffer[] {
-  const links = mode === DIRECTORY ? 2 : 1;
+function member({ kind, path, content = Buffer.alloc(0), major = 0, minor = 0 }: Member, inode: number) {
+  const [mode, links] = [MODES[kind], kind === "directory" ? 2 : 1];
   // Inode, mode, user, group, links, time, size, device (2), special device (2), length of the name, checksum.
   const numbers = [inode, mode, 0, 0, links, 0, content.length, 0, 0, major, minor, path.length + 1, 0];
   const head = HEADER + numbers.map((number) => number.toString(16).padStart(8, "0")).join("");

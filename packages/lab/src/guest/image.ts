@@ -15,9 +15,8 @@ import {
 import { basename, dirname, join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { command } from "../command.ts";
+import { ASSETS } from "../paths.ts";
 import { type ArchiveEntry, cpioArchive } from "./cpio.ts";
-
-const ASSETS = join(import.meta.dirname, "../../assets");
 
 /** In the order in which they need each other. */
 const MODULES = [

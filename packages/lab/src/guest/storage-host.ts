@@ -6,13 +6,11 @@ import { spawn } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
-import { firstChildApart } from "../host.ts";
-import { nameProcess, waitUntil } from "../processes.ts";
+import { ASSETS } from "../paths.ts";
+import { firstChildApart, nameProcess, waitUntil } from "../processes.ts";
 import type { LabRecord, StorageRecord } from "../record.ts";
 import { bridgeOf, ipBatch, LAB_MARK, STORAGE_PORT } from "../switch.ts";
 import { DISK_BYTES, type Guest, guestsOf, STORAGE_ADDRESS } from "./guests.ts";
-
-const ASSETS = join(import.meta.dirname, "../../assets");
 
 const STORAGE_DEVICE = "eth0";
 

@@ -1,10 +1,9 @@
 /** Those who ask, every few ms, from a network of the lab (assets/probe-*.pl). */
 import { join } from "node:path";
 import { inNamespaces } from "../command.ts";
+import { ASSETS } from "../paths.ts";
 import { LabProcess, realTimePrefix } from "./lab-process.ts";
 import type { ObservedNetwork } from "./observed-network.ts";
-
-const ASSETS = join(import.meta.dirname, "../../assets");
 
 /** The asker's IPv6 address on the switch's ports. No machine has it. */
 export const ASKER_V6 = "fd51:223::fd";

@@ -4,10 +4,11 @@
  * that it is not started and says nothing, so that no load, and no loop of ours, can pass for a machine at rest.
  */
 import { join } from "node:path";
+import { ASSETS } from "../paths.ts";
 import { LabProcess, realTimePrefix } from "./lab-process.ts";
 import type { ObservedNetwork } from "./observed-network.ts";
 
-const SCRIPT = join(import.meta.dirname, "../../assets/witness.pl");
+const SCRIPT = join(ASSETS, "witness.pl");
 const INTERVAL_MS = 5;
 /** A shorter lateness is everyday life and not told. */
 const LEAST_MS = 10;
