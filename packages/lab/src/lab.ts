@@ -6,6 +6,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
 import { QuorateError } from "@quorate/contracts";
 import { clearLab, removeIfEmpty } from "./clear-lab.ts";
 import { type CommandResult, inNamespaces, tryCommand } from "./command.ts";
@@ -192,6 +193,13 @@ export class Lab {
   spawn(id: number | "client", argv: readonly string[], stdio: "pipe" | "inherit" = "pipe"): ChildProcess {
     const [file, ...rest] = this.enterHost(id, argv);
     return spawn(file ?? "", rest, { stdio, detached: stdio === "pipe", env: this.hostEnvironment() });
+  }
+
+  /** The same with pipes, for a command that tells things line by line. */
+  follow(id: number, argv: readonly string[], onLine: (line: string) => void): ChildProcess {
+    const child = this.spawn(id, argv).on("error", () => {});
+    if (child.stdout !== null) createInterface({ input: child.stdout }).on("line", onLine);
+    return child;
   }
 
   /** The command line that enters a host, or the client's network (all else there is the machine's). */

@@ -58,22 +58,18 @@ async function drill(lab: Lab, options: StartOptions): Promise<number> {
 }
 
 async function live(lab: Lab): Promise<number> {
-  const observer = await Observer.start(lab);
+  await using observer = await Observer.start(lab);
   const isTerminal = process.stdout.isTTY;
   let isDefined = lab.record().guests === 0;
-  try {
-    while (!stop.signal.aborted) {
-      isDefined ||= await handOver(lab, observer);
-      const machines = isDefined ? await machinesText(lab, observer) : "";
-      const text = `${labText(lab, observer)}${machines}\n${await quorateStatus(lab, observer)}`;
-      // A terminal is redrawn; a file or a pipe gets one picture after the other.
-      print(isTerminal ? `\u001b[H\u001b[2J${text}\nCtrl-C ends the lab.` : text);
-      await sleep(STATUS_EVERY_MS, undefined, { signal: stop.signal }).catch(() => {});
-    }
-    return EXIT_CODES.ok;
-  } finally {
-    await observer.stop();
+  while (!stop.signal.aborted) {
+    isDefined ||= await handOver(lab, observer);
+    const machines = isDefined ? await machinesText(lab, observer) : "";
+    const text = `${labText(lab, observer)}${machines}\n${await quorateStatus(lab, observer)}`;
+    // A terminal is redrawn; a file or a pipe gets one picture after the other.
+    print(isTerminal ? `\u001b[H\u001b[2J${text}\nCtrl-C ends the lab.` : text);
+    await sleep(STATUS_EVERY_MS, undefined, { signal: stop.signal }).catch(() => {});
   }
+  return EXIT_CODES.ok;
 }
 
 /** The host that serves, else the first with power. */

@@ -235,7 +235,7 @@ describe("chaos with virtual machines", () => {
   });
 
   it("counts runs beyond a guest's first, and the longest silence of any", () => {
-    const run = { firstMs: 0, lastSentMs: 1, lastMs: 1, firstNumber: 1, lastNumber: 2, answers: 2 };
+    const run = { firstMs: 0, lastSentMs: 1, lastMs: 1 };
     const report = (guest: string, longestMs: number, runs: string[]) => ({
       ...{ guest, answers: 4, refusals: 0, overlaps: [], repeated: [] },
       silence: { longestMs, fromMs: 0, open: false },

@@ -100,7 +100,7 @@ describe("pauses", () => {
 
 describe("double starts", () => {
   const traffic = (host: number, firstMs: number, lastMs: number, guest = "vm1"): StorageTraffic => ({
-    ...{ host, address: "", sourcePort: 1, guest, bytes: 1, segments: 1, firstMs, lastMs },
+    ...{ host, from: "", guest, bytes: 1 },
     data: { firstMs, lastMs },
   });
   const report = {

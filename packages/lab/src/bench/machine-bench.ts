@@ -1,5 +1,6 @@
 /** A lab to measure virtual machines on: a BenchLab whose guests are under the product's care, and watched. */
 import { type CaredMachine, defineGuests, guestsServe, readMachines } from "../guest/care.ts";
+import { Pauses } from "../guest/pauses.ts";
 import { type MachineWindow, MachineWatchers } from "../guest/watchers.ts";
 import type { LabPlan } from "../plan.ts";
 import { BenchLab, WHOLE_LIMIT_MS } from "./bench-lab.ts";
@@ -63,6 +64,14 @@ export class MachineBench {
     const machines = await guestsServe(this.lab, this.watchers.guests, master, WHOLE_LIMIT_MS);
     this.watchers.check();
     return machines;
+  }
+
+  /** Cuts the host off alone, silently. When the last of these guests stood still there, as libvirt says; null: not in time. */
+  async pauseByPartition(host: number, guests: readonly string[], limitMs: number): Promise<number | null> {
+    const pauses = new Pauses(host, guests);
+    const end = this.watchers.libvirt.listen((event) => pauses.take(event));
+    await this.lab.partition([host]);
+    return await pauses.last(limitMs).finally(end);
   }
 
   /** What must never be seen, counted over the window. */

@@ -1,6 +1,7 @@
 /** What is measured of virtual machines; the table is in table.ts. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { DEFAULT_TOPOLOGY, type LabTopology } from "../configuration.ts";
+import { PortWatch } from "../watch/port-watch.ts";
 import { latenessOf } from "./stood-still.ts";
 import type { MachineBench } from "./machine-bench.ts";
 import { takeManyPaused } from "./many-machines.ts";
@@ -59,15 +60,13 @@ async function takeQuorumLoss(bench: MachineBench, round: number): Promise<Sampl
   const lost = machines.filter(({ node }) => node === host).map(({ vm }) => vm);
   const window = bench.watchers.observe();
   const view = bench.bench.observer.observe();
-  const port = await bench.watchers.watchPort(host);
-  const paused = bench.watchers.paused(host, lost);
+  const port = await PortWatch.start(bench.lab, host);
   const { relocation, end } = bench.watchers.relocation(host, lost);
   try {
     // Before it is done: what follows is rather too long than too short.
     const fromMs = Date.now();
     relocation.begin(fromMs);
-    await bench.lab.partition([host]);
-    const pausedMs = await paused.last(PAUSE_LIMIT_MS);
+    const pausedMs = await bench.pauseByPartition(host, lost, PAUSE_LIMIT_MS);
     const isDone = await relocation.done(ANSWER_LIMIT_MS);
     if (pausedMs === null) throw bench.bench.stuck(`not all guests of node-${host} were paused`);
     if (!isDone) throw bench.bench.stuck(`guests of node-${host}: ${relocation.missing()}`);
@@ -85,7 +84,6 @@ async function takeQuorumLoss(bench: MachineBench, round: number): Promise<Sampl
     });
   } finally {
     end();
-    paused.end();
     await port.stop();
   }
 }

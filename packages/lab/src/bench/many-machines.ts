@@ -30,11 +30,8 @@ export async function takeManyPaused(bench: MachineBench, round: number): Promis
     throw bench.bench.stuck(`the ${COUNT} machines do not all run on node-${host}`);
   await bench.bench.whole();
   const view = bench.bench.observer.observe();
-  const paused = bench.watchers.paused(host, names);
   const fromMs = Date.now();
-  await bench.lab.partition([host]);
-  const lastMs = await paused.last(PAUSE_LIMIT_MS);
-  paused.end();
+  const lastMs = await bench.pauseByPartition(host, names, PAUSE_LIMIT_MS);
   if (lastMs === null) throw bench.bench.stuck(`not all of ${COUNT} machines on node-${host} were paused`);
   const values = { paused_ms: lastMs - fromMs, ...latenessOf(bench.bench.finish(view)) };
   return bench.bench.sample(`${COUNT} machines on node-${host}`, values);

@@ -1,10 +1,8 @@
 /** From what was seen to figures, and from figures to what was missed. Pure. */
 import { gapsOf } from "../bench/gaps.ts";
 import type { Converged } from "../converged.ts";
-import type { TallyReport } from "../watch/tally.ts";
+import type { HolderRun, TallyReport } from "../watch/tally.ts";
 import type { ChaosSample, Excuse, Fault, Reach } from "./fault.ts";
-
-type HolderRun = { host: number; vip: string; fromMs: number; toMs: number };
 
 /** How often the cluster address came to answer from another host than before; of several, the one that did most often. */
 export function failoversOf(holders: readonly HolderRun[]): number {

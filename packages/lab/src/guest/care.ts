@@ -77,6 +77,11 @@ export async function guestsServe(
   return watch.failure === null ? machines : null;
 }
 
+/** The names of those that this host has. */
+export function guestsOn(machines: readonly CaredMachine[], host: number): string[] {
+  return machines.filter(({ node }) => node === host).map(({ vm }) => vm);
+}
+
 function isSettled({ state, node, movingTo }: CaredMachine): boolean {
   return state === "running" && node !== null && movingTo === null;
 }

@@ -1,11 +1,10 @@
-/** What a guest wrote to its disk, as assets/guest-server.pl lays it out. Pure but for the reading of the file. */
-import { readFileSync } from "node:fs";
+/** What a guest wrote to its disk, as assets/guest-server.pl lays it out. Pure. */
 
 const SECTOR = 512;
 const MAGIC = "quorate-guest-1";
 const HEAD = 64;
 
-export type WrittenNumber = { number: number; guest: string; run: string; uptimeMs: number };
+export type WrittenNumber = { number: number; run: string };
 
 export type GuestDisk = {
   sectors: number;
@@ -14,10 +13,6 @@ export type GuestDisk = {
   /** Sectors that hold something else than nothing or a whole record in its place. */
   torn: number[];
 };
-
-export function readGuestDisk(path: string): GuestDisk {
-  return parseGuestDisk(readFileSync(path));
-}
 
 export function parseGuestDisk(bytes: Buffer): GuestDisk {
   const sectors = Math.floor(bytes.length / SECTOR);
@@ -38,12 +33,7 @@ function parseSector(sector: Buffer): WrittenNumber | null {
   let sum = 0;
   for (let offset = 0; offset < HEAD; offset += 4) sum = (sum + sector.readUInt32BE(offset)) >>> 0;
   if (textAt(sector, 0) !== MAGIC || sum !== sector.readUInt32BE(HEAD)) return null;
-  return {
-    guest: textAt(sector, 16),
-    run: textAt(sector, 32),
-    number: Number(sector.readBigUInt64BE(48)),
-    uptimeMs: Number(sector.readBigUInt64BE(56)),
-  };
+  return { run: textAt(sector, 32), number: Number(sector.readBigUInt64BE(48)) };
 }
 
 function textAt(sector: Buffer, offset: number): string {
@@ -73,13 +63,11 @@ export type DiskVerdict = {
 export function judgeDisk(
   guest: string,
   disk: GuestDisk,
-  acknowledged: Iterable<readonly [number, string]>,
+  acknowledged: readonly (readonly [number, string])[],
 ): DiskVerdict {
   const records = [...disk.written.values()].sort((left, right) => left.number - right.number);
   const lost: DiskVerdict["lost"] = [];
-  let count = 0;
   for (const [number, run] of acknowledged) {
-    count += 1;
     const found = disk.written.get((number - 1) % disk.sectors);
     // One of an earlier round had to make room for a later one, which stands for it.
     const stands =
@@ -91,7 +79,7 @@ export function judgeDisk(
   return {
     guest,
     newest: records.at(-1)?.number ?? 0,
-    acknowledged: count,
+    acknowledged: acknowledged.length,
     lost,
     torn: disk.torn,
     runs,

@@ -26,7 +26,7 @@ const MODULES = [
 ];
 
 /** What a lab with guests calls, as the command line names it. */
-export const GUEST_PROGRAMS = ["libvirtd", "virsh", "qemu-system-x86_64", "qemu-img", "qemu-nbd", "busybox"];
+const GUEST_PROGRAMS = ["libvirtd", "virsh", "qemu-system-x86_64", "qemu-img", "qemu-nbd", "busybox"];
 
 export const KERNEL_FILE = "vmlinuz";
 export const INITRD_FILE = "initrd";

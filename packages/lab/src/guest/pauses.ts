@@ -3,7 +3,6 @@ import { isRunningEvent, isStoppedEvent, type LibvirtEvent } from "../watch/libv
 
 /** When each of some guests on one host came to stand still, from now on. */
 export class Pauses {
-  readonly ends: (() => void)[] = [];
   readonly #host: number;
   readonly #guests: readonly string[];
   readonly #stoppedMs = new Map<string, number>();
@@ -25,9 +24,5 @@ export class Pauses {
   async last(limitMs: number): Promise<number | null> {
     const areAll = await waitUntil(() => this.#stoppedMs.size === this.#guests.length, limitMs);
     return areAll ? Math.max(...this.#stoppedMs.values()) : null;
-  }
-
-  end(): void {
-    for (const end of this.ends.splice(0)) end();
   }
 }

@@ -1,18 +1,11 @@
 /** Everybody who looks at a lab's guests from outside, begun and ended together. */
 import { QuorateError } from "@quorate/contracts";
-import {
-  type GuestAnswer,
-  type GuestObservation,
-  GuestWatch,
-  type GuestWatchOptions,
-} from "../watch/guest-watch.ts";
+import { type GuestAnswer, GuestWatch, type GuestWatchOptions } from "../watch/guest-watch.ts";
 import type { Lab } from "../lab.ts";
-import { type StorageObservation, StorageWatch } from "../watch/storage-watch.ts";
+import { StorageWatch } from "../watch/storage-watch.ts";
 import { DecisionLog } from "../watch/decision-log.ts";
 import { type DoubleStart, doubleStarts } from "./double-starts.ts";
 import { LibvirtWatch } from "../watch/libvirt-watch.ts";
-import { Pauses } from "./pauses.ts";
-import { PortWatch } from "../watch/port-watch.ts";
 import { Relocation } from "./relocation.ts";
 
 export type MachineWindow = {
@@ -25,16 +18,14 @@ export class MachineWatchers {
   readonly storage: StorageWatch;
   readonly decisions: DecisionLog;
   readonly libvirt: LibvirtWatch;
-  readonly #lab: Lab;
   /** By guest: the run that answered last. */
   readonly #runs = new Map<string, string>();
 
   private constructor(lab: Lab, guests: GuestWatch, storage: StorageWatch) {
-    this.#lab = lab;
     this.guests = guests;
     this.storage = storage;
-    this.decisions = DecisionLog.start(lab);
-    this.libvirt = LibvirtWatch.start(lab);
+    this.decisions = new DecisionLog(lab);
+    this.libvirt = new LibvirtWatch(lab);
     guests.listen(({ guest, run }) => this.#runs.set(guest, run));
   }
 
@@ -54,12 +45,12 @@ export class MachineWatchers {
     await Promise.all([this.guests.stop(), this.storage.stop()]);
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
   /** Follows what becomes of these guests of a host that is about to fail. */
-  relocation(
-    oldHost: number,
-    guests: readonly string[],
-    onAnswer?: (answer: GuestAnswer) => void,
-  ): { relocation: Relocation; end: () => void } {
+  relocation(oldHost: number, guests: readonly string[], onAnswer?: (answer: GuestAnswer) => void) {
     const runs = new Map(guests.map((guest) => [guest, this.#runs.get(guest) ?? ""]));
     const relocation = new Relocation(oldHost, runs, onAnswer);
     const ends = [
@@ -67,23 +58,7 @@ export class MachineWatchers {
       this.libvirt.listen((event) => relocation.happened(event)),
       this.guests.listen((answer) => relocation.answered(answer)),
     ];
-    return {
-      relocation,
-      end: () => {
-        for (const end of ends) end();
-      },
-    };
-  }
-
-  /** Follows when these guests come to stand still on this host, as libvirt says. */
-  paused(host: number, guests: readonly string[]): Pauses {
-    const pauses = new Pauses(host, guests);
-    pauses.ends.push(this.libvirt.listen((event) => pauses.take(event)));
-    return pauses;
-  }
-
-  watchPort(host: number): Promise<PortWatch> {
-    return PortWatch.start(this.#lab, host);
+    return { relocation, end: () => ends.forEach((end) => end()) };
   }
 
   /** A window of time that begins now: did a guest run twice, was an answered number lost? */
@@ -101,8 +76,8 @@ type Watches = Pick<MachineWatchers, "guests" | "storage">;
 
 /** As MachineWatchers.observe, for who has these two alone: they need no more than the network. */
 export function observeMachines(watches: Watches): MachineWindow {
-  const answers: GuestObservation = watches.guests.observe();
-  const traffic: StorageObservation = watches.storage.observe();
+  const answers = watches.guests.observe();
+  const traffic = watches.storage.observe();
   return {
     verdict: () => {
       checkWatches(watches);

@@ -78,14 +78,7 @@ export class FrameReader {
     const protocol = body.readUInt16BE(0);
     const port = body.readUInt32BE(4);
     const packet = body.subarray(COOKED_HEADER);
-    const meaning =
-      protocol === 0x0806
-        ? readArp(packet)
-        : protocol === 0x0800
-          ? readIpv4(packet)
-          : protocol === 0x86dd
-            ? readIpv6(packet)
-            : null;
+    const meaning = READERS.get(protocol)?.(packet) ?? null;
     if (meaning === null) return null;
     if (meaning.kind === "tick" && meaning.to === this.#observer) {
       return { atMs, port, kind: "tick", vip: "", to: meaning.to };
@@ -97,6 +90,13 @@ export class FrameReader {
 }
 
 type Meaning = { kind: FrameKind; from: string; to: string };
+
+/** By the frame's EtherType. */
+const READERS = new Map([
+  [0x0806, readArp],
+  [0x0800, readIpv4],
+  [0x86dd, readIpv6],
+]);
 
 function readArp(packet: Buffer): Meaning | null {
   if (packet.length < 28) return null;

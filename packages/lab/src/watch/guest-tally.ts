@@ -3,15 +3,12 @@ import { type Silence, SilenceMeter } from "./silence.ts";
 
 export type GuestAnswer = { guest: string; run: string; number: number; sentMs: number; atMs: number };
 
-export type RunReport = {
+type RunReport = {
   run: string;
   firstMs: number;
   /** When the last question was put that this run answered, and when the answer came. */
   lastSentMs: number;
   lastMs: number;
-  firstNumber: number;
-  lastNumber: number;
-  answers: number;
 };
 
 export type GuestReport = {
@@ -43,12 +40,18 @@ export class GuestTally {
     this.#silence = new SilenceMeter(fromMs);
   }
 
-  take(answer: GuestAnswer): void {
-    if (answer.atMs < this.#fromMs) return;
-    this.#silence.mark(answer.atMs);
-    if (this.#numbers.has(answer.number)) this.#repeated.push(answer.number);
-    this.#numbers.add(answer.number);
-    this.#takeRun(answer);
+  take({ run, number, sentMs, atMs }: GuestAnswer): void {
+    if (atMs < this.#fromMs) return;
+    this.#silence.mark(atMs);
+    if (this.#numbers.has(number)) this.#repeated.push(number);
+    this.#numbers.add(number);
+    const { firstMs = atMs, lastSentMs = sentMs, lastMs = atMs } = this.#runs.get(run) ?? {};
+    this.#runs.set(run, {
+      run,
+      firstMs,
+      lastSentMs: Math.max(lastSentMs, sentMs),
+      lastMs: Math.max(lastMs, atMs),
+    });
   }
 
   refused(): void {
@@ -57,7 +60,7 @@ export class GuestTally {
 
   report(toMs: number): GuestReport {
     const silence = this.#silence.report(toMs);
-    const runs = [...this.#runs.values()].map((run) => ({ ...run }));
+    const runs = [...this.#runs.values()];
     return {
       guest: this.#guest,
       answers: silence.answers,
@@ -67,21 +70,6 @@ export class GuestTally {
       overlaps: overlapsOf(runs),
       repeated: [...this.#repeated],
     };
-  }
-
-  #takeRun({ run, number, sentMs, atMs }: GuestAnswer): void {
-    const known = this.#runs.get(run);
-    if (known === undefined) {
-      this.#runs.set(run, {
-        ...{ run, firstMs: atMs, lastSentMs: sentMs, lastMs: atMs },
-        ...{ firstNumber: number, lastNumber: number, answers: 1 },
-      });
-      return;
-    }
-    known.lastSentMs = Math.max(known.lastSentMs, sentMs);
-    known.lastMs = Math.max(known.lastMs, atMs);
-    known.lastNumber = Math.max(known.lastNumber, number);
-    known.answers += 1;
   }
 }
 

@@ -3,27 +3,25 @@
  * all, and holds what was answered against the disks in the storage host. A restart is a new run; a double start is two runs that
  * answer at once, or that wrote in turns; a lost write is a number that was answered and is not on the disk.
  */
+import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { type DiskVerdict, judgeDisk, readGuestDisk } from "../guest/disk.ts";
+import { type DiskVerdict, judgeDisk, parseGuestDisk } from "../guest/disk.ts";
 import { type Guest, guestsOf } from "../guest/guests.ts";
 import { diskPath } from "../guest/storage-host.ts";
 import { type GuestAnswer, type GuestReport, GuestTally } from "./guest-tally.ts";
-import type { LabProcess } from "./lab-process.ts";
-import { Listeners } from "./listeners.ts";
 import type { ObservedNetwork } from "./observed-network.ts";
-import { startProbe, type Tick } from "./probe.ts";
+import { startProbe } from "./probe.ts";
+import { Watch } from "./watch.ts";
 
-export type { DiskVerdict } from "../guest/disk.ts";
-export type { GuestAnswer, GuestReport, RunReport } from "./guest-tally.ts";
+export type { GuestAnswer, GuestReport } from "./guest-tally.ts";
 
 export type GuestWatchOptions = {
   /** Between two questions to a guest. Unless told 20 ms for each guest: an answer costs 5 ms of a core. */
   intervalMs: number;
-  /** After which a question is given up and put anew. */
-  patienceMs: number;
 };
 
 const INTERVAL_PER_GUEST_MS = 20;
+/** After which a question is given up and put anew. */
 const PATIENCE_MS = 200;
 
 const BodySchema = z.object({
@@ -35,21 +33,16 @@ const BodySchema = z.object({
 export type GuestObservation = {
   /** One for each guest, until the newest tick of the asking; at most 100 ms behind. */
   report: () => GuestReport[];
-  /** By how much the asking was late at worst: a silence of no more than that is noise. */
-  latenessMs: () => number;
   close: () => void;
 };
 
-type Window = { tallies: ReadonlyMap<string, GuestTally>; fromMs: number; latenessMs: number };
-
-export class GuestWatch extends Listeners<GuestAnswer> {
+export class GuestWatch extends Watch<GuestAnswer> {
   readonly guests: readonly Guest[];
   readonly #lab: ObservedNetwork;
-  readonly #windows = new Set<Window>();
+  readonly #windows = new Set<ReadonlyMap<string, GuestTally>>();
   /** By guest: every number that was answered, and whose it was. Two runs may have answered one number. */
   readonly #acknowledged = new Map<string, [number, string][]>();
   #newestMs = Date.now();
-  #process: LabProcess | null = null;
 
   private constructor(lab: ObservedNetwork) {
     super();
@@ -61,68 +54,52 @@ export class GuestWatch extends Listeners<GuestAnswer> {
   /** Starts asking; resolves when the asking runs. */
   static async start(lab: ObservedNetwork, options: Partial<GuestWatchOptions> = {}): Promise<GuestWatch> {
     const watch = new GuestWatch(lab);
-    const { intervalMs = INTERVAL_PER_GUEST_MS * watch.guests.length, patienceMs = PATIENCE_MS } = options;
+    const { intervalMs = INTERVAL_PER_GUEST_MS * watch.guests.length } = options;
     const places = watch.guests.map(({ name, address }) => `${name}=${address}`);
-    watch.#process = await startProbe(
+    const probe = await startProbe(
       lab,
       lab.clientPid(),
       "probe-guests",
-      [intervalMs, patienceMs, ...places],
-      { onTick: (tick) => watch.#tick(tick), onLine: (line) => watch.#take(line) },
+      [intervalMs, PATIENCE_MS, ...places],
+      {
+        onTick: ({ atMs }) => (watch.#newestMs = Math.max(watch.#newestMs, atMs)),
+        onLine: (line) => watch.#take(line),
+      },
     );
+    watch.keep(probe);
     return watch;
   }
 
-  /** Opens a window of time that begins now (or at `fromMs`, wall clock). Several may be open. */
-  observe(fromMs = Date.now()): GuestObservation {
+  /** Opens a window of time that begins now. Several may be open. */
+  observe(): GuestObservation {
+    const fromMs = Date.now();
     const tallies = new Map(this.guests.map(({ name }) => [name, new GuestTally(name, fromMs)]));
-    const window: Window = { tallies, fromMs, latenessMs: 0 };
-    this.#windows.add(window);
+    this.#windows.add(tallies);
     return {
       report: () => [...tallies.values()].map((tally) => tally.report(Math.max(fromMs, this.#newestMs))),
-      latenessMs: () => window.latenessMs,
-      close: () => this.#windows.delete(window),
+      close: () => this.#windows.delete(tallies),
     };
   }
 
   /** Holds every number that was answered since the start against the disks, as they are now in the storage host. */
   verify(): DiskVerdict[] {
-    return this.guests.map((guest) =>
-      judgeDisk(
-        guest.name,
-        readGuestDisk(diskPath(this.#lab.record(), guest)),
-        this.#acknowledged.get(guest.name) ?? [],
-      ),
-    );
-  }
-
-  /** Why the asking ended by itself; null while all is well. Figures taken after a failure mean nothing. */
-  get failure(): string | null {
-    return this.#process?.failure ?? null;
-  }
-
-  async stop(): Promise<void> {
-    await this.#process?.stop();
-  }
-
-  #tick({ atMs, lateMs }: Tick): void {
-    this.#newestMs = Math.max(this.#newestMs, atMs);
-    for (const window of this.#windows) {
-      if (this.#newestMs >= window.fromMs) window.latenessMs = Math.max(window.latenessMs, lateMs);
-    }
+    return this.guests.map((guest) => {
+      const disk = parseGuestDisk(readFileSync(diskPath(this.#lab.record(), guest)));
+      return judgeDisk(guest.name, disk, this.#acknowledged.get(guest.name) ?? []);
+    });
   }
 
   #take(line: string): void {
     const [, sentMs, cameMs, status, name = "", ...body] = line.split(" ");
     const { run, number } = BodySchema.parse(JSON.parse(body.join(" ")));
     if (status !== "200" || number === undefined) {
-      for (const { tallies } of this.#windows) tallies.get(name)?.refused();
+      for (const tallies of this.#windows) tallies.get(name)?.refused();
       return;
     }
     const answer = { guest: name, run, number, sentMs: Number(sentMs), atMs: Number(cameMs) };
     this.#newestMs = Math.max(this.#newestMs, answer.atMs);
     this.#acknowledged.get(name)?.push([number, run]);
-    for (const { tallies } of this.#windows) tallies.get(name)?.take(answer);
+    for (const tallies of this.#windows) tallies.get(name)?.take(answer);
     this.tell(answer);
   }
 }

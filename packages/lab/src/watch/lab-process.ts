@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { QuorateError } from "@quorate/contracts";
 import { tryCommand } from "../command.ts";
-import { LAB_MARK } from "../switch.ts";
+import { markedEnvironment } from "../switch.ts";
 import type { ObservedNetwork } from "./observed-network.ts";
 
 /** Who takes its standard output: by lines, or as it comes. */
@@ -43,7 +43,7 @@ export class LabProcess {
     // With us it ends, however we do: a capture that sees no frame would not notice.
     const child = spawn("setpriv", ["--pdeathsig", "KILL", ...argv], {
       stdio: ["pipe", "pipe", "pipe"],
-      env: { PATH: process.env["PATH"], LANG: "C.UTF-8", [LAB_MARK]: place.runDir },
+      env: { ...markedEnvironment(place.runDir), LANG: "C.UTF-8" },
     });
     const started = new LabProcess(child, argv.join(" "));
     await new Promise<void>((resolve, reject) => {

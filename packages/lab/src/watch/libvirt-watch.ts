@@ -1,8 +1,8 @@
 /** What libvirt says of the guests on each host, as it happens: a `virsh event` in every host with power. */
 import type { ChildProcess } from "node:child_process";
-import { createInterface } from "node:readline";
 import { killGroup } from "../command.ts";
 import type { Lab } from "../lab.ts";
+import { orNull } from "../or-null.ts";
 import { Listeners } from "./listeners.ts";
 
 const AGAIN_MS = 250;
@@ -22,23 +22,16 @@ const LINE = /^(\S+) (\S+)\+0000: event 'lifecycle' for domain '?([^':]+)'?: (.+
 export class LibvirtWatch extends Listeners<LibvirtEvent> {
   readonly #lab: Lab;
   readonly #children = new Map<number, ChildProcess>();
-  readonly #timers = new Set<NodeJS.Timeout>();
   #isStopped = false;
 
-  private constructor(lab: Lab) {
+  constructor(lab: Lab) {
     super();
     this.#lab = lab;
-  }
-
-  static start(lab: Lab): LibvirtWatch {
-    const watch = new LibvirtWatch(lab);
-    for (const { id } of lab.record().hosts) watch.#follow(id);
-    return watch;
+    for (const { id } of lab.record().hosts) this.#follow(id);
   }
 
   stop(): void {
     this.#isStopped = true;
-    for (const timer of this.#timers) clearTimeout(timer);
     for (const child of this.#children.values()) killGroup(child.pid);
   }
 
@@ -47,29 +40,14 @@ export class LibvirtWatch extends Listeners<LibvirtEvent> {
     if (this.#isStopped) return;
     // virsh keeps what it writes to a pipe until it has a page full.
     const virsh = ["virsh", "-c", "qemu:///system", "event", "--event", "lifecycle", "--loop", "--timestamp"];
-    let child: ChildProcess;
-    try {
-      child = this.#lab.spawn(id, ["stdbuf", "-oL", ...virsh]);
-    } catch {
-      return this.#again(id);
-    }
-    this.#children.set(id, child);
-    child.on("error", () => {});
-    child.once("close", () => this.#again(id));
-    if (child.stdout === null) return;
-    createInterface({ input: child.stdout }).on("line", (line) => {
+    const onLine = (line: string) => {
       const event = parseLibvirtEvent(id, line);
       if (event !== null) this.tell(event);
-    });
-  }
-
-  #again(id: number): void {
-    if (this.#isStopped) return;
-    const timer = setTimeout(() => {
-      this.#timers.delete(timer);
-      this.#follow(id);
-    }, AGAIN_MS);
-    this.#timers.add(timer);
+    };
+    const again = () => setTimeout(() => this.#follow(id), AGAIN_MS).unref();
+    const child = orNull(() => this.#lab.follow(id, ["stdbuf", "-oL", ...virsh], onLine));
+    if (child === null) again();
+    else this.#children.set(id, child.once("close", again));
   }
 }
 

@@ -9,10 +9,10 @@ import { bridgeOf, readLinks } from "../switch.ts";
 import { startCapture } from "./capture.ts";
 import { captureFilter, type Frame, FrameReader, spelling } from "./frames.ts";
 import { LabProcess } from "./lab-process.ts";
-import { Listeners } from "./listeners.ts";
 import type { ObservedNetwork } from "./observed-network.ts";
 import { ASKER_V6, startProbe, type Tick } from "./probe.ts";
 import { type ReachKind, Tally, type TallyReport } from "./tally.ts";
+import { Watch } from "./watch.ts";
 import { startWitness } from "./witness.ts";
 
 export type ObserverOptions = {
@@ -23,7 +23,7 @@ export type ObserverOptions = {
   holdMs: number;
 };
 
-export const DEFAULT_OBSERVER: ObserverOptions = { intervalMs: 5, httpIntervalMs: 5, holdMs: 20 };
+const DEFAULT_OBSERVER: ObserverOptions = { intervalMs: 5, httpIntervalMs: 5, holdMs: 20 };
 
 /** One answer for a cluster address, as it left a host. */
 export type Answer = { host: number; vip: string; kind: Frame["kind"]; atMs: number };
@@ -34,14 +34,24 @@ export type Observation = {
   close: () => void;
 };
 
-export class Observer extends Listeners<Answer> {
+/** As what the client of the first cluster address takes a frame. */
+const REACHED: Partial<Record<Frame["kind"], ReachKind[]>> = {
+  "icmp-reply": ["icmp"],
+  "tcp-open": ["tcp"],
+  "tcp-reset": ["tcp"],
+  http: ["http", "tcp"],
+};
+
+export class Observer extends Watch<Answer> {
+  /** The newest answer of any kind, and the newest HTTP one. */
+  last: Answer | null = null;
+  lastHttp: Answer | null = null;
   readonly #options: ObserverOptions;
+  readonly #lab: ObservedNetwork;
   readonly #vip: string;
   readonly #clients: ReadonlySet<string>;
   readonly #observerAddress: string;
   readonly #switchPid: number;
-  /** The capture, and who says that the switch's ports changed. */
-  readonly #readers: LabProcess[] = [];
   readonly #probes: LabProcess[] = [];
   readonly #tallies = new Set<Tally>();
   /** Interface index of a switch port to the host behind it. */
@@ -49,9 +59,6 @@ export class Observer extends Listeners<Answer> {
   #bridge = 0;
   #refreshing: Promise<void> = Promise.resolve();
   #portsProbe: LabProcess | null = null;
-  #askedPorts = new Set<number>();
-  #last: Answer | null = null;
-  #lastHttp: Answer | null = null;
   #newestMs = 0;
   #witness: LabProcess | null = null;
   #failure: string | null = null;
@@ -60,6 +67,7 @@ export class Observer extends Listeners<Answer> {
   private constructor(lab: ObservedNetwork, options: ObserverOptions) {
     super();
     const record = lab.record();
+    this.#lab = lab;
     this.#options = options;
     this.#vip = record.vips[0] ?? "";
     this.#clients = new Set(record.clientAddresses.map((address) => spelling(address.split("/")[0] ?? "")));
@@ -70,17 +78,12 @@ export class Observer extends Listeners<Answer> {
   /** Starts looking; resolves when the capture runs and the ports are known. */
   static async start(lab: ObservedNetwork, options: Partial<ObserverOptions> = {}): Promise<Observer> {
     const observer = new Observer(lab, { ...DEFAULT_OBSERVER, ...options });
-    try {
-      await observer.#begin(lab);
-    } catch (error) {
-      await observer.stop();
-      throw error;
-    }
-    return observer;
+    return await observer.begun(observer.#begin());
   }
 
-  /** Opens a window of time that begins now (or at `fromMs`, wall clock). Several may be open. */
-  observe(fromMs = Date.now()): Observation {
+  /** Opens a window of time that begins now. Several may be open. */
+  observe(): Observation {
+    const fromMs = Date.now();
     const tally = new Tally({ fromMs, holdMs: this.#options.holdMs });
     this.#tallies.add(tally);
     if (this.#witness?.failure === null) tally.watched();
@@ -90,19 +93,8 @@ export class Observer extends Listeners<Answer> {
     };
   }
 
-  /** The newest answer of any kind, and the newest HTTP one. */
-  get last(): Answer | null {
-    return this.#last;
-  }
-
-  get lastHttp(): Answer | null {
-    return this.#lastHttp;
-  }
-
-  /** Why looking ended by itself; null while all is well. Figures taken after a failure mean nothing. */
-  get failure(): string | null {
-    const ended = [...this.#readers, ...this.#probes].find(({ failure }) => failure !== null);
-    return this.#failure ?? ended?.failure ?? null;
+  override get failure(): string | null {
+    return this.#failure ?? super.failure;
   }
 
   /** Stops asking; the windows that are open see silence until the returned function is called. */
@@ -113,14 +105,14 @@ export class Observer extends Listeners<Answer> {
     };
   }
 
-  async stop(): Promise<void> {
+  override async stop(): Promise<void> {
     this.#stopping = true;
     await this.#refreshing;
-    const processes = [...this.#readers, ...this.#probes, ...(this.#witness === null ? [] : [this.#witness])];
-    await Promise.all(processes.map((process) => process.stop()));
+    await Promise.all([super.stop(), this.#witness?.stop()]);
   }
 
-  async #begin(lab: ObservedNetwork): Promise<void> {
+  async #begin(): Promise<void> {
+    const lab = this.#lab;
     const record = lab.record();
     const links = await readLinks(this.#switchPid);
     const bridge = links.find((link) => link.ifname === bridgeOf(0));
@@ -131,7 +123,7 @@ export class Observer extends Listeners<Answer> {
       for (const frame of frames.read(chunk)) this.#take(frame);
     };
     const filter = captureFilter(record.vips, record.observerAddress);
-    this.#readers.push(await startCapture(lab, { port: "any", direction: "in", filter }, { onData }));
+    this.keep(await startCapture(lab, { port: "any", direction: "in", filter }, { onData }));
     this.#witness = await startWitness(lab, ({ fromMs, toMs }) => {
       for (const tally of this.#tallies) tally.stoodStill(fromMs, toMs);
     });
@@ -141,41 +133,39 @@ export class Observer extends Listeners<Answer> {
     const { intervalMs, httpIntervalMs } = this.#options;
     for (const vip of record.vips) {
       const args = [vip, record.servicePort, intervalMs, httpIntervalMs, record.observerAddress];
-      this.#probes.push(await startProbe(lab, lab.clientPid(), "probe-client", args, { onTick }));
+      this.#probes.push(this.keep(await startProbe(lab, lab.clientPid(), "probe-client", args, { onTick })));
     }
-    const asker = [bridge?.address ?? "", record.observerAddress, ASKER_V6];
-    const args = [intervalMs, ...asker, ...record.vips];
-    this.#portsProbe = await startProbe(lab, this.#switchPid, "probe-ports", args, { onTick });
+    const args = [intervalMs, bridge?.address ?? "", record.observerAddress, ASKER_V6, ...record.vips];
+    this.#portsProbe = this.keep(await startProbe(lab, this.#switchPid, "probe-ports", args, { onTick }));
     this.#probes.push(this.#portsProbe);
     // Ports come and go with the hosts' power: the kernel says so.
     const monitor = inNamespaces(this.#switchPid, "network", ["ip", "-oneline", "monitor", "link"]);
-    this.#readers.push(await LabProcess.start(lab, monitor, { onLine: () => this.#refresh(lab) }));
-    this.#refresh(lab);
+    this.keep(await LabProcess.start(lab, monitor, { onLine: () => this.#refresh() }));
+    this.#refresh();
     await this.#refreshing;
   }
 
   /** Reads the switch's ports anew; one reading at a time, the last one after the last change. */
-  #refresh(lab: ObservedNetwork): void {
+  #refresh(): void {
     this.#refreshing = this.#refreshing
-      .then(() => this.#readPorts(lab))
+      .then(() => this.#readPorts())
       .catch((error: unknown) => {
         this.#failure ??= `the switch's ports cannot be read: ${String(error)}`;
       });
   }
 
-  async #readPorts(lab: ObservedNetwork): Promise<void> {
+  async #readPorts(): Promise<void> {
     if (this.#stopping) return;
-    const ports = new Map(lab.record().hosts.map((host) => [host.ports[0]?.name ?? "", host]));
+    const ports = new Map(this.#lab.record().hosts.map((host) => [host.ports[0]?.name ?? "", host]));
     const found = new Map<number, number>();
     const commands: string[] = [];
     for (const link of await readLinks(this.#switchPid)) {
       const host = ports.get(link.ifname);
       if (host === undefined) continue;
       found.set(link.ifindex, host.id);
-      if (!this.#askedPorts.has(link.ifindex)) commands.push(`add ${link.ifindex} ${host.ports[0]?.mac}`);
+      if (!this.#hosts.has(link.ifindex)) commands.push(`add ${link.ifindex} ${host.ports[0]?.mac}`);
     }
-    for (const index of this.#askedPorts) if (!found.has(index)) commands.push(`remove ${index}`);
-    this.#askedPorts = new Set(found.keys());
+    for (const index of this.#hosts.keys()) if (!found.has(index)) commands.push(`remove ${index}`);
     this.#hosts = found;
     if (commands.length > 0) this.#portsProbe?.write(`${commands.join("\n")}\n`);
   }
@@ -192,36 +182,15 @@ export class Observer extends Listeners<Answer> {
     }
     const host = this.#hosts.get(frame.port);
     if (host === undefined) return;
-    const kind = this.#reachOf(frame);
+    const isForClient = frame.vip === this.#vip && this.#clients.has(frame.to);
+    const reached = isForClient ? (REACHED[frame.kind] ?? []) : [];
     for (const tally of this.#tallies) {
       tally.spoke(host, frame.vip, frame.atMs);
-      if (kind !== null) tally.reached(kind, frame.atMs);
-      if (kind === "http") tally.reached("tcp", frame.atMs);
+      for (const kind of reached) tally.reached(kind, frame.atMs);
     }
     const answer: Answer = { host, vip: frame.vip, kind: frame.kind, atMs: frame.atMs };
-    this.#last = answer;
-    if (frame.kind === "http") this.#lastHttp = answer;
+    this.last = answer;
+    if (frame.kind === "http") this.lastHttp = answer;
     this.tell(answer);
-  }
-
-  /** As what the client of the first cluster address takes this frame; null when it is not for it. */
-  #reachOf(frame: Frame): ReachKind | null {
-    if (frame.vip !== this.#vip || !this.#clients.has(frame.to)) return null;
-    switch (frame.kind) {
-      case "icmp-reply":
-        return "icmp";
-      case "tcp-open":
-      case "tcp-reset":
-        return "tcp";
-      case "http":
-        return "http";
-      case "arp-reply":
-      case "arp-announcement":
-      case "other":
-      case "tick":
-        return null;
-      default:
-        return frame.kind satisfies never;
-    }
   }
 }

@@ -30,18 +30,18 @@ export type TallyReport = {
   /** The longest time that the machine itself stood still in the window; null when nobody could tell. */
   stoodStillMs: number | null;
   /** Who held the address, in order of time. */
-  holders: { host: number; vip: string; fromMs: number; toMs: number }[];
+  holders: HolderRun[];
 };
 
-type Run = { host: number; vip: string; fromMs: number; toMs: number };
+export type HolderRun = { host: number; vip: string; fromMs: number; toMs: number };
 
 export type TallyOptions = { fromMs: number; holdMs: number };
 
 export class Tally {
   readonly #options: TallyOptions;
   readonly #silence: Map<ReachKind, SilenceMeter>;
-  readonly #closed: Run[] = [];
-  readonly #current = new Map<string, Run>();
+  readonly #closed: HolderRun[] = [];
+  readonly #current = new Map<string, HolderRun>();
   #latenessMs = 0;
   #stoodStillMs: number | null = null;
 
@@ -107,7 +107,7 @@ function wholeMs(durationMs: number): number {
 }
 
 /** `runs` by their beginnings. A run that begins the instant another ends is a hand-over, not an overlap. */
-function overlapsOf(runs: readonly Run[]): Overlap[] {
+function overlapsOf(runs: readonly HolderRun[]): Overlap[] {
   const found: Overlap[] = [];
   for (const [index, first] of runs.entries()) {
     for (let next = index + 1; next < runs.length; next += 1) {
