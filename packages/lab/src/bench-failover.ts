@@ -5,16 +5,11 @@
 import { BenchLab, reportUnlessInterrupted } from "./bench/bench-lab.ts";
 import { runBench } from "./bench/run-bench.ts";
 import { SERIES } from "./bench/series.ts";
-import { ROOT } from "./paths.ts";
-import { quoratePlan } from "./plan.ts";
-
-const LAB_NAME = "bench";
 
 process.exitCode = await runBench({
   name: "bench:failover",
   description: "the figures of docs, measured",
-  root: ROOT,
-  labName: LAB_NAME,
+  labName: "bench",
   series: SERIES,
-  within: (topology, body) => BenchLab.with(LAB_NAME, quoratePlan(ROOT, LAB_NAME, topology), body),
+  within: BenchLab.with,
 }).catch(reportUnlessInterrupted);

@@ -9,19 +9,12 @@ import { MachineBench } from "./bench/machine-bench.ts";
 import { MACHINE_SERIES } from "./bench/machine-series.ts";
 import { runBench } from "./bench/run-bench.ts";
 import { ROOT } from "./paths.ts";
-import { quoratePlan } from "./plan.ts";
-
-const LAB_NAME = "bench-vms";
 
 process.exitCode = await runBench({
   name: "bench:vms",
   description: "the figures of virtual machines, measured",
-  root: ROOT,
-  labName: LAB_NAME,
+  labName: "bench-vms",
   series: MACHINE_SERIES,
-  within: (topology, body) => MachineBench.with(LAB_NAME, quoratePlan(ROOT, LAB_NAME, topology), body),
-  document: {
-    path: join(ROOT, "docs/evidence/figures-machines.md"),
-    textOf: machineDocument,
-  },
+  within: MachineBench.with,
+  document: { path: join(ROOT, "docs/evidence/figures-machines.md"), textOf: machineDocument },
 }).catch(reportUnlessInterrupted);

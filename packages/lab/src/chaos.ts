@@ -16,199 +16,128 @@ import { GUESTS } from "./chaos/guests.ts";
 import { planOf } from "./chaos/hosts.ts";
 import { missedBy } from "./chaos/judge.ts";
 import { chaosTable, guestTable, isMet, rowOf } from "./chaos/table.ts";
-import { calm, keepEvidence, type Surroundings, takeSample } from "./chaos/take.ts";
+import { calm, keepEvidence, takeSample } from "./chaos/take.ts";
 import { INTERRUPTED } from "./failure.ts";
-import { requireRoot } from "./lab.ts";
 import { wholeNumber } from "./options.ts";
 import { ROOT } from "./paths.ts";
 
 const LAB_FAILURES = 3;
 
+/** Told of every sample. */
+const VALUES = ["vip_gap_ms", "lost_ms", "dual_ms", "failovers", "spurious", "recovery_ms", "lateness_ms"];
 const GUEST_VALUES = ["guest_silence_ms", "guest_restarts", "guests_back_ms", "double_starts", "lost_writes"];
 
-type ChaosOptions = {
-  only?: string[];
-  n?: number;
-  fresh?: boolean;
-  vms?: boolean;
-  mixed?: boolean;
-  table?: boolean;
-  json?: boolean;
-  record: boolean;
-  lab: string;
-};
+const program = new Command("chaos")
+  .description("every fault, seen from outside")
+  .option("--only <faults...>", "by name, or by the beginning of it, e.g. freeze")
+  .option("--n <samples>", "so many samples of each, instead of the usual number", wholeNumber)
+  .option("--fresh", "forget this build's samples of the chosen faults first")
+  .option("--vms", "with virtual machines, one of them on whom the fault strikes; kept apart from the others")
+  .option("--mixed", "different faults in turns on each lab, which takes less time; with --vms always")
+  .option("--table", "print what there is, do nothing")
+  .option("--json", "the table as JSON in the last line")
+  .option("--no-record", "do not fetch and replay what the cores were given in each sample")
+  .option("--lab <name>", "the lab's name; two with different names run side by side", "chaos")
+  .parse();
 
-class Chaos {
-  readonly #options: ChaosOptions;
-  readonly #build = buildDigest(ROOT);
-  readonly #results: Results<ChaosSample>;
-  readonly #given: string[] = [];
-  readonly #recordings: string | null;
+type Flags = Partial<Record<"fresh" | "vms" | "mixed" | "table" | "json" | "record", boolean>>;
+const options = program.opts<Flags & { only?: string[]; n?: number; lab: string }>();
 
-  constructor(options: ChaosOptions) {
-    this.#options = options;
-    this.#recordings = options.record ? join(ROOT, ".lab", `chaos-recordings-${options.lab}`) : null;
-    const kind = options.vms === true ? "chaos-vms" : "chaos";
-    const path = join(ROOT, ".lab", `${kind}-${this.#build}.json`);
-    this.#results = Results.open(path, this.#build, ChaosSampleSchema);
-  }
-
-  async run(faults: readonly Fault[]): Promise<void> {
-    if (this.#options.fresh === true) for (const fault of faults) this.#results.forget(fault.name);
-    const groups = new Map<string, Fault[]>();
-    for (const fault of faults) {
-      const key = `${fault.hosts} ${fault.group}`;
-      groups.set(key, [...(groups.get(key) ?? []), fault]);
-    }
-    for (const [name, group] of groups) await this.#wholeGroup(name, group);
-  }
-
-  /** A lab that failed is replaced; a group whose labs fail again and again is left, and said in the end. */
-  async #wholeGroup(name: string, group: readonly Fault[]): Promise<void> {
-    for (let failures = 0; this.#next(group) !== undefined; ) {
-      try {
-        await this.#oneLab(group);
-      } catch (error) {
-        failures += 1;
-        const code = reportUnlessInterrupted(error);
-        if (code === INTERRUPTED) throw error;
-        if (failures === LAB_FAILURES) {
-          this.#given.push(name);
-          return;
-        }
-      }
-    }
-  }
-
-  table(faults: readonly Fault[]): boolean {
-    const names = new Set(faults.map(({ name }) => name));
-    const shown = FAULTS.filter(({ name }) => names.has(name) || this.#results.of(name).length > 0);
-    const rows = shown.map((fault) => rowOf(fault, this.#results.of(fault.name)));
-    process.stdout.write(`build ${this.#build}\n${chaosTable(rows)}`);
-    if (this.#options.vms === true) {
-      process.stdout.write(`\n${guestTable(shown, (fault) => this.#results.of(fault.name))}`);
-    }
-    const areMet = rows.every(isMet) && this.#given.length === 0;
-    for (const name of this.#given)
-      process.stdout.write(`GIVEN UP after ${LAB_FAILURES} failures: ${name}\n`);
-    if (this.#options.json === true) {
-      process.stdout.write(`${JSON.stringify({ build: this.#build, met: areMet, rows })}\n`);
-    }
-    return areMet;
-  }
-
-  /** Of the group, the fault with the fewest samples that count, of those that lack some: they take turns. */
-  #next(group: readonly Fault[]): Fault | undefined {
-    const of = (fault: Fault) => this.#results.of(fault.name);
-    const taken = (fault: Fault) => sift(of(fault), CHAOS_TOKEN_MS).counted.length;
-    const lacking = group.filter((fault) => lacks(of(fault), this.#options.n ?? fault.n, CHAOS_TOKEN_MS));
-    return lacking.toSorted((left, right) => taken(left) - taken(right))[0];
-  }
-
-  /** Samples of one group on one lab, until it has served long enough or does not converge any more. */
-  async #oneLab(group: readonly Fault[]): Promise<void> {
-    const [first] = group;
-    if (first === undefined) return;
-    await this.#surrounded(first, async (surroundings) => {
-      const { bench } = surroundings;
-      await calm(bench);
-      for (let served = 0; served < first.samplesPerLab; served += 1) {
-        const fault = this.#next(group);
-        if (fault === undefined) return;
-        const round = this.#results.of(fault.name).length;
-        const sample = await takeSample(surroundings, fault, round);
-        this.#results.add(fault.name, sample);
-        this.#tell(bench, fault, sample, round);
-        if (sample.after === null || sample.values["guests_not_back"] === 1) return;
-      }
-    });
-  }
-
-  async #surrounded(first: Fault, body: (surroundings: Surroundings) => Promise<void>): Promise<void> {
-    const { lab: name, vms = false } = this.#options;
-    const recordings = this.#recordings;
-    const plan = planOf(first.hosts, ROOT, name, vms ? GUESTS : 0);
-    if (!vms) {
-      await BenchLab.with(name, plan, (bench) => body({ bench, machines: null, recordings }));
-      return;
-    }
-    await MachineBench.with(name, plan, (machines) => body({ bench: machines.bench, machines, recordings }));
-  }
-
-  #tell(bench: BenchLab, fault: Fault, sample: ChaosSample, round: number): void {
-    const missed = missedBy(fault, sample);
-    if (missed.length > 0 || sample.cause?.isRight === false) {
-      const folder = join(ROOT, ".lab", "chaos-evidence", this.#build, `${fault.name}-${round + 1}`);
-      keepEvidence(bench.lab, sample, folder, missed, this.#recordings);
-    }
-    const at = new Date(sample.injected.fromMs).toISOString();
-    const values = [
-      "vip_gap_ms",
-      "lost_ms",
-      "dual_ms",
-      "failovers",
-      "spurious",
-      "recovery_ms",
-      "lateness_ms",
-      ...(this.#options.vms === true ? GUEST_VALUES : []),
-    ];
-    const own = fault.reach.map(({ value }) => value).filter((name) => name in sample.values);
-    const shown = [...new Set([...values, ...own])]
-      .map((name) => `${name} ${Math.round(sample.values[name] ?? -1)}`)
-      .join(", ");
-    const still = stoodStillText(sample, CHAOS_TOKEN_MS);
-    const notes = [
-      ...missed.map((text) => `MISSED ${text}`),
-      ...(still === "" ? [] : [`SET ASIDE: ${still}`]),
-      ...(isLate(sample) ? ["observer late"] : []),
-      ...(sample.cause === null
-        ? []
-        : [sample.cause.isRight ? "cause named" : `CAUSE NOT NAMED: ${sample.cause.printed}`]),
-    ];
-    if (sample.replay !== null) {
-      const { nodes, equal, steps, differences, failures, crashes } = sample.replay;
-      notes.push(
-        `recordings of ${equal}/${nodes} nodes replayed equal, ${steps} steps`,
-        ...differences.map((text) => `REPLAY DIFFERS ${text}`),
-        ...failures.map((text) => `NOT REPLAYED ${text}`),
-        ...crashes.map((text) => `CRASHED ${text}`),
-      );
-    }
-    process.stderr.write(
-      `${at} ${fault.name} ${round + 1} ${sample.label}: ${[shown, ...notes].join("; ")}\n`,
-    );
-  }
-}
+const build = buildDigest();
+const file = join(ROOT, ".lab", `${options.vms ? "chaos-vms" : "chaos"}-${build}.json`);
+const results = Results.open(file, build, ChaosSampleSchema);
+const recordings = options.record ? join(ROOT, ".lab", `chaos-recordings-${options.lab}`) : null;
 
 async function main(): Promise<number> {
-  const program = new Command("chaos").description("every fault, seen from outside");
-  program.option("--only <faults...>", "by name, or by the beginning of it, e.g. freeze");
-  program.option("--n <samples>", "so many samples of each, instead of the usual number", wholeNumber);
-  program.option("--fresh", "forget this build's samples of the chosen faults first");
-  program.option(
-    "--vms",
-    "with virtual machines, one of them on whom the fault strikes; kept apart from the others",
-  );
-  program.option(
-    "--mixed",
-    "different faults in turns on each lab, which takes less time; with --vms always",
-  );
-  program.option("--table", "print what there is, do nothing");
-  program.option("--json", "the table as JSON in the last line");
-  program.option("--no-record", "do not fetch and replay what the cores were given in each sample");
-  program.option("--lab <name>", "the lab's name; two with different names run side by side", "chaos");
-  program.parse();
-  const options = program.opts<ChaosOptions>();
-  const plain = chooseFaults(options.only);
-  const possible = plain.filter(({ needsGuests }) => options.vms === true || !needsGuests);
-  const chosen = options.vms === true || options.mixed === true ? inTurns(possible) : possible;
-  const chaos = new Chaos(options);
-  if (options.table !== true) {
-    requireRoot();
+  const possible = chooseFaults(options.only).filter(({ needsGuests }) => options.vms || !needsGuests);
+  const chosen = options.vms || options.mixed ? inTurns(possible) : possible;
+  const givenUp: string[] = [];
+  if (!options.table) {
     takeDownOnSignal(options.lab);
-    await chaos.run(chosen);
+    if (options.fresh) for (const fault of chosen) results.forget(fault.name);
+    for (const [name, group] of Map.groupBy(chosen, (fault) => `${fault.hosts} ${fault.group}`)) {
+      if (!(await wholeGroup(group))) givenUp.push(name);
+    }
   }
-  return chaos.table(chosen) ? EXIT_CODES.ok : EXIT_CODES.error;
+  return printTable(chosen, givenUp) ? EXIT_CODES.ok : EXIT_CODES.error;
+}
+
+/** A lab that failed is replaced; a group whose labs fail again and again is left (false), and said in the end. */
+async function wholeGroup(group: readonly Fault[]): Promise<boolean> {
+  for (let failures = 0; failures < LAB_FAILURES; ) {
+    if (next(group) === undefined) return true;
+    await oneLab(group).catch((error: unknown) => {
+      failures += 1;
+      if (reportUnlessInterrupted(error) === INTERRUPTED) throw error;
+    });
+  }
+  return false;
+}
+
+/** Of the group, the fault with the fewest samples that count, of those that lack some: they take turns. */
+function next(group: readonly Fault[]): Fault | undefined {
+  const taken = (fault: Fault) => sift(results.of(fault.name), CHAOS_TOKEN_MS).counted.length;
+  const lacking = group.filter(({ name, n }) => lacks(results.of(name), options.n ?? n, CHAOS_TOKEN_MS));
+  return lacking.toSorted((left, right) => taken(left) - taken(right))[0];
+}
+
+/** Samples of one group on one lab, until it has served long enough or does not converge any more. */
+async function oneLab(group: readonly Fault[]): Promise<void> {
+  const [first] = group;
+  if (first === undefined) return;
+  const plan = planOf(first.hosts, ROOT, options.lab, options.vms ? GUESTS : 0);
+  await (options.vms ? MachineBench : BenchLab).with(options.lab, plan, async (bench: BenchLab) => {
+    await calm(bench);
+    for (let served = 0; served < first.samplesPerLab; served += 1) {
+      const fault = next(group);
+      if (fault === undefined) return;
+      const round = results.of(fault.name).length;
+      const sample = await takeSample(bench, fault, round, recordings);
+      results.add(fault.name, sample);
+      tell(bench, fault, sample, round);
+      if (sample.after === null || sample.values["guests_not_back"] === 1) return;
+    }
+  });
+}
+
+function tell(bench: BenchLab, fault: Fault, sample: ChaosSample, round: number): void {
+  const { cause, replay, values } = sample;
+  const missed = missedBy(fault, sample);
+  if (missed.length > 0 || cause?.isRight === false) {
+    const folder = join(ROOT, ".lab", "chaos-evidence", build, `${fault.name}-${round + 1}`);
+    keepEvidence(bench.lab, sample, folder, missed, recordings);
+  }
+  const own = fault.reach.map(({ value }) => value).filter((name) => name in values);
+  const names = [...new Set([...VALUES, ...(options.vms ? GUEST_VALUES : []), ...own])];
+  const notes = [names.map((name) => `${name} ${Math.round(values[name] ?? -1)}`).join(", ")];
+  notes.push(...missed.map((text) => `MISSED ${text}`));
+  const still = stoodStillText(sample, CHAOS_TOKEN_MS);
+  if (still !== "") notes.push(`SET ASIDE: ${still}`);
+  if (isLate(sample)) notes.push("observer late");
+  if (cause !== null) notes.push(cause.isRight ? "cause named" : `CAUSE NOT NAMED: ${cause.printed}`);
+  if (replay !== null) {
+    notes.push(
+      `recordings of ${replay.equal}/${replay.nodes} nodes replayed equal, ${replay.steps} steps`,
+      ...replay.differences.map((text) => `REPLAY DIFFERS ${text}`),
+      ...replay.failures.map((text) => `NOT REPLAYED ${text}`),
+      ...replay.crashes.map((text) => `CRASHED ${text}`),
+    );
+  }
+  const at = new Date(sample.injected.fromMs).toISOString();
+  process.stderr.write(`${at} ${fault.name} ${round + 1} ${sample.label}: ${notes.join("; ")}\n`);
+}
+
+/** Of the chosen faults and of all that have samples. True when all is met. */
+function printTable(chosen: readonly Fault[], givenUp: readonly string[]): boolean {
+  const names = new Set(chosen.map(({ name }) => name));
+  const shown = FAULTS.filter(({ name }) => names.has(name) || results.of(name).length > 0);
+  const rows = shown.map((fault) => rowOf(fault, results.of(fault.name)));
+  process.stdout.write(`build ${build}\n${chaosTable(rows)}`);
+  if (options.vms) process.stdout.write(`\n${guestTable(shown, (fault) => results.of(fault.name))}`);
+  for (const name of givenUp) process.stdout.write(`GIVEN UP after ${LAB_FAILURES} failures: ${name}\n`);
+  const met = rows.every(isMet) && givenUp.length === 0;
+  if (options.json) process.stdout.write(`${JSON.stringify({ build, met, rows })}\n`);
+  return met;
 }
 
 process.exitCode = await main().catch(reportUnlessInterrupted);

@@ -12,6 +12,10 @@ const NodeStatusSchema = z.object({
 });
 export type NodeStatus = z.infer<typeof NodeStatusSchema>;
 
+export function isSameView(one: NodeStatus, other: NodeStatus): boolean {
+  return one.view?.term === other.view?.term && one.view?.number === other.view?.number;
+}
+
 /** What the node says of itself, if anything. */
 export function readNodeStatus(lab: Lab, id: number): Promise<NodeStatus | null> {
   return ask(lab, id, [...lab.record().quorate, "status", "--json"], NodeStatusSchema);

@@ -1,3 +1,4 @@
+import { QuorateError } from "@quorate/contracts";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type LabTopology, MOST_NODES } from "./configuration.ts";
 import { DEFAULT_GUESTS, MOST_GUESTS } from "./guest/guests.ts";
@@ -50,6 +51,19 @@ export function hostNumber(text: string): number {
   const id = /^(?:node-)?(\d+)$/.exec(text)?.[1];
   if (id === undefined) throw new InvalidArgumentError("A node id is wanted, as 4 or node-4.");
   return Number(id);
+}
+
+/** What `--only` names, or all without it. A name that fits none is a USAGE error. */
+export function chosenBy<One extends { name: string }>(
+  only: readonly string[] | undefined,
+  all: readonly One[],
+  noun: string,
+  fits = (one: One, name: string) => one.name === name,
+): One[] {
+  const unknown = only?.find((name) => !all.some((one) => fits(one, name)));
+  if (unknown === undefined) return all.filter((one) => only?.some((name) => fits(one, name)) ?? true);
+  const names = all.map(({ name }) => name).join(", ");
+  throw new QuorateError("USAGE", `there is no ${noun} ${unknown}`, `There are: ${names}`);
 }
 
 function upTo(least: number, most: number): (text: string) => number {

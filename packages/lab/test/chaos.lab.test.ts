@@ -26,7 +26,7 @@ describe("chaos", () => {
     await sweepAbandonedTestLabs();
     await BenchLab.with(name, planOf("plain", ROOT, name, 0), async (bench) => {
       for (const fault of chooseFaults(FAULTS)) {
-        const sample = await takeSample({ bench, machines: null, recordings }, fault, 0);
+        const sample = await takeSample(bench, fault, 0, recordings);
         expect(sample.after, `${fault.name} converges`).not.toBeNull();
         expect(sample.values, fault.name).toMatchObject({ dual_ms: 0, stale_answers: 0 });
         expect(sample.injected.toMs).toBeGreaterThanOrEqual(sample.injected.fromMs);

@@ -3,11 +3,11 @@ import { loadavg } from "node:os";
 import { QuorateError } from "@quorate/contracts";
 import { type Converged, readConverged } from "../converged.ts";
 import { hostLogTails, INTERRUPTED, reportFailure } from "../failure.ts";
-import { Lab } from "../lab.ts";
+import { Lab, requireRoot } from "../lab.ts";
 import { readNodeStatus, type NodeStatus } from "../node-status.ts";
+import { poll } from "../processes.ts";
 import { type Observation, Observer } from "../watch/observer.ts";
 import type { LabPlan } from "../plan.ts";
-import { waitUntil } from "../processes.ts";
 import type { TallyReport } from "../watch/tally.ts";
 import type { Sample } from "./results.ts";
 
@@ -20,28 +20,22 @@ export class BenchLab {
   readonly lab: Lab;
   readonly observer: Observer;
   readonly ids: readonly number[];
+  readonly tokenMs: number;
 
-  private constructor(lab: Lab, observer: Observer) {
+  protected constructor(lab: Lab, observer: Observer) {
     this.lab = lab;
     this.observer = observer;
     this.ids = lab.record().hosts.map((host) => host.id);
+    this.tokenMs = lab.record().tokenMs;
   }
 
   /** Brings a lab up, runs `body` on it, takes it down. */
-  static async with<Result>(
-    name: string,
-    plan: LabPlan,
-    body: (bench: BenchLab) => Promise<Result>,
-  ): Promise<Result> {
+  static async with(name: string, plan: LabPlan, body: (bench: BenchLab) => Promise<void>): Promise<void> {
     await Lab.clearAbandoned(name);
     const lab = await Lab.up(name, plan, { own: true });
     try {
-      const observer = await Observer.start(lab);
-      try {
-        return await body(new BenchLab(lab, observer));
-      } finally {
-        await observer.stop();
-      }
+      await using observer = await Observer.start(lab);
+      await body(new BenchLab(lab, observer));
     } catch (error) {
       if (!isInterrupted) process.stderr.write(`${hostLogTails(lab)}\n`);
       throw error;
@@ -52,40 +46,38 @@ export class BenchLab {
 
   /** Waits until somebody serves and, by his own word, all nodes are in his view. Returns that word. */
   async whole(): Promise<NodeStatus> {
-    let found: NodeStatus | null = null;
-    const isWhole = await waitUntil(
-      async () => {
-        const served = this.observer.lastHttp;
-        if (served === null || Date.now() - served.atMs > 500) return false;
-        const status = await readNodeStatus(this.lab, served.host);
-        found = status;
-        return status?.role === "master" && status.view?.members.length === this.ids.length;
-      },
-      Math.max(WHOLE_LIMIT_MS, WHOLE_TOKENS * this.lab.record().tokenMs),
-      500,
-    );
-    if (this.observer.failure !== null) throw this.stuck(`the observer failed: ${this.observer.failure}`);
-    if (!isWhole || found === null) throw this.stuck("the cluster does not become whole");
+    const look = async () => {
+      const served = this.observer.lastHttp;
+      if (served === null || Date.now() - served.atMs > 500) return null;
+      const status = await readNodeStatus(this.lab, served.host);
+      return status?.role === "master" && status.view?.members.length === this.ids.length ? status : null;
+    };
+    const found = await poll(look, Math.max(WHOLE_LIMIT_MS, WHOLE_TOKENS * this.tokenMs), 500);
+    this.#checkObserver();
+    if (found === null) throw this.stuck("the cluster does not become whole");
     return found;
+  }
+
+  /** The master of the whole cluster. */
+  async master(): Promise<number> {
+    return (await this.whole()).node.id;
   }
 
   /** Waits until all nodes agree, all joined, one master who holds; null when they do not in time. */
-  async converged(limitMs = WHOLE_LIMIT_MS): Promise<Converged | null> {
-    let found: Converged | null = null;
-    await waitUntil(
-      async () => {
-        found = await readConverged(this.lab, this.ids);
-        return found !== null || this.observer.failure !== null;
-      },
-      limitMs,
-      CONVERGED_POLL_MS,
-    );
-    if (this.observer.failure !== null) throw this.stuck(`the observer failed: ${this.observer.failure}`);
-    return found;
+  converged(limitMs: number): Promise<Converged | null> {
+    const look = () => readConverged(this.lab, this.ids).finally(() => this.#checkObserver());
+    return poll(look, limitMs, CONVERGED_POLL_MS);
+  }
+
+  /** `quorate ARGS` in a host; it has to end with 0. */
+  async order(id: number, args: readonly string[], limitMs?: number): Promise<void> {
+    const { code, stdout, stderr } = await this.lab.quorate(id, args, limitMs);
+    if (code !== 0) throw this.stuck(`${args.join(" ")}: ${stderr || stdout}`);
   }
 
   /** Waits until a host other than `old` answers HTTP requests for the cluster address. */
-  async takenFrom(old: number, limitMs = Math.max(30_000, 5 * this.lab.record().tokenMs)): Promise<number> {
+  async takenFrom(old: number): Promise<number> {
+    const limitMs = Math.max(30_000, 5 * this.tokenMs);
     const answer = await this.observer.waitFor((seen) => seen.kind === "http" && seen.host !== old, limitMs);
     if (answer === null) throw this.stuck(`nobody took over from node-${old}`);
     return answer.host;
@@ -104,10 +96,14 @@ export class BenchLab {
 
   /** Closes the window and gives its figures; a failed observer has none. */
   finish(window: Observation): TallyReport {
-    if (this.observer.failure !== null) throw this.stuck(`the observer failed: ${this.observer.failure}`);
+    this.#checkObserver();
     const report = window.report();
     window.close();
     return report;
+  }
+
+  #checkObserver(): void {
+    if (this.observer.failure !== null) throw this.stuck(`the observer failed: ${this.observer.failure}`);
   }
 
   stuck(message: string): QuorateError {
@@ -121,8 +117,9 @@ export class BenchLab {
 
 let isInterrupted = false;
 
-/** Ctrl-C and the like: the lab goes, then we. */
+/** Needs root, as the lab does. At Ctrl-C and the like the lab goes, then we. */
 export function takeDownOnSignal(labName: string): void {
+  requireRoot();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.once(signal, () => {
       isInterrupted = true;

@@ -2,16 +2,14 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { inNamespaces } from "../command.ts";
 import type { BenchLab } from "./bench-lab.ts";
-import type { Sample } from "./results.ts";
+import type { Series } from "./series-shape.ts";
 
 const STREAM = "http://127.0.0.1:7405/api/v1/stream";
 
 const opened = new WeakSet<BenchLab>();
 
 /** The same with a page of the console open on every host from the first sample on: somebody reads its stream there. */
-export function withConsoleOpen(
-  take: (bench: BenchLab, round: number) => Promise<Sample>,
-): (bench: BenchLab, round: number) => Promise<Sample> {
+export function withConsoleOpen(take: Series["take"]): Series["take"] {
   return async (bench, round) => {
     await bench.whole();
     if (!opened.has(bench)) await Promise.all(bench.ids.map((id) => read(bench, id)));

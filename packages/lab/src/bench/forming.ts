@@ -8,7 +8,7 @@ import type { Sample } from "./results.ts";
  */
 export async function takeForming(bench: BenchLab): Promise<Sample> {
   await bench.whole();
-  const { tokenMs } = bench.lab.record();
+  const { tokenMs } = bench;
   await bench.lab.setSwitch(false);
   await sleep(3 * tokenMs);
   const window = bench.observer.observe();

@@ -5,58 +5,44 @@ import { type MachineWindow, MachineWatchers } from "../guest/watchers.ts";
 import type { LabPlan } from "../plan.ts";
 import { BenchLab, WHOLE_LIMIT_MS } from "./bench-lab.ts";
 
-export class MachineBench {
-  readonly bench: BenchLab;
+const MOVE_LIMIT_MS = 60_000;
+
+export class MachineBench extends BenchLab {
   readonly watchers: MachineWatchers;
   #isHanded = false;
 
-  private constructor(bench: BenchLab, watchers: MachineWatchers) {
-    this.bench = bench;
+  private constructor({ lab, observer }: BenchLab, watchers: MachineWatchers) {
+    super(lab, observer);
     this.watchers = watchers;
   }
 
-  static async with(
-    name: string,
-    plan: LabPlan,
-    body: (bench: MachineBench) => Promise<void>,
-  ): Promise<void> {
-    await BenchLab.with(name, plan, async (bench) => {
-      const watchers = await MachineWatchers.start(bench.lab);
-      try {
-        await body(new MachineBench(bench, watchers));
-      } finally {
-        await watchers.stop();
-      }
+  static override with(name: string, plan: LabPlan, body: (bench: MachineBench) => Promise<void>) {
+    return BenchLab.with(name, plan, async (bench) => {
+      await using watchers = await MachineWatchers.start(bench.lab);
+      await body(new MachineBench(bench, watchers));
     });
   }
 
-  get lab() {
-    return this.bench.lab;
-  }
-
-  /** Hands the guests over, unless that is done. */
-  async #hand(master: number): Promise<void> {
-    if (this.#isHanded) return;
-    await defineGuests(this.lab, master, this.bench.ids, WHOLE_LIMIT_MS);
+  /** Waits until the cluster is whole and every guest is handed over, runs and answers. Answers with the master and where each runs. */
+  async serving(): Promise<{ master: number; machines: CaredMachine[] }> {
+    const master = await this.master();
+    if (!this.#isHanded) await defineGuests(this.lab, master, this.ids, WHOLE_LIMIT_MS);
     this.#isHanded = true;
+    const machines = await this.served(master);
+    if (machines === null) throw this.stuck("the guests do not all come to run and answer");
+    return { master, machines };
   }
 
   /** The same, for who does not ask the guests: without waiting for answers. */
-  async settled(): Promise<{ machines: CaredMachine[] }> {
-    if (!this.#isHanded) return await this.serving();
-    const master = (await this.bench.whole()).node.id;
-    const machines = await readMachines(this.lab, master);
-    if (machines === null) throw this.bench.stuck("nobody says where the guests are");
-    return { machines };
+  async settled(): Promise<CaredMachine[]> {
+    if (!this.#isHanded) return (await this.serving()).machines;
+    const machines = await readMachines(this.lab, await this.master());
+    if (machines === null) throw this.stuck("nobody says where the guests are");
+    return machines;
   }
 
-  /** Waits until the cluster is whole and every guest runs and answers. Answers with the master and where each runs. */
-  async serving(): Promise<{ master: number; machines: CaredMachine[] }> {
-    const master = (await this.bench.whole()).node.id;
-    await this.#hand(master);
-    const machines = await this.served(master);
-    if (machines === null) throw this.bench.stuck("the guests do not all come to run and answer");
-    return { master, machines };
+  move(master: number, vm: string, target: number): Promise<void> {
+    return this.order(master, ["vm", "move", vm, String(target)], MOVE_LIMIT_MS);
   }
 
   /** Waits until every guest runs and has answered since this call; null when they do not come to it in time. */
@@ -75,7 +61,7 @@ export class MachineBench {
   }
 
   /** What must never be seen, counted over the window. */
-  finish(window: MachineWindow): { double_starts: number; lost_writes: number } {
+  judge(window: MachineWindow): { double_starts: number; lost_writes: number } {
     const { doubleStarts, lostWrites } = window.verdict();
     window.close();
     for (const { guest, why } of doubleStarts) process.stderr.write(`${guest} ran twice: ${why}\n`);

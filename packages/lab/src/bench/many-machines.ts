@@ -16,8 +16,8 @@ const LOOK_MS = 500;
 const PAUSE_LIMIT_MS = 30_000;
 
 export async function takeManyPaused(bench: MachineBench, round: number): Promise<Sample> {
-  const master = (await bench.bench.whole()).node.id;
-  const hosts = [master, ...bench.bench.othersOf(master)];
+  const master = await bench.master();
+  const hosts = [master, ...bench.othersOf(master)];
   const host = hosts[round % hosts.length] ?? master;
   const names = Array.from({ length: COUNT }, (_, index) => `tiny${index + 1}`);
   writeDefinitions(bench, host, names);
@@ -27,14 +27,14 @@ export async function takeManyPaused(bench: MachineBench, round: number): Promis
     return machines.filter(({ state, node }) => state === "running" && node === host).length === COUNT;
   };
   if (!(await waitUntil(isRunning, WHOLE_LIMIT_MS, LOOK_MS)))
-    throw bench.bench.stuck(`the ${COUNT} machines do not all run on node-${host}`);
-  await bench.bench.whole();
-  const view = bench.bench.observer.observe();
+    throw bench.stuck(`the ${COUNT} machines do not all run on node-${host}`);
+  await bench.whole();
+  const view = bench.observer.observe();
   const fromMs = Date.now();
   const lastMs = await bench.pauseByPartition(host, names, PAUSE_LIMIT_MS);
-  if (lastMs === null) throw bench.bench.stuck(`not all of ${COUNT} machines on node-${host} were paused`);
-  const values = { paused_ms: lastMs - fromMs, ...latenessOf(bench.bench.finish(view)) };
-  return bench.bench.sample(`${COUNT} machines on node-${host}`, values);
+  if (lastMs === null) throw bench.stuck(`not all of ${COUNT} machines on node-${host} were paused`);
+  const values = { paused_ms: lastMs - fromMs, ...latenessOf(bench.finish(view)) };
+  return bench.sample(`${COUNT} machines on node-${host}`, values);
 }
 
 function writeDefinitions(bench: MachineBench, host: number, names: readonly string[]): void {

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { z } from "zod";
 import { hostDir } from "../host.ts";
-import { waitUntil } from "../processes.ts";
+import { orNull } from "../or-null.ts";
+import { poll } from "../processes.ts";
 import type { MachineBench } from "./machine-bench.ts";
 import type { Sample } from "./results.ts";
 
@@ -15,50 +16,35 @@ const BASE_PRIO = 1000;
 const BodySchema = z.object({ prio: z.int() });
 
 export async function takeReplication(bench: MachineBench, round: number): Promise<Sample> {
-  const { machines } = await bench.settled();
+  const machines = await bench.settled();
   const machine = machines[round % machines.length];
   const owner = machine?.node ?? null;
-  if (machine === undefined || owner === null) throw bench.bench.stuck("a guest has no owner");
+  if (machine === undefined || owner === null) throw bench.stuck("a guest has no owner");
   const record = bench.lab.record();
   const stateOf = (id: number) => join(hostDir(record, id), "state");
   const prio = BASE_PRIO + round;
   const others = new Map(
-    bench.bench.othersOf(owner).map((id) => [id, join(stateOf(id), "inventory/inventory.db")]),
+    bench.othersOf(owner).map((id) => [id, join(stateOf(id), "inventory/inventory.db")]),
   );
-  const argv = [...record.quorate, "vm", "policy", machine.vm, "--prio", String(prio)];
-  const asked = bench.lab.exec(owner, argv);
-  let seenMs = 0;
-  const isEverywhere = await waitUntil(
-    () => {
-      for (const [id, path] of others) if (prioIn(path, owner, machine.vm) === prio) others.delete(id);
-      seenMs = Date.now();
-      return others.size === 0;
-    },
-    LIMIT_MS,
-    LOOK_MS,
-  );
-  const result = await asked;
-  if (result.code !== 0) throw bench.bench.stuck(`${argv.join(" ")}: ${result.stderr || result.stdout}`);
-  if (!isEverywhere) throw bench.bench.stuck(`not every replica has the change of ${machine.vm}`);
+  const look = () => {
+    for (const [id, path] of others) if (prioIn(path, owner, machine.vm) === prio) others.delete(id);
+    return others.size === 0 ? Date.now() : null;
+  };
+  const changing = bench.order(owner, ["vm", "policy", machine.vm, "--prio", String(prio)]);
+  const [seenMs] = await Promise.all([poll(look, LIMIT_MS, LOOK_MS), changing]);
+  if (seenMs === null) throw bench.stuck(`not every replica has the change of ${machine.vm}`);
   // Written as a whole with each change, and nothing else changes in this lab.
   const changedMs = statSync(join(stateOf(owner), "machines/records.state")).mtimeMs;
-  return bench.bench.sample(`${machine.vm} of node-${owner}`, {
+  return bench.sample(`${machine.vm} of node-${owner}`, {
     replication_ms: Math.max(0, seenMs - changedMs),
   });
 }
 
 /** Null while there is no such record, or the file is being written. */
 function prioIn(path: string, node: number, vm: string): number | null {
-  try {
-    const database = new DatabaseSync(path, { readOnly: true });
-    try {
-      const row = database.prepare("SELECT body FROM record WHERE node = ? AND vm = ?").get(node, vm);
-      const parsed = BodySchema.safeParse(JSON.parse(String(row?.["body"])));
-      return parsed.success ? parsed.data.prio : null;
-    } finally {
-      database.close();
-    }
-  } catch {
-    return null;
-  }
+  return orNull(() => {
+    using database = new DatabaseSync(path, { readOnly: true });
+    const row = database.prepare("SELECT body FROM record WHERE node = ? AND vm = ?").get(node, vm);
+    return BodySchema.parse(JSON.parse(String(row?.["body"]))).prio;
+  });
 }

@@ -3,9 +3,12 @@
  * was, and `--only` adds to what is there. Samples of another build are never mixed in.
  */
 import { createHash } from "node:crypto";
-import { globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { z } from "zod";
+import { orNull } from "../or-null.ts";
+import { ROOT } from "../paths.ts";
+import { replaceFile } from "../record.ts";
 
 export const SampleSchema = z.object({
   /** What was measured, by name; units last in the name. */
@@ -45,39 +48,32 @@ export class Results<One extends Sample = Sample> {
   /** What another run beside this one has added meanwhile is kept. */
   add(series: string, sample: One): void {
     this.#read();
-    this.#series = { ...this.#series, [series]: [...this.of(series), sample] };
-    this.#write();
+    this.#write(series, [...this.of(series), sample]);
   }
 
   forget(series: string): void {
     this.#read();
-    this.#series = { ...this.#series, [series]: [] };
-    this.#write();
+    this.#write(series, []);
   }
 
   #read(): void {
-    try {
-      const stored = this.#schema.parse(JSON.parse(readFileSync(this.#path, "utf8")));
-      this.#series = stored.build === this.#build ? stored.series : {};
-    } catch {
-      // None yet, or of another format.
-      this.#series = {};
-    }
+    // Null: none yet, or of another format.
+    const stored = orNull(() => this.#schema.parse(JSON.parse(readFileSync(this.#path, "utf8"))));
+    this.#series = stored?.build === this.#build ? stored.series : {};
   }
 
-  #write(): void {
+  #write(series: string, samples: One[]): void {
+    this.#series[series] = samples;
     mkdirSync(dirname(this.#path), { recursive: true });
-    const temporary = `${this.#path}.${process.pid}`;
-    writeFileSync(temporary, `${JSON.stringify({ build: this.#build, series: this.#series }, null, 1)}\n`);
-    renameSync(temporary, this.#path);
+    replaceFile(this.#path, `${JSON.stringify({ build: this.#build, series: this.#series }, null, 1)}\n`);
   }
 }
 
 /** Names what is measured: a digest of the programs that the hosts run. */
-export function buildDigest(root: string): string {
+export function buildDigest(): string {
   const hash = createHash("sha256");
-  for (const path of globSync(["packages/cli/dist/*.js", "services/*/dist/*.js"], { cwd: root }).sort()) {
-    hash.update(path).update(readFileSync(join(root, path)));
+  for (const path of globSync(["packages/cli/dist/*.js", "services/*/dist/*.js"], { cwd: ROOT }).sort()) {
+    hash.update(path).update(readFileSync(join(ROOT, path)));
   }
   return hash.digest("hex").slice(0, 16);
 }

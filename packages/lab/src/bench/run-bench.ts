@@ -1,26 +1,25 @@
 /** What a bench does: takes the samples that are still missing, series by series, and prints the table. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { EXIT_CODES, QuorateError } from "@quorate/contracts";
+import { EXIT_CODES } from "@quorate/contracts";
 import { Command } from "commander";
-import type { LabTopology } from "../configuration.ts";
-import { requireRoot } from "../lab.ts";
-import { wholeNumber } from "../options.ts";
+import { chosenBy, wholeNumber } from "../options.ts";
+import { ROOT } from "../paths.ts";
+import { type LabPlan, quoratePlan } from "../plan.ts";
 import { takeDownOnSignal } from "./bench-lab.ts";
 import { buildDigest, Results, type Sample } from "./results.ts";
-import type { Series } from "./series.ts";
+import type { Series } from "./series-shape.ts";
 import { lacks, stoodStillText } from "./stood-still.ts";
 import { allKept, tableText } from "./table.ts";
 
-export type BenchPlan<Bench> = {
+type BenchPlan<Bench> = {
   /** Of the npm script, and of the file with the samples. */
   name: string;
   description: string;
-  root: string;
   labName: string;
   series: readonly Series<Bench>[];
   /** Brings a lab up, runs `body` on it, takes it down. */
-  within: (topology: LabTopology, body: (bench: Bench) => Promise<void>) => Promise<void>;
+  within: (name: string, plan: LabPlan, body: (bench: Bench) => Promise<void>) => Promise<void>;
   /** With --document all that is measured is written there. */
   document?: { path: string; textOf: (table: string) => string };
 };
@@ -29,7 +28,7 @@ type BenchOptions = { only?: string[]; n?: number; fresh?: boolean; table?: bool
 
 /** The exit code: 1 when a reach is missed. */
 export async function runBench<Bench>(plan: BenchPlan<Bench>): Promise<number> {
-  const { series, root } = plan;
+  const { series } = plan;
   const program = new Command(plan.name).description(plan.description);
   program.option("--only <names...>", `of ${series.map(({ name }) => name).join(", ")}`);
   program.option("--n <samples>", "so many samples of each, instead of the usual number", wholeNumber);
@@ -38,11 +37,10 @@ export async function runBench<Bench>(plan: BenchPlan<Bench>): Promise<number> {
   if (plan.document !== undefined) program.option("--document", `write ${plan.document.path}`);
   program.parse();
   const options = program.opts<BenchOptions>();
-  const chosen = choose(series, options.only);
+  const chosen = chosenBy(options.only, series, "series");
   const file = `${plan.name.replace(":", "-")}.json`;
-  const results = Results.open(join(root, ".lab", file), buildDigest(root));
+  const results = Results.open(join(ROOT, ".lab", file), buildDigest());
   if (options.table !== true) {
-    requireRoot();
     takeDownOnSignal(plan.labName);
     for (const one of chosen) {
       if (options.fresh === true) results.forget(one.name);
@@ -58,19 +56,6 @@ export async function runBench<Bench>(plan: BenchPlan<Bench>): Promise<number> {
   return allKept(text) ? EXIT_CODES.ok : EXIT_CODES.error;
 }
 
-function choose<Bench>(
-  series: readonly Series<Bench>[],
-  only: readonly string[] | undefined,
-): Series<Bench>[] {
-  for (const name of only ?? []) {
-    if (!series.some((one) => one.name === name)) {
-      const names = series.map((one) => one.name).join(", ");
-      throw new QuorateError("USAGE", `there is no series ${name}`, `There are: ${names}`);
-    }
-  }
-  return series.filter(({ name }) => only === undefined || only.includes(name));
-}
-
 async function measure<Bench>(
   plan: BenchPlan<Bench>,
   series: Series<Bench>,
@@ -80,7 +65,7 @@ async function measure<Bench>(
   const { samplesPerLab = Number.POSITIVE_INFINITY } = series;
   const isLacking = () => lacks(results.of(series.name), wanted, series.topology.tokenMs);
   while (isLacking()) {
-    await plan.within(series.topology, async (bench) => {
+    await plan.within(plan.labName, quoratePlan(ROOT, plan.labName, series.topology), async (bench) => {
       for (let taken = 0; taken < samplesPerLab && isLacking(); taken += 1) {
         const round = results.of(series.name).length;
         const sample = await series.take(bench, round);

@@ -8,3 +8,7 @@ export function summarize(values: readonly number[]): Summary | null {
   if (median === undefined || p99 === undefined || max === undefined) return null;
   return { n: sorted.length, median, p99, max };
 }
+
+export function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}

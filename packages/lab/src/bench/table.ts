@@ -1,9 +1,10 @@
+import { aligned } from "./aligned.ts";
 import type { Sample } from "./results.ts";
-import type { ShownSeries } from "./series.ts";
+import type { ShownSeries } from "./series-shape.ts";
 import { summarize } from "./statistics.ts";
 import { ALWAYS_COUNTED, type Sifted, sift } from "./stood-still.ts";
 
-type Row = string[];
+type Row = (string | number)[];
 
 const HEADER: Row = ["what", "value", "n", "aside", "median", "p99", "max", "reach", "", "load"];
 
@@ -12,17 +13,7 @@ export function tableText(
   series: readonly ShownSeries[],
   samplesOf: (name: string) => readonly Sample[],
 ): string {
-  const rows: Row[] = [HEADER];
-  for (const one of series) rows.push(...rowsOf(one, samplesOf(one.name)));
-  const widths = HEADER.map((_cell, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
-  const line = (row: Row) =>
-    row
-      .map((cell, column) =>
-        column < 2 ? cell.padEnd(widths[column] ?? 0) : cell.padStart(widths[column] ?? 0),
-      )
-      .join("  ")
-      .trimEnd();
-  return `${rows.map(line).join("\n")}\n`;
+  return aligned([HEADER, ...series.flatMap((one) => rowsOf(one, samplesOf(one.name)))], [0, 1]);
 }
 
 function rowsOf(series: ShownSeries, samples: readonly Sample[]): Row[] {
@@ -33,24 +24,13 @@ function rowsOf(series: ShownSeries, samples: readonly Sample[]): Row[] {
     const taken = (isAlways ? samples : sifted.counted).filter(has);
     const aside = isAlways ? 0 : sifted.aside.filter(has).length;
     const summary = summarize(taken.map((sample) => sample.values[value] ?? 0));
+    const what = [series.title, value, taken.length, aside];
+    const wanted = reach === null ? "" : `${statistic} <= ${reach}`;
     if (summary === null)
-      return [
-        ...[series.title, value, "0", String(aside), "-", "-", "-", reachText(statistic, reach)],
-        ...[aside === 0 ? "not run" : NOT_MEASURED, "-"],
-      ];
-    const load = summarize(taken.map((sample) => sample.load));
-    return [
-      series.title,
-      value,
-      String(summary.n),
-      String(aside),
-      shown(summary.median),
-      shown(summary.p99),
-      shown(summary.max),
-      reachText(statistic, reach),
-      verdict(series, value, sifted, summary[statistic], reach),
-      shown(load?.median ?? 0),
-    ];
+      return [...what, "-", "-", "-", wanted, aside === 0 ? "not run" : NOT_MEASURED, "-"];
+    const figures = [summary.median, summary.p99, summary.max].map(shown);
+    const load = shown(summarize(taken.map((sample) => sample.load))?.median ?? 0);
+    return [...what, ...figures, wanted, verdict(series, value, sifted, summary[statistic], reach), load];
   });
 }
 
@@ -88,10 +68,6 @@ function crashVerdict(samples: readonly Sample[]): string {
   return over.length === 0
     ? "kept"
     : `MISSED: ${[...new Set(over.map(({ label }) => label))].sort().join(", ")}`;
-}
-
-function reachText(statistic: string, reach: number | null): string {
-  return reach === null ? "" : `${statistic} <= ${reach}`;
 }
 
 function shown(value: number): string {

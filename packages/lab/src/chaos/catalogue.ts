@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/contracts";
+import { chosenBy } from "../options.ts";
 import type { Fault } from "./fault.ts";
 import { HEALTH_FAULTS } from "./faults-health.ts";
 import { HOST_FAULTS } from "./faults-host.ts";
@@ -26,12 +26,5 @@ export function inTurns(faults: readonly Fault[]): Fault[] {
 
 /** Faults by name or by the beginning of it up to a dash: `freeze`, `freeze-2s`, `freeze-2s-slave`. */
 export function chooseFaults(only: readonly string[] | undefined): Fault[] {
-  const matches = (fault: Fault, name: string) => fault.name === name || fault.name.startsWith(`${name}-`);
-  for (const name of only ?? []) {
-    if (!FAULTS.some((fault) => matches(fault, name))) {
-      const names = FAULTS.map((fault) => fault.name).join(", ");
-      throw new QuorateError("USAGE", `there is no fault ${name}`, `There are: ${names}`);
-    }
-  }
-  return FAULTS.filter((fault) => only === undefined || only.some((name) => matches(fault, name)));
+  return chosenBy(only, FAULTS, "fault", (fault, name) => `${fault.name}-`.startsWith(`${name}-`));
 }

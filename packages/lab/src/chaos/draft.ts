@@ -13,7 +13,7 @@ function build(name: string, struck: Fault["struck"], draft: Draft, excuse: Excu
     n: SAMPLES,
     hosts: "plain",
     needsGuests: false,
-    group: draft.group ?? name,
+    group: name,
     samplesPerLab: SAMPLES,
     watchMs: WATCH_MS,
     reach: [],

@@ -51,8 +51,8 @@ export type Fault = {
   reach: readonly Reach[];
   /** What `quorate why` has to say of it. Null: nothing is decided, so nothing is asked. */
   expectedCause: ExpectedCause | null;
-  /** Does it and undoes it; says when by `began` and `ended`. */
-  inject: (injection: Injection) => Promise<void>;
+  /** Does it and undoes it. It is in force from call to return, unless it says otherwise by `began` and `ended`. */
+  inject: (injection: Injection) => Promise<unknown>;
 };
 
 const SeenSchema = z.object({
@@ -96,7 +96,7 @@ export const ChaosSampleSchema = SampleSchema.extend({
 export type ChaosSample = z.infer<typeof ChaosSampleSchema>;
 
 /** A sample in which the observer itself stood still for longer is marked. */
-export const LATE_MS = 10;
+const LATE_MS = 10;
 
 export function isLate(sample: ChaosSample): boolean {
   return (sample.values["lateness_ms"] ?? 0) > LATE_MS;

@@ -1,8 +1,7 @@
 /** A host that lives and is unwell: its disk, its memory, its CPU. It has to say so and give the role away; its VMs go on. */
-import { spawn } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { command } from "../command.ts";
-import { processesOfHost } from "../processes.ts";
-import { LAB_MARK } from "../switch.ts";
+import { startLoad } from "../load.ts";
 import { limitCpu } from "./cpu-quota.ts";
 import { type Draft, onBoth, onMaster } from "./draft.ts";
 import type { Fault } from "./fault.ts";
@@ -30,19 +29,17 @@ const UNWELL = {
 async function lookAtHost(injection: Injection, code: string): Promise<void> {
   const { bench, lab, node, values } = injection;
   values["role_kept"] = bench.observer.lastHttp?.host === node ? 1 : 0;
-  const { stdout } = await lab.exec(node, [...lab.record().quorate, "status", "--json"]);
+  const { stdout } = await lab.quorate(node, ["status", "--json"]);
   values["not_said"] = stdout.includes(`"${code}"`) ? 0 : 1;
 }
 
 /** A file system with open files cannot be remounted so: those go on taking writes. Votes and records are opened for each. */
 async function whileReadOnly(injection: Injection, then: () => Promise<void>): Promise<void> {
-  injection.began();
   await injection.shell(`mount --bind -o ro ${STATE_FOLDER} ${STATE_FOLDER}`);
-  await injection.wait(UNWELL_MS);
+  await sleep(UNWELL_MS);
   await lookAtHost(injection, "DISK_REFUSED");
   await then();
   await injection.shell(`umount --lazy ${STATE_FOLDER}`);
-  injection.ended();
 }
 
 const readOnly: Draft = {
@@ -61,8 +58,7 @@ const twoLeft: Draft = {
     whileReadOnly(injection, async () => {
       const heir = injection.bench.observer.lastHttp?.host;
       await injection.lab.partition(injection.others.filter((other) => other !== heir));
-      await injection.wait(5000);
-      await injection.lab.heal();
+      await injection.healAfter(5000);
     }),
 };
 
@@ -80,12 +76,11 @@ const stalled: Draft = {
   title: `every write to the state folder hangs for ${STALLED_S} s`,
   expectedCause: { asked: "struck", kind: /^disk-slow: / },
   inject: async (injection) => {
-    injection.began();
+    const initPid = String(injection.lab.host(injection.node).init?.pid ?? 0);
     await Promise.all([
-      command(["nsenter", "--target", String(injection.initPid), "--mount", "sh", "-c", STALL]),
-      injection.wait(UNWELL_MS).then(() => lookAtHost(injection, "DISK_SLOW")),
+      command(["nsenter", "--target", initPid, "--mount", "sh", "-c", STALL]),
+      sleep(UNWELL_MS).then(() => lookAtHost(injection, "DISK_SLOW")),
     ]);
-    injection.ended();
   },
 };
 
@@ -98,10 +93,9 @@ const memoryLow: Draft = {
     await injection.shell("sed 's/^MemAvailable:.*/MemAvailable: 20480 kB/' /proc/meminfo > /run/meminfo");
     injection.began();
     await injection.shell("mount --bind /run/meminfo /proc/meminfo");
-    await injection.wait(UNWELL_MS);
+    await sleep(UNWELL_MS);
     await lookAtHost(injection, "MEMORY_LOW");
     await injection.shell("umount --lazy /proc/meminfo");
-    injection.ended();
   },
 };
 
@@ -117,23 +111,15 @@ const cpuShort: Draft = {
   expectedCause: { asked: "struck", kind: /^host-overloaded: .*too little CPU time/ },
   inject: async (injection) => {
     const { lab } = injection;
-    const ours = processesOfHost(injection.initPid).filter((process) => !isNotOurs(process));
+    const ours = injection.processes().filter((process) => !isNotOurs(process));
     // It uses up what they leave of the quota.
-    const env = { PATH: process.env["PATH"], [LAB_MARK]: lab.place.runDir };
-    const busy = spawn("perl", ["-e", "1 while 1"], { stdio: "ignore", env });
-    const pids = [...ours, busy].flatMap(({ pid }) => pid ?? []);
+    using busy = startLoad(lab, "perl", ["1 while 1"]);
     injection.began();
-    const end = limitCpu(`quorate-${lab.record().name}`, pids, SHORT_QUOTA);
-    try {
-      const taken = await injection.bench.observer.waitFor(({ host }) => host !== injection.node, SHORT_MS);
-      if (taken !== null) injection.askedMs = Date.now();
-      await injection.wait(Math.max(0, injection.fromMs + SHORT_MS - Date.now()));
-      await lookAtHost(injection, "CPU_SHORT");
-    } finally {
-      busy.kill("SIGKILL");
-      end();
-    }
-    injection.ended();
+    using _limit = limitCpu(lab, [...ours.map(({ pid }) => pid), ...busy.pids], SHORT_QUOTA);
+    const taken = await injection.bench.observer.waitFor(({ host }) => host !== injection.node, SHORT_MS);
+    if (taken !== null) injection.askedMs = Date.now();
+    await injection.lasted(SHORT_MS);
+    await lookAtHost(injection, "CPU_SHORT");
   },
 };
 

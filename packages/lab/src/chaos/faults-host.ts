@@ -1,4 +1,5 @@
 /** Faults of whole hosts and of our processes: power, freezes, kills, a bus that stays away. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { type HostProcess, isHypervisor, isManagedService } from "../processes.ts";
 import { NODE_PROCESSES } from "../status.ts";
 import { type Draft, onBoth, onMaster } from "./draft.ts";
@@ -23,9 +24,8 @@ const powerCut: Draft = {
   expectedCause: { asked: "other", kind: /^(peer-silent|peer-removed|host-went-down): / },
   inject: async (injection) => {
     injection.began(await injection.lab.kill(injection.node));
-    await injection.wait(REST_MS);
+    await sleep(REST_MS);
     await injection.lab.start(injection.node);
-    injection.ended();
   },
 };
 
@@ -44,11 +44,9 @@ function freeze(title: string, durationMs: number, spared = isNotOurs): Draft {
     expectedCause: { asked: "struck", kind: /^processes-frozen: / },
     inject: async (injection) => {
       const { lab, node } = injection;
-      injection.began();
       await lab.freeze(node, spared);
-      const stoppedMs = Date.now();
-      injection.values["freezing_ms"] = stoppedMs - injection.fromMs;
-      await injection.wait(Math.max(0, durationMs - (stoppedMs - injection.fromMs)));
+      injection.values["freezing_ms"] = Date.now() - injection.fromMs;
+      await injection.lasted(durationMs);
       await lab.thaw(node);
       injection.ended();
       injection.askedMs = injection.toMs;
@@ -63,6 +61,7 @@ function shortFreeze(title: string, durationMs: number, spared = isNotOurs): Dra
     ...freeze(title, durationMs, spared),
     samplesPerLab: 10,
     group: "freeze-short",
+    excuse: "nothing",
     reach: [NO_STALE_ANSWER, NOT_A_GAP, GUESTS_GO_ON],
   };
 }
@@ -75,11 +74,7 @@ function kill(name: string): Draft {
     // A killed process comes back at once; what follows from its absence shows within two tokens.
     reach: [NOT_A_GAP, GUESTS_GO_ON],
     expectedCause: { asked: "struck", kind: new RegExp(`^(process-killed|supervisor_restarted): .*${name}`) },
-    inject: async (injection) => {
-      injection.began();
-      await injection.lab.signalNamed(injection.node, name, "SIGKILL");
-      injection.ended();
-    },
+    inject: (injection) => injection.lab.signalNamed(injection.node, name, "SIGKILL"),
   };
 }
 
@@ -88,11 +83,7 @@ const killAll: Draft = {
   samplesPerLab: 4,
   reach: [NO_STALE_ANSWER],
   expectedCause: { asked: "struck", kind: /^process-killed: / },
-  inject: async (injection) => {
-    injection.began();
-    await injection.lab.killAll(injection.node, isNotOurs);
-    injection.ended();
-  },
+  inject: (injection) => injection.lab.killAll(injection.node, isNotOurs),
 };
 
 const BUS_AWAY_MS = 5000;
@@ -104,11 +95,10 @@ async function keepBusAway(injection: Injection): Promise<void> {
   try {
     injection.began();
     await injection.lab.signalNamed(injection.node, "nats-server", "SIGKILL");
-    await injection.wait(BUS_AWAY_MS);
+    await sleep(BUS_AWAY_MS);
   } finally {
     await injection.shell(`umount ${path}`);
   }
-  injection.ended();
 }
 
 const busAway: Draft = {
@@ -130,4 +120,4 @@ export const HOST_FAULTS: readonly Fault[] = [
   ...NODE_PROCESSES.flatMap((name) => onBoth(`kill-${name}`, kill(name), "nothing")),
   ...onBoth("kill-all", killAll),
   ...onBoth("nats-away", busAway),
-].map((fault) => (fault.group === "freeze-short" ? { ...fault, excuse: "nothing" } : fault));
+];

@@ -1,38 +1,29 @@
 /** Faults inside one host's kernel, disk and clock, and of a machine that has no time or memory for us. */
-import { type ChildProcess, spawn } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { VIP } from "../configuration.ts";
-import { processesOfHost } from "../processes.ts";
+import { startLoad } from "../load.ts";
 import { NODE_PROCESSES } from "../status.ts";
-import { LAB_MARK } from "../switch.ts";
 import { limitCpu } from "./cpu-quota.ts";
 import { type Draft, onAll, onBoth, onMaster } from "./draft.ts";
 import type { Fault } from "./fault.ts";
 import { GUESTS_GO_ON, NOT_A_GAP } from "./faults-host.ts";
 import { FAKETIME_FILE } from "./hosts.ts";
-import type { Injection } from "./injection.ts";
 
 const rulesetFlushed: Draft = {
   title: "ruleset flushed",
   expectedCause: { asked: "struck", kind: /^ruleset-flushed: / },
-  inject: async (injection) => {
-    injection.began();
-    await injection.shell("nft flush ruleset");
-    injection.ended();
-  },
+  inject: (injection) => injection.shell("nft flush ruleset"),
 };
 
 const addressRemoved: Draft = {
   title: "cluster address removed by hand",
   reach: [GUESTS_GO_ON],
   expectedCause: { asked: "struck", kind: /^(address-missing|changed-by-others): / },
-  inject: async (injection) => {
-    injection.began();
-    await injection.shell(`ip address delete ${VIP}/24 dev vmbr0`);
-    injection.ended();
-  },
+  inject: (injection) => injection.shell(`ip address delete ${VIP}/24 dev vmbr0`),
 };
 
 const CLOCK_MS = 4000;
+const TRUE_TIME = `echo '+0' > ${FAKETIME_FILE}`;
 
 /** Back again at the end: both directions are stepped in each sample. */
 function clockStep(offset: string): Draft {
@@ -43,13 +34,7 @@ function clockStep(offset: string): Draft {
     samplesPerLab: 40,
     reach: [NOT_A_GAP, GUESTS_GO_ON],
     expectedCause: { asked: "struck", kind: /^clock-stepped: / },
-    inject: async (injection) => {
-      injection.began();
-      await injection.shell(`echo '${offset}' > ${FAKETIME_FILE}`);
-      await injection.wait(CLOCK_MS);
-      await injection.shell(`echo '+0' > ${FAKETIME_FILE}`);
-      injection.ended();
-    },
+    inject: (injection) => injection.shellFor(CLOCK_MS, `echo '${offset}' > ${FAKETIME_FILE}`, TRUE_TIME),
   };
 }
 
@@ -57,24 +42,14 @@ const clockStopped: Draft = {
   ...clockStep("+0"),
   title: "wall clock stands still for 10 s",
   expectedCause: { asked: "struck", kind: /^clock-stepped: .*stands still/ },
-  inject: async (injection) => {
-    injection.began();
-    // A date without a sign is one that stays.
-    await injection.shell(`date '+%F %T' > ${FAKETIME_FILE}`);
-    await injection.wait(10_000);
-    await injection.shell(`echo '+0' > ${FAKETIME_FILE}`);
-    injection.ended();
-  },
+  // A date without a sign is one that stays.
+  inject: (injection) => injection.shellFor(10_000, `date '+%F %T' > ${FAKETIME_FILE}`, TRUE_TIME),
 };
 
 const FULL_MS = 5000;
 const FILLER = "/var/lib/quorate/filler";
-
-async function fillDisk(injection: Injection, node = injection.node): Promise<void> {
-  injection.began();
-  // It ends with "no space left".
-  await injection.shell(`dd if=/dev/zero of=${FILLER} bs=64k 2>/dev/null || true`, node);
-}
+/** It ends with "no space left". */
+const FILL = `dd if=/dev/zero of=${FILLER} bs=64k 2>/dev/null || true`;
 
 const diskFull: Draft = {
   title: "state folder full for 5 s",
@@ -83,12 +58,7 @@ const diskFull: Draft = {
   reach: [NOT_A_GAP, GUESTS_GO_ON],
   // The role goes to a host with room, by the clean way.
   expectedCause: { asked: "struck", kind: /^disk-(full|refused): / },
-  inject: async (injection) => {
-    await fillDisk(injection);
-    await injection.wait(FULL_MS);
-    await injection.shell(`rm ${FILLER}`);
-    injection.ended();
-  },
+  inject: (injection) => injection.shellFor(FULL_MS, FILL, `rm ${FILLER}`),
 };
 
 /**
@@ -103,11 +73,10 @@ const diskFullKill: Draft = {
   inject: async (injection) => {
     const name = NODE_PROCESSES[injection.round % NODE_PROCESSES.length] ?? "";
     injection.details.push(`killed: ${name}`);
-    await fillDisk(injection);
+    await injection.shell(FILL);
     await injection.lab.signalNamed(injection.node, name, "SIGKILL");
-    await injection.wait(FULL_MS);
+    await sleep(FULL_MS);
     await injection.shell(`rm ${FILLER}`);
-    injection.ended();
   },
 };
 
@@ -120,23 +89,20 @@ const diskFullElection: Draft = {
   expectedCause: { asked: "struck", kind: /^(disk-refused|peer-silent): / },
   reach: [],
   inject: async (injection) => {
-    const { lab, before, round } = injection;
-    const full = before.slaves[round % before.slaves.length] ?? before.master;
+    const { lab, before, someSlave: full } = injection;
     injection.details.push(`the full one: node-${full}`);
     injection.askedNode = full;
-    await fillDisk(injection, full);
+    await injection.shell(FILL, full);
     await lab.cut(before.master);
-    await injection.wait(NO_QUORUM_MS);
+    await sleep(NO_QUORUM_MS);
     await injection.shell(`rm ${FILLER}`, full);
-    await injection.wait(NO_QUORUM_MS);
-    await lab.heal();
-    injection.ended();
+    await injection.healAfter(NO_QUORUM_MS);
   },
 };
 
 const PRESSURE_MS = 60_000;
 
-/** Runs these at normal priority beside the hosts for a minute. They carry the lab's mark: `down` ends them. */
+/** Runs these beside the hosts for a minute. */
 function pressure(title: string, scripts: readonly string[]): Draft {
   return {
     title,
@@ -146,18 +112,8 @@ function pressure(title: string, scripts: readonly string[]): Draft {
     reach: [NOT_A_GAP],
     expectedCause: null,
     inject: async (injection) => {
-      const env = { PATH: process.env["PATH"], [LAB_MARK]: injection.lab.place.runDir };
-      const children: ChildProcess[] = [];
-      injection.began();
-      try {
-        for (const script of scripts) {
-          children.push(spawn("perl", ["-e", script], { stdio: "ignore", env }));
-        }
-        await injection.wait(PRESSURE_MS);
-      } finally {
-        for (const child of children) child.kill("SIGKILL");
-      }
-      injection.ended();
+      using _load = startLoad(injection.lab, "perl", scripts);
+      await sleep(PRESSURE_MS);
     },
   };
 }
@@ -175,18 +131,10 @@ const starved: Draft = {
   title: `the host's processes have a CPU for ${RUN_US / 1000} ms of each second, for ${STARVED_MS / 1000} s`,
   expectedCause: { asked: "struck", kind: /^host-overloaded: / },
   inject: async (injection) => {
-    const pids = processesOfHost(injection.initPid).map(({ pid }) => pid);
+    const pids = injection.processes().map(({ pid }) => pid);
     injection.began();
-    const end = limitCpu(`quorate-${injection.lab.record().name}`, pids, {
-      runUs: RUN_US,
-      periodUs: 1_000_000,
-    });
-    try {
-      await injection.wait(STARVED_MS);
-    } finally {
-      end();
-    }
-    injection.ended();
+    using _limit = limitCpu(injection.lab, pids, { runUs: RUN_US, periodUs: 1_000_000 });
+    await sleep(STARVED_MS);
   },
 };
 

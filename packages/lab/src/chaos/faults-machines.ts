@@ -1,15 +1,13 @@
 /** Faults of virtual machines and of their storage: `npm run chaos -- --vms`. */
-import { guestOfProcess, nameProcess, processesOfHost, waitUntil } from "../processes.ts";
+import { guestOfProcess, nameProcess, waitUntil } from "../processes.ts";
 import { type Draft, onAll, onMaster, onSlave } from "./draft.ts";
 import type { Fault } from "./fault.ts";
-import { GUESTS_GO_ON, GUESTS_KEEP_MEMORY } from "./faults-host.ts";
+import { GUESTS_GO_ON, GUESTS_KEEP_MEMORY, NOT_A_GAP } from "./faults-host.ts";
 import type { Injection } from "./injection.ts";
-
-const NO_GAP = { value: "lost_ms", limit: 0 } as const;
 
 /** The guest on the struck host and its QEMU; what is asked afterwards is about that guest. */
 function guestHere(injection: Injection): { name: string; pid: number } {
-  for (const { pid, command } of processesOfHost(injection.initPid)) {
+  for (const { pid, command } of injection.processes()) {
     const name = guestOfProcess({ command });
     if (name === null) continue;
     injection.about = name;
@@ -19,69 +17,40 @@ function guestHere(injection: Injection): { name: string; pid: number } {
   throw injection.bench.stuck(`node-${injection.node} runs no guest`);
 }
 
-function onGuest(
-  title: string,
-  kind: RegExp,
-  strike: (injection: Injection, guest: string) => Promise<void>,
-) {
-  const draft: Draft = {
-    title,
-    reach: [NO_GAP],
-    expectedCause: { asked: "struck", kind },
-    inject: async (injection) => {
-      const { name } = guestHere(injection);
-      injection.began();
-      await strike(injection, name);
-      injection.ended();
-    },
+type Strike = (injection: Injection, guest: { name: string; pid: number }) => unknown;
+
+/** A fault of the struck host's guest, which the cluster address must not feel. */
+function onGuest(title: string, kind: RegExp, strike: Strike): Draft {
+  const inject = async (injection: Injection) => {
+    const guest = guestHere(injection);
+    injection.began();
+    await strike(injection, guest);
   };
-  return draft;
+  return { title, reach: [NOT_A_GAP], expectedCause: { asked: "struck", kind }, inject };
 }
 
-const killed: Draft = {
-  title: "kill -9 of a VM's QEMU",
-  reach: [NO_GAP],
-  expectedCause: { asked: "struck", kind: /^VM_ENDED: .*was killed/ },
-  inject: async (injection) => {
-    const { pid } = guestHere(injection);
-    injection.began();
-    process.kill(pid, "SIGKILL");
-    injection.ended();
-  },
-};
+const killed = onGuest("kill -9 of a VM's QEMU", /^VM_ENDED: .*was killed/, (_, { pid }) =>
+  process.kill(pid, "SIGKILL"),
+);
 
-const destroyed = onGuest("virsh destroy", /^VM_ENDED: .*virsh destroy/, async (injection, guest) => {
-  await injection.shell(`virsh destroy ${guest}`);
-});
+const destroyed = onGuest("virsh destroy", /^VM_ENDED: .*virsh destroy/, (injection, { name }) =>
+  injection.shell(`virsh destroy ${name}`),
+);
 
 const suspended = onGuest(
   "virsh suspend for 6 s",
   /^VM_PAUSED: .*paused without Quorate/,
-  async (injection, guest) => {
-    await injection.shell(`virsh suspend ${guest}`);
-    await injection.wait(6000);
-    await injection.shell(`virsh resume ${guest}`);
-  },
+  (injection, { name }) => injection.shellFor(6000, `virsh suspend ${name}`, `virsh resume ${name}`),
 );
 
 const STORAGE_MS = 12_000;
 
 function storageAway(title: string, isForAll: boolean, forMs = STORAGE_MS): Draft {
-  return {
-    title,
-    hosts: "two-rings",
-    samplesPerLab: 3,
-    reach: [NO_GAP],
-    expectedCause: { asked: "struck", kind: /^STORAGE_GONE: / },
-    inject: async (injection) => {
-      guestHere(injection);
-      injection.began();
-      await injection.lab.cutStorage(isForAll ? null : injection.node);
-      await injection.wait(forMs);
-      await injection.lab.heal();
-      injection.ended();
-    },
-  };
+  const draft = onGuest(title, /^STORAGE_GONE: /, async (injection) => {
+    await injection.lab.cutStorage(isForAll ? null : injection.node);
+    await injection.healAfter(forMs);
+  });
+  return { ...draft, hosts: "two-rings", samplesPerLab: 3 };
 }
 
 /** Longer than `storage_patience`, and than it takes to notice. */
@@ -108,9 +77,7 @@ const portDead: Draft = {
     await lab.partition([node], 0);
     const hasLeft = await waitUntil(() => nameProcess(pid) === null, PORT_DEAD_MS, 500);
     injection.values["guest_stayed"] = hasLeft ? 0 : 1;
-    await injection.wait(STORAGE_MS);
-    await lab.heal();
-    injection.ended();
+    await injection.healAfter(STORAGE_MS);
   },
 };
 
@@ -130,9 +97,7 @@ const networkGone: Draft = {
     injection.about = null;
     injection.began();
     await injection.lab.leaveOnlyStorage(injection.node);
-    await injection.wait(NETWORK_MS);
-    await injection.lab.heal();
-    injection.ended();
+    await injection.healAfter(NETWORK_MS);
   },
 };
 
@@ -140,7 +105,7 @@ const networkGone: Draft = {
 const vlanMissing: Draft = {
   ...networkGone,
   title: `a slave's switch port carries the storage's VLAN and not the VMs' for ${NETWORK_MS / 1000} s`,
-  reach: [NO_GAP, GUESTS_KEEP_MEMORY],
+  reach: [NOT_A_GAP, GUESTS_KEEP_MEMORY],
   expectedCause: { asked: "other", kind: /^VM_MOVING: .*cannot be reached/ },
   inject: async (injection) => {
     const { name } = guestHere(injection);
@@ -161,12 +126,10 @@ const unprotectedStop: Draft = {
   inject: async (injection) => {
     const { bench, lab } = injection;
     const quorate = lab.record().quorate.join(" ");
-    injection.began();
     await injection.shell(`${quorate} vm unprotect --all`);
     await injection.stopNodes(bench.ids, AWAY_MS);
     if ((await bench.converged(CONVERGED_MS)) === null) throw bench.stuck("the cluster does not come back");
     await injection.shell(`${quorate} vm protect --all`);
-    injection.ended();
   },
 };
 

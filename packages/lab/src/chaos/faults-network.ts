@@ -1,13 +1,14 @@
 /** Faults of cables and of the switch, and of who else is plugged in. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { inNamespaces, tryCommand } from "../command.ts";
 import { readStatus } from "../converged.ts";
-import { guestOfProcess, processesOfHost, waitUntil } from "../processes.ts";
-import { bridgeOf, holdNetwork, ipBatch } from "../switch.ts";
+import { guestOfProcess, waitUntil } from "../processes.ts";
+import { bridgeOf, ipBatch } from "../switch.ts";
 import { type Draft, onAll, onBoth, onMaster } from "./draft.ts";
 import { CHAOS_TOKEN_MS, type ExpectedCause, type Fault } from "./fault.ts";
 import { GUESTS_KEEP_MEMORY, NOT_A_GAP } from "./faults-host.ts";
 import type { Injection } from "./injection.ts";
-import { withRouter } from "./router.ts";
+import { holdStranger, setUpRouter } from "./router.ts";
 
 const CUT_MS = 4000;
 
@@ -23,11 +24,8 @@ function lasting(
     samplesPerLab: 4,
     expectedCause,
     inject: async (injection) => {
-      injection.began();
       await begin(injection);
-      await injection.wait(durationMs);
-      await injection.lab.heal();
-      injection.ended();
+      await injection.healAfter(durationMs);
     },
   };
 }
@@ -40,21 +38,12 @@ const partition = lasting("silent partition", { asked: "struck", kind: /^cut-off
   lab.partition([node]),
 );
 
-const oneWayOut = lasting(
-  "one-way cut: the others do not hear it",
-  { asked: "struck", kind: /^one-way: / },
-  async (one) => {
-    for (const other of one.others) await one.lab.oneway(one.node, other);
-  },
-);
-
-const oneWayIn = lasting(
-  "one-way cut: it does not hear the others",
-  { asked: "other", kind: /^one-way: / },
-  async (one) => {
-    for (const other of one.others) await one.lab.oneway(other, one.node);
-  },
-);
+function oneWay(title: string, asked: ExpectedCause["asked"], direction: "out" | "in"): Draft {
+  return lasting(`one-way cut: ${title}`, { asked, kind: /^one-way: / }, async ({ lab, node, others }) => {
+    for (const other of others)
+      await (direction === "out" ? lab.oneway(node, other) : lab.oneway(other, node));
+  });
+}
 
 const ADDRESS_AWAY_MS = 8000;
 
@@ -96,19 +85,18 @@ const ringDead: Draft = {
   inject: async (injection) => {
     const { bench, lab, node, others } = injection;
     const [slave = node] = others;
-    const guests = processesOfHost(injection.initPid).flatMap((process) => guestOfProcess(process) ?? []);
+    const guests = injection.processes().flatMap((process) => guestOfProcess(process) ?? []);
     const moves = guests.slice(0, 1).map((guest) => ["vm", "move", guest, String(slave)]);
     injection.began();
     for (const id of bench.ids) await lab.leaveOnlyStorage(id);
-    await injection.wait(CUT_MS);
+    await sleep(CUT_MS);
     injection.values["orders_failed"] = 0;
     for (const order of [["disarm", "--for", "1m"], ["arm"], ...moves]) {
-      const { code, stdout, stderr } = await lab.exec(slave, [...lab.record().quorate, ...order], 60_000);
+      const { code, stdout, stderr } = await lab.quorate(slave, order, 60_000);
       injection.details.push(`${order.join(" ")}: ${stdout}${stderr}`);
       if (code !== 0) injection.values["orders_failed"] += 1;
     }
     await lab.heal();
-    injection.ended();
   },
 };
 
@@ -120,24 +108,25 @@ const routerAstray: Draft = {
   samplesPerLab: 4,
   reach: [{ value: "router_back_ms", limit: ROUTER_LIMIT_MS }],
   expectedCause: { asked: "struck", kind: /^cut-off: / },
-  inject: (injection) =>
-    withRouter(injection.lab, async (router) => {
-      const { bench, lab, node } = injection;
-      const findsAll = () =>
-        waitUntil(async () => (await router.reached()) === lab.record().vips.length, 2 * ROUTER_LIMIT_MS, 50);
-      await router.plugInto(bridgeOf(0));
-      if (!(await findsAll())) throw bench.stuck("the router does not reach the address before the fault");
-      injection.began();
-      await lab.partition([node]);
-      await router.plugInto(lab.host(node).ports[0]?.bridge ?? "");
-      await injection.wait(ADDRESS_AWAY_MS);
-      if ((await router.reached()) > 0) throw bench.stuck("the router reaches the address across the split");
-      await lab.heal();
-      await router.plugInto(bridgeOf(0));
-      injection.ended();
-      await findsAll();
-      injection.values["router_back_ms"] = Date.now() - injection.toMs;
-    }),
+  inject: async (injection) => {
+    const { bench, lab, node } = injection;
+    await using machine = await holdStranger(lab, "router");
+    const router = await setUpRouter(lab, machine.pid);
+    const findsAll = () =>
+      waitUntil(async () => (await router.reached()) === lab.record().vips.length, 2 * ROUTER_LIMIT_MS, 50);
+    await router.plugInto(bridgeOf(0));
+    if (!(await findsAll())) throw bench.stuck("the router does not reach the address before the fault");
+    injection.began();
+    await lab.partition([node]);
+    await router.plugInto(lab.host(node).ports[0]?.bridge ?? "");
+    await sleep(ADDRESS_AWAY_MS);
+    if ((await router.reached()) > 0) throw bench.stuck("the router reaches the address across the split");
+    await lab.heal();
+    await router.plugInto(bridgeOf(0));
+    injection.ended();
+    await findsAll();
+    injection.values["router_back_ms"] = Date.now() - injection.toMs;
+  },
 };
 
 const LOSS_MS = 60_000;
@@ -151,11 +140,8 @@ function loss(percent: number): Draft {
     reach: percent <= 30 ? [NOT_A_GAP] : [],
     expectedCause: null,
     inject: async (injection) => {
-      injection.began();
       for (const id of injection.bench.ids) await injection.lab.loss(id, percent);
-      await injection.wait(LOSS_MS);
-      await injection.lab.heal();
-      injection.ended();
+      await injection.healAfter(LOSS_MS);
     },
   };
 }
@@ -179,12 +165,12 @@ function switchDown(durationMs: number): Draft {
       const before = processes();
       injection.began();
       await lab.setSwitch(false);
-      await injection.wait(ALL_SUSPENDED_AFTER_MS);
+      await sleep(ALL_SUSPENDED_AFTER_MS);
       const statuses = await Promise.all(bench.ids.map((id) => readStatus(lab, id)));
       const roles = statuses.map((status) => status?.role ?? "silent");
       injection.details.push(`roles while the switch was down: ${roles.join(" ")}`);
       injection.values["not_suspended"] = roles.filter((role) => role !== "suspended").length;
-      await injection.wait(Math.max(0, durationMs - (Date.now() - injection.fromMs)));
+      await injection.lasted(durationMs);
       await lab.setSwitch(true);
       injection.ended();
       injection.values["processes_lost"] = processes() === before ? 0 : 1;
@@ -201,24 +187,17 @@ const foreignClaim: Draft = {
   inject: async (injection) => {
     const { lab } = injection;
     const [vip = ""] = lab.record().vips;
-    const machine = await holdNetwork(lab.place.runDir);
-    const switchPid = lab.switchPid();
-    try {
-      await ipBatch(switchPid, [
-        `link add foreign type veth peer name eth0 address 02:ff:00:00:00:66 netns ${machine.pid}`,
-        "link set foreign master br0 up",
-      ]);
-      await ipBatch(machine.pid, ["link set lo up", "link set eth0 up"]);
-      injection.began();
-      await ipBatch(machine.pid, [`address add ${vip}/24 dev eth0`]);
-      const announce = ["arping", "-q", "-U", "-c", "5", "-I", "eth0", "-s", vip, vip];
-      await tryCommand(inNamespaces(machine.pid, "network", announce));
-      await injection.wait(Math.max(0, CLAIM_MS - (Date.now() - injection.fromMs)));
-    } finally {
-      await tryCommand(inNamespaces(switchPid, "network", ["ip", "link", "delete", "foreign"]));
-      process.kill(machine.pid, "SIGKILL");
-    }
-    injection.ended();
+    await using machine = await holdStranger(lab, "foreign");
+    await ipBatch(lab.switchPid(), [
+      `link add foreign type veth peer name eth0 address 02:ff:00:00:00:66 netns ${machine.pid}`,
+      "link set foreign master br0 up",
+    ]);
+    await ipBatch(machine.pid, ["link set lo up", "link set eth0 up"]);
+    injection.began();
+    await ipBatch(machine.pid, [`address add ${vip}/24 dev eth0`]);
+    const announce = ["arping", "-q", "-U", "-c", "5", "-I", "eth0", "-s", vip, vip];
+    await tryCommand(inNamespaces(machine.pid, "network", announce));
+    await injection.lasted(CLAIM_MS);
   },
 };
 
@@ -229,8 +208,8 @@ export const NETWORK_FAULTS: readonly Fault[] = [
   onMaster("router-astray", routerAstray),
   ...onBoth("link-cut", linkCut),
   ...onBoth("partition", partition),
-  ...onBoth("one-way-out", oneWayOut),
-  ...onBoth("one-way-in", oneWayIn),
+  ...onBoth("one-way-out", oneWay("the others do not hear it", "struck", "out")),
+  ...onBoth("one-way-in", oneWay("it does not hear the others", "other", "in")),
   ...[10, 20, 30, 40].map((percent) =>
     onAll(`loss-${percent}`, loss(percent), percent <= 30 ? "nothing" : "anything"),
   ),

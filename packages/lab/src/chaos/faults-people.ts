@@ -1,5 +1,6 @@
 /** What people and their programs do to a cluster: orders, restarts, a service that ends, a cable that is touched. */
-import { isManagedService, processesOfHost, waitUntil } from "../processes.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isManagedService, waitUntil } from "../processes.ts";
 import { type Draft, onAll, onBoth, onMaster } from "./draft.ts";
 import type { Fault } from "./fault.ts";
 import { GUESTS_GO_ON, GUESTS_KEEP_MEMORY, HANDED_OVER, NOT_A_GAP } from "./faults-host.ts";
@@ -10,11 +11,10 @@ const serviceKilled: Draft = {
   reach: [NOT_A_GAP, GUESTS_GO_ON],
   expectedCause: { asked: "struck", kind: /^service-failed: .*SIGKILL/ },
   inject: async (injection) => {
-    const service = processesOfHost(injection.initPid).find(isManagedService);
+    const service = injection.processes().find(isManagedService);
     if (service === undefined) throw injection.bench.stuck(`node-${injection.node} runs no service`);
     injection.began();
     process.kill(service.pid, "SIGKILL");
-    injection.ended();
   },
 };
 
@@ -39,31 +39,21 @@ const serviceSlow: Draft = {
     injection.askedMs = Date.now();
     await bench.observer.waitFor(({ kind }) => kind === "http", 2 * SLOW_START_MS);
     for (const id of bench.ids) await injection.shell(`rm ${DELAY_FILE}`, id);
-    injection.ended();
   },
 };
 
 const masterMoved: Draft = {
   title: "the role moved by command",
   expectedCause: { asked: "struck", kind: /^operator: / },
-  inject: async (injection) => {
-    const { before, lab, round } = injection;
-    const heir = before.slaves[round % before.slaves.length] ?? before.master;
-    injection.began();
-    await injection.shell(`${lab.record().quorate.join(" ")} master move ${heir}`);
-    injection.ended();
-  },
+  inject: (injection) =>
+    injection.shell(`${injection.lab.record().quorate.join(" ")} master move ${injection.someSlave}`),
 };
 
 const nodeStopped: Draft = {
   title: "Quorate stopped, and started again 5 s later",
   samplesPerLab: 4,
   expectedCause: { asked: "other", kind: /^(peer-left|handed-over|operator): / },
-  inject: async (injection) => {
-    injection.began();
-    await injection.stopNodes([injection.node], 5000);
-    injection.ended();
-  },
+  inject: (injection) => injection.stopNodes([injection.node], 5000),
 };
 
 const RENEWED_LIMIT_MS = 180_000;
@@ -78,12 +68,10 @@ function restarted(title: string, whom: (injection: Injection) => readonly numbe
     expectedCause: null,
     inject: async (injection) => {
       const { bench, lab } = injection;
-      const runningOn = (id: number) => {
-        const processes = processesOfHost(lab.host(id).init?.pid ?? 0);
-        return processes
-          .filter(({ command }) => /\/services\/[a-z-]+\/dist\//.test(command))
-          .map(({ pid }) => pid);
-      };
+      const runningOn = (id: number) =>
+        lab
+          .processes(id)
+          .flatMap(({ pid, command }) => (/\/services\/[a-z-]+\/dist\//.test(command) ? pid : []));
       const ids = whom(injection);
       const old = ids.flatMap(runningOn);
       injection.began();
@@ -94,24 +82,23 @@ function restarted(title: string, whom: (injection: Injection) => readonly numbe
       };
       if (!(await waitUntil(isRenewed, RENEWED_LIMIT_MS, 500)))
         throw bench.stuck("not all processes were replaced");
-      injection.ended();
     },
   };
 }
+
+const restartedOne = restarted("Quorate restarted", ({ node }) => [node]);
+const restartedAll = restarted("Quorate restarted on all hosts at once", ({ bench }) => bench.ids);
 
 const looseCable: Draft = {
   title: "the cable loses its carrier four times within 4 s",
   samplesPerLab: 4,
   expectedCause: { asked: "struck", kind: /^no-carrier: / },
   inject: async (injection) => {
-    injection.began();
     for (let time = 0; time < 4; time += 1) {
       await injection.lab.cut(injection.node);
-      await injection.wait(300);
-      await injection.lab.heal();
-      await injection.wait(700);
+      await injection.healAfter(300);
+      await sleep(700);
     }
-    injection.ended();
   },
 };
 
@@ -121,14 +108,6 @@ export const PEOPLES_FAULTS: readonly Fault[] = [
   onMaster("role-moved", masterMoved),
   ...onBoth("node-stopped", nodeStopped),
   ...onBoth("loose-cable", looseCable),
-  ...onBoth(
-    "restart",
-    restarted("Quorate restarted", ({ node }) => [node]),
-    "nothing",
-  ),
-  onAll(
-    "restart-all",
-    restarted("Quorate restarted on all hosts at once", ({ bench }) => bench.ids),
-    "nothing",
-  ),
+  ...onBoth("restart", restartedOne, "nothing"),
+  onAll("restart-all", restartedAll, "nothing"),
 ];

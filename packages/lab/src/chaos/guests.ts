@@ -5,7 +5,6 @@ import type { GuestReport } from "../watch/guest-watch.ts";
 
 /** One for each host. */
 export const GUESTS = 3;
-const MOVE_LIMIT_MS = 60_000;
 
 /** Waits until all guests serve, and moves one to this host if it has none. */
 export async function giveGuest(machines: MachineBench, host: number): Promise<void> {
@@ -13,9 +12,7 @@ export async function giveGuest(machines: MachineBench, host: number): Promise<v
   if (all.some(({ node }) => node === host)) return;
   const guest = all[randomInt(all.length)];
   if (guest === undefined) return;
-  const argv = [...machines.lab.record().quorate, "vm", "move", guest.vm, String(host)];
-  const result = await machines.lab.exec(master, argv, MOVE_LIMIT_MS);
-  if (result.code !== 0) throw machines.bench.stuck(`${argv.join(" ")}: ${result.stderr || result.stdout}`);
+  await machines.move(master, guest.vm, host);
   await machines.serving();
 }
 
@@ -23,7 +20,7 @@ export async function giveGuest(machines: MachineBench, host: number): Promise<v
 export async function watchGuests(machines: MachineBench, master: number) {
   const window = machines.watchers.observe();
   const answers = machines.watchers.guests.observe();
-  if ((await machines.served(master)) === null) throw machines.bench.stuck("the guests do not all answer");
+  if ((await machines.served(master)) === null) throw machines.stuck("the guests do not all answer");
   return {
     /** Waits until all guests serve again, as `leader` says too; the fault was over at `endedMs`. */
     finish: async (leader: number | null, endedMs: number): Promise<Record<string, number>> => {
@@ -35,7 +32,7 @@ export async function watchGuests(machines: MachineBench, master: number) {
         ...guestValues(reports),
         ...(served === null ? {} : { guests_back_ms: backMs }),
         guests_not_back: served === null ? 1 : 0,
-        ...machines.finish(window),
+        ...machines.judge(window),
       };
     },
   };

@@ -1,8 +1,8 @@
 /** The lab's plan for each kind of host that faults need. */
 import { existsSync } from "node:fs";
-import { assertNever, QuorateError } from "@quorate/contracts";
+import { QuorateError } from "@quorate/contracts";
 import { DEFAULT_TOPOLOGY } from "../configuration.ts";
-import { type HostPlan, type LabPlan, quoratePlan } from "../plan.ts";
+import { type HostProgram, type LabPlan, quoratePlan } from "../plan.ts";
 import type { HostKind } from "./fault.ts";
 
 /** In the host: what the wall clock of our processes is ahead, e.g. `+1h`. Read anew every second. */
@@ -32,23 +32,16 @@ chmod 700 ${STATE_FOLDER}; touch ${STATE_FOLDER}/${OWN_DISK_MARK}`;
 export function planOf(kind: HostKind, root: string, name: string, guests: number): LabPlan {
   const rings = kind === "plain" ? 1 : 2;
   const plan = quoratePlan(root, name, { ...DEFAULT_TOPOLOGY, rings, guests, ipv6: kind === "dual-stack" });
-  switch (kind) {
-    case "plain":
-    case "two-rings":
-    case "dual-stack":
-      return plan;
-    case "own-disk":
-      return { ...plan, hosts: plan.hosts.map((host) => withDisk(host, OWN_DISK)) };
-    case "faketime":
-      return { ...plan, hosts: plan.hosts.map(withFakeTime) };
-    case "small-disk":
-      return { ...plan, hosts: plan.hosts.map((host) => withDisk(host, SMALL_DISK)) };
-    default:
-      return assertNever(kind);
+  for (const { program } of plan.hosts) {
+    if (kind === "faketime") fakeTime(program);
+    // A power cut would lose these disks: no fault on such hosts does that.
+    if (kind === "own-disk") program.prepare.unshift(["sh", "-ec", OWN_DISK]);
+    if (kind === "small-disk") program.prepare.unshift(["sh", "-ec", SMALL_DISK]);
   }
+  return plan;
 }
 
-function withFakeTime(host: HostPlan): HostPlan {
+function fakeTime({ prepare, run }: HostProgram): void {
   const library = FAKETIME_LIBRARIES.find((path) => existsSync(path));
   if (library === undefined) {
     throw new QuorateError(
@@ -57,29 +50,15 @@ function withFakeTime(host: HostPlan): HostPlan {
       "Run: npm run setup, or: apt-get install libfaketime",
     );
   }
-  const { program } = host;
-  return {
-    ...host,
-    program: {
-      ...program,
-      prepare: [["sh", "-c", `echo '+0' > ${FAKETIME_FILE}; ${PERL_WITH_REAL_TIME}`], ...program.prepare],
-      // The wall clock alone: CLOCK_MONOTONIC stays the kernel's. nats-server asks the kernel past the library.
-      run: [
-        "env",
-        `LD_PRELOAD=${library}`,
-        `FAKETIME_TIMESTAMP_FILE=${FAKETIME_FILE}`,
-        "FAKETIME_CACHE_DURATION=1",
-        "FAKETIME_DONT_FAKE_MONOTONIC=1",
-        "DONT_FAKE_MONOTONIC=1",
-        "FAKETIME_DONT_RESET=1",
-        ...program.run,
-      ],
-    },
-  };
-}
-
-/** A power cut would lose it: no fault on such hosts does that. */
-function withDisk(host: HostPlan, script: string): HostPlan {
-  const mount = ["sh", "-ec", script];
-  return { ...host, program: { ...host.program, prepare: [mount, ...host.program.prepare] } };
+  prepare.unshift(["sh", "-c", `echo '+0' > ${FAKETIME_FILE}; ${PERL_WITH_REAL_TIME}`]);
+  // The wall clock alone: CLOCK_MONOTONIC stays the kernel's. nats-server asks the kernel past the library.
+  run.unshift(
+    "env",
+    `LD_PRELOAD=${library}`,
+    `FAKETIME_TIMESTAMP_FILE=${FAKETIME_FILE}`,
+    "FAKETIME_CACHE_DURATION=1",
+    "FAKETIME_DONT_FAKE_MONOTONIC=1",
+    "DONT_FAKE_MONOTONIC=1",
+    "FAKETIME_DONT_RESET=1",
+  );
 }

@@ -3,6 +3,7 @@ import type { BenchLab } from "../bench/bench-lab.ts";
 import type { CommandResult } from "../command.ts";
 import type { Lab } from "../lab.ts";
 import type { Converged } from "../converged.ts";
+import type { HostProcess } from "../processes.ts";
 
 /** Nodes start one after the other: the hosts share the machine's cores, and three at once take them from all guests. */
 const START_MS = 5000;
@@ -10,6 +11,7 @@ const START_MS = 5000;
 /** One fault as it is done: on whom, when it began and ended, what was seen meanwhile. */
 export class Injection {
   readonly bench: BenchLab;
+  readonly lab: Lab;
   /** The struck node; for faults that strike all, the master. */
   readonly node: number;
   readonly before: Converged;
@@ -27,25 +29,23 @@ export class Injection {
 
   constructor(bench: BenchLab, node: number, before: Converged, round: number) {
     this.bench = bench;
+    this.lab = bench.lab;
     this.node = node;
     this.before = before;
     this.round = round;
-  }
-
-  get lab(): Lab {
-    return this.bench.lab;
-  }
-
-  get tokenMs(): number {
-    return this.lab.record().tokenMs;
   }
 
   get others(): number[] {
     return this.bench.othersOf(this.node);
   }
 
-  get initPid(): number {
-    return this.lab.host(this.node).init?.pid ?? 0;
+  /** A slave; another one in each round. */
+  get someSlave(): number {
+    return this.before.slaves[this.round % this.before.slaves.length] ?? this.before.master;
+  }
+
+  processes(): HostProcess[] {
+    return this.lab.processes(this.node);
   }
 
   /** From now on the fault is in force (or has been since `atMs`). */
@@ -58,8 +58,22 @@ export class Injection {
     this.toMs = Date.now();
   }
 
-  wait(durationMs: number): Promise<void> {
-    return sleep(durationMs);
+  /** Waits until the fault has been in force for so long. */
+  lasted(durationMs: number): Promise<void> {
+    return sleep(Math.max(0, this.fromMs + durationMs - Date.now()));
+  }
+
+  /** Ends every fault of the network, so long from now. */
+  async healAfter(durationMs: number): Promise<void> {
+    await sleep(durationMs);
+    await this.lab.heal();
+  }
+
+  /** Shell commands in the struck host: one now, and one that undoes it so long afterwards. */
+  async shellFor(durationMs: number, script: string, undoing: string): Promise<void> {
+    await this.shell(script);
+    await sleep(durationMs);
+    await this.shell(undoing);
   }
 
   /** Tells Quorate on these hosts to stop, and has it started again so long afterwards. */
@@ -70,7 +84,7 @@ export class Injection {
     try {
       await Promise.all(nodes.map((node) => this.lab.signalNamed(node, "supervisor", "SIGTERM")));
       for (const [index, pid] of inits.entries()) {
-        await this.wait(index === 0 ? forMs : START_MS);
+        await sleep(index === 0 ? forMs : START_MS);
         process.kill(pid, "SIGCONT");
       }
     } finally {

@@ -87,19 +87,12 @@ export function valuesOf(excuse: Excuse, seen: Seen): Record<string, number> {
   };
 }
 
-/** What holds for every fault. */
+/** What no fault may bring about. */
 const ALWAYS: readonly Reach[] = [
-  { value: "dual_ms", limit: 0 },
-  { value: "spurious", limit: 0 },
-  { value: "unconverged", limit: 0 },
-  { value: "replay_differences", limit: 0 },
-  { value: "replay_failures", limit: 0 },
-  { value: "crashes", limit: 0 },
+  ...["dual_ms", "spurious", "unconverged", "replay_differences", "replay_failures", "crashes"],
   // Of the guests, where there are any.
-  { value: "double_starts", limit: 0 },
-  { value: "lost_writes", limit: 0 },
-  { value: "guests_not_back", limit: 0 },
-];
+  ...["double_starts", "lost_writes", "guests_not_back"],
+].map((value) => ({ value, limit: 0 }));
 
 /** What this sample missed, in words; empty when all was reached. */
 export function missedBy(fault: Fault, sample: ChaosSample): string[] {

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import type { BenchLab } from "../bench/bench-lab.ts";
 import { tryCommand } from "../command.ts";
+import { orNull, parseOrNull } from "../or-null.ts";
 
 const RecordedSchema = z.object({ missing: z.array(z.object({ service: z.string(), why: z.string() })) });
 const ReplayedSchema = z.object({
@@ -40,17 +41,17 @@ type NodeReplay = { steps: number; differences: string[]; failures: string[] };
 
 /** What the two commands said of one node. Pure. */
 export function judgeReplay(node: number, recorded: string, replayed: string): NodeReplay {
-  const record = RecordedSchema.safeParse(parse(recorded));
-  if (!record.success) return failed(node, `no recording: ${recorded}`);
-  const failures = record.data.missing.map(({ service, why }) => `node-${node}: ${service}: ${why}`);
-  const replay = ReplayedSchema.safeParse(parse(replayed));
-  if (!replay.success) return failed(node, `not replayed: ${replayed}`);
-  const differences = replay.data.services.flatMap(({ service, difference }) =>
+  const record = parseOrNull(RecordedSchema, recorded);
+  if (record === null) return failed(node, `no recording: ${recorded}`);
+  const failures = record.missing.map(({ service, why }) => `node-${node}: ${service}: ${why}`);
+  const replay = parseOrNull(ReplayedSchema, replayed);
+  if (replay === null) return failed(node, `not replayed: ${replayed}`);
+  const differences = replay.services.flatMap(({ service, difference }) =>
     difference === null
       ? []
       : [`node-${node}: ${service} at step ${difference.step}: ${difference.what} ${difference.place}`],
   );
-  const steps = replay.data.services.reduce((sum, service) => sum + service.steps, 0);
+  const steps = replay.services.reduce((sum, service) => sum + service.steps, 0);
   return { steps, differences, failures };
 }
 
@@ -61,25 +62,12 @@ function failed(node: number, why: string): NodeReplay {
   return { steps: 0, differences: [], failures: [failure] };
 }
 
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
-}
-
 /** In the host, beside its logs and not on its disk: that may be small. */
 const IN_HOST = "/tmp/chaos.recording.gz";
 /** Measured nothing any more: what is asked now shall not be in the way of who measures beside us. */
 const GENTLY = ["nice", "-n", "10"];
 
-/** Where a node's recording is put; the next sample's takes its place. */
-export function recordingPath(folder: string, node: number): string {
-  return join(folder, `node-${node}.recording.gz`);
-}
-
-/** Fetches and replays the recordings of all living nodes, one after the other; the files stay in `folder`. */
+/** Fetches and replays the recordings of all living nodes, one after the other; the files stay in `folder` until the next sample's. */
 export async function replayAll(bench: BenchLab, folder: string): Promise<Replay> {
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
@@ -90,7 +78,7 @@ export async function replayAll(bench: BenchLab, folder: string): Promise<Replay
   for (const { id, init } of living) {
     crashes.push(...takeCrashes(init?.pid ?? 0, folder).map((name) => `node-${id}: ${name}`));
     const recorded = await bench.lab.exec(id, [...GENTLY, ...quorate, "record", "--out", IN_HOST, "--json"]);
-    const path = recordingPath(folder, id);
+    const path = join(folder, `node-${id}.recording.gz`);
     try {
       cpSync(`/proc/${init?.pid}/root${IN_HOST}`, path);
     } catch {
@@ -113,13 +101,8 @@ export async function replayAll(bench: BenchLab, folder: string): Promise<Replay
 /** Moves what crashed services of a host left into `folder`: the next sample on this lab shall not find it again. */
 function takeCrashes(initPid: number, folder: string): string[] {
   const from = `/proc/${initPid}/root/var/lib/quorate/crash`;
-  let names: string[];
-  try {
-    names = readdirSync(from).filter((name) => name.endsWith(".recording.gz"));
-  } catch {
-    // Nobody has crashed there.
-    return [];
-  }
+  // Without the folder nobody has crashed there.
+  const names = (orNull(() => readdirSync(from)) ?? []).filter((name) => name.endsWith(".recording.gz"));
   for (const name of names) {
     cpSync(join(from, name), join(folder, name));
     rmSync(join(from, name));

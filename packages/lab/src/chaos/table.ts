@@ -1,74 +1,63 @@
 /** The table of `npm run chaos`: a row per fault. Pure. */
-import { summarize } from "../bench/statistics.ts";
+import { aligned } from "../bench/aligned.ts";
+import { sum, summarize } from "../bench/statistics.ts";
 import { sift } from "../bench/stood-still.ts";
 import { CHAOS_TOKEN_MS, type ChaosSample, type Fault, isLate } from "./fault.ts";
 import { missedBy } from "./judge.ts";
 
-export type FaultRow = {
-  fault: string;
-  title: string;
-  /** Samples that count. */
-  n: number;
-  /** Samples beside these that were set aside, because the machine itself stood still; and how many of them missed. */
-  set_aside: number;
-  set_aside_missed: number;
-  /** False when more than half were set aside: then nothing is said to be met. */
-  measured: boolean;
-  vip_gap_p50_ms: number;
-  vip_gap_max_ms: number;
-  vip_lost_max_ms: number;
-  two_answers_ms: number;
-  failovers_max: number;
-  spurious: number;
-  back_max_ms: number;
-  recovery_p50_ms: number | null;
-  recovery_max_ms: number | null;
-  /** Samples in which the observer itself stood still for more than 10 ms, and by how much at most. */
-  late: number;
-  late_max_ms: number;
-  load_p50: number;
-  /** Samples whose cause `quorate why` named rightly, of those in which it was asked. */
-  causes_right: number;
-  causes_asked: number;
-  /** Recordings of nodes that were fetched and replayed to the same decisions, of those that were to be. */
-  replays_equal: number;
-  replays: number;
-  /** What was missed, each with the number of samples, and in how many of these the observer was late. */
-  missed: string[];
-};
+type FaultRow = ReturnType<typeof rowOf>;
 
-export function rowOf(fault: Fault, taken: readonly ChaosSample[]): FaultRow {
+/** The values of this name, of the samples that have it. */
+function named(samples: readonly ChaosSample[], name: string): number[] {
+  return samples.flatMap(({ values }) => values[name] ?? []);
+}
+
+function medianAndMax(samples: readonly ChaosSample[], name: string): [number, number] | null {
+  const summary = summarize(named(samples, name));
+  return summary === null ? null : [Math.round(summary.median), Math.round(summary.max)];
+}
+
+function medianLoad(samples: readonly ChaosSample[]): number {
+  return summarize(samples.map(({ load }) => load))?.median ?? 0;
+}
+
+export function rowOf(fault: Fault, taken: readonly ChaosSample[]) {
   const { counted: samples, aside, isMeasured } = sift(taken, CHAOS_TOKEN_MS);
-  const all = (name: string) => samples.flatMap(({ values }) => values[name] ?? []);
-  const max = (name: string) => Math.max(0, ...all(name));
-  const sum = (name: string) => all(name).reduce((total, value) => total + value, 0);
-  const gap = summarize(all("vip_gap_ms"));
-  const recovery = summarize(all("recovery_ms"));
+  const max = (name: string) => Math.round(Math.max(0, ...named(samples, name)));
+  const gap = medianAndMax(samples, "vip_gap_ms") ?? [0, 0];
+  const recovery = medianAndMax(samples, "recovery_ms") ?? [null, null];
   const asked = samples.flatMap(({ cause }) => cause ?? []);
   const replays = samples.flatMap(({ replay }) => replay ?? []);
   return {
     fault: fault.name,
     title: fault.title,
+    /** Samples that count. */
     n: samples.length,
+    /** Samples beside these that were set aside, because the machine itself stood still; and how many of them missed. */
     set_aside: aside.length,
     set_aside_missed: aside.filter((sample) => missedBy(fault, sample).length > 0).length,
+    /** False when more than half were set aside: then nothing is said to be met. */
     measured: isMeasured,
-    vip_gap_p50_ms: Math.round(gap?.median ?? 0),
-    vip_gap_max_ms: Math.round(gap?.max ?? 0),
-    vip_lost_max_ms: Math.round(max("lost_ms")),
-    two_answers_ms: sum("dual_ms"),
+    vip_gap_p50_ms: gap[0],
+    vip_gap_max_ms: gap[1],
+    vip_lost_max_ms: max("lost_ms"),
+    two_answers_ms: sum(named(samples, "dual_ms")),
     failovers_max: max("failovers"),
-    spurious: sum("spurious"),
-    back_max_ms: Math.round(max("back_ms")),
-    recovery_p50_ms: recovery === null ? null : Math.round(recovery.median),
-    recovery_max_ms: recovery === null ? null : Math.round(recovery.max),
+    spurious: sum(named(samples, "spurious")),
+    back_max_ms: max("back_ms"),
+    recovery_p50_ms: recovery[0],
+    recovery_max_ms: recovery[1],
+    /** Samples in which the observer itself stood still for more than 10 ms, and by how much at most. */
     late: samples.filter(isLate).length,
-    late_max_ms: Math.round(max("lateness_ms")),
-    load_p50: summarize(samples.map(({ load }) => load))?.median ?? 0,
+    late_max_ms: max("lateness_ms"),
+    load_p50: medianLoad(samples),
+    /** Samples whose cause `quorate why` named rightly, of those in which it was asked. */
     causes_right: asked.filter(({ isRight }) => isRight).length,
     causes_asked: asked.length,
-    replays_equal: replays.reduce((total, { equal }) => total + equal, 0),
-    replays: replays.reduce((total, { nodes }) => total + nodes, 0),
+    /** Recordings of nodes that were fetched and replayed to the same decisions, of those that were to be. */
+    replays_equal: sum(replays.map(({ equal }) => equal)),
+    replays: sum(replays.map(({ nodes }) => nodes)),
+    /** What was missed, each with the number of samples, and in how many of these the observer was late. */
     missed: missedOf(fault, samples),
   };
 }
@@ -82,16 +71,31 @@ function missedOf(fault: Fault, samples: readonly ChaosSample[]): string[] {
   return [`${bad.length} of ${samples.length}${note}: ${worst.join("; ")}`];
 }
 
-const HEADER = [
-  ...["fault", "n", "aside", "gap p50", "max ms", "lost ms", "two ms", "failovers", "spurious", "back ms"],
-  ...["recovery p50", "max ms", "late", "max ms", "load", "why", "replayed", "reach"],
+const COLUMNS: readonly [head: string, cell: (row: FaultRow) => string | number][] = [
+  ["gap p50", (row) => row.vip_gap_p50_ms],
+  ["max ms", (row) => row.vip_gap_max_ms],
+  ["lost ms", (row) => row.vip_lost_max_ms],
+  ["two ms", (row) => row.two_answers_ms],
+  ["failovers", (row) => row.failovers_max],
+  ["spurious", (row) => row.spurious],
+  ["back ms", (row) => row.back_max_ms],
+  ["recovery p50", (row) => row.recovery_p50_ms ?? "-"],
+  ["max ms", (row) => row.recovery_max_ms ?? "-"],
+  ["late", (row) => `${row.late}/${row.n}`],
+  ["max ms", (row) => row.late_max_ms],
+  ["load", (row) => row.load_p50.toFixed(1)],
+  ["why", (row) => (row.causes_asked === 0 ? "-" : `${row.causes_right}/${row.causes_asked}`)],
+  ["replayed", (row) => (row.replays === 0 ? "-" : `${row.replays_equal}/${row.replays}`)],
 ];
 
 export function chaosTable(rows: readonly FaultRow[]): string {
-  return aligned(
-    HEADER,
-    rows.map((row) => (row.n === 0 && row.set_aside === 0 ? emptyCells(row) : cellsOf(row))),
-  );
+  const header = ["fault", "n", "aside", ...COLUMNS.map(([head]) => head), "reach"];
+  const cells = rows.map((row) => {
+    const isRun = row.n + row.set_aside > 0;
+    const figures = COLUMNS.map(([, cell]) => (isRun ? cell(row) : "-"));
+    return [row.fault, row.n, asideText(row), ...figures, isRun ? verdictOf(row) : "not run"];
+  });
+  return aligned([header, ...cells], [0, header.length - 1]);
 }
 
 const GUEST_HEADER = [
@@ -106,70 +110,15 @@ export function guestTable(
 ): string {
   const cells = faults.map((fault) => {
     const samples = samplesOf(fault);
-    const all = (name: string) => samples.flatMap(({ values }) => values[name] ?? []);
-    const sum = (name: string) => String(all(name).reduce((total, value) => total + value, 0));
-    const medianAndMax = (name: string) => {
-      const figures = summarize(all(name));
-      return figures === null
-        ? ["-", "-"]
-        : [figures.median, figures.max].map((ms) => String(Math.round(ms)));
-    };
-    return [
-      fault.name,
-      String(samples.length),
-      sum("double_starts"),
-      sum("lost_writes"),
-      sum("guest_restarts"),
-      ...medianAndMax("guest_silence_ms"),
-      ...medianAndMax("guests_back_ms"),
-      (summarize(samples.map(({ load }) => load))?.median ?? 0).toFixed(1),
-    ];
+    const counts = ["double_starts", "lost_writes", "guest_restarts"].map((name) =>
+      sum(named(samples, name)),
+    );
+    const times = ["guest_silence_ms", "guests_back_ms"].map(
+      (name) => medianAndMax(samples, name) ?? ["-", "-"],
+    );
+    return [fault.name, samples.length, ...counts, ...times.flat(), medianLoad(samples).toFixed(1)];
   });
-  return aligned(GUEST_HEADER, cells);
-}
-
-function aligned(header: readonly string[], cells: readonly string[][]): string {
-  const widths = header.map((head, column) =>
-    Math.max(head.length, ...cells.map((row) => row[column]?.length ?? 0)),
-  );
-  const last = header.length - 1;
-  const line = (row: readonly string[]) =>
-    row
-      .map((cell, column) => {
-        const width = widths[column] ?? 0;
-        return column === 0 || column === last ? cell.padEnd(width) : cell.padStart(width);
-      })
-      .join("  ")
-      .trimEnd();
-  return `${[header, ...cells].map(line).join("\n")}\n`;
-}
-
-function cellsOf(row: FaultRow): string[] {
-  const orDash = (value: number | null) => (value === null ? "-" : String(value));
-  return [
-    row.fault,
-    String(row.n),
-    asideText(row),
-    String(row.vip_gap_p50_ms),
-    String(row.vip_gap_max_ms),
-    String(row.vip_lost_max_ms),
-    String(row.two_answers_ms),
-    String(row.failovers_max),
-    String(row.spurious),
-    String(row.back_max_ms),
-    orDash(row.recovery_p50_ms),
-    orDash(row.recovery_max_ms),
-    `${row.late}/${row.n}`,
-    String(row.late_max_ms),
-    row.load_p50.toFixed(1),
-    row.causes_asked === 0 ? "-" : `${row.causes_right}/${row.causes_asked}`,
-    row.replays === 0 ? "-" : `${row.replays_equal}/${row.replays}`,
-    verdictOf(row),
-  ];
-}
-
-function emptyCells({ fault }: FaultRow): string[] {
-  return [fault, "0", "0", ...Array.from({ length: HEADER.length - 4 }, () => "-"), "not run"];
+  return aligned([GUEST_HEADER, ...cells], [0, GUEST_HEADER.length - 1]);
 }
 
 /** Those that missed something are shown too, so that nobody need wonder what was set aside. */

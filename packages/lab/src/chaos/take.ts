@@ -2,10 +2,11 @@
 import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { BenchLab } from "../bench/bench-lab.ts";
-import type { MachineBench } from "../bench/machine-bench.ts";
+import { MachineBench } from "../bench/machine-bench.ts";
 import type { Converged } from "../converged.ts";
 import { hostDir } from "../host.ts";
 import type { Lab } from "../lab.ts";
+import { orNull } from "../or-null.ts";
 import type { ChaosSample, Fault } from "./fault.ts";
 import { giveGuest, watchGuests } from "./guests.ts";
 import { Injection } from "./injection.ts";
@@ -15,26 +16,25 @@ import { askWhy } from "./why.ts";
 
 const CONVERGED_LIMIT_MS = 120_000;
 
-export type Surroundings = {
-  bench: BenchLab;
-  /** The same lab's guests; null without any. */
-  machines: MachineBench | null;
-  /** Where the recordings of all nodes go; null when none are wanted. */
-  recordings: string | null;
-};
-
-/** Takes one sample. A cluster that does not converge afterwards is a sample too: `after` is null. */
+/**
+ * Takes one sample. A cluster that does not converge afterwards is a sample too: `after` is null. `recordings`: where those of
+ * all nodes go; null when none are wanted.
+ */
 export async function takeSample(
-  { bench, machines, recordings }: Surroundings,
+  bench: BenchLab,
   fault: Fault,
   round: number,
+  recordings: string | null,
 ): Promise<ChaosSample> {
+  const machines = bench instanceof MachineBench ? bench : null;
   if (machines !== null) await giveGuest(machines, chosenNode(fault, await unshaken(bench), round));
   const guests = machines === null ? null : await watchGuests(machines, (await unshaken(bench)).master);
   const before = await unshaken(bench);
   const injection = new Injection(bench, chosenNode(fault, before, round), before, round);
   const window = bench.observer.observe();
+  injection.began();
   await fault.inject(injection);
+  if (injection.toMs === 0) injection.ended();
   const settled = await settle(bench, injection.toMs + fault.watchMs);
   const report = bench.finish(window);
   const values = valuesOf(fault.excuse, {
@@ -46,7 +46,7 @@ export async function takeSample(
     convergedMs: settled?.sinceMs ?? null,
   });
   const ofGuests = (await guests?.finish(settled?.state.master ?? null, injection.toMs)) ?? {};
-  const cause = await askWhy(bench, fault, injection);
+  const cause = await askWhy(fault, injection);
   const replay = recordings === null ? null : await replayAll(bench, recordings);
   const all = { ...values, ...injection.values, ...replayValues(replay), ...ofGuests };
   return {
@@ -147,11 +147,8 @@ export function keepEvidence(
       log: join(state, "log"),
     };
     for (const [name, source] of Object.entries(sources)) {
-      try {
-        cpSync(source, join(folder, host.name, name), { recursive: true });
-      } catch {
-        // The host has written none, or is just being switched off.
-      }
+      // The host may have written none, or is just being switched off.
+      orNull(() => cpSync(source, join(folder, host.name, name), { recursive: true }));
     }
   }
 }

@@ -1,6 +1,6 @@
 /** Asks `quorate why` after a fault, and holds the cause that it names against what was done. */
 import { z } from "zod";
-import type { BenchLab } from "../bench/bench-lab.ts";
+import { parseOrNull } from "../or-null.ts";
 import type { ChaosSample, Fault } from "./fault.ts";
 import type { Injection } from "./injection.ts";
 
@@ -13,20 +13,15 @@ const WhySchema = z.object({
 });
 
 /** What the asked node's journal says of the moment of the fault. */
-export async function askWhy(
-  bench: BenchLab,
-  fault: Fault,
-  injection: Injection,
-): Promise<ChaosSample["cause"]> {
+export async function askWhy(fault: Fault, injection: Injection): Promise<ChaosSample["cause"]> {
   const { expectedCause } = fault;
   if (expectedCause === null) return null;
   const [other = injection.node] = injection.others;
   const asked = injection.askedNode ?? (expectedCause.asked === "struck" ? injection.node : other);
   const about = injection.about ?? new Date(injection.askedMs ?? injection.fromMs).toISOString();
-  const { quorate } = bench.lab.record();
-  const result = await bench.lab.exec(asked, [...quorate, "why", about, "--json"]);
-  const told = await bench.lab.exec(other, [...quorate, "why", about]);
-  const said = parse(result.stdout);
+  const result = await injection.lab.quorate(asked, ["why", about, "--json"]);
+  const told = await injection.lab.quorate(other, ["why", about]);
+  const said = parseOrNull(WhySchema, result.stdout);
   const kind = said?.cause?.kind ?? null;
   return {
     asked,
@@ -38,12 +33,4 @@ export async function askWhy(
     ),
     text: told.stdout + told.stderr,
   };
-}
-
-function parse(text: string): z.infer<typeof WhySchema> | null {
-  try {
-    return WhySchema.safeParse(JSON.parse(text)).data ?? null;
-  } catch {
-    return null;
-  }
 }
