@@ -1,6 +1,7 @@
 /** Three nodes as containers, brought up by what their page (deploy/compose/README.md) says to type. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { networkOf } from "../src/bed.ts";
 import { forNode, readSteps, type Step, type Where } from "../src/debian/manual.ts";
 import { type Converged, convergedOf } from "../src/converged.ts";
 import type { DockerHost } from "../src/docker/docker-host.ts";
@@ -58,8 +59,7 @@ export class ContainerCluster {
   static async start(): Promise<ContainerCluster> {
     const bed = await DockerHosts.start({ root: ROOT, folder: FOLDER, guests: HAS_GUESTS ? 1 : 0 });
     const { record, switchPid, clientPid } = bed.places;
-    const place = { name: record.name, runDir: `/run/quorate-lab/${record.name}` };
-    const network = { place, record: () => record, switchPid: () => switchPid, clientPid: () => clientPid };
+    const network = networkOf(record, switchPid, clientPid);
     // What the page says for a Docker that may not do this.
     const isRefused = "! sh -c 'echo -900 > /proc/self/oom_score_adj' 2> /dev/null";
     try {

@@ -3,11 +3,12 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { invariant, QuorateError } from "@quorate/contracts";
-import { type CommandOptions, type CommandResult, commandNow, inNamespaces, tryCommand } from "../command.ts";
+import { TypedHost } from "../bed.ts";
+import { type CommandOptions, type CommandResult, tryCommand } from "../command.ts";
 import { ASSETS } from "../paths.ts";
-import { firstChildApart, isAlive, type ProcessName, signalProcess, waitUntil } from "../processes.ts";
+import { firstChildApart, isAlive, type ProcessName, waitUntil } from "../processes.ts";
 import type { PortRecord } from "../record.ts";
-import { ipBatch, removeLinks } from "../switch.ts";
+import { cutPower, ipBatch, removeLinks } from "../switch.ts";
 
 export const HOST_SCRIPT = join(ASSETS, "debian-host.sh");
 
@@ -15,6 +16,8 @@ export const HOST_SCRIPT = join(ASSETS, "debian-host.sh");
 const FIRMWARE_MS = 3000;
 const BOOT_LIMIT_MS = 90_000;
 const ANSWER_LIMIT_MS = 2000;
+/** As tmpfs has it. */
+const DISK_SIZE = "1500m";
 const CONSOLE_KEPT = 20_000;
 
 export type DebianHostPlan = {
@@ -23,8 +26,6 @@ export type DebianHostPlan = {
   port: PortRecord;
   /** The folder with an unpacked Debian, shared by all hosts and never written to. */
   tree: string;
-  /** Of its disk, as tmpfs has it ("1500m"). */
-  diskSize: string;
   /** Seen read-only at /root/quorate; null: this host has no checkout. */
   checkout: string | null;
 };
@@ -32,7 +33,7 @@ export type DebianHostPlan = {
 /** What holds the switch's network and the hosts' disks, and where these are. */
 export type DebianGround = { holder: ProcessName; folder: string };
 
-export class DebianHost {
+export class DebianHost extends TypedHost {
   readonly id: number;
   readonly name: string;
   readonly address: string;
@@ -40,20 +41,17 @@ export class DebianHost {
   readonly #ground: DebianGround;
   #init: ProcessName | null = null;
   #ended: Promise<void> = Promise.resolve();
+  /** What its PID 1 printed, its newest part. */
   #console = "";
   #isCut = false;
 
   constructor(plan: DebianHostPlan, ground: DebianGround) {
+    super();
     this.id = plan.id;
     this.name = plan.name;
     this.address = plan.port.address;
     this.#plan = plan;
     this.#ground = ground;
-  }
-
-  /** What its PID 1 printed, its newest part. */
-  get console(): string {
-    return this.#console;
   }
 
   /** Power on; resolves when systemd has started everything. */
@@ -65,15 +63,12 @@ export class DebianHost {
   }
 
   async #boot(): Promise<void> {
-    const { name, tree, diskSize, checkout, port } = this.#plan;
+    const { name, tree, checkout, port } = this.#plan;
     const { holder, folder } = this.#ground;
-    const boot = ["sh", HOST_SCRIPT, "boot", folder, name, port.address, tree, diskSize, checkout ?? ""];
+    const boot = ["sh", HOST_SCRIPT, "boot", folder, name, port.address, tree, DISK_SIZE, checkout ?? ""];
     const enter = ["nsenter", "--target", String(holder.pid), "--mount", "--"];
     // Whoever started the host is its power supply: with him it ends, and with it all that runs in it.
-    const child = spawn("setpriv", ["--pdeathsig", "KILL", ...enter, ...boot], {
-      stdio: ["pipe", "pipe", "pipe"],
-      cwd: "/",
-    });
+    const child = spawn("setpriv", ["--pdeathsig", "KILL", ...enter, ...boot], { cwd: "/" });
     for (const stream of [child.stdout, child.stderr]) {
       stream.setEncoding("utf8").on("data", (text: string) => {
         this.#console = (this.#console + text).slice(-CONSOLE_KEPT);
@@ -107,17 +102,13 @@ export class DebianHost {
 
   /** Waits until systemd says that the host runs, with whatever has failed. */
   async ready(): Promise<void> {
-    const isUp = await waitUntil(
-      async () => {
-        if (this.#init === null) return false;
-        // Asked while systemd itself begins, it may be answered a minute later only: rather asked again.
-        const said = await this.try("systemctl is-system-running", { timeoutMs: ANSWER_LIMIT_MS });
-        return /running|degraded/.test(said.stdout);
-      },
-      BOOT_LIMIT_MS,
-      200,
-    );
-    if (!isUp) throw this.#failed("is not up");
+    const isUp = async () => {
+      if (this.#init === null) return false;
+      // Asked while systemd itself begins, it may be answered a minute later only: rather asked again.
+      const said = await this.try("systemctl is-system-running", { timeoutMs: ANSWER_LIMIT_MS });
+      return /running|degraded/.test(said.stdout);
+    };
+    if (!(await waitUntil(isUp, BOOT_LIMIT_MS, 200))) throw this.#failed("is not up");
   }
 
   /** `systemctl reboot`; resolves when it is up again. */
@@ -129,28 +120,15 @@ export class DebianHost {
     await this.ready();
   }
 
-  /** The power goes: its port first, for its kernel would answer until the namespaces are wound up. */
   async cutPower(): Promise<void> {
     this.#isCut = true;
     const { port } = this.#plan;
-    if (this.#init !== null) {
-      commandNow(
-        inNamespaces(this.#ground.holder.pid, "network", [
-          "ip",
-          "link",
-          "set",
-          port.name,
-          "nomaster",
-          "down",
-        ]),
-      );
-      signalProcess(this.#init, "SIGKILL");
-    }
+    if (this.#init !== null) cutPower(this.#ground.holder.pid, [port], this.#init);
     await this.#ended;
     await removeLinks(this.#ground.holder.pid, [port.name]);
   }
 
-  /** Runs a shell script as root types it, in the checkout if there is one; resolves whatever its exit code. */
+  /** In the checkout, if there is one. */
   async try(script: string, options: CommandOptions = {}): Promise<CommandResult> {
     const init = this.#init;
     if (init === null || !isAlive(init)) {
@@ -162,19 +140,6 @@ export class DebianHost {
     const login = ["env", "-i", `--chdir=${home}`, "HOME=/root", "USER=root", "LANG=C.UTF-8", "TERM=dumb"];
     login.push("PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
     return await tryCommand([...enter, ...login, "bash", "-c", script], { timeoutMs: 120_000, ...options });
-  }
-
-  /** The same; a command of it that fails is an error with what it said. Gives what it wrote to stdout. */
-  async run(script: string, options: CommandOptions = {}): Promise<string> {
-    const result = await this.try(`set -e\n${script}`, options);
-    if (result.code !== 0) {
-      throw new QuorateError(
-        "TOOL_FAILED",
-        `${this.name}: ${script}\nended with ${result.code}: ${result.stderr}${result.stdout}`,
-        "Type it on that host.",
-      );
-    }
-    return result.stdout;
   }
 
   #failed(what: string): QuorateError {

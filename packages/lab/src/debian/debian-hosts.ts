@@ -6,25 +6,21 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
-import { tryCommand } from "../command.ts";
-import { LAB_NODES, SERVICE_PORT, VIP } from "../configuration.ts";
+import { type BedNode, bedRecord, IDLE_HOLDER, networkOf, whenReady } from "../bed.ts";
+import { tryCommand, WITH_US } from "../command.ts";
+import { LAB_NODES } from "../configuration.ts";
 import { startStorage } from "../guest/storage-host.ts";
 import { requireRoot } from "../lab.ts";
 import { Observer } from "../watch/observer.ts";
 import type { ObservedNetwork } from "../watch/observed-network.ts";
-import { firstRecord } from "../plan.ts";
-import { isAlive, nameProcess, type ProcessName, signalProcess, waitUntil } from "../processes.ts";
-import type { LabRecord } from "../record.ts";
+import { isAlive, type ProcessName, signalProcess, waitUntil } from "../processes.ts";
 import { buildSwitch } from "../switch.ts";
 import { forNode, readManual, type Where } from "./manual.ts";
-import { type DebianGround, DebianHost, HOST_SCRIPT } from "./debian-host.ts";
+import { DebianHost, HOST_SCRIPT } from "./debian-host.ts";
 
 /** The hosts' disks are mounted in a folder of it, and the guests' in another; the machine itself sees both empty. */
 const CACHE = "/var/cache/quorate";
 const DISKS = join(CACHE, "disks");
-
-/** What is started so is killed when we end. */
-const WITH_US = ["setpriv", "--pdeathsig", "KILL"];
 
 /** Rarer than in a lab: here nobody measures, and whole systems want their part of the machine. */
 const PROBES = { intervalMs: 20, httpIntervalMs: 50, holdMs: 80 };
@@ -36,31 +32,26 @@ export type DebianHostsPlan = {
   /** The checkout. Its set-up has made the Debian trees, and the first host sees it at /root/quorate. */
   root: string;
   suite?: "bookworm" | "trixie";
-  /** By default those of the manual's first cluster, with their addresses. */
-  nodes?: readonly { id: number; address: string }[];
-  /** Further ones, without power until a test boots them. */
-  later?: readonly { id: number; address: string }[];
-  diskSize?: string;
+  /** Hosts beside those of the manual's first cluster, without power until a test boots them. */
+  later?: readonly BedNode[];
   /** How many guests have a disk on the network (storage-host.ts); none by default. */
   guests?: number;
 };
 
 export class DebianHosts {
   readonly hosts: readonly DebianHost[];
-  readonly #ground: DebianGround;
-  readonly #client: ProcessName;
   /** For who looks at it from outside. */
   readonly network: ObservedNetwork;
+  /** Of the switch and the disks, and of the client. */
+  readonly #holders: readonly ProcessName[];
   #observer: Observer | null = null;
 
   private constructor(
-    ground: DebianGround,
-    client: ProcessName,
+    holders: readonly ProcessName[],
     network: ObservedNetwork,
     hosts: readonly DebianHost[],
   ) {
-    this.#ground = ground;
-    this.#client = client;
+    this.#holders = holders;
     this.network = network;
     this.hosts = hosts;
   }
@@ -72,36 +63,24 @@ export class DebianHosts {
     if (!existsSync(join(tree, "etc/debian_version"))) {
       throw new QuorateError("TOOL_MISSING", `${tree} is not there`, "Run as root: npm run test:hosts");
     }
-    const name = `hosts-${process.pid}`;
-    const nodes = plan.nodes ?? LAB_NODES;
-    const record = recordOf(plan.root, name, [...nodes, ...(plan.later ?? [])], plan.guests ?? 0);
+    const nodes = [...LAB_NODES, ...(plan.later ?? [])];
+    const record = bedRecord(`hosts-${process.pid}`, plan.root, CACHE, nodes, plan.guests ?? 0);
     mkdirSync(DISKS, { recursive: true });
     const holder = await hold(["sh", HOST_SCRIPT, "hold", DISKS]);
-    const client = await hold(["sh", "-c", "echo ready; exec sleep infinity"]);
-    const ground = { holder, folder: DISKS };
-    const network: ObservedNetwork = {
-      place: { name, runDir: join("/run/quorate-lab", name) },
-      record: () => record,
-      switchPid: () => holder.pid,
-      clientPid: () => client.pid,
-    };
+    const client = await hold(IDLE_HOLDER);
+    const network = networkOf(record, holder.pid, client.pid);
     await buildSwitch(record, holder.pid, client.pid);
-    const hosts = record.hosts.flatMap((host, index) => {
-      const [port] = host.ports;
-      if (port === undefined) return [];
+    const hosts = record.hosts.flatMap(({ id, name, ports }, index) => {
       const checkout = index === 0 ? plan.root : null;
-      return [
-        new DebianHost(
-          { id: host.id, name: host.name, port, tree, diskSize: plan.diskSize ?? "1500m", checkout },
-          ground,
-        ),
-      ];
+      return ports.map(
+        (port) => new DebianHost({ id, name, port, tree, checkout }, { holder, folder: DISKS }),
+      );
     });
-    const bed = new DebianHosts(ground, client, network, hosts);
+    const bed = new DebianHosts([holder, client], network, hosts);
     try {
       if (record.guests > 0)
         record.storage = await startStorage(record, holder.pid, network.place.runDir, WITH_US);
-      await Promise.all(hosts.slice(0, nodes.length).map((host) => host.boot()));
+      await Promise.all(hosts.slice(0, LAB_NODES.length).map((host) => host.boot()));
     } catch (error) {
       await bed.stop();
       throw error;
@@ -150,53 +129,17 @@ export class DebianHosts {
   async stop(): Promise<void> {
     await this.#observer?.stop();
     await Promise.all(this.hosts.map((host) => host.cutPower()));
-    const { holder, folder } = this.#ground;
-    const sweep = ["sh", HOST_SCRIPT, "sweep", folder, String(process.pid)];
-    await tryCommand(["nsenter", "--target", String(holder.pid), "--mount", "--", ...sweep]);
+    const sweep = ["sh", HOST_SCRIPT, "sweep", DISKS, String(process.pid)];
+    await tryCommand(["nsenter", "--target", String(this.network.switchPid()), "--mount", "--", ...sweep]);
     const { storage } = this.network.record();
-    const held = [holder, this.#client, ...(storage === null ? [] : [storage.holder])];
+    const held = [...this.#holders, ...(storage === null ? [] : [storage.holder])];
     for (const process of held) signalProcess(process, "SIGKILL");
     await waitUntil(() => !held.some(isAlive), 10_000);
   }
 }
 
 /** Runs a program that holds new network and mount namespaces, until we end; resolves when it says "ready". */
-async function hold(argv: readonly string[]): Promise<ProcessName> {
+function hold(argv: readonly string[]): Promise<ProcessName> {
   const [file = "", ...rest] = [...WITH_US, "unshare", "--net", "--mount", "--", ...argv];
-  const child = spawn(file, rest, {
-    stdio: ["ignore", "pipe", "inherit"],
-    cwd: "/",
-  });
-  const isReady = await new Promise((resolve) => {
-    child.once("error", () => resolve(false));
-    child.once("exit", () => resolve(false));
-    child.stdout.once("data", () => resolve(true));
-  });
-  const process = isReady ? nameProcess(child.pid ?? 0) : null;
-  if (process === null) {
-    throw new QuorateError("TOOL_FAILED", "no namespaces could be made", "Run as root, not in a sandbox.");
-  }
-  child.stdout.destroy();
-  child.unref();
-  return process;
-}
-
-function recordOf(
-  root: string,
-  name: string,
-  nodes: readonly { id: number; address: string }[],
-  guests: number,
-): LabRecord {
-  const program = { configuration: "", prepare: [], run: [] };
-  return firstRecord(name, {
-    root,
-    dataDir: CACHE,
-    tokenMs: 1000,
-    guests,
-    vips: [VIP],
-    servicePort: SERVICE_PORT,
-    keysDir: "",
-    quorate: ["quorate"],
-    hosts: nodes.map(({ id, address }) => ({ id, addresses: [address], program })),
-  });
+  return whenReady(spawn(file, rest, { stdio: ["ignore", "pipe", "inherit"], cwd: "/" }));
 }

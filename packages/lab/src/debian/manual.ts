@@ -14,7 +14,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-export type Where = "first host" | "every host" | "every other host" | { readonly node: number };
+const GROUPS = ["first host", "every host", "every other host"] as const;
+export type Where = (typeof GROUPS)[number] | { readonly node: number };
 
 export type Step = {
   readonly procedure: string;
@@ -65,14 +66,7 @@ function readStep(lines: readonly string[], index: number, mark: string): Step {
 function readWhere(text: string): Where | null {
   const node = /^node (\d+)$/.exec(text)?.[1];
   if (node !== undefined) return { node: Number(node) };
-  switch (text) {
-    case "first host":
-    case "every host":
-    case "every other host":
-      return text;
-    default:
-      return null;
-  }
+  return GROUPS.find((group) => group === text) ?? null;
 }
 
 /** The one thing that a step has for each host in its own way: the page shows one node's id. */

@@ -1,6 +1,7 @@
 /** A host with a Docker of its own: commands typed on it. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { QuorateError } from "@quorate/contracts";
+import { TypedHost } from "../bed.ts";
 import { type CommandOptions, type CommandResult, tryCommand } from "../command.ts";
 import {
   allPids,
@@ -20,32 +21,27 @@ const LOGIN = [
   "PATH=/run/typed:/usr/sbin:/usr/bin:/sbin:/bin",
 ];
 
-export class DockerHost {
+export class DockerHost extends TypedHost {
   readonly name: string;
   readonly #holder: ProcessName;
   readonly #folder: string;
 
   /** `folder`: where commands are typed. */
   constructor(name: string, holder: ProcessName, folder: string) {
+    super();
     this.name = name;
     this.#holder = holder;
     this.#folder = folder;
   }
 
-  /** Runs a shell script in the host's folder; resolves whatever its exit code. */
-  async try(script: string, options: CommandOptions = {}): Promise<CommandResult> {
-    return await this.#enter(["sh", "-c", script], options);
+  try(script: string, options: CommandOptions = {}): Promise<CommandResult> {
+    return this.#enter(["sh", "-c", script], options);
   }
 
-  /** The same; a command of it that fails is an error with what it said. Gives what it wrote to stdout. */
-  async run(script: string, options: CommandOptions = {}): Promise<string> {
-    return this.#well(script, await this.try(`set -e\n${script}`, options));
-  }
-
-  /** The same at a terminal, as a person types it: Docker behaves otherwise there. Gives what the terminal showed. */
+  /** As `run` at a terminal, as a person types it: Docker behaves otherwise there. Gives what the terminal showed. */
   async type(script: string): Promise<string> {
     const argv = ["script", "--quiet", "--flush", "--return", "--command", `set -e\n${script}`, "/dev/null"];
-    return this.#well(script, await this.#enter(argv)).replaceAll("\r\n", "\n");
+    return this.outputOf(script, await this.#enter(argv)).replaceAll("\r\n", "\n");
   }
 
   /** A program on the host, outside of its containers. */
@@ -81,14 +77,5 @@ export class DockerHost {
   #inHost(argv: readonly string[]): string[] {
     const enter = ["nsenter", "--target", String(this.#holder.pid), "--mount", "--uts", "--net", "--pid"];
     return [...enter, `--wdns=${this.#folder}`, "--", ...LOGIN, ...argv];
-  }
-
-  #well(script: string, result: CommandResult): string {
-    if (result.code === 0) return result.stdout;
-    throw new QuorateError(
-      "TOOL_FAILED",
-      `${this.name}: ${script}\nended with ${result.code}: ${result.stderr}${result.stdout}`,
-      "Type it on that host.",
-    );
   }
 }

@@ -6,14 +6,15 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
-import { LAB_NODES, SERVICE_PORT, VIP } from "../configuration.ts";
+import { bedRecord, IDLE_HOLDER, whenReady } from "../bed.ts";
+import { WITH_US } from "../command.ts";
+import { LAB_NODES } from "../configuration.ts";
 import { requireRoot } from "../lab.ts";
 import { ASSETS } from "../paths.ts";
-import { firstRecord } from "../plan.ts";
 import { childrenOf, nameProcess, type ProcessName, signalProcess } from "../processes.ts";
 import type { HostRecord, LabRecord } from "../record.ts";
 import { buildSwitch, plugHost, removeLinks } from "../switch.ts";
-import { buildGuestImage, requireGuestTools } from "../guest/image.ts";
+import { buildGuestImage } from "../guest/image.ts";
 import { writeLibvirtFiles } from "../guest/libvirt-host.ts";
 import { startStorage } from "../guest/storage-host.ts";
 import { DockerHost } from "./docker-host.ts";
@@ -21,9 +22,6 @@ import { DockerHost } from "./docker-host.ts";
 const SCRIPT = join(ASSETS, "docker-host.sh");
 /** Where the hosts' disks are mounted; the machine itself sees an empty folder. */
 const DISKS = "/var/cache/quorate/docker";
-
-/** What is started so is killed when we end. */
-const WITH_US = ["setpriv", "--pdeathsig", "KILL"];
 
 export type DockerHostsOptions = {
   /** The checkout. */
@@ -82,7 +80,7 @@ export class DockerHosts {
   /** With its disk, a new network and an empty /run; resolves when its Docker runs. The kernel, and so the boot's id, stay. */
   async boot(id: number): Promise<void> {
     const [plan, { switchPid }] = [this.#plan(id), this.places];
-    const holder = await holdHost(switchPid, ["--net"], [plan.name, addressOf(plan), this.#options.root]);
+    const holder = await holdHost(switchPid, ["--net"], plan.name, addressOf(plan), this.#options.root);
     await plugHost(switchPid, plan, holder.pid);
     this.#hosts.set(id, new DockerHost(plan.name, holder, this.#options.folder));
     await this.host(id).run(`sh ${SCRIPT} dockerd`);
@@ -96,10 +94,8 @@ export class DockerHosts {
     const host = this.host(id);
     this.#hosts.delete(id);
     // First, or the kernel would tell the others of each connection that ends.
-    await removeLinks(
-      this.places.switchPid,
-      this.#plan(id).ports.map(({ name }) => name),
-    );
+    const ports = this.#plan(id).ports.map(({ name }) => name);
+    await removeLinks(this.places.switchPid, ports);
     await host.kill();
   }
 
@@ -122,24 +118,21 @@ async function fill(
   { root, guests = 0 }: DockerHostsOptions,
 ): Promise<DockerHostsPlaces> {
   // The shell has started `unshare`, and this the first process of the new namespaces.
-  const { pid: unsharePid } = await childWhenReady(site);
-  const init = firstChild(unsharePid);
-  const client = await hold(init.pid, ["unshare", "--net", "sh", "-c", "echo ready; exec sleep infinity"]);
-  const record = recordOf(root, guests);
+  const init = await whenReady(site, (pid) => firstChild(firstChild(pid)?.pid ?? -1));
+  const client = await hold(init.pid, ["unshare", "--net", ...IDLE_HOLDER]);
+  // The storage host has its disks in memory, at a folder of DISKS.
+  const record = bedRecord(`docker-${process.pid}`, root, DISKS, LAB_NODES, guests);
   await buildSwitch(record, init.pid, client.pid);
   const disks = `/proc/${init.pid}/root${DISKS}`;
   if (guests > 0) {
-    requireGuestTools(root);
     await buildGuestImage(root, join(disks, "guest-image"));
     record.storage = await startStorage(record, init.pid, `/run/quorate-lab/${record.name}`, WITH_US);
-  }
-  const holder = await holdHost(init.pid, [], ["builder", "builder", root]);
-  const builder = new DockerHost("builder", holder, root);
-  await builder.run(`sh ${SCRIPT} dockerd`);
-  if (guests > 0) {
     for (const plan of record.hosts)
       writeLibvirtFiles(join(disks, plan.name), { id: plan.id, address: addressOf(plan) });
   }
+  const holder = await holdHost(init.pid, [], "builder", "builder", root);
+  const builder = new DockerHost("builder", holder, root);
+  await builder.run(`sh ${SCRIPT} dockerd`);
   return { record, switchPid: init.pid, clientPid: client.pid, builder };
 }
 
@@ -147,51 +140,20 @@ function addressOf({ ports }: HostRecord): string {
   return ports[0]?.address ?? "";
 }
 
-function holdHost(
-  sitePid: number,
-  network: readonly string[],
-  who: readonly [name: string, address: string, checkout: string],
-): Promise<ProcessName> {
-  return hold(sitePid, [
-    "unshare",
-    "--mount",
-    "--uts",
-    ...network,
-    "--",
-    "sh",
-    SCRIPT,
-    "host",
-    DISKS,
-    ...who,
-  ]);
+function holdHost(sitePid: number, network: string[], name: string, address: string, checkout: string) {
+  const host = ["sh", SCRIPT, "host", DISKS, name, address, checkout];
+  return hold(sitePid, ["unshare", "--mount", "--uts", ...network, "--", ...host]);
 }
 
 /** Runs what holds namespaces of its own in the site's; resolves when it says "ready". */
-async function hold(sitePid: number, argv: readonly string[]): Promise<ProcessName> {
+function hold(sitePid: number, argv: readonly string[]): Promise<ProcessName> {
   const enter = ["--target", String(sitePid), "--mount", "--pid", "--"];
-  return await childWhenReady(
-    spawn("nsenter", [...enter, ...argv], { cwd: "/", stdio: ["ignore", "pipe", "inherit"] }),
-  );
+  const holder = spawn("nsenter", [...enter, ...argv], { cwd: "/", stdio: ["ignore", "pipe", "inherit"] });
+  return whenReady(holder, firstChild);
 }
 
-async function childWhenReady(holder: ChildProcess): Promise<ProcessName> {
-  const isReady = await new Promise((resolve) => {
-    holder.once("error", () => resolve(false));
-    holder.once("exit", () => resolve(false));
-    holder.stdout?.once("data", () => resolve(true));
-  });
-  if (isReady !== true) {
-    throw new QuorateError("TOOL_FAILED", "no namespaces could be made", "Run as root, not in a sandbox.");
-  }
-  holder.stdout?.destroy();
-  holder.unref();
-  return firstChild(holder.pid ?? 0);
-}
-
-function firstChild(pid: number): ProcessName {
-  const child = nameProcess(childrenOf(pid)[0] ?? 0);
-  if (child === null) throw new QuorateError("TOOL_FAILED", `process ${pid} has no child`, "Try again.");
-  return child;
+function firstChild(pid: number): ProcessName | null {
+  return nameProcess(childrenOf(pid)[0] ?? 0);
 }
 
 /** Its stdin is what the site lives on. */
@@ -200,20 +162,4 @@ async function end(site: ChildProcess): Promise<void> {
   if (site.exitCode !== null || site.signalCode !== null) return;
   site.ref();
   await new Promise((resolve) => site.once("exit", resolve));
-}
-
-function recordOf(root: string, guests: number): LabRecord {
-  const program = { configuration: "", prepare: [], run: [] };
-  return firstRecord(`docker-${process.pid}`, {
-    root,
-    // The storage host has its disks in memory, at a folder of it.
-    dataDir: DISKS,
-    tokenMs: 1000,
-    guests,
-    vips: [VIP],
-    servicePort: SERVICE_PORT,
-    keysDir: "",
-    quorate: ["quorate"],
-    hosts: LAB_NODES.map(({ id, address }) => ({ id, addresses: [address], program })),
-  });
 }

@@ -9,7 +9,7 @@ import { QuorateError } from "@quorate/contracts";
 import { ASSETS } from "../paths.ts";
 import { firstChildApart, nameProcess, waitUntil } from "../processes.ts";
 import type { LabRecord, StorageRecord } from "../record.ts";
-import { bridgeOf, ipBatch, LAB_MARK, STORAGE_PORT } from "../switch.ts";
+import { bridgeOf, ipBatch, markedEnvironment, STORAGE_PORT } from "../switch.ts";
 import { DISK_BYTES, type Guest, guestsOf, STORAGE_ADDRESS } from "./guests.ts";
 
 const STORAGE_DEVICE = "eth0";
@@ -32,13 +32,12 @@ export async function startStorage(
     cwd: "/",
     stdio: ["pipe", "ignore", "ignore"],
     env: {
-      PATH: process.env["PATH"],
+      ...markedEnvironment(runDir),
       LANG: "C.UTF-8",
       LAB_ASSETS: ASSETS,
       LAB_STORAGE_DIR: folder,
       LAB_STORAGE_ADDRESS: STORAGE_ADDRESS,
       LAB_STORAGE_BYTES: String(DISK_BYTES),
-      [LAB_MARK]: runDir,
     },
   });
   child.unref();
