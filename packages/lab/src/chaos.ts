@@ -64,12 +64,13 @@ async function main(): Promise<number> {
 
 /** A lab that failed is replaced; a group whose labs fail again and again is left (false), and said in the end. */
 async function wholeGroup(group: readonly Fault[]): Promise<boolean> {
-  for (let failures = 0; failures < LAB_FAILURES; ) {
-    if (next(group) === undefined) return true;
-    await oneLab(group).catch((error: unknown) => {
-      failures += 1;
+  for (let failures = 0; failures < LAB_FAILURES; failures += 1) {
+    try {
+      while (next(group) !== undefined) await oneLab(group);
+      return true;
+    } catch (error) {
       if (reportUnlessInterrupted(error) === INTERRUPTED) throw error;
-    });
+    }
   }
   return false;
 }

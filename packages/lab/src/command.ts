@@ -26,7 +26,7 @@ export async function tryCommand(
   // A program that ends without reading its input is no failure of ours.
   child.stdin.on("error", () => {}).end(options.input ?? "");
   let isLate = false;
-  using _limit = setTimeout(() => {
+  using _ = setTimeout(() => {
     isLate = true;
     killGroup(child.pid);
   }, options.timeoutMs ?? 30_000);

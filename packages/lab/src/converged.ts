@@ -21,7 +21,14 @@ const ConvergedStatusSchema = z.object({
 });
 export type ConvergedStatus = z.infer<typeof ConvergedStatusSchema>;
 
-export type Converged = { master: number; slaves: number[]; term: number; version: number; view: string };
+export const ConvergedSchema = z.object({
+  master: z.int(),
+  slaves: z.array(z.int()),
+  term: z.int(),
+  version: z.int(),
+  view: z.string(),
+});
+export type Converged = z.infer<typeof ConvergedSchema>;
 
 /** What all of `ids` agree on; null while they do not, or while one of them says nothing. */
 export function convergedOf(

@@ -9,7 +9,6 @@ import { ASSETS } from "./paths.ts";
 import {
   firstChildApart,
   type HostProcess,
-  isAlive,
   isStopped,
   nameProcess,
   processesOfHost,
@@ -17,6 +16,7 @@ import {
   readProc,
   signalPid,
   signalProcess,
+  untilGone,
   waitUntil,
 } from "./processes.ts";
 import type { HostRecord, LabRecord } from "./record.ts";
@@ -154,9 +154,7 @@ export function thawHost(initPid: number): void {
 export async function killProcesses(initPid: number, spared: Spared): Promise<void> {
   const named = othersOf(initPid, spared).flatMap((pid) => nameProcess(pid) ?? []);
   for (const process of named) signalProcess(process, "SIGKILL");
-  if (!(await waitUntil(() => !named.some(isAlive), 5000, 2))) {
-    throw new QuorateError("TOOL_FAILED", "the host's processes would not die", "Look at /proc.");
-  }
+  await untilGone(named, 5000, "the host's processes would not die");
 }
 
 function othersOf(initPid: number, spared: Spared = () => false): number[] {

@@ -30,6 +30,7 @@ import {
   nameProcess,
   processesOfHost,
   type ProcessName,
+  untilGone,
   waitUntil,
 } from "./processes.ts";
 import {
@@ -218,7 +219,8 @@ export class Lab {
       if (host.init === null) return Date.now();
       cutPower(this.switchPid(), host.ports, host.init);
       const at = Date.now();
-      await this.gone(host);
+      const left = [host.init, host.holder].filter((process) => process !== null);
+      await untilGone(left, 10_000, `host ${host.name} would not die`);
       await removeLinks(this.switchPid(), namesOf(host.ports));
       host.holder = null;
       host.init = null;
@@ -435,18 +437,6 @@ export class Lab {
       throw new QuorateError("USAGE", `host ${id} has no power`, `Switch it on: quorate-lab start ${id}`);
     }
     return host.init.pid;
-  }
-
-  /** Waits for the kernel to have wound up the host's namespaces' processes. */
-  private async gone(host: HostRecord): Promise<void> {
-    const left = [host.init, host.holder].filter((process) => process !== null);
-    if (!(await waitUntil(() => !left.some(isAlive), 10_000, 5))) {
-      throw new QuorateError(
-        "TOOL_FAILED",
-        `host ${host.name} would not die`,
-        "Look at its processes in /proc.",
-      );
-    }
   }
 }
 

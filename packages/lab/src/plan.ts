@@ -25,28 +25,18 @@ export type HostProgram = {
   run: string[];
 };
 
-export type HostPlan = {
+type HostPlan = {
   id: number;
   /** First network's address; a second one gets a second device, ring1. */
   addresses: string[];
   program: HostProgram;
 };
 
-export type LabPlan = {
-  root: string;
-  /** Where the hosts' disks are. Removed by `down`. */
-  dataDir: string;
-  tokenMs: number;
-  /** Virtual machines; 0: none. */
-  guests: number;
-  vips: string[];
-  servicePort: number;
-  hosts: HostPlan[];
-  /** A folder that the first host's `prepare` fills in its /etc/quorate, and all others get a copy of. */
-  keysDir: string;
-  /** The product's command line (`status --json` and the like are added), as run in a host. */
-  quorate: string[];
-};
+/** What the record takes over as it is, is described there. */
+export type LabPlan = { hosts: HostPlan[] } & Pick<
+  LabRecord,
+  "root" | "dataDir" | "tokenMs" | "guests" | "vips" | "servicePort" | "keysDir" | "quorate"
+>;
 
 /** Hosts that run `quorate node run` on the original's file. `root` is the checkout. */
 export function quoratePlan(
@@ -90,22 +80,15 @@ export function firstRecord(name: string, plan: LabPlan): LabRecord {
   return {
     format: 1,
     name,
-    root: plan.root,
-    dataDir: plan.dataDir,
-    tokenMs: plan.tokenMs,
-    guests: plan.guests,
+    ...plan,
     storage: null,
-    vips: plan.vips,
-    servicePort: plan.servicePort,
     clientAddresses: [
       "172.31.223.254/24",
       ...(plan.vips.some((vip) => vip.includes(":")) ? ["fd51:223::fe/64"] : []),
     ],
     observerAddress: "172.31.223.253",
     rings: Math.max(...plan.hosts.map((host) => host.addresses.length)),
-    keysDir: plan.keysDir,
     owner: null,
-    quorate: plan.quorate,
     switch: null,
     client: null,
     rules: [],

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { QuorateError } from "@quorate/contracts";
 import { z } from "zod";
 import { orNull } from "./or-null.ts";
 
@@ -48,6 +49,12 @@ export function signalPid(pid: number, signal: NodeJS.Signals): void {
 /** Sends the signal if that very process still lives. */
 export function signalProcess(target: ProcessName, signal: NodeJS.Signals): void {
   if (isAlive(target)) signalPid(target.pid, signal);
+}
+
+/** Resolves when all of them have ended; `complaint` is the error when they have not in time. */
+export async function untilGone(processes: readonly ProcessName[], limitMs: number, complaint: string) {
+  if (await waitUntil(() => !processes.some(isAlive), limitMs, 2)) return;
+  throw new QuorateError("TOOL_FAILED", complaint, "Look at its processes in /proc.");
 }
 
 export function allPids(): number[] {

@@ -68,6 +68,7 @@ const LabRecordSchema = z.object({
   name: z.string(),
   /** The checkout whose programs run. */
   root: z.string(),
+  /** Where the hosts' disks are. Removed by `down`. */
   dataDir: z.string(),
   tokenMs: z.int(),
   vips: z.array(z.string()),
@@ -79,6 +80,7 @@ const LabRecordSchema = z.object({
   guests: z.int().min(0),
   /** The storage host with the guests' disks. */
   storage: StorageRecordSchema.nullable(),
+  /** A folder that the first host's `prepare` fills in its /etc/quorate, and all others get a copy of. */
   keysDir: z.string(),
   /** Who takes this lab down when it ends (`npm start`); null: somebody by hand. */
   owner: ProcessNameSchema.nullable(),

@@ -11,7 +11,7 @@ const WATCH_MS = 60_000;
 /** A minute without faults while busy loops hold the cores: a change of view, term or holder is a false failover. */
 export async function loadedQuiet(bench: BenchLab): Promise<Sample> {
   const before = await bench.whole();
-  using _load = startLoad(bench.lab, "sh", [BUSY_LOOP, BUSY_LOOP]);
+  using _ = startLoad(bench.lab, "sh", [BUSY_LOOP, BUSY_LOOP]);
   const window = bench.observer.observe();
   await sleep(WATCH_MS);
   const report = bench.finish(window);

@@ -2,6 +2,7 @@
 import { z } from "zod";
 import { SampleSchema } from "../bench/results.ts";
 import { DEFAULT_TOPOLOGY } from "../configuration.ts";
+import { ConvergedSchema } from "../converged.ts";
 import type { Injection } from "./injection.ts";
 import { ReplaySchema } from "./recordings.ts";
 
@@ -55,14 +56,6 @@ export type Fault = {
   inject: (injection: Injection) => Promise<unknown>;
 };
 
-const SeenSchema = z.object({
-  master: z.int(),
-  slaves: z.array(z.int()),
-  term: z.int(),
-  version: z.int(),
-  view: z.string(),
-});
-
 export const ChaosSampleSchema = SampleSchema.extend({
   /** What was done, to whom, and when: wall clock, ms. */
   injected: z.object({
@@ -72,9 +65,9 @@ export const ChaosSampleSchema = SampleSchema.extend({
     toMs: z.number(),
     details: z.array(z.string()),
   }),
-  before: SeenSchema,
+  before: ConvergedSchema,
   /** Null: the cluster did not converge in time. */
-  after: SeenSchema.nullable(),
+  after: ConvergedSchema.nullable(),
   /** Who held the cluster address, in order of time. */
   holders: z.array(z.object({ host: z.int(), vip: z.string(), fromMs: z.number(), toMs: z.number() })),
   /** What `quorate why` said; null when it was not asked. */

@@ -115,7 +115,7 @@ const cpuShort: Draft = {
     // It uses up what they leave of the quota.
     using busy = startLoad(lab, "perl", ["1 while 1"]);
     injection.began();
-    using _limit = limitCpu(lab, [...ours.map(({ pid }) => pid), ...busy.pids], SHORT_QUOTA);
+    using _ = limitCpu(lab, [...ours.map(({ pid }) => pid), ...busy.pids], SHORT_QUOTA);
     const taken = await injection.bench.observer.waitFor(({ host }) => host !== injection.node, SHORT_MS);
     if (taken !== null) injection.askedMs = Date.now();
     await injection.lasted(SHORT_MS);

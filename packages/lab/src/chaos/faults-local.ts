@@ -112,7 +112,7 @@ function pressure(title: string, scripts: readonly string[]): Draft {
     reach: [NOT_A_GAP],
     expectedCause: null,
     inject: async (injection) => {
-      using _load = startLoad(injection.lab, "perl", scripts);
+      using _ = startLoad(injection.lab, "perl", scripts);
       await sleep(PRESSURE_MS);
     },
   };
@@ -133,7 +133,7 @@ const starved: Draft = {
   inject: async (injection) => {
     const pids = injection.processes().map(({ pid }) => pid);
     injection.began();
-    using _limit = limitCpu(injection.lab, pids, { runUs: RUN_US, periodUs: 1_000_000 });
+    using _ = limitCpu(injection.lab, pids, { runUs: RUN_US, periodUs: 1_000_000 });
     await sleep(STARVED_MS);
   },
 };

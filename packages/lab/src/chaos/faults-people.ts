@@ -1,6 +1,6 @@
 /** What people and their programs do to a cluster: orders, restarts, a service that ends, a cable that is touched. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { isManagedService, waitUntil } from "../processes.ts";
+import { type HostProcess, isManagedService, waitUntil } from "../processes.ts";
 import { type Draft, onAll, onBoth, onMaster } from "./draft.ts";
 import type { Fault } from "./fault.ts";
 import { GUESTS_GO_ON, GUESTS_KEEP_MEMORY, HANDED_OVER, NOT_A_GAP } from "./faults-host.ts";
@@ -68,10 +68,8 @@ function restarted(title: string, whom: (injection: Injection) => readonly numbe
     expectedCause: null,
     inject: async (injection) => {
       const { bench, lab } = injection;
-      const runningOn = (id: number) =>
-        lab
-          .processes(id)
-          .flatMap(({ pid, command }) => (/\/services\/[a-z-]+\/dist\//.test(command) ? pid : []));
+      const isService = ({ command }: HostProcess) => /\/services\/[a-z-]+\/dist\//.test(command);
+      const runningOn = (id: number) => lab.processes(id).flatMap((one) => (isService(one) ? one.pid : []));
       const ids = whom(injection);
       const old = ids.flatMap(runningOn);
       injection.began();

@@ -42,7 +42,6 @@ export class LabProcess {
   ): Promise<LabProcess> {
     // With us it ends, however we do: a capture that sees no frame would not notice.
     const child = spawn("setpriv", ["--pdeathsig", "KILL", ...argv], {
-      stdio: ["pipe", "pipe", "pipe"],
       env: { ...markedEnvironment(place.runDir), LANG: "C.UTF-8" },
     });
     const started = new LabProcess(child, argv.join(" "));
@@ -59,10 +58,9 @@ export class LabProcess {
       }
       child.stderr.on("data", () => look(started.#said));
       if (ready === undefined) resolve();
+      const hint = "Is the lab up, and all installed?";
       void started.#ended.then(() =>
-        reject(
-          new QuorateError("TOOL_FAILED", started.failure ?? "ended", "Is the lab up, and all installed?"),
-        ),
+        reject(new QuorateError("TOOL_FAILED", started.failure ?? "ended", hint)),
       );
     });
     return started;
