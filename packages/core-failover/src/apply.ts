@@ -1,4 +1,4 @@
-import { assertNever } from "@quorate/contracts";
+import { assertNever, type ClusterIp, type Reason } from "@quorate/contracts";
 import { isRepeating } from "./announcing.ts";
 import { applyGateSeen, applyLoaded, applyRenewal, applyShut } from "./apply-gate.ts";
 import { noteReadiness, noteServiceFailure } from "./plan-service.ts";
@@ -7,14 +7,15 @@ import {
   type AddressFacts,
   type FailoverState,
   ipsKey,
-  note,
   type Turn,
   tell,
   type FailoverFlight,
 } from "./state.ts";
-import type { FileName, StepOutcome } from "./step.ts";
+import type { Carrier, FileName, FileState, StepError, StepOutcome } from "./step.ts";
 import type { Verdict } from "./grant.ts";
 import { clearTrouble, count, noteTrouble, troubleOf, land } from "./turn.ts";
+
+type Outcome<Kind> = StepOutcome & { kind: Kind };
 
 const FILE_NAMES: Readonly<Record<FileName, string>> = {
   lock: "lock file",
@@ -27,41 +28,65 @@ export function takeOutcome(turn: Turn, id: number, outcome: StepOutcome, verdic
   const landed = land(state, id);
   if (landed === null) return;
   const { key, flight } = landed;
-  if (outcome.kind === "failed") {
-    applyFailure(turn, key, flight, outcome);
-    return;
+  const { step } = flight;
+  if (outcome.kind === "failed") return applyFailure(turn, key, flight, outcome.error);
+  if (outcome.kind !== "refused" && outcome.kind !== "shut-unconfirmed") clearTrouble(state, key, step.kind);
+  const isHeld = verdict.kind === "hold";
+  switch (outcome.kind) {
+    case "done":
+      return applyDone(turn, flight, verdict.kind === "release" ? verdict.reason : null);
+    case "renewed":
+    case "refused":
+      return applyRenewal(turn, key, flight, outcome);
+    case "shut-confirmed":
+    case "shut-unconfirmed":
+      return applyShut(turn, key, outcome);
+    case "gate-seen":
+      return applyGateSeen(turn, outcome);
+    case "address-seen":
+      if (step.kind === "inspect-address") applyAddressSeen(turn, step.ip, outcome, isHeld);
+      return;
+    case "probed":
+      return applyProbed(turn, flight, outcome);
+    case "witness-asked":
+      if (step.kind === "ask-witness") applyAnswer(turn, step.ip, outcome.isThere);
+      return;
+    case "carrier-seen":
+      if (step.kind === "inspect-carrier") applyCarrierSeen(turn, step.device, outcome.carrier);
+      return;
+    case "file-seen":
+      if (step.kind === "inspect-file") applyFileSeen(turn, step.file, outcome.state, isHeld);
+      return;
+    case "power-seen":
+      Object.assign(state.power, { askedAtUs: flight.startedAtUs, answered: true });
+      state.power.offAskedAtUs = outcome.isOff ? flight.startedAtUs : null;
+      return;
+    case "service-seen":
+      return applyServiceSeen(turn, outcome);
+    case "readiness-seen":
+      if (state.service.seen === "running") noteReadiness(turn, outcome.ready, outcome.message);
+      return;
+    default:
+      return assertNever(outcome);
   }
-  if (outcome.kind !== "refused" && outcome.kind !== "shut-unconfirmed") {
-    clearTrouble(state, key, flight.step.kind);
-  }
-  applySuccess(turn, key, flight, outcome, verdict);
 }
 
 /** So many looks at the gate must fail in a row before its tables are loaded anew. */
 const LOOKS_BEFORE_DOUBT = 3;
 
-function applyFailure(
-  turn: Turn,
-  key: string,
-  flight: FailoverFlight,
-  outcome: StepOutcome & { kind: "failed" },
-): void {
+function applyFailure(turn: Turn, key: string, flight: FailoverFlight, error: StepError): void {
   const { state } = turn;
   const { step } = flight;
-  noteTrouble(turn, key, step.kind, outcome.error);
+  noteTrouble(turn, key, step.kind, error);
   switch (step.kind) {
     case "load-gate":
-      if (state.gate.tables === "intact") state.gate.tables = "unknown";
-      break;
-    case "inspect-gate":
+    case "inspect-gate": {
       // A busy machine lets one look fail; what was seen before is not worth less for it.
-      if (
-        state.gate.tables === "intact" &&
-        (troubleOf(state, key, step.kind)?.failures ?? 0) >= LOOKS_BEFORE_DOUBT
-      ) {
-        state.gate.tables = "unknown";
-      }
+      const failures = troubleOf(state, key, step.kind)?.failures ?? 0;
+      const isDoubted = step.kind === "load-gate" || failures >= LOOKS_BEFORE_DOUBT;
+      if (isDoubted && state.gate.tables === "intact") state.gate.tables = "unknown";
       break;
+    }
     case "inspect-address":
     case "add-address":
     case "refresh-address":
@@ -69,7 +94,7 @@ function applyFailure(
       const facts = state.addresses[step.ip.address];
       if (facts === undefined) break;
       facts.stale = step.kind !== "inspect-address";
-      if (outcome.error.code !== "INTERFACE_MISSING") break;
+      if (error.code !== "INTERFACE_MISSING") break;
       // An address cannot be on a device that is not there.
       facts.lost ||= facts.seen === "present" && state.holding !== null;
       setSeen(facts, "absent", []);
@@ -80,7 +105,7 @@ function applyFailure(
     case "probe-address": {
       // The question could not be asked. What keeps two of ours apart is the gate, not the probe: go on without.
       const facts = state.addresses[step.ip.address];
-      if (facts !== undefined && outcome.error.code !== "INTERFACE_MISSING" && isOfClaim(state, flight))
+      if (facts !== undefined && error.code !== "INTERFACE_MISSING" && isOfClaim(state, flight))
         facts.taken = true;
       break;
     }
@@ -98,7 +123,7 @@ function applyFailure(
       Object.assign(state.power, { askedAtUs: turn.nowUs, answered: false });
       break;
     case "start-service":
-      noteServiceFailure(turn, outcome.error.message, false);
+      noteServiceFailure(turn, error.message, false);
       state.service.stale = true;
       break;
     case "stop-service":
@@ -115,50 +140,8 @@ function setSeen(facts: AddressFacts, seen: AddressFacts["seen"], devices: strin
   if (seen !== "present") facts.validUntilUs = null;
 }
 
-function applySuccess(
-  turn: Turn,
-  key: string,
-  flight: FailoverFlight,
-  outcome: Exclude<StepOutcome, { kind: "failed" }>,
-  verdict: Verdict,
-): void {
-  switch (outcome.kind) {
-    case "done":
-      return applyDone(turn, flight, verdict);
-    case "renewed":
-    case "refused":
-      return applyRenewal(turn, key, flight, outcome);
-    case "shut-confirmed":
-    case "shut-unconfirmed":
-      return applyShut(turn, key, outcome);
-    case "gate-seen":
-      return applyGateSeen(turn, outcome);
-    case "address-seen":
-      return applyAddressSeen(turn, flight, outcome, verdict);
-    case "probed":
-      return applyProbed(turn, flight, outcome);
-    case "witness-asked":
-      if (flight.step.kind === "ask-witness") applyAnswer(turn, flight.step.ip, outcome.isThere);
-      return;
-    case "carrier-seen":
-      return applyCarrierSeen(turn, flight, outcome);
-    case "file-seen":
-      return applyFileSeen(turn, flight, outcome, verdict);
-    case "power-seen":
-      Object.assign(turn.state.power, { askedAtUs: flight.startedAtUs, answered: true });
-      turn.state.power.offAskedAtUs = outcome.isOff ? flight.startedAtUs : null;
-      return;
-    case "service-seen":
-      return applyServiceSeen(turn, outcome);
-    case "readiness-seen":
-      if (turn.state.service.seen === "running") noteReadiness(turn, outcome.ready, outcome.message);
-      return;
-    default:
-      return assertNever(outcome);
-  }
-}
-
-function applyDone(turn: Turn, flight: FailoverFlight, verdict: Verdict): void {
+/** `release`: why this node does not act as master; null: it does, or does not know yet. */
+function applyDone(turn: Turn, flight: FailoverFlight, release: Reason | null): void {
   const { state, nowUs } = turn;
   const { step } = flight;
   switch (step.kind) {
@@ -193,10 +176,8 @@ function applyDone(turn: Turn, flight: FailoverFlight, verdict: Verdict): void {
       setSeen(facts, "absent", []);
       facts.inspectedAtUs = nowUs;
       const { address, device } = step.ip;
-      const why =
-        verdict.kind === "release"
-          ? verdict.reason
-          : { code: "NOT_WANTED", message: `${address} must be removed from this host and set again.` };
+      const message = `${address} must be removed from this host and set again.`;
+      const why: Reason = release ?? { code: "NOT_WANTED", message };
       const reason = { ...why, facts: { ...why.facts, address, device } };
       tell(turn, { name: "address_removed", old: address, new: null, reason });
       return;
@@ -206,11 +187,8 @@ function applyDone(turn: Turn, flight: FailoverFlight, verdict: Verdict): void {
       // What is repeated for ever is no news.
       if (isRepeating(turn, state.addresses[step.ip.address])) return;
       const { address, device } = step.ip;
-      const reason = {
-        code: "ANNOUNCED",
-        message: `${address} was announced on ${device}.`,
-        facts: { address, device },
-      };
+      const message = `${address} was announced on ${device}.`;
+      const reason = { code: "ANNOUNCED", message, facts: { address, device } };
       tell(turn, { name: "address_announced", old: null, new: address, reason });
       return;
     }
@@ -221,18 +199,11 @@ function applyDone(turn: Turn, flight: FailoverFlight, verdict: Verdict): void {
       const facts = state.files[step.file];
       facts.seen = { kind: "ours", term: step.term, node: step.node };
       facts.inspectedAtUs = nowUs;
-      note(turn, {
-        code: "FILE_WRITTEN",
-        message: `The ${FILE_NAMES[step.file]} was written for term ${step.term}.`,
-      });
-      if (facts.lost) {
-        const reason = {
-          code: "REPAIRED",
-          message: `The ${FILE_NAMES[step.file]} had been removed and was written again.`,
-        };
-        tell(turn, { name: "repaired", old: "removed", new: step.file, reason });
-      }
+      turn.say("FILE_WRITTEN", `The ${FILE_NAMES[step.file]} was written for term ${step.term}.`);
+      if (!facts.lost) return;
       facts.lost = false;
+      const message = `The ${FILE_NAMES[step.file]} had been removed and was written again.`;
+      tell(turn, { name: "repaired", old: "removed", new: step.file, reason: { code: "REPAIRED", message } });
       return;
     }
     case "remove-file": {
@@ -240,33 +211,20 @@ function applyDone(turn: Turn, flight: FailoverFlight, verdict: Verdict): void {
       facts.seen = { kind: "absent" };
       facts.inspectedAtUs = nowUs;
       facts.lost = false;
-      note(turn, {
-        code: "FILE_REMOVED",
-        message: `The ${FILE_NAMES[step.file]} was removed: this node is not master.`,
-      });
+      turn.say("FILE_REMOVED", `The ${FILE_NAMES[step.file]} was removed: this node is not master.`);
       return;
     }
     case "relocate": {
       if (state.holding !== null) state.holding.relocated = true;
-      const reason = {
-        code: "MOVED",
-        message: "This node took over the role of master from another node.",
-        facts: { term: step.term },
-      };
+      const message = "This node took over the role of master from another node.";
+      const reason = { code: "MOVED", message, facts: { term: step.term } };
       tell(turn, { name: "relocated", old: null, new: "moved here", reason });
       return;
     }
     case "start-service": {
       const { service } = state;
-      Object.assign(service, {
-        seen: "running",
-        startedAtUs: nowUs,
-        ready: false,
-        lastReadyAtUs: null,
-        sweptUp: false,
-      });
-      service.checkedAtUs = null;
-      service.inspectedAtUs = nowUs;
+      Object.assign(service, { seen: "running", startedAtUs: nowUs, ready: false, sweptUp: false });
+      Object.assign(service, { inspectedAtUs: nowUs, checkedAtUs: null, lastReadyAtUs: null });
       const again = service.streak > 0;
       const message = again ? "The managed service was started again." : "The managed service was started.";
       const reason = { code: again ? "REPAIRED" : "MASTER", message };
@@ -281,12 +239,10 @@ function applyDone(turn: Turn, flight: FailoverFlight, verdict: Verdict): void {
       if (nowUs - flight.startedAtUs >= step.graceUs) {
         const message = `The managed service had not ended after ${step.graceUs / 1_000_000} s (stop_timeout) and was killed.`;
         const remedy = "If it needs longer to stop cleanly, raise stop_timeout in managed_service.";
-        note(turn, { code: "SERVICE_KILLED", message, facts: { remedy } });
+        turn.say("SERVICE_KILLED", message, { remedy });
       }
-      const reason =
-        verdict.kind === "release"
-          ? verdict.reason
-          : { code: "RESTART", message: "The managed service was stopped and will be started again." };
+      const message = "The managed service was stopped and will be started again.";
+      const reason = release ?? { code: "RESTART", message };
       tell(turn, { name: "service_stopped", old: "stopping", new: "stopped", reason });
       return;
     }
@@ -314,30 +270,21 @@ function applyDone(turn: Turn, flight: FailoverFlight, verdict: Verdict): void {
   }
 }
 
-function applyAddressSeen(
-  turn: Turn,
-  flight: FailoverFlight,
-  outcome: StepOutcome & { kind: "address-seen" },
-  verdict: Verdict,
-): void {
-  if (flight.step.kind !== "inspect-address") return;
-  const facts = turn.state.addresses[flight.step.ip.address];
+function applyAddressSeen(turn: Turn, ip: ClusterIp, outcome: Outcome<"address-seen">, isHeld: boolean) {
+  const facts = turn.state.addresses[ip.address];
   if (facts === undefined) return;
   facts.inspectedAtUs = turn.nowUs;
   const was = facts.seen;
-  setSeen(
-    facts,
-    outcome.present ? "present" : outcome.devices.length > 0 ? "wrong" : "absent",
-    outcome.devices,
-  );
+  const otherwise = outcome.devices.length > 0 ? "wrong" : "absent";
+  setSeen(facts, outcome.present ? "present" : otherwise, outcome.devices);
   if (outcome.present) {
     facts.validUntilUs = outcome.validSeconds === null ? null : turn.nowUs + outcome.validSeconds * 1_000_000;
     return;
   }
-  if (was === "present" && verdict.kind === "hold") {
+  if (was === "present" && isHeld) {
     facts.lost = true;
     const { address, device } = facts.ip;
-    note(turn, { code: "CHANGED_BY_OTHERS", message: `Somebody removed ${address} from ${device}.` });
+    turn.say("CHANGED_BY_OTHERS", `Somebody removed ${address} from ${device}.`);
   }
 }
 
@@ -346,7 +293,7 @@ function isOfClaim({ claim }: FailoverState, flight: FailoverFlight): boolean {
   return claim !== null && flight.startedAtUs >= claim.sinceUs;
 }
 
-function applyProbed(turn: Turn, flight: FailoverFlight, outcome: StepOutcome & { kind: "probed" }): void {
+function applyProbed(turn: Turn, flight: FailoverFlight, outcome: Outcome<"probed">): void {
   if (flight.step.kind !== "probe-address") return;
   const { address } = flight.step.ip;
   const facts = turn.state.addresses[address];
@@ -360,37 +307,31 @@ function applyProbed(turn: Turn, flight: FailoverFlight, outcome: StepOutcome & 
   // The master before us may still answer while this node only stands: it is asked again when it is elected.
   if (turn.state.holding === null) return;
   if (facts.foreign?.mac !== outcome.foreignMac || !facts.foreign.onProbe) {
-    const { foreignMac } = outcome;
-    const reason = {
-      code: "ADDRESS_IN_USE",
-      message: `${foreignMac} answers for ${address}: this node does not take the address yet, and checks again.`,
-      facts: { address, mac: foreignMac },
-    };
-    tell(turn, { name: "foreign_claim_seen", old: null, new: foreignMac, reason });
+    const message = `${outcome.foreignMac} answers for ${address}: this node does not take the address yet, and checks again.`;
+    tellForeignClaim(turn, address, outcome.foreignMac, message);
   }
   facts.foreign = { mac: outcome.foreignMac, atUs: turn.nowUs, onProbe: true };
 }
 
-function applyCarrierSeen(
-  turn: Turn,
-  flight: FailoverFlight,
-  outcome: StepOutcome & { kind: "carrier-seen" },
-): void {
+export function tellForeignClaim(turn: Turn, address: string, mac: string, message: string): void {
+  const reason = { code: "ADDRESS_IN_USE", message, facts: { address, mac } };
+  tell(turn, { name: "foreign_claim_seen", old: null, new: mac, reason });
+}
+
+function applyCarrierSeen(turn: Turn, device: string, carrier: Carrier): void {
   const { state, nowUs } = turn;
-  if (flight.step.kind !== "inspect-carrier") return;
-  const { device } = flight.step;
   const facts = state.carriers[device];
   if (facts === undefined) return;
   const was = facts.seen;
-  facts.seen = outcome.carrier;
+  facts.seen = carrier;
   facts.inspectedAtUs = nowUs;
-  if (was === outcome.carrier) return;
-  if (was !== "unknown" || outcome.carrier !== "up") {
+  if (was === carrier) return;
+  if (was !== "unknown" || carrier !== "up") {
     const message =
-      outcome.carrier === "missing"
+      carrier === "missing"
         ? `The network interface ${device} is missing.`
-        : `The link of ${device} is ${outcome.carrier}.`;
-    note(turn, { code: "CARRIER", message });
+        : `The link of ${device} is ${carrier}.`;
+    turn.say("CARRIER", message);
   }
   // The filter of a device is bound to the device as it was: look and load anew.
   if (was === "missing") state.gate.loadedFor = "(device came back)";
@@ -398,31 +339,24 @@ function applyCarrierSeen(
     if (address.ip.device !== device) continue;
     if (was !== "unknown") address.stale = true;
     // One that is not on this host is announced when its gate opens.
-    if (outcome.carrier !== "up" || address.seen === "absent") continue;
+    if (carrier !== "up" || address.seen === "absent") continue;
     if (address.announce === null || isRepeating(turn, address))
       address.announce = { fromUs: nowUs, next: 0 };
   }
 }
 
-function applyFileSeen(
-  turn: Turn,
-  flight: FailoverFlight,
-  outcome: StepOutcome & { kind: "file-seen" },
-  verdict: Verdict,
-): void {
-  if (flight.step.kind !== "inspect-file") return;
-  const { file } = flight.step;
+function applyFileSeen(turn: Turn, file: FileName, seen: FileState, isHeld: boolean): void {
   const facts = turn.state.files[file];
   facts.inspectedAtUs = turn.nowUs;
   const was = facts.seen;
-  facts.seen = outcome.state;
-  if (verdict.kind === "hold" && was?.kind === "ours" && outcome.state.kind !== "ours") {
+  facts.seen = seen;
+  if (isHeld && was?.kind === "ours" && seen.kind !== "ours") {
     facts.lost = true;
-    note(turn, { code: "CHANGED_BY_OTHERS", message: `Somebody changed the ${FILE_NAMES[file]}.` });
+    turn.say("CHANGED_BY_OTHERS", `Somebody changed the ${FILE_NAMES[file]}.`);
   }
 }
 
-function applyServiceSeen(turn: Turn, outcome: StepOutcome & { kind: "service-seen" }): void {
+function applyServiceSeen(turn: Turn, outcome: Outcome<"service-seen">): void {
   const { service } = turn.state;
   service.inspectedAtUs = turn.nowUs;
   service.seen = outcome.state;

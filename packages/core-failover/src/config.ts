@@ -46,50 +46,11 @@ export function failoverConfigOf(config: ClusterConfig, nodeId: NodeId, disarmed
 }
 
 /** Every duration that follows from the token, in microseconds. */
-export interface Timing {
-  tokenUs: number;
-  /** M: how late a frozen command may open the gate at most; already subtracted from every opening. */
-  permitUs: number;
-  /** A grant or any other local message older than this is dropped. */
-  messageAgeLimitUs: number;
-  /**
-   * A renewal is worth its cost when it moves the closing time by this much: T/6, so with every grant of a calm
-   * master (T/4 apart). What is left then is what a killed process has to be back in (docs/adr/0015).
-   */
-  renewGainUs: number;
-  /** With less than this left, even a small gain is taken: the evaluator may be restarting. */
-  renewUrgentBelowUs: number;
-  /** The most that the duplicate probe may delay taking the address. */
-  probeWaitUs: number;
-  /** How often an address that another machine answers for is asked for again. */
-  probeAgainUs: number;
-  /** Announcements after the gate opened, counted from that moment. */
-  announceAtUs: number[];
-  /**
-   * And from then on this often: a router that was on the wrong side of a split heard none of those, and keeps what it
-   * knows for hours.
-   */
-  announceAgainUs: number;
-  /** `valid_lft`: whole seconds, so it can only be clean-up. */
-  validSeconds: number;
-  refreshBelowUs: number;
-  /** How often the tables are read back. That they were flushed shows with the next renewal already. */
-  inspectGateUs: number;
-  /** Addresses are told of by the kernel; this is the fallback. */
-  inspectLinkUs: number;
-  /** The kernel tells of a lost carrier up to a second late: while the address is ours every second grant asks. */
-  inspectCarrierHeldUs: number;
-  inspectFileUs: number;
-  inspectServiceUs: number;
-  readinessHeldUs: number;
-  readinessTimeoutUs: number;
-  retryFirstUs: number;
-  retryMostUs: number;
-}
+export type Timing = ReturnType<typeof derive>;
 
 /** The gate subtracts two kernel ticks, opens for less than one never, and needs time itself: another one. */
 const OPENING_COST_US = 4 * KERNEL_TICK_US;
-const SECOND_US = 1_000_000;
+export const SECOND_US = 1_000_000;
 
 /** Asked for in every turn, and nearly always of the same token. */
 let last: Timing | null = null;
@@ -99,24 +60,41 @@ export function timingOf(tokenUs: number): Timing {
   return last;
 }
 
-function derive(tokenUs: number): Timing {
-  const permitUs = permitUsOf(tokenUs);
+function derive(tokenUs: number) {
   const validSeconds = Math.max(10, Math.ceil((tokenUs * 5) / SECOND_US));
   return {
     tokenUs,
-    permitUs,
+    /** M: how late a frozen command may open the gate at most; already subtracted from every opening. */
+    permitUs: permitUsOf(tokenUs),
+    /** A grant or any other local message older than this is dropped. */
     messageAgeLimitUs: staleUsOf(tokenUs),
+    /**
+     * A renewal is worth its cost when it moves the closing time by this much: T/6, so with every grant of a calm
+     * master (T/4 apart). What is left then is what a killed process has to be back in (docs/adr/0015).
+     */
     renewGainUs: Math.round(tokenUs / 6),
+    /** With less than this left, even a small gain is taken: the evaluator may be restarting. */
     renewUrgentBelowUs: Math.round(tokenUs / 2),
+    /** The most that the duplicate probe may delay taking the address. */
     // A neighbour answers within a millisecond or two; T/20 is what the protocol allows.
     probeWaitUs: Math.min(20_000, Math.max(5_000, Math.round(tokenUs / 100))),
+    /** How often an address that another machine answers for is asked for again. */
     probeAgainUs: Math.round(tokenUs / 5),
+    /** Announcements after the gate opened, counted from that moment. */
     announceAtUs: [0, heartbeatUsOf(tokenUs), Math.round(tokenUs / 4), SECOND_US, 3 * SECOND_US],
+    /**
+     * And from then on this often: a router that was on the wrong side of a split heard none of those, and keeps what it
+     * knows for hours.
+     */
     announceAgainUs: 8 * SECOND_US,
+    /** `valid_lft`: whole seconds, so it can only be clean-up. */
     validSeconds,
     refreshBelowUs: Math.round((validSeconds * SECOND_US * 3) / 5),
+    /** How often the tables are read back. That they were flushed shows with the next renewal already. */
     inspectGateUs: Math.max(5 * tokenUs, 5 * SECOND_US),
+    /** Addresses are told of by the kernel; this is the fallback. */
     inspectLinkUs: Math.max(5 * tokenUs, 5 * SECOND_US),
+    /** The kernel tells of a lost carrier up to a second late: while the address is ours every second grant asks. */
     inspectCarrierHeldUs: Math.round(tokenUs * 0.6),
     inspectFileUs: Math.max(3 * tokenUs, 3 * SECOND_US),
     inspectServiceUs: Math.max(3 * tokenUs, 3 * SECOND_US),
@@ -166,8 +144,12 @@ export const SERVICE_FAILURES_WINDOW_US = 60 * SECOND_US;
 
 /** How long to wait before the start that follows the nth failure in a row. */
 export function serviceBackOffUs(streak: number): number {
-  if (streak <= 1) return 0;
-  return Math.min(30 * SECOND_US, (SECOND_US / 2) * 2 ** Math.min(streak - 2, 10));
+  return streak <= 1 ? 0 : backOffUs(SECOND_US / 2, 30 * SECOND_US, streak - 2);
+}
+
+/** A pause that has doubled so often, up to a limit. */
+export function backOffUs(firstUs: number, mostUs: number, doublings: number): number {
+  return Math.min(mostUs, firstUs * 2 ** Math.min(doublings, 12));
 }
 
 /** How long another machine's claim on the address is remembered. */

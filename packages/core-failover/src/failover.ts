@@ -5,11 +5,11 @@ import {
   type ReportMessage,
   type Stepped,
 } from "@quorate/contracts";
-import { takeOutcome } from "./apply.ts";
+import { takeOutcome, tellForeignClaim } from "./apply.ts";
 import { CLAIM_MEMORY_US, type FailoverConfig } from "./config.ts";
 import { bounded, isUneventful, judge, takeGrant, type Verdict } from "./grant.ts";
 import { planAddresses } from "./plan-address.ts";
-import { areAddressesGone, isServiceGone, planFiles } from "./plan-files.ts";
+import { isServiceGone, planFiles } from "./plan-files.ts";
 import { gateNow, isOpenFor, planGate } from "./plan-gate.ts";
 import { planPower } from "./plan-power.ts";
 import { planService } from "./plan-service.ts";
@@ -17,16 +17,16 @@ import { planWitnesses } from "./plan-witness.ts";
 import { reportOf } from "./report.ts";
 import {
   adoptConfig,
-  beginTurn,
+  areAddressesGone,
+  copyState,
   type FailoverEffect,
   type FailoverState,
   isConfigured,
-  type Turn,
-  note,
   tell,
+  Turn,
 } from "./state.ts";
 import type { StepOutcome } from "./step.ts";
-import { count, sortedKeys, wakeAt } from "./turn.ts";
+import { count, sortedValues, wakeAt } from "./turn.ts";
 
 export type FailoverInput =
   | { kind: "tick" }
@@ -58,7 +58,7 @@ export function step(
     const { wakeAtUs } = before.last;
     return { state: { ...before, grant, refusedGrant: null }, effects: [], reasons: [], wakeAtUs };
   }
-  const turn = beginTurn(before, nowUs);
+  const turn = new Turn(copyState(before), nowUs);
   take(turn, input);
   const verdict = judge(turn.state, nowUs);
   noteRole(turn, verdict);
@@ -72,9 +72,9 @@ export function step(
   if (verdict.kind === "pending") wakeAt(turn, turn.state.startedAtUs + turn.state.config.tokenUs);
   const report = reportOf(turn.state, verdict, nowUs);
   noteReported(turn, report);
-  const { state, effects, reasons, wakeAtUs } = turn;
+  const { state, wakeAtUs } = turn;
   state.last = { report, wakeAtUs, rideAtUs: Math.min(turn.rideAtUs, wakeAtUs) };
-  return { state, effects, reasons, wakeAtUs };
+  return turn.result();
 }
 
 /**
@@ -111,8 +111,7 @@ function take(turn: Turn, input: FailoverInput): void {
       state.gate.readBackFor = null;
       const message =
         "This host stood still for a while (suspended or paused). Another node may be master now, so the gate is closed at once.";
-      const facts = { jumpMs: Math.round(input.jumpUs / 1000) };
-      note(turn, { code: "LEASE_VOID", message, facts });
+      turn.say("LEASE_VOID", message, { jumpMs: Math.round(input.jumpUs / 1000) });
       return;
     }
     case "stop":
@@ -172,12 +171,8 @@ function takeForeignClaim(turn: Turn, address: string, mac: string): void {
     return;
   }
   if (known === null || known.mac !== mac || nowUs - known.atUs > CLAIM_MEMORY_US) {
-    const reason = {
-      code: "ADDRESS_IN_USE",
-      message: `${mac} claims ${address}, which this node holds. This node announces the address again.`,
-      facts: { address, mac },
-    };
-    tell(turn, { name: "foreign_claim_seen", old: null, new: mac, reason });
+    const message = `${mac} claims ${address}, which this node holds. This node announces the address again.`;
+    tellForeignClaim(turn, address, mac, message);
   }
   facts.foreign = { mac, atUs: nowUs, onProbe: false };
   const announcing = facts.announce !== null && nowUs - facts.announce.fromUs < timing.tokenUs / 4;
@@ -206,8 +201,7 @@ function noteRole(turn: Turn, verdict: Verdict): void {
       state.holding = { term: verdict.term, relocated: false };
       // Whoever answered while this node stood is asked again at once.
       for (const facts of Object.values(state.addresses)) if (!facts.taken) facts.probedAtUs = null;
-      const message = state.grant?.reason.message ?? "";
-      note(turn, { code: "ROLE_TAKEN", message, facts: { term: verdict.term } });
+      turn.say("ROLE_TAKEN", state.grant?.reason.message ?? "", { term: verdict.term });
     } else {
       // The same mastership under a higher term (the master lifted it): nothing moves.
       holding.term = verdict.term;
@@ -217,10 +211,8 @@ function noteRole(turn: Turn, verdict: Verdict): void {
   if (verdict.kind === "release" && holding !== null) {
     state.holding = null;
     for (const facts of Object.values(state.addresses)) facts.taken = false;
-    note(turn, {
-      ...verdict.reason,
-      message: `This node no longer acts as master. ${verdict.reason.message}`,
-    });
+    const { code, message, facts } = verdict.reason;
+    turn.say(code, `This node no longer acts as master. ${message}`, facts);
   }
 }
 
@@ -235,16 +227,14 @@ function noteReported(turn: Turn, report: ReportMessage): void {
   }
   const found: Record<string, Reason> = {};
   for (const problem of report.problems) found[problem.code] ??= problem;
-  for (const name of sortedKeys(found)) {
-    const reason = found[name];
-    if (reason === undefined || reported.problems[name] !== undefined) continue;
-    tell(turn, { name: "problem_found", old: null, new: name, reason });
+  for (const reason of sortedValues(found)) {
+    if (reported.problems[reason.code] === undefined)
+      tell(turn, { name: "problem_found", old: null, new: reason.code, reason });
   }
-  for (const name of sortedKeys(reported.problems)) {
-    const reason = reported.problems[name];
-    if (reason === undefined || found[name] !== undefined) continue;
+  for (const reason of sortedValues(reported.problems)) {
+    if (found[reason.code] !== undefined) continue;
     const over = { ...reason, message: `No longer a problem: ${reason.message}` };
-    tell(turn, { name: "problem_gone", old: name, new: null, reason: over });
+    tell(turn, { name: "problem_gone", old: reason.code, new: null, reason: over });
   }
   reported.problems = found;
 }

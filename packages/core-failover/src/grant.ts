@@ -1,8 +1,8 @@
-import type { GrantMessage, Reason } from "@quorate/contracts";
+import { compareViews, type GrantMessage, type Reason } from "@quorate/contracts";
 import { hasten } from "./announcing.ts";
 import { renewalOf, timingOf } from "./config.ts";
 import { compareGrantNames } from "./step.ts";
-import { type FailoverState, note, type Turn } from "./state.ts";
+import type { FailoverState, Turn } from "./state.ts";
 import { count } from "./turn.ts";
 
 /**
@@ -37,7 +37,7 @@ export function isUneventful(state: FailoverState, grant: GrantMessage, nowUs: n
     grant.disarmed === known.disarmed &&
     grant.proveOff?.node === known.proveOff?.node &&
     grant.proveOff?.cut === known.proveOff?.cut &&
-    isSameView(grant, known);
+    compareViews(grant.view, known.view) === 0;
   if (!fresh || !same) return false;
   if (state.holding === null) return grant.role !== "master";
   const leaseEndUs = bounded(grant, config.tokenUs).masterLeaseEndUs;
@@ -61,30 +61,20 @@ export function bounded(grant: GrantMessage, tokenUs: number): GrantMessage {
 
 export function judge(state: FailoverState, nowUs: number): Verdict {
   const { grant, config } = state;
-  if (state.stopping) {
-    const armed = grant === null ? !config.disarmed : !grant.disarmed;
-    const message = "The failover-actuator is being stopped and gives up the cluster address.";
-    return { kind: "release", armed, standing: false, reason: { code: "STOPPING", message } };
-  }
+  const armed = !(grant ?? config).disarmed;
+  const release = (code: string, message: string, standing = false): Verdict => {
+    const reason: Reason = { code, message };
+    if (grant !== null && !state.stopping) reason.facts = { term: grant.term, generation: grant.generation };
+    return { kind: "release", armed, standing, reason };
+  };
+  if (state.stopping)
+    return release("STOPPING", "The failover-actuator is being stopped and gives up the cluster address.");
   if (grant === null) {
-    if (nowUs < state.startedAtUs + config.tokenUs && state.voidUntilUs <= state.startedAtUs) {
-      return { kind: "pending" };
-    }
+    const settling = nowUs < state.startedAtUs + config.tokenUs;
+    if (settling && state.voidUntilUs <= state.startedAtUs) return { kind: "pending" };
     const message = "This node has not been confirmed as master since its failover-actuator was started.";
-    return {
-      kind: "release",
-      armed: !config.disarmed,
-      standing: false,
-      reason: { code: "NO_GRANT", message },
-    };
+    return release("NO_GRANT", message);
   }
-  const armed = !grant.disarmed;
-  const release = (code: string, message: string, standing = false): Verdict => ({
-    kind: "release",
-    armed,
-    standing,
-    reason: { code, message, facts: { term: grant.term, generation: grant.generation } },
-  });
   if (grant.stampUs <= state.voidUntilUs) {
     return release(
       "LEASE_VOID",
@@ -106,22 +96,14 @@ export function judge(state: FailoverState, nowUs: number): Verdict {
   return { kind: "hold", term: grant.term, leaseEndUs, armed };
 }
 
-function isSameView(grant: GrantMessage, known: GrantMessage): boolean {
-  return grant.view.term === known.view.term && grant.view.number === known.view.number;
-}
-
 /** Takes a grant from the bus, or drops it: too old, replayed, or of an earlier (term, generation). */
 export function takeGrant(turn: Turn, grant: GrantMessage): void {
   const { state, nowUs, timing } = turn;
   if (nowUs - grant.stampUs > timing.messageAgeLimitUs || grant.stampUs <= state.voidUntilUs) {
-    count(turn, "grants_dropped_old");
-    return;
+    return count(turn, "grants_dropped_old");
   }
   // A stamp of the future is another boot's, or not ours: the clock is shared by all services of the host.
-  if (grant.stampUs > nowUs) {
-    count(turn, "grants_dropped_future");
-    return;
-  }
+  if (grant.stampUs > nowUs) return count(turn, "grants_dropped_future");
   const known = state.grant;
   const name = { term: grant.term, generation: grant.generation };
   const closedAlready = compareGrantNames(name, state.closed) <= 0;
@@ -135,16 +117,15 @@ export function takeGrant(turn: Turn, grant: GrantMessage): void {
     return;
   }
   if (known !== null && compareGrantNames(name, known) === 0 && grant.stampUs < known.stampUs) {
-    count(turn, "grants_dropped_reordered");
-    return;
+    return count(turn, "grants_dropped_reordered");
   }
   state.refusedGrant = null;
   state.grant = bounded(grant, timing.tokenUs);
   // A host that is back may have been on the other side of a split, together with a router that keeps what it heard there.
-  if (known !== null && !isSameView(grant, known))
+  if (known !== null && compareViews(grant.view, known.view) !== 0)
     for (const facts of Object.values(state.addresses)) hasten(turn, facts);
   if (grant.close && !closedAlready) {
     state.closed = name;
-    note(turn, { code: "CLOSE_ORDERED", message: grant.reason.message, facts: name });
+    turn.say("CLOSE_ORDERED", grant.reason.message, name);
   }
 }

@@ -9,9 +9,8 @@ import {
   lookDue,
   sortedAddresses,
   type Turn,
-  note,
 } from "./state.ts";
-import { clearTrouble, orderStep, sortedKeys, troubleOf, wakeAt } from "./turn.ts";
+import { clearTrouble, hasFailed, orderStep, sortedKeys, waitsUntil, wakeAt } from "./turn.ts";
 
 export function planAddresses(turn: Turn, verdict: Verdict): void {
   planCarriers(turn, verdict);
@@ -80,8 +79,7 @@ function planHeld(turn: Turn, facts: AddressFacts, verdict: Verdict & { kind: "h
     // On the interface and open in the kernel: only a process of ours can have opened it. Go on with it.
     if (facts.seen === "present" && isOpenFor(state, ip.address, nowUs)) {
       facts.taken = true;
-      const message = `${ip.address} was already in use on this node and stays.`;
-      note(turn, { code: "ADOPTED", message });
+      turn.say("ADOPTED", `${ip.address} was already in use on this node and stays.`);
     } else {
       planProbe(turn, facts);
       // Behind a gate that a predecessor may have left open it stays until that is known: it may be in service.
@@ -112,15 +110,11 @@ function planHeld(turn: Turn, facts: AddressFacts, verdict: Verdict & { kind: "h
   }
 }
 
-function planLifetime(turn: Turn, facts: AddressFacts): void {
+function planLifetime(turn: Turn, { ip, validUntilUs }: AddressFacts): void {
   const { timing } = turn;
-  const refreshAtUs = facts.validUntilUs === null ? 0 : facts.validUntilUs - timing.refreshBelowUs;
+  const refreshAtUs = validUntilUs === null ? 0 : validUntilUs - timing.refreshBelowUs;
   if (refreshAtUs > turn.nowUs) return wakeAt(turn, refreshAtUs);
-  orderStep(turn, addressKey(facts.ip.address), {
-    kind: "refresh-address",
-    ip: facts.ip,
-    validSeconds: timing.validSeconds,
-  });
+  orderStep(turn, addressKey(ip.address), { kind: "refresh-address", ip, validSeconds: timing.validSeconds });
 }
 
 function planAnnounce(turn: Turn, facts: AddressFacts): void {
@@ -132,21 +126,14 @@ function planAnnounce(turn: Turn, facts: AddressFacts): void {
     facts.announce.next += 1;
 }
 
-function planProbe(turn: Turn, facts: AddressFacts): void {
-  const { nowUs, timing } = turn;
-  if (turn.state.carriers[facts.ip.device]?.seen === "missing") return;
+function planProbe(turn: Turn, { ip, seen, probedAtUs, foreign }: AddressFacts): void {
+  const { state, timing } = turn;
+  if (state.carriers[ip.device]?.seen === "missing") return;
   // Not looked yet: it may be in service already, left by our predecessor.
-  const { gate } = turn.state;
-  if (facts.seen === "unknown" || (gate.tables === "intact" && gate.open === "unknown")) return;
-  if (facts.probedAtUs !== null && facts.foreign?.onProbe === true) {
-    const againAtUs = facts.probedAtUs + timing.probeAgainUs;
-    if (againAtUs > nowUs) return wakeAt(turn, againAtUs);
-  }
-  orderStep(turn, `probe:${facts.ip.address}`, {
-    kind: "probe-address",
-    ip: facts.ip,
-    waitUs: timing.probeWaitUs,
-  });
+  if (seen === "unknown" || (state.gate.tables === "intact" && state.gate.open === "unknown")) return;
+  const wasAnswered = probedAtUs !== null && foreign?.onProbe === true;
+  if (wasAnswered && waitsUntil(turn, probedAtUs + timing.probeAgainUs)) return;
+  orderStep(turn, `probe:${ip.address}`, { kind: "probe-address", ip, waitUs: timing.probeWaitUs });
 }
 
 /** The lock comes first; one that cannot be written is reported and does not keep the address away. */
@@ -156,10 +143,7 @@ function isLockSettled(turn: Turn, verdict: Verdict & { kind: "hold" }): boolean
   const { seen } = state.files.lock;
   if (seen?.kind === "foreign") return true;
   if (seen?.kind === "ours" && seen.node === state.config.nodeId) return true;
-  return (
-    troubleOf(state, "lock", "write-file") !== undefined ||
-    troubleOf(state, "lock", "inspect-file") !== undefined
-  );
+  return hasFailed(state, "lock", "write-file") || hasFailed(state, "lock", "inspect-file");
 }
 
 function forget(turn: Turn, facts: AddressFacts): void {

@@ -1,9 +1,9 @@
 import type { ClusterIp } from "@quorate/contracts";
 import type { Verdict } from "./grant.ts";
 import { isOpenFor } from "./plan-gate.ts";
-import { type FailoverState, lookDue, sortedAddresses, type Turn, note } from "./state.ts";
+import { areAddressesGone, type FailoverState, lookDue, type Turn } from "./state.ts";
 import type { FileName, FileState } from "./step.ts";
-import { clearTrouble, orderStep, troubleOf } from "./turn.ts";
+import { clearTrouble, hasFailed, orderStep } from "./turn.ts";
 
 /** Whether the address does its work here: only then does what follows it in the order begin. */
 export function isInFront(state: FailoverState, nowUs: number): boolean {
@@ -16,10 +16,6 @@ export function isInFront(state: FailoverState, nowUs: number): boolean {
 export function isServiceGone(state: FailoverState): boolean {
   const { seen, sweptUp } = state.service;
   return state.config.service === null || seen === "stopped" || (seen === "failed" && sweptUp);
-}
-
-export function areAddressesGone(state: FailoverState): boolean {
-  return sortedAddresses(state).every(({ seen }) => seen === "absent");
 }
 
 export function planFiles(turn: Turn, verdict: Verdict): void {
@@ -51,15 +47,12 @@ function planRemoval(turn: Turn, file: FileName): void {
   if (seen !== null && seen.kind !== "absent") orderStep(turn, file, { kind: "remove-file", file });
 }
 
-function isOurs(state: FileState | null, node: number, term: number): boolean {
-  return state?.kind === "ours" && state.node === node && state.term === term;
-}
-
 function planLock(turn: Turn, term: number): void {
   const { seen } = turn.state.files.lock;
   const node = turn.state.config.nodeId;
   // Somebody else's (the managed service's own) counts as held and is left alone.
-  if (seen === null || seen.kind === "foreign" || isOurs(seen, node, term)) return;
+  if (seen === null || seen.kind === "foreign") return;
+  if (seen.kind === "ours" && seen.node === node && seen.term === term) return;
   orderStep(turn, "lock", { kind: "write-file", file: "lock", term, node });
 }
 
@@ -73,25 +66,15 @@ function planMove(turn: Turn, term: number): void {
   const { holding } = state;
   if (holding === null || !isInFront(state, nowUs)) return;
   const { seen } = state.files.marker;
-  if (seen === null) {
-    // Unreadable (a symbolic link, say): take it as missing, but leave the file alone.
-    if (troubleOf(state, "marker", "inspect-file") !== undefined && !holding.relocated) {
-      orderStep(turn, "relocate", { kind: "relocate", term });
-    }
-    return;
-  }
-  if (!isMarkerMissing(seen, term)) {
-    if (!holding.relocated) {
-      holding.relocated = true;
-      const message = "This node was master before its restart, so nothing is moved.";
-      note(turn, { code: "PLAIN_RESTART", message });
-    }
-    return;
-  }
+  // Unreadable (a symbolic link, say): take it as missing, but leave the file alone.
+  const isMissing = seen === null ? hasFailed(state, "marker", "inspect-file") : isMarkerMissing(seen, term);
   if (holding.relocated) {
-    orderStep(turn, "marker", { kind: "write-file", file: "marker", term, node: state.config.nodeId });
-  } else {
-    orderStep(turn, "relocate", { kind: "relocate", term });
+    if (isMissing && seen !== null)
+      orderStep(turn, "marker", { kind: "write-file", file: "marker", term, node: state.config.nodeId });
+  } else if (isMissing) orderStep(turn, "relocate", { kind: "relocate", term });
+  else if (seen !== null) {
+    holding.relocated = true;
+    turn.say("PLAIN_RESTART", "This node was master before its restart, so nothing is moved.");
   }
 }
 
@@ -100,8 +83,5 @@ export function isMoveSettled(state: FailoverState, term: number): boolean {
   if (state.holding?.relocated !== true) return false;
   const { seen } = state.files.marker;
   if (seen !== null && !isMarkerMissing(seen, term)) return true;
-  return (
-    troubleOf(state, "marker", "write-file") !== undefined ||
-    troubleOf(state, "marker", "inspect-file") !== undefined
-  );
+  return hasFailed(state, "marker", "write-file") || hasFailed(state, "marker", "inspect-file");
 }

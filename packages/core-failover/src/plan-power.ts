@@ -1,8 +1,8 @@
 import type { NodeId } from "@quorate/contracts";
 import type { FailoverState, Turn } from "./state.ts";
 import { orderStep, wakeAt } from "./turn.ts";
+import { SECOND_US } from "./config.ts";
 
-const SECOND_US = 1_000_000;
 /** How long an answer is gone by while one is waited for: boards of servers are slow, and some bear few sessions. */
 const ASK_AGAIN_US = SECOND_US;
 /** An order that has not shown by then is given again. */

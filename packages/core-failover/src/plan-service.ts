@@ -9,11 +9,18 @@ import {
 import type { Verdict } from "./grant.ts";
 import { isInFront, isMoveSettled } from "./plan-files.ts";
 import { isGateOutOfTheWay } from "./plan-gate.ts";
-import { type FailoverState, type ServiceFacts, lookDue, note, type Turn, tell } from "./state.ts";
+import { type FailoverState, type ServiceFacts, lookDue, type Turn, tell } from "./state.ts";
 import { clearTrouble, orderStep, wakeAt } from "./turn.ts";
 
 function isLeft(service: ServiceFacts): boolean {
   return service.seen === "running" || (service.seen === "failed" && !service.sweptUp);
+}
+
+function forgetStart(service: ServiceFacts): void {
+  service.startedAtUs = null;
+  service.slow = false;
+  service.ready = false;
+  service.lastReadyAtUs = null;
 }
 
 export function planService(turn: Turn, verdict: Verdict): void {
@@ -35,10 +42,7 @@ export function planService(turn: Turn, verdict: Verdict): void {
       else if (service.seen === "running") planReadiness(turn);
       return;
     case "release":
-      service.startedAtUs = null;
-      service.slow = false;
-      service.ready = false;
-      service.lastReadyAtUs = null;
+      forgetStart(service);
       clearTrouble(state, "service", "start-service");
       // One that failed may have left processes behind.
       if (verdict.armed && isLeft(service) && isGateOutOfTheWay(state, turn.nowUs)) {
@@ -55,8 +59,7 @@ function planWanted(turn: Turn, term: number): void {
   if (service.seen === "running") {
     if (service.startedAtUs === null) {
       service.startedAtUs = nowUs;
-      const message = "The managed service was already running on this node and goes on.";
-      note(turn, { code: "ADOPTED", message });
+      turn.say("ADOPTED", "The managed service was already running on this node and goes on.");
     }
     planReadiness(turn);
     planHung(turn);
@@ -79,10 +82,7 @@ function planReadiness(turn: Turn): void {
   const { state, nowUs, timing } = turn;
   const { service } = state;
   const targets = readinessTargets(state.config);
-  if (targets.length === 0) {
-    noteReadiness(turn, true, "");
-    return;
-  }
+  if (targets.length === 0) return noteReadiness(turn, true, "");
   // Behind a shut gate nothing answers, whatever the service does.
   if (!isInFront(state, nowUs)) return;
   const sinceUs = nowUs - (service.startedAtUs ?? nowUs);
@@ -120,16 +120,10 @@ function planHung(turn: Turn): void {
 
 /** A start that merely lasts is no failure: it goes on here, unless another host can take the role and does better. */
 function noteSlowStart(turn: Turn, limitUs: number): void {
-  const { service } = turn.state;
-  service.slow = true;
+  turn.state.service.slow = true;
   const message = `The managed service has not answered within ${seconds(limitUs)} of its start (start_timeout). It goes on starting.`;
-  const facts = { remedy: SLOW_START_REMEDY };
-  tell(turn, {
-    name: "service_failed",
-    old: "starting",
-    new: "starting",
-    reason: { code: "SERVICE_SLOW", message, facts },
-  });
+  const reason = { code: "SERVICE_SLOW", message, facts: { remedy: SLOW_START_REMEDY } };
+  tell(turn, { name: "service_failed", old: "starting", new: "starting", reason });
 }
 
 export const SLOW_START_REMEDY =
@@ -161,10 +155,7 @@ export function noteServiceFailure(turn: Turn, what: string, hopeless: boolean):
   service.failures = [...service.failures, nowUs].slice(-20);
   service.streak += 1;
   const wasReady = service.ready;
-  service.startedAtUs = null;
-  service.slow = false;
-  service.ready = false;
-  service.lastReadyAtUs = null;
+  forgetStart(service);
   service.restartAtUs = nowUs + serviceBackOffUs(service.streak);
   if (hopeless || recentFailures(turn) >= SERVICE_FAILURES_LIMIT) service.unable = true;
   service.message = what;
@@ -195,8 +186,5 @@ function forgetOldFailures(turn: Turn, verdict: Verdict): void {
       : service.failures.length === 0;
   if (!better) return;
   service.unable = false;
-  note(turn, {
-    code: "SERVICE_RECOVERED",
-    message: "The managed service counts as working on this node again.",
-  });
+  turn.say("SERVICE_RECOVERED", "The managed service counts as working on this node again.");
 }

@@ -1,6 +1,6 @@
 import type { ClusterIp } from "@quorate/contracts";
-import { type FailoverState, type Turn } from "./state.ts";
-import { orderStep, sortedKeys, troubleOf, wakeAt } from "./turn.ts";
+import type { FailoverState, Turn } from "./state.ts";
+import { hasFailed, orderStep, sortedKeys, wakeAt } from "./turn.ts";
 
 /** In tokens: silent for so long, he is out of reach. */
 const SILENT_TOKENS = 1;
@@ -19,10 +19,8 @@ export function planWitnesses(turn: Turn): void {
   for (const key of sortedKeys(state.witnesses)) {
     const facts = state.witnesses[key];
     if (facts === undefined || state.carriers[facts.ip.device]?.seen !== "up") continue;
-    for (const tokens of [SILENT_TOKENS, SILENT_HELD_TOKENS]) {
-      const silentAtUs = facts.heardAtUs + tokens * timing.tokenUs + 1;
-      if (silentAtUs > nowUs) wakeAt(turn, silentAtUs);
-    }
+    for (const tokens of [SILENT_TOKENS, SILENT_HELD_TOKENS])
+      wakeAt(turn, facts.heardAtUs + tokens * timing.tokenUs + 1);
     const dueAtUs = (facts.askedAtUs ?? 0) + ASK_TOKENS * timing.tokenUs;
     if (dueAtUs > nowUs) wakeAt(turn, dueAtUs);
     else if (orderStep(turn, stepKey(key), { kind: "ask-witness", ip: facts.ip, waitUs: answerUs }))
@@ -40,7 +38,7 @@ export function silentWitness(state: FailoverState, nowUs: number): ClusterIp | 
   const tokens = state.holding === null ? SILENT_TOKENS : SILENT_HELD_TOKENS;
   for (const key of sortedKeys(state.witnesses)) {
     const facts = state.witnesses[key];
-    if (facts === undefined || troubleOf(state, stepKey(key), "ask-witness") !== undefined) continue;
+    if (facts === undefined || hasFailed(state, stepKey(key), "ask-witness")) continue;
     if (nowUs - facts.heardAtUs > tokens * state.config.tokenUs) return facts.ip;
   }
   return null;

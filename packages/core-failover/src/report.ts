@@ -5,8 +5,8 @@ import { gateNow } from "./plan-gate.ts";
 import { SLOW_START_REMEDY } from "./plan-service.ts";
 import { silentWitness } from "./plan-witness.ts";
 import { compareGrantNames } from "./step.ts";
-import { type FailoverState, guardedIps, sortedAddresses } from "./state.ts";
-import { sortedKeys, troubleOf } from "./turn.ts";
+import { areAddressesGone, type FailoverState, guardedIps, sortedAddresses } from "./state.ts";
+import { hasFailed, sortedValues, troubleOf } from "./turn.ts";
 
 type Able = ReportMessage["able"];
 type Guarantees = ReportMessage["guarantees"];
@@ -59,8 +59,7 @@ function ableOf(state: FailoverState, verdict: Verdict, nowUs: number): Able {
     const carrier = state.carriers[device];
     const seen = carrier?.seen;
     // Who claims to be able before he has looked is handed a mastership that he may not be able to serve.
-    const failed = troubleOf(state, `carrier:${device}`, "inspect-carrier");
-    if (carrier?.inspectedAtUs === null && failed === undefined) {
+    if (carrier?.inspectedAtUs === null && !hasFailed(state, `carrier:${device}`, "inspect-carrier")) {
       return no("STARTING", `The network interface ${device} has not been checked yet.`);
     }
     if (seen === "missing") return no("INTERFACE_MISSING", `The network interface ${device} does not exist.`);
@@ -108,7 +107,7 @@ function slowStart({ service, config }: FailoverState): string {
 function cleanUnderTerm(state: FailoverState, verdict: Verdict, nowUs: number): number | null {
   if (state.grant === null || verdict.kind === "pending") return null;
   if (verdict.kind === "hold") return state.grant.term;
-  const gone = sortedAddresses(state).every((facts) => facts.seen === "absent");
+  const gone = areAddressesGone(state);
   return gone && gateNow(state, nowUs) === "shut" ? state.grant.term : null;
 }
 
@@ -130,6 +129,16 @@ function serviceOf(state: FailoverState, verdict: Verdict): ReportMessage["servi
   return wanted && (service.unable || service.failures.length > 0) ? "failing" : "stopped";
 }
 
+/** What makes a node unable and is its network's fault is a problem as well. */
+const NETWORK_REMEDIES = new Map([
+  ["NO_CARRIER", "Check the cable, the switch port and the name of the device (CloudIpDev)."],
+  ["INTERFACE_MISSING", "Create the interface, or correct CloudIpDev: quorate config apply FILE"],
+  [
+    "WITNESS_SILENT",
+    "Check this host's cable, switch port and VLAN. If no host gets an answer, check the witness itself (quorate config show).",
+  ],
+]);
+
 function problemsOf(state: FailoverState, verdict: Verdict, able: Able, nowUs: number): Reason[] {
   const problems: Reason[] = [];
   const add = (code: string, message: string, remedy: string) =>
@@ -137,18 +146,8 @@ function problemsOf(state: FailoverState, verdict: Verdict, able: Able, nowUs: n
   if (state.config.clusterIps.length === 0) {
     add("NO_CLUSTER_IP", "The configuration names no cluster address.", "Add a cluster_ip section.");
   }
-  if (!able.ok && (able.code === "INTERFACE_MISSING" || able.code === "NO_CARRIER")) {
-    const remedy =
-      able.code === "NO_CARRIER"
-        ? "Check the cable, the switch port and the name of the device (CloudIpDev)."
-        : "Create the interface, or correct CloudIpDev: quorate config apply FILE";
-    add(able.code, able.message, remedy);
-  }
-  if (!able.ok && able.code === "WITNESS_SILENT") {
-    const remedy =
-      "Check this host's cable, switch port and VLAN. If no host gets an answer, check the witness itself (quorate config show).";
-    add(able.code, able.message, remedy);
-  }
+  const networkRemedy = NETWORK_REMEDIES.get(able.code);
+  if (networkRemedy !== undefined) add(able.code, able.message, networkRemedy);
   if (state.gate.tables === "missing") {
     add(
       "TABLES_LOST",
@@ -159,22 +158,15 @@ function problemsOf(state: FailoverState, verdict: Verdict, able: Able, nowUs: n
   for (const facts of sortedAddresses(state)) {
     const { address, device } = facts.ip;
     if (facts.foreign !== null && nowUs - facts.foreign.atUs < CLAIM_MEMORY_US) {
-      const what = facts.foreign.onProbe ? "answers for" : "claims";
+      const { mac, onProbe } = facts.foreign;
       const remedy = `Find that machine (arping -I ${device} ${address}) and remove the address from it.`;
-      problems.push({
-        code: "ADDRESS_IN_USE",
-        message: `${facts.foreign.mac} ${what} ${address}.`,
-        facts: { address, mac: facts.foreign.mac, remedy },
-      });
+      const message = `${mac} ${onProbe ? "answers for" : "claims"} ${address}.`;
+      problems.push({ code: "ADDRESS_IN_USE", message, facts: { address, mac, remedy } });
     }
-    const others = facts.devices.filter((name) => name !== device);
-    if (others.length > 0) {
-      const remedy = `Remove it there: ip address del ${address}/${facts.ip.prefixLength} dev ${others.join(", ")}`;
-      add(
-        "ADDRESS_ELSEWHERE",
-        `${address} is on ${others.join(", ")} as well, not only on ${device}.`,
-        remedy,
-      );
+    const others = facts.devices.filter((name) => name !== device).join(", ");
+    if (others !== "") {
+      const remedy = `Remove it there: ip address del ${address}/${facts.ip.prefixLength} dev ${others}`;
+      add("ADDRESS_ELSEWHERE", `${address} is on ${others} as well, not only on ${device}.`, remedy);
     }
   }
   if (state.service.slow) add("SERVICE_SLOW", slowStart(state), SLOW_START_REMEDY);
@@ -182,10 +174,8 @@ function problemsOf(state: FailoverState, verdict: Verdict, able: Able, nowUs: n
     const remedy = "Look at the service's own log. It is started again automatically, with growing pauses.";
     add("SERVICE_FAILED", `The managed service does not work on this node: ${state.service.message}`, remedy);
   }
-  for (const key of sortedKeys(state.troubles)) {
-    const trouble = state.troubles[key];
-    if (trouble === undefined) continue;
-    const { code, message, hint } = trouble.error;
+  for (const { error } of sortedValues(state.troubles)) {
+    const { code, message, hint } = error;
     if (!problems.some((known) => known.code === code && known.message === message)) add(code, message, hint);
   }
   if (state.refusedGrant !== null) {
@@ -219,9 +209,8 @@ function guaranteesOf(state: FailoverState): Guarantees {
   const { gate } = state;
   const intact = gate.tables === "intact";
   const asked = sortedAddresses(state).every(
-    ({ ip }) => troubleOf(state, `probe:${ip.address}`, "probe-address") === undefined,
+    ({ ip }) => !hasFailed(state, `probe:${ip.address}`, "probe-address"),
   );
-  const persisted = troubleOf(state, "closed", "persist-closed") === undefined;
   return [
     {
       name: "kernel gate",
@@ -249,7 +238,7 @@ function guaranteesOf(state: FailoverState): Guarantees {
     },
     {
       name: "closed stays closed",
-      inForce: persisted,
+      inForce: !hasFailed(state, "closed", "persist-closed"),
       detail:
         "A gate that was closed for a hand-over stays closed, even if Quorate's processes are restarted.",
     },

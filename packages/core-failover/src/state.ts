@@ -7,14 +7,13 @@ import {
   type Reason,
   type ReportMessage,
 } from "@quorate/contracts";
-import { type FailoverConfig, type Timing, timingOf } from "./config.ts";
+import type { FailoverConfig } from "./config.ts";
 import { type WitnessFacts, witnessesOf } from "./witness.ts";
 import type { Carrier, FileState, GrantName, Step } from "./step.ts";
 import {
   clearTrouble,
   copyEach,
-  copyOrderBook,
-  type CoreTurn,
+  CoreTurn,
   emptyOrderBook,
   type Flight,
   type OrderBook,
@@ -260,6 +259,10 @@ export function adoptConfig(state: FailoverState, config: FailoverConfig, nowUs:
   }
 }
 
+export function areAddressesGone(state: FailoverState): boolean {
+  return Object.values(state.addresses).every(({ seen }) => seen === "absent");
+}
+
 export function isConfigured(state: FailoverState, address: string): boolean {
   return state.config.clusterIps.some((ip) => ip.address === address);
 }
@@ -289,21 +292,19 @@ export type FailoverFlight = Flight<Step>;
 
 export type FailoverEffect = OrderedStep<Step> | { kind: "event"; event: FailoverEvent };
 
-export interface Turn extends CoreTurn<FailoverState, FailoverEffect> {
-  timing: Timing;
+export class Turn extends CoreTurn<FailoverState, FailoverEffect> {
   /** From then on something may be done with a turn that comes anyway. */
-  rideAtUs: number;
+  rideAtUs = Number.MAX_SAFE_INTEGER;
 }
 
 /**
  * Copies what a turn changes in place; what is only ever replaced (grants, steps, lists) is shared.
  * A tenth of the cost of structuredClone, which was a fifth of this service's CPU.
  */
-function copyState(state: FailoverState): FailoverState {
+export function copyState(state: FailoverState): FailoverState {
   const addresses = copyEach(state.addresses);
   for (const facts of Object.values(addresses))
     if (facts.announce !== null) facts.announce = { ...facts.announce };
-  const { flights, troubles } = copyOrderBook(state);
   return {
     ...state,
     holding: state.holding === null ? null : { ...state.holding },
@@ -316,20 +317,8 @@ function copyState(state: FailoverState): FailoverState {
     service: { ...state.service },
     power: { ...state.power },
     reported: { ...state.reported },
-    flights,
-    troubles,
-  };
-}
-
-export function beginTurn(state: FailoverState, nowUs: number): Turn {
-  return {
-    state: copyState(state),
-    nowUs,
-    timing: timingOf(state.config.tokenUs),
-    effects: [],
-    reasons: [],
-    wakeAtUs: Number.MAX_SAFE_INTEGER,
-    rideAtUs: Number.MAX_SAFE_INTEGER,
+    flights: copyEach(state.flights),
+    troubles: { ...state.troubles },
   };
 }
 
@@ -337,7 +326,7 @@ export function tell(turn: Turn, event: FailoverEvent): void {
   turn.effects.push({ kind: "event", event });
 }
 
-/** A decision that is no event of its own. */
+/** As `say`, of a reason that is whole already. */
 export function note(turn: Turn, reason: Reason): void {
   turn.reasons.push(reason);
 }

@@ -1,14 +1,30 @@
-import type { Reason } from "@quorate/contracts";
-import type { Timing } from "./config.ts";
+import { issuedBy, type Issuer, type Reason, type Stepped } from "@quorate/contracts";
+import { backOffUs, type Timing, timingOf } from "./config.ts";
 import type { StepError } from "./step.ts";
 
 /** One call of a core's step: a private copy of its state, and what comes out of it. */
-export interface CoreTurn<State, Effect> {
-  state: State;
-  nowUs: number;
-  effects: Effect[];
-  reasons: Reason[];
-  wakeAtUs: number;
+export class CoreTurn<State extends { config: { tokenUs: number } }, Effect> {
+  readonly state: State;
+  readonly nowUs: number;
+  readonly timing: Timing;
+  readonly effects: Effect[] = [];
+  readonly reasons: Reason[] = [];
+  wakeAtUs = Number.MAX_SAFE_INTEGER;
+
+  constructor(state: State, nowUs: number) {
+    this.state = state;
+    this.nowUs = nowUs;
+    this.timing = timingOf(state.config.tokenUs);
+  }
+
+  /** A decision that is no event of its own. `by`: the operator who is behind it. */
+  say(code: string, message: string, facts?: Reason["facts"], by?: Issuer | null): void {
+    this.reasons.push(issuedBy(facts === undefined ? { code, message } : { code, message, facts }, by));
+  }
+
+  result(): Stepped<State, Effect> {
+    return { state: this.state, effects: this.effects, reasons: this.reasons, wakeAtUs: this.wakeAtUs };
+  }
 }
 
 /** For the shell, which answers each once with `done`, in any order. */
@@ -45,24 +61,15 @@ export interface OrderBook<Step> {
   counters: Record<string, number>;
 }
 
-interface OrderingTurn<Step> extends Pick<CoreTurn<OrderBook<Step>, never>, "state" | "nowUs" | "reasons"> {
-  timing: Timing;
+interface OrderingTurn<Step> extends Pick<CoreTurn<never, never>, "nowUs" | "timing" | "wakeAtUs" | "say"> {
+  state: OrderBook<Step>;
   effects: { push(effect: OrderedStep<Step>): unknown };
-  wakeAtUs: number;
 }
 
 type Named = { kind: string };
 
 export function emptyOrderBook<Step>(): OrderBook<Step> {
   return { nextStepId: 1, flights: {}, troubles: {}, counters: {} };
-}
-
-/** What a turn changes of it, its own. */
-export function copyOrderBook<Step>({ flights, troubles }: OrderBook<Step>) {
-  return {
-    flights: copyEach(flights),
-    troubles: { ...troubles },
-  };
 }
 
 export function copyEach<Value extends object>(record: Record<string, Value>): Record<string, Value> {
@@ -79,6 +86,12 @@ export function wakeAt(turn: { nowUs: number; wakeAtUs: number }, atUs: number):
   if (atUs > turn.nowUs) turn.wakeAtUs = Math.min(turn.wakeAtUs, atUs);
 }
 
+/** Whether `atUs` is still to come; then it asks to be called again. */
+export function waitsUntil(turn: { nowUs: number; wakeAtUs: number }, atUs: number): boolean {
+  wakeAt(turn, atUs);
+  return turn.nowUs < atUs;
+}
+
 /** Orders a step unless one of its key is under way, or it failed lately. Says whether it was ordered. */
 export function orderStep<Step extends Named>(
   turn: OrderingTurn<Step>,
@@ -88,10 +101,7 @@ export function orderStep<Step extends Named>(
   const { state, nowUs } = turn;
   if (state.flights[key] !== undefined) return false;
   const trouble = troubleOf(state, key, step.kind);
-  if (trouble !== undefined && trouble.retryAtUs > nowUs) {
-    wakeAt(turn, trouble.retryAtUs);
-    return false;
-  }
+  if (trouble !== undefined && waitsUntil(turn, trouble.retryAtUs)) return false;
   const id = state.nextStepId;
   state.nextStepId += 1;
   state.flights[key] = { id, step, startedAtUs: nowUs, overtaken: false };
@@ -118,17 +128,16 @@ export function land<Step extends Named>(
 
 /** Each failure in a row doubles the wait until it is tried again; the first one is told. */
 export function noteTrouble<Step extends Named>(
-  { state, timing, nowUs, reasons }: OrderingTurn<Step>,
+  turn: OrderingTurn<Step>,
   key: string,
   kind: Step["kind"],
   error: StepError,
 ): void {
+  const { state, timing, nowUs } = turn;
   const failures = (troubleOf(state, key, kind)?.failures ?? 0) + 1;
-  const waitUs = Math.min(timing.retryMostUs, timing.retryFirstUs * 2 ** Math.min(failures - 1, 12));
+  const waitUs = backOffUs(timing.retryFirstUs, timing.retryMostUs, failures - 1);
   state.troubles[`${key}/${kind}`] = { failures, retryAtUs: nowUs + waitUs, error };
-  if (failures > 1) return;
-  const facts = { step: kind, subject: key, remedy: error.hint };
-  reasons.push({ code: error.code, message: error.message, facts });
+  if (failures === 1) turn.say(error.code, error.message, { step: kind, subject: key, remedy: error.hint });
 }
 
 export function troubleOf<Step extends Named>(
@@ -137,6 +146,11 @@ export function troubleOf<Step extends Named>(
   kind: Step["kind"],
 ): Trouble | undefined {
   return isEmpty(troubles) ? undefined : troubles[`${key}/${kind}`];
+}
+
+/** Whether that step failed when it was tried last. */
+export function hasFailed<Step extends Named>(book: OrderBook<Step>, key: string, kind: Step["kind"]) {
+  return troubleOf(book, key, kind) !== undefined;
 }
 
 export function clearTrouble<Step extends Named>(
@@ -157,6 +171,10 @@ export function isEmpty(record: Record<string, unknown>): boolean {
 export function sortedKeys(record: Record<string, unknown>): string[] {
   const keys = Object.keys(record);
   return keys.length < 2 ? keys : keys.sort();
+}
+
+export function sortedValues<Value>(record: Record<string, Value>): Value[] {
+  return sortedKeys(record).map((key) => record[key] as Value);
 }
 
 export function count({ state }: { state: { counters: Record<string, number> } }, name: string): void {

@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import { type Entry, type RelocatorTurn } from "./relocator-state.ts";
+import type { Entry, RelocatorTurn } from "./relocator-state.ts";
 import { candidateNodes, lacksDisk, lacksNetwork, lacksStorage } from "./place.ts";
 import { STOP_PATIENCE_US, targetOf } from "./review.ts";
 import {
@@ -11,8 +11,8 @@ import {
   isSameCopy,
   newestRecord,
 } from "./survey.ts";
-import { isPromised, sortedKeys, type VmRecord } from "./words.ts";
-import { wakeAt } from "../turn.ts";
+import { isPromised, type VmRecord } from "./words.ts";
+import { sortedKeys, wakeAt } from "../turn.ts";
 
 /** For so long another host may still come to take it, where all have said what they have. */
 const PATIENCE_TOKENS = 3;
@@ -45,13 +45,13 @@ export function clearLeavers(turn: RelocatorTurn): void {
       entry.staysBehind = true;
       if (hadStayed) continue;
       const message = `${vm} stays on node ${entry.owner}, which is being stopped for a moment, because the VM cannot be moved live: ${why}.`;
-      turn.reasons.push({ code: "VM_STAYS_BEHIND", message, facts: { vm, node: entry.owner } });
+      turn.say("VM_STAYS_BEHIND", message, { vm, node: entry.owner });
       continue;
     }
     entry.leavingFor = entry.owner;
     delete turn.reign.moves[vm];
     const message = `${vm} is shut down, because node ${entry.owner} is being stopped and the VM cannot be moved live: ${why}.`;
-    turn.reasons.push({ code: "VM_STOPS_WITH_HOST", message, facts: { vm, node: entry.owner } });
+    turn.say("VM_STOPS_WITH_HOST", message, { vm, node: entry.owner });
   }
 }
 

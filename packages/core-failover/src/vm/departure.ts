@@ -4,7 +4,8 @@ import { isLeftBehind, isStillHere, staysBehind } from "./host-leaving.ts";
 import { samePlacement, type VmFacts, type VmHostState } from "./host-state.ts";
 import type { RelocatorState } from "./relocator-state.ts";
 import { isLeaving } from "./survey.ts";
-import { type CopyReport, sortedKeys, type VmId } from "./words.ts";
+import type { CopyReport, VmId } from "./words.ts";
+import { sortedKeys } from "../turn.ts";
 
 export interface Departure {
   /** Machines that are still here, and what becomes of each. */

@@ -17,8 +17,8 @@ import {
   type VmTurn,
 } from "./host-state.ts";
 import type { StepError } from "../step.ts";
-import { type PlacementName, sortedKeys } from "./words.ts";
-import { count, noteTrouble, land, clearTrouble } from "../turn.ts";
+import type { PlacementName } from "./words.ts";
+import { clearTrouble, count, land, noteTrouble, sortedKeys } from "../turn.ts";
 
 /** Takes the answer to one step. An answer to a step nobody waits for is dropped. */
 export function takeVmOutcome(turn: VmTurn, id: number, outcome: VmOutcome): void {
@@ -124,12 +124,12 @@ function applyDone(turn: VmTurn, flight: VmFlight): void {
   }
 }
 
-function noteForced({ reasons }: VmTurn, { step }: VmFlight): void {
+function noteForced(turn: VmTurn, { step }: VmFlight): void {
   if (step.kind !== "shutdown-copy") return;
   const { vm } = step;
   const seconds = Math.round(step.graceUs / 1_000_000);
   const message = `${vm} had not shut down within ${seconds} s and was killed, as if its power had been cut.`;
-  reasons.push({ code: "VM_ENDED_HARD", message, facts: { vm, seconds } });
+  turn.say("VM_ENDED_HARD", message, { vm, seconds });
 }
 
 function setCopy(turn: VmTurn, vm: string, state: NonNullable<VmFacts["copy"]>["state"]): void {
@@ -175,11 +175,8 @@ function applyRenewed(turn: VmTurn, flight: VmFlight, leaseEndUs: number): void 
     if (facts === undefined || flight.overtaken) continue;
     if (facts.open.storage && facts.keptUntilUs > 0 && !facts.isEndless) noteGap(turn, facts, flight);
     if (network && !facts.open.network) {
-      turn.reasons.push({
-        code: "VM_REACHABLE",
-        message: `${vm} is connected to its network and storage here.`,
-        facts: { vm, storages: facts.record?.storages.join(" ") ?? "" },
-      });
+      const message = `${vm} is connected to its network and storage here.`;
+      turn.say("VM_REACHABLE", message, { vm, storages: facts.record?.storages.join(" ") ?? "" });
     }
     // While it was shut the guest may have met a dead connection and been paused for it; whoever tells us may be late.
     if (storage && !facts.open.storage && facts.copy?.state === "running") turn.state.copiesStale = true;
@@ -193,12 +190,12 @@ function applyRenewed(turn: VmTurn, flight: VmFlight, leaseEndUs: number): void 
 }
 
 /** The lease ran on, but this renewal came after the last opening had run out. */
-function noteGap({ reasons, timing }: VmTurn, facts: VmFacts, { startedAtUs }: VmFlight): void {
+function noteGap(turn: VmTurn, facts: VmFacts, { startedAtUs }: VmFlight): void {
   const { vm, keptUntilUs } = facts;
   if (startedAtUs < keptUntilUs) return;
-  const ms = Math.round((startedAtUs - keptUntilUs + timing.permitUs) / 1000);
+  const ms = Math.round((startedAtUs - keptUntilUs + turn.timing.permitUs) / 1000);
   const message = `${vm} was cut off from network and storage for about ${ms} ms, because this host was too busy to keep them open.`;
-  reasons.push({ code: "VM_GATE_LATE", message, facts: { vm, ms } });
+  turn.say("VM_GATE_LATE", message, { vm, ms });
   facts.open = { network: false, storage: false };
   // If its disk has paused it, that was why: it is resumed at once, however often.
   facts.relapses = null;
@@ -296,7 +293,7 @@ function noteEnd(turn: VmTurn, facts: VmFacts, how: CopyEnd): void {
   if (copy.state === "incoming") return;
   const remedy = how === "died" ? "" : ` To keep it off: quorate vm stop ${vm}`;
   const message = `${vm} ${END_WORDS[how]}.`;
-  turn.reasons.push({ code: "VM_ENDED", message: message + remedy, facts: { vm, how } });
+  turn.say("VM_ENDED", message + remedy, { vm, how });
   // A host that is being shut down shuts its guests down first: only of others it is known that they can go on here.
   const code = how === "shut-down" || how === "saved" ? "VM_SHUT_DOWN" : "VM_ENDED";
   if (copy.placement !== null)
@@ -305,7 +302,7 @@ function noteEnd(turn: VmTurn, facts: VmFacts, how: CopyEnd): void {
 }
 
 function takeSeen(turn: VmTurn, facts: VmFacts, { state: seen, held: isHeld }: SeenCopy): void {
-  const { nowUs, reasons } = turn;
+  const { nowUs } = turn;
   const { vm, copy, record } = facts;
   if (copy === null) {
     const ours = record !== null && record.released === null;
@@ -315,12 +312,7 @@ function takeSeen(turn: VmTurn, facts: VmFacts, { state: seen, held: isHeld }: S
     facts.destroyed = false;
     // What became of it before this life is not known; an open gate would tell.
     facts.wasOut = true;
-    if (!ours)
-      reasons.push({
-        code: "VM_FOREIGN",
-        message: `${vm} runs here, but Quorate did not start it.`,
-        facts: { vm },
-      });
+    if (!ours) turn.say("VM_FOREIGN", `${vm} runs here, but Quorate did not start it.`, { vm });
     return;
   }
   // A copy that ended and is there again was started by somebody else.
@@ -345,17 +337,18 @@ function notePause(turn: VmTurn, facts: VmFacts, held: boolean): void {
   const message = held
     ? `${vm} was paused without Quorate, perhaps for a backup. It is left alone until it is resumed.`
     : `${vm} was resumed and runs again.`;
-  turn.reasons.push({ code: "VM_PAUSED", message, facts: { vm, held } });
+  turn.say("VM_PAUSED", message, { vm, held });
 }
 
 /** A guest that pauses itself for an error of its disk, say, does so again as soon as it is resumed. */
-function noteRelapse({ nowUs, reasons }: VmTurn, facts: VmFacts): void {
+function noteRelapse(turn: VmTurn, facts: VmFacts): void {
+  const { nowUs } = turn;
   const { vm, relapses: known } = facts;
   const again = known !== null && nowUs < known.atUs + RELAPSE_FORGIVEN_US;
   facts.relapses = { times: again ? known.times + 1 : 1, atUs: nowUs };
   if (again) return;
   const message = `${vm} was paused by QEMU, as after a disk error. It is resumed as soon as it may reach its storage.`;
-  reasons.push({ code: "VM_DISK_PAUSE", message, facts: { vm } });
+  turn.say("VM_DISK_PAUSE", message, { vm });
 }
 
 const LONGEST_LEASE_US = 86_400_000_000;

@@ -22,11 +22,10 @@ import {
   isGated,
   isPromised,
   type PlacementName,
-  sortedKeys,
   type VmOrder,
   type VmRecord,
 } from "./words.ts";
-import { orderStep, wakeAt } from "../turn.ts";
+import { orderStep, sortedKeys, wakeAt } from "../turn.ts";
 
 const RESUME_FIRST_US = 200_000;
 const RESUME_MOST_US = 10_000_000;
@@ -163,11 +162,8 @@ function planRun(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "run" },
   facts.begun = { ...facts.begun, started: true };
   facts.copy = { state: "starting", placement: order.placement, sinceUs: nowUs };
   facts.failure = null;
-  turn.reasons.push({
-    code: "VM_STARTED",
-    message: `${facts.vm} is being started here.`,
-    facts: { vm: facts.vm, placement: nameOf(order.placement) },
-  });
+  const message = `${facts.vm} is being started here.`;
+  turn.say("VM_STARTED", message, { vm: facts.vm, placement: nameOf(order.placement) });
 }
 
 /**
@@ -215,7 +211,7 @@ function endUnguarded(turn: VmTurn, facts: VmFacts): void {
   if (copy !== null && !samePlacement(copy.placement, record.placement)) return;
   if (facts.failure?.code !== "WATCHDOG_MISSING") {
     const message = `${vm} is ended here, because it needs a watchdog, and this host's no longer works.`;
-    turn.reasons.push({ code: "WATCHDOG_LOST", message, facts: { vm } });
+    turn.say("WATCHDOG_LOST", message, { vm });
   }
   noteUnguarded(turn, facts, record, record.placement);
   // Its one start is spent, had it begun or not.
@@ -254,7 +250,7 @@ function planStop(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "stop" 
     if (!orderStep(turn, key(facts), step)) return;
     const seconds = Math.round(step.graceUs / 1_000_000);
     const message = `${vm} was asked to shut down, and has ${seconds} s for it.`;
-    turn.reasons.push({ code: "VM_SHUTTING_DOWN", message, facts: { vm, seconds } });
+    turn.say("VM_SHUTTING_DOWN", message, { vm, seconds });
   }
 }
 

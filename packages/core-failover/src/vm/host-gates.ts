@@ -12,8 +12,8 @@ import {
   type VmTurn,
 } from "./host-state.ts";
 import { wantsEndless } from "./host-protection.ts";
-import { sortedKeys, type VmOrder } from "./words.ts";
-import { count, orderStep, troubleOf, wakeAt } from "../turn.ts";
+import type { VmOrder } from "./words.ts";
+import { count, orderStep, sortedKeys, troubleOf, wakeAt } from "../turn.ts";
 
 /** What the clock has ended comes first, so that a host that was frozen acts on no lapsed right. */
 export function noteLapses(turn: VmTurn): void {
@@ -28,8 +28,7 @@ export function noteLapses(turn: VmTurn): void {
         state.grant?.out === true
           ? "this host was removed from the cluster"
           : "this host has lost its quorum";
-      if (!isUnprotected(facts))
-        turn.reasons.push({ code: "VM_LEASE_LAPSED", message: `${vm}: ${why}.`, facts: { vm } });
+      if (!isUnprotected(facts)) turn.say("VM_LEASE_LAPSED", `${vm}: ${why}.`, { vm });
     }
     if (state.grant?.out === true && facts.copy !== null) facts.wasOut = true;
     if (isGateShut(facts, nowUs)) {

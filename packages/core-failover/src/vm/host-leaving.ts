@@ -7,8 +7,8 @@ import {
   type VmFacts,
   type VmTurn,
 } from "./host-state.ts";
-import { isPromised, sortedKeys, type VmOrder } from "./words.ts";
-import { wakeAt } from "../turn.ts";
+import { isPromised, type VmOrder } from "./words.ts";
+import { sortedKeys, wakeAt } from "../turn.ts";
 
 /** Whoever stops this host says so again and again; when he is gone, the host stays. */
 const SAID_FOR_US = 10_000_000;
@@ -21,10 +21,8 @@ const CUT_OFF_FOR_US = 10_000_000;
 /** Nor without a hypervisor that answers; a libvirtd that has died is started again by systemd. */
 const SILENT_FOR_US = 60_000_000;
 
-export function beginToLeave(
-  { state, nowUs, reasons }: VmTurn,
-  { leftUs, keepsLocal = false }: { leftUs: number; keepsLocal?: boolean },
-): void {
+export function beginToLeave(turn: VmTurn, leftUs: number, keepsLocal = false): void {
+  const { state, nowUs } = turn;
   const known = state.leaving;
   const saidUntilUs = nowUs + SAID_FOR_US;
   const endUs = nowUs + leftUs;
@@ -42,16 +40,16 @@ export function beginToLeave(
     ? "; those that cannot be moved live run on, without network and shared storage until it is back"
     : "";
   const message = `This host is being stopped. Within ${seconds} s its VMs are moved to other hosts, or shut down if that is not possible${kept}.`;
-  reasons.push({ code: "HOST_LEAVING", message, facts: { seconds } });
+  turn.say("HOST_LEAVING", message, { seconds });
 }
 
 export function endLeaving(turn: VmTurn): void {
-  const { state, nowUs, reasons } = turn;
+  const { state, nowUs } = turn;
   if (state.leaving === null) return;
   if (nowUs < state.leaving.saidUntilUs) return wakeAt(turn, state.leaving.saidUntilUs);
   state.leaving = null;
   const message = "The stop of this host was interrupted, so it stays in the cluster and gets VMs again.";
-  reasons.push({ code: "HOST_STAYS", message });
+  turn.say("HOST_STAYS", message);
 }
 
 /** How long a guest may take now to shut down. */

@@ -1,4 +1,4 @@
-import { issuedBy, type Issuer } from "@quorate/contracts";
+import type { Issuer } from "@quorate/contracts";
 import {
   ENDLESS_US,
   isUnprotected,
@@ -60,7 +60,7 @@ export interface ProtectionWish {
 }
 
 export function takeProtectionWish(turn: VmTurn, { vms, protected: isWanted, by }: ProtectionWish): void {
-  const { state, nowUs, reasons } = turn;
+  const { state, nowUs } = turn;
   const refused = isWanted ? null : refusalsToUnprotect(state, vms, nowUs);
   for (const vm of vms) {
     const facts = state.vms[vm];
@@ -69,14 +69,12 @@ export function takeProtectionWish(turn: VmTurn, { vms, protected: isWanted, by 
     const stage = record.unprotected?.stage;
     if (isWanted && stage !== undefined && stage !== "ending") {
       setStage(facts, "ending");
-      const message = `An operator ordered that ${vm} is protected again.`;
-      reasons.push(issuedBy({ code: "VM_PROTECT_ORDERED", message, facts: { vm } }, by));
+      turn.say("VM_PROTECT_ORDERED", `An operator ordered that ${vm} is protected again.`, { vm }, by);
     } else if (!isWanted && stage === undefined) {
       const revision = record.revision + 1;
       facts.record = { ...record, revision, unprotected: { revision, stage: "asked" } };
       facts.unprotectAtUs = nowUs;
-      const message = `An operator ordered that ${vm} runs on unprotected.`;
-      reasons.push(issuedBy({ code: "VM_UNPROTECT_ORDERED", message, facts: { vm } }, by));
+      turn.say("VM_UNPROTECT_ORDERED", `An operator ordered that ${vm} runs on unprotected.`, { vm }, by);
     }
   }
 }
@@ -96,7 +94,7 @@ export function planProtection(turn: VmTurn, facts: VmFacts): void {
   const { unprotected: _over, ...rest } = record;
   facts.record = { ...rest, revision: record.revision + 1 };
   const message = `${vm} is protected again: it needs its host's quorum, and is started elsewhere if that host fails.`;
-  turn.reasons.push({ code: "VM_PROTECTED", message, facts: { vm } });
+  turn.say("VM_PROTECTED", message, { vm });
 }
 
 function planOpening(turn: VmTurn, facts: VmFacts, revision: number): void {
@@ -111,7 +109,7 @@ function planOpening(turn: VmTurn, facts: VmFacts, revision: number): void {
   if (isMarked) {
     setStage(facts, "open");
     const message = `${vm} is unprotected: it runs on without a quorum and without Quorate, and is not started elsewhere if its host fails.`;
-    turn.reasons.push({ code: "VM_UNPROTECTED", message, facts: { vm } });
+    turn.say("VM_UNPROTECTED", message, { vm });
     return;
   }
   const endUs = unprotectAtUs === null ? 0 : unprotectAtUs + UNPROTECT_LIMIT_US;

@@ -11,8 +11,8 @@ import {
 } from "./host-state.ts";
 import { staysBehind } from "./host-leaving.ts";
 import { isUnguarded } from "./host-watchdog.ts";
-import { type CopyReport, isGated, sortedKeys, type VmReport } from "./words.ts";
-import { wakeAt } from "../turn.ts";
+import { type CopyReport, isGated, type VmReport } from "./words.ts";
+import { sortedKeys, wakeAt } from "../turn.ts";
 
 const SILENT_AFTER_US = 3_000_000;
 

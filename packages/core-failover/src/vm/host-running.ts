@@ -24,7 +24,7 @@ export function followRunning(turn: VmTurn, { vm, seen, next, started }: Running
   if (!samePlacement(facts.copy?.placement ?? null, record.placement)) return;
   facts.record = { ...record, ...next, started, revision: record.revision + 1 };
   const message = `${vm} was changed while it runs here: ${consequence(record, facts.record)}`;
-  turn.reasons.push({ code: "VM_CHANGED", message, facts: { vm, snapshot: next.snapshot ?? null } });
+  turn.say("VM_CHANGED", message, { vm, snapshot: next.snapshot ?? null });
 }
 
 function consequence(before: VmRecord, after: VmRecord): string {

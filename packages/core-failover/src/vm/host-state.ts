@@ -1,5 +1,4 @@
 import type { NodeId } from "@quorate/contracts";
-import { type Timing, timingOf } from "../config.ts";
 import type { StepError } from "../step.ts";
 import type {
   CopyFailure,
@@ -15,7 +14,6 @@ import type {
 } from "./words.ts";
 import {
   copyEach,
-  copyOrderBook,
   type CoreTurn,
   emptyOrderBook,
   type Flight,
@@ -304,24 +302,17 @@ export function newFacts(state: VmHostState, vm: VmId): VmFacts {
   };
 }
 
-export interface VmTurn extends CoreTurn<VmHostState, VmHostEffect> {
-  timing: Timing;
-}
+export type VmTurn = CoreTurn<VmHostState, VmHostEffect>;
 
-export function beginVmTurn(state: VmHostState, nowUs: number): VmTurn {
+/** Copies what a turn changes in place. */
+export function copyHostState(state: VmHostState): VmHostState {
   return {
-    state: {
-      ...state,
-      ...copyOrderBook(state),
-      vms: copyEach(state.vms),
-      orders: { ...state.orders },
-      watchdog: state.watchdog === null ? null : { ...state.watchdog },
-    },
-    nowUs,
-    timing: timingOf(state.config.tokenUs),
-    effects: [],
-    reasons: [],
-    wakeAtUs: Number.MAX_SAFE_INTEGER,
+    ...state,
+    flights: copyEach(state.flights),
+    troubles: { ...state.troubles },
+    vms: copyEach(state.vms),
+    orders: { ...state.orders },
+    watchdog: state.watchdog === null ? null : { ...state.watchdog },
   };
 }
 

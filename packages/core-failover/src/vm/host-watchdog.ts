@@ -1,6 +1,6 @@
 import { leaseVerdict, samePlacement, type VmFacts, type VmTurn, WATCHDOG_KEY } from "./host-state.ts";
-import { isGated, isPromised, sortedKeys, type VmRecord } from "./words.ts";
-import { orderStep, wakeAt } from "../turn.ts";
+import { isGated, isPromised, type VmRecord } from "./words.ts";
+import { orderStep, sortedKeys, wakeAt } from "../turn.ts";
 
 /**
  * The watchdog makes a lease out of the host's own power for machines that no gate holds: fed only while the lease runs,
@@ -129,7 +129,7 @@ export function forgetWatchdogTroubles({ state }: VmTurn): void {
 
 /** Said before the host is reset: afterwards nobody is left to say it. */
 function noteStarving(turn: VmTurn, atRisk: readonly VmFacts[]): void {
-  const { state, reasons, nowUs } = turn;
+  const { state, nowUs } = turn;
   const { watchdog } = state;
   const verdict = leaseVerdict(state, nowUs);
   // A new life knows of what the last one armed by the promises that it left.
@@ -139,12 +139,11 @@ function noteStarving(turn: VmTurn, atRisk: readonly VmFacts[]): void {
   state.starving = starves;
   if (!starves) {
     const why = verdict === "yes" ? "this host has a quorum" : "no VM here needs it any more";
-    const message = `The watchdog does not reset this host: ${why}.`;
-    reasons.push({ code: "WATCHDOG_FED", message, facts: {} });
+    turn.say("WATCHDOG_FED", `The watchdog does not reset this host: ${why}.`, {});
     return;
   }
   const vms = atRisk.map(({ vm }) => vm).join(", ");
   const seconds = Math.round(armed / 1_000_000);
   const message = `This host has no quorum, so its watchdog resets it within ${seconds} s unless it has one again. Quorate cannot cut off these VMs in another way: ${vms}.`;
-  reasons.push({ code: "WATCHDOG_STARVES", message, facts: { vms: vms.replaceAll(",", "") } });
+  turn.say("WATCHDOG_STARVES", message, { vms: vms.replaceAll(",", "") });
 }

@@ -1,10 +1,10 @@
-import { assertNever, compareViews, issuedBy, type Issuer, type Stepped } from "@quorate/contracts";
+import { assertNever, compareViews, type Issuer, type Stepped } from "@quorate/contracts";
 import { takeVmOutcome } from "./host-apply.ts";
 import { planCopies, planLook } from "./host-copies.ts";
 import { noteLapses, planGates } from "./host-gates.ts";
 import { cleanUnderTerm, planReport } from "./host-report.ts";
 import {
-  beginVmTurn,
+  copyHostState,
   ENDLESS_US,
   forgetTroubles,
   leaseVerdict,
@@ -31,9 +31,18 @@ import {
   type VmRecord,
   type VmStatement,
 } from "./words.ts";
-import { count, wakeAt } from "../turn.ts";
+import { CoreTurn, count, wakeAt } from "../turn.ts";
 
-type VmDefine = Omit<VmRecord, "placement" | "revision" | "released" | "started">;
+/** An operator's act, or a machine found on its host: a new record, or other wishes for a known one. */
+interface Definition {
+  record: Omit<VmRecord, "placement" | "revision" | "released" | "started">;
+  /** What another host, which gave the machine up, says of it last; the new record takes the place of that one. */
+  after?: VmRecord | null;
+  /** It runs here already, started by nobody of ours, with this. */
+  running?: NonNullable<VmRecord["started"]>;
+  /** An operator's act it is, and whose; null: who it was is not said. */
+  by?: Issuer | null;
+}
 
 export type VmHostInput =
   | { kind: "tick" }
@@ -42,19 +51,7 @@ export type VmHostInput =
   | { kind: "done"; id: number; outcome: VmOutcome }
   /** Something about the copies may have changed: look again. Carries no truth. */
   | { kind: "changed" }
-  /**
-   * An operator's act, or a machine found on its host: a new record, or other wishes for a known one. `after`: what
-   * another host, which gave the machine up, says of it last; the new record takes the place of that one. `running`: it
-   * runs here already, started by nobody of ours, with this. `by`: an operator's act it is, and whose; null: who it was is
-   * not said.
-   */
-  | {
-      kind: "define";
-      record: VmDefine;
-      after?: VmRecord | null;
-      running?: NonNullable<VmRecord["started"]>;
-      by?: Issuer | null;
-    }
+  | ({ kind: "define" } & Definition)
   /** A new record that another host's of the same moment came before: as if it had not been. */
   | { kind: "withdraw"; vm: VmId; definition: string }
   | ({ kind: "protection" } & ProtectionWish)
@@ -84,7 +81,7 @@ export function stepVmHost(
   input: VmHostInput,
   nowUs: number,
 ): Stepped<VmHostState, VmHostEffect> {
-  const turn = beginVmTurn(before, nowUs);
+  const turn: VmTurn = new CoreTurn(copyHostState(before), nowUs);
   noteLapses(turn);
   take(turn, input);
   noteLapses(turn);
@@ -96,9 +93,9 @@ export function stepVmHost(
   turn.state.cleanUnderTerm = cleanUnderTerm(turn);
   forgetTroubles(turn);
   planReport(turn);
-  const { state, effects, reasons } = turn;
+  const { state } = turn;
   if (state.grant === null) wakeAt(turn, state.startedAtUs + state.config.tokenUs);
-  return { state, effects, reasons, wakeAtUs: turn.wakeAtUs };
+  return turn.result();
 }
 
 function take(turn: VmTurn, input: VmHostInput): void {
@@ -138,7 +135,7 @@ function take(turn: VmTurn, input: VmHostInput): void {
       state.network = { gone: [...input.gone].sort(), cutOff: input.cutOff, used: input.used ?? [] };
       return;
     case "leave":
-      return beginToLeave(turn, input);
+      return beginToLeave(turn, input.leftUs, input.keepsLocal);
     case "config":
       state.config = input.config;
       return;
@@ -172,9 +169,8 @@ function takeStatement(turn: VmTurn, statement: VmStatement): void {
   if (objection !== null) {
     count(turn, "statements_refused");
     const { term, number } = statement;
-    const facts = { term, number, from: statement.from };
     const message = `An order from node ${statement.from} was not carried out: ${objection}.`;
-    turn.reasons.push({ code: "VM_ORDER_REFUSED", message, facts });
+    turn.say("VM_ORDER_REFUSED", message, { term, number, from: statement.from });
     return;
   }
   const lease = leaseVerdict(state, nowUs) === "yes";
@@ -225,10 +221,7 @@ function forget(turn: VmTurn, vm: VmId): void {
   if (facts !== undefined && facts.record !== null && facts.record.released !== null) facts.record = null;
 }
 
-function define(
-  turn: VmTurn,
-  { record: wish, after = null, running }: VmHostInput & { kind: "define" },
-): void {
+function define(turn: VmTurn, { record: wish, after = null, running }: Definition): void {
   const { state } = turn;
   const facts = state.vms[wish.vm] ?? newFacts(state, wish.vm);
   state.vms[wish.vm] = facts;
@@ -262,12 +255,8 @@ function define(
 }
 
 /** What an operator changed by it; nothing where he changed nothing, or was not heeded. */
-function tellOrder(
-  { state, reasons }: VmTurn,
-  before: VmRecord | null,
-  { record: { vm }, by }: VmHostInput & { kind: "define" },
-): void {
-  const now = state.vms[vm]?.record ?? null;
+function tellOrder(turn: VmTurn, before: VmRecord | null, { record: { vm }, by }: Definition): void {
+  const now = turn.state.vms[vm]?.record ?? null;
   if (by === undefined || now === null || now === before) return;
   const isNew = before === null || (before.wanted === "undefined" && now.wanted !== "undefined");
   const orders = {
@@ -277,11 +266,10 @@ function tellOrder(
   };
   const facts = { vm, wanted: now.wanted };
   if (!isNew && now.wanted === before.wanted) {
-    const message = `An operator changed the definition or the policy of ${vm}.`;
-    reasons.push(issuedBy({ code: "VM_EDITED", message, facts }, by));
+    turn.say("VM_EDITED", `An operator changed the definition or the policy of ${vm}.`, facts, by);
   } else {
     const message = isNew ? `An operator put ${vm} under Quorate's care.` : orders[now.wanted];
-    reasons.push(issuedBy({ code: "VM_ORDERED", message, facts }, by));
+    turn.say("VM_ORDERED", message, facts, by);
   }
 }
 

@@ -5,7 +5,8 @@ import type { Entry, Kept, RelocatorTurn } from "./relocator-state.ts";
 import { breakOff, canReceive } from "./review.ts";
 import { copyAt, isFenced, isSameCopy, newestRecord } from "./survey.ts";
 import { STORAGE_KNOWN_US } from "./storage-watch.ts";
-import { sortedKeys, type VmRecord } from "./words.ts";
+import type { VmRecord } from "./words.ts";
+import { sortedKeys } from "../turn.ts";
 
 /**
  * Machines whose disk stands still on their host, and would not elsewhere. A live move cannot help, as it ends by waiting for
@@ -44,7 +45,7 @@ export function leaveStorages(turn: RelocatorTurn): void {
       delete turn.reign.moves[vm];
       const storages = newest.record.storages.join(", ");
       const message = `${vm} is ended on node ${owner}, where its storage (${storages}) does not serve it, to be started on node ${target}.`;
-      turn.reasons.push({ code: "VM_STRANDED", message, facts: { vm, from: owner, to: target } });
+      turn.say("VM_STRANDED", message, { vm, from: owner, to: target });
     } else if (reason !== undefined) {
       const [code, message] = blame(turn, planVmOf(turn, entry, newest), reason.message);
       turn.state.blocked[vm] = { code, message, facts: { vm } };

@@ -13,8 +13,8 @@ import {
   settledAtUs,
 } from "./survey.ts";
 import { waitFor, waitForHolders, waitForHome, waitForReturn } from "./waiting.ts";
-import { isPromised, sortedKeys, type VmId, type VmRecord } from "./words.ts";
-import { wakeAt } from "../turn.ts";
+import { isPromised, type VmId, type VmRecord } from "./words.ts";
+import { sortedKeys, wakeAt } from "../turn.ts";
 
 /** Gives every machine that should run, and of which no copy can be left anywhere, to the best host. */
 export function placeAll(turn: RelocatorTurn): void {
@@ -202,7 +202,7 @@ export function blame(turn: RelocatorTurn, vm: PlanVm, message: string): [string
 
 /** A new placement: one more start, on this host. */
 export function give(turn: RelocatorTurn, entry: Entry, node: NodeId): void {
-  const { reign, nowUs, reasons, state } = turn;
+  const { reign, nowUs, state } = turn;
   reign.counter += 1;
   entry.owner = node;
   entry.placement = { term: reign.term, number: reign.counter };
@@ -217,8 +217,7 @@ export function give(turn: RelocatorTurn, entry: Entry, node: NodeId): void {
   entry.notBeforeUs = nowUs + Math.ceil(waitUs * (1 + 2 * CLOCK_RATE_ERROR));
   delete state.blocked[entry.vm];
   const message = `${entry.vm} is started on node ${node}. It is certain that it runs on no other host.`;
-  const facts = { vm: entry.vm, node, placement: `${reign.term}.${reign.counter}`, waitUs };
-  reasons.push({ code: "VM_PLACED", message, facts });
+  turn.say("VM_PLACED", message, { vm: entry.vm, node, placement: `${reign.term}.${reign.counter}`, waitUs });
 }
 
 /** Whether every other host than these has none of the machine. */

@@ -2,8 +2,8 @@ import type { NodeId } from "@quorate/contracts";
 import { candidateNodes, fixedVms, planVmOf } from "./place.ts";
 import { plan, type PlanVm } from "./planner.ts";
 import { entryOf } from "./recognise.ts";
-import { copyReign, type RelocatorState, type RelocatorTurn } from "./relocator-state.ts";
-import { answered, knownOf } from "./survey.ts";
+import type { RelocatorState } from "./relocator-state.ts";
+import { answered, supposedTurn } from "./survey.ts";
 import { FIRST_PLACEMENT, type VmId, type VmRecord } from "./words.ts";
 
 /** A machine that runs on a host and that nobody has taken under care yet. */
@@ -30,16 +30,10 @@ export interface PlanArrival {
  * knows. Nothing is changed.
  */
 export function planArrival(state: RelocatorState, arrival: Arrival, nowUs: number): PlanArrival {
-  const { config, judgement } = state;
-  if (state.reign === null || judgement === null) return { to: null, why: "there is no master" };
+  const { config, reign, judgement } = state;
+  if (reign === null || judgement === null) return { to: null, why: "there is no master" };
   if (judgement.disarmed) return { to: null, why: "automatic failover is off (quorate arm switches it on)" };
-  const reign = copyReign(state.reign);
-  const turn: RelocatorTurn = {
-    state: { ...state, reign, blocked: {} },
-    known: knownOf(state),
-    ...{ reign, judgement, nodes: [...config.nodes], nowUs },
-    ...{ effects: [], reasons: [], wakeAtUs: Number.MAX_SAFE_INTEGER },
-  };
+  const turn = supposedTurn({ ...state, reign, judgement }, nowUs);
   // No gate holds it yet: a host that is silent might have it, for all that is known.
   const silent = config.nodes.filter((node) => !answered(turn, node));
   if (silent.length > 0)

@@ -1,7 +1,7 @@
 import type { NodeId, Reason } from "@quorate/contracts";
-import { copyReign, type RelocatorState, type RelocatorTurn } from "./relocator-state.ts";
+import type { RelocatorState, RelocatorTurn } from "./relocator-state.ts";
 import { beginMoves } from "./review.ts";
-import { knownOf } from "./survey.ts";
+import { supposedTurn } from "./survey.ts";
 import type { VmId } from "./words.ts";
 
 export interface PlanCutOff {
@@ -24,35 +24,24 @@ export function planCutOff(
   const report = state.reports[node];
   if (reign === null || judgement === null || report === undefined) return { moved: [], left: [] };
   const copies = report.copies.map((copy) => (vms.includes(copy.vm) ? { ...copy, cutOff: [device] } : copy));
-  const supposed: RelocatorState = {
+  const supposed = {
     ...state,
     // One after the other in truth; all are asked for here.
     config: { ...config, policy: { ...config.policy, liveMovesPerNode: Number.MAX_SAFE_INTEGER } },
     judgement: { ...judgement, disarmed: false },
     reports: { ...state.reports, [node]: { ...report, copies, networkGone: [device] } },
-    reign: copyReign(reign),
-    blocked: {},
+    reign,
   };
-  const copy = supposed.reign ?? reign;
-  for (const entry of Object.values(copy.table)) entry.retryAtUs = Math.min(entry.retryAtUs, nowUs);
-  const turn: RelocatorTurn = {
-    state: supposed,
-    known: knownOf(supposed),
-    reign: copy,
-    judgement: supposed.judgement ?? judgement,
-    nodes: [...config.nodes],
-    nowUs,
-    effects: [],
-    reasons: [],
-    wakeAtUs: Number.MAX_SAFE_INTEGER,
-  };
+  const turn = supposedTurn(supposed, nowUs);
+  const { table } = turn.reign;
+  for (const entry of Object.values(table)) entry.retryAtUs = Math.min(entry.retryAtUs, nowUs);
   beginMoves(turn);
   const plan: PlanCutOff = { moved: [], left: [] };
   for (const vm of [...vms].sort()) {
-    const entry = copy.table[vm];
+    const entry = table[vm];
     if (entry?.owner !== node) continue;
     const to = entry.moving?.to ?? entry.leavingFor;
-    if (to === null) plan.left.push({ vm, reason: supposed.blocked[vm] ?? staysFor(turn, vm, node) });
+    if (to === null) plan.left.push({ vm, reason: turn.state.blocked[vm] ?? staysFor(turn, vm, node) });
     else plan.moved.push({ vm, to });
   }
   return plan;

@@ -1,8 +1,9 @@
 import type { NodeId, Reason } from "@quorate/contracts";
 import { placeAll } from "./place.ts";
-import { copyReign, type Judgement, type RelocatorState, type RelocatorTurn } from "./relocator-state.ts";
-import { knownOf } from "./survey.ts";
-import { sortedKeys, type VmId } from "./words.ts";
+import type { Judgement, RelocatorState } from "./relocator-state.ts";
+import { supposedTurn } from "./survey.ts";
+import type { VmId } from "./words.ts";
+import { sortedKeys, sortedValues } from "../turn.ts";
 
 /** Tokens until a start is ordered after a host's death, at the most, `storage_settle` apart (protocol page, timing). */
 const ORDERED_WITHIN_TOKENS = 1.5;
@@ -35,23 +36,11 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
       ...down.map((node) => ({ node, verdict: "yes" as const, atUs: nowUs })),
     ],
   };
-  const copy = copyReign(reign);
-  const turn: RelocatorTurn = {
-    state: { ...state, reign: copy, judgement: supposed, blocked: {} },
-    known: knownOf(state),
-    reign: copy,
-    judgement: supposed,
-    nodes: [...config.nodes],
-    nowUs,
-    effects: [],
-    reasons: [],
-    wakeAtUs: Number.MAX_SAFE_INTEGER,
-  };
+  const turn = supposedTurn({ ...state, reign, judgement: supposed }, nowUs);
   placeAll(turn);
   const placed: PlanWithout["placed"] = [];
-  for (const vm of sortedKeys(copy.table)) {
+  for (const { vm, owner: to } of sortedValues(turn.reign.table)) {
     const from = reign.table[vm]?.owner ?? null;
-    const to = copy.table[vm]?.owner ?? null;
     if (to !== null && to !== from) placed.push({ vm, from, to });
   }
   const left = sortedKeys(turn.state.blocked).flatMap((vm) => {

@@ -4,7 +4,7 @@ import { candidateNodes, fixedVms, planVmOf } from "./place.ts";
 import { plan, type PlanVm } from "./planner.ts";
 import { prove, whyNotOff } from "./power-off.ts";
 import { entryOf } from "./recognise.ts";
-import { type OffAttempt, type RelocatorState, type RelocatorTurn } from "./relocator-state.ts";
+import type { OffAttempt, RelocatorState, RelocatorTurn } from "./relocator-state.ts";
 import { answered, hindrances, isFenced, isFencedFor, knownVms, newestRecord } from "./survey.ts";
 import { FIRST_PLACEMENT, isGated, type VmId } from "./words.ts";
 import { isAwaited } from "./waiting.ts";
@@ -21,7 +21,7 @@ export function isOffWanted(state: RelocatorState, node: NodeId, attempt: number
 
 /** Has hosts switched off for which a machine waits that has a place elsewhere. What is heard is never among them. */
 export function askDevices(turn: RelocatorTurn): void {
-  const { reign, state, nowUs, effects, reasons } = turn;
+  const { reign, state, nowUs, effects } = turn;
   const wanted = state.config.devices.length === 0 ? new Map<NodeId, VmId[]>() : hostsInTheWay(turn);
   for (const node of state.config.devices) {
     const vms = wanted.get(node);
@@ -41,7 +41,7 @@ export function askDevices(turn: RelocatorTurn): void {
     effects.push({ kind: "power-off", node, attempt: reign.counter });
     if (known.failures > 0) continue;
     const message = `Node ${node} is being switched off by its power device, because ${vms.join(", ")} may still run there.`;
-    reasons.push({ code: "HOST_OFF_ORDERED", message, facts: { node, vms: vms.join(" ") } });
+    turn.say("HOST_OFF_ORDERED", message, { node, vms: vms.join(" ") });
   }
 }
 
@@ -50,13 +50,13 @@ export function takeAttempt(
   turn: RelocatorTurn,
   { node, attempt, failure }: { node: NodeId; attempt: number; failure: string | null },
 ): void {
-  const { reign, state, nowUs, reasons } = turn;
+  const { reign, state, nowUs } = turn;
   const known = reign.attempts[node];
   if (known?.id !== attempt) return;
   if (failure === null && whyNotOff(state, node, nowUs) === null) {
     prove(turn, node, "device");
     const message = `Node ${node} is off, as its power device reports: its VMs may be started elsewhere.`;
-    reasons.push({ code: "HOST_OFF_PROVED", message, facts: { node, term: reign.term } });
+    turn.say("HOST_OFF_PROVED", message, { node, term: reign.term });
     return;
   }
   const failures = known.failures + 1;
@@ -66,7 +66,7 @@ export function takeAttempt(
   wakeAt(turn, nowUs + waitUs);
   if (known.why === why) return;
   const message = `The power device of node ${node} failed: ${why} It is tried again.`;
-  reasons.push({ code: "HOST_OFF_FAILED", message, facts: { node, failures } });
+  turn.say("HOST_OFF_FAILED", message, { node, failures });
 }
 
 function mayBeSwitchedOff(turn: RelocatorTurn, node: NodeId): boolean {

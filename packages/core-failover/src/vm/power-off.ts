@@ -1,4 +1,4 @@
-import { issuedBy, type Issuer, type NodeId } from "@quorate/contracts";
+import type { Issuer, NodeId } from "@quorate/contracts";
 import type { OffProof, RelocatorState, RelocatorTurn } from "./relocator-state.ts";
 import { knownOf, ungatedKeepers } from "./survey.ts";
 
@@ -31,12 +31,11 @@ export function confirmOff(
   turn: RelocatorTurn,
   { node, by }: { node: NodeId; by?: Issuer | undefined },
 ): void {
-  const { state, reign, nowUs, reasons } = turn;
+  const { state, reign, nowUs } = turn;
   if (whyNotOff(state, node, nowUs) !== null) return;
   prove(turn, node, "operator");
   const message = `Node ${node} is off, as an operator confirmed: its VMs may be started elsewhere.`;
-  const facts = { node, term: reign.term };
-  reasons.push(issuedBy({ code: "HOST_OFF_CONFIRMED", message, facts }, by));
+  turn.say("HOST_OFF_CONFIRMED", message, { node, term: reign.term }, by);
 }
 
 /** From now on what no gate holds is over there as well. */
@@ -47,14 +46,13 @@ export function prove(turn: RelocatorTurn, node: NodeId, witness: OffProof["witn
 
 /** Drops what is proved no longer, before anything is decided. A new mastership has none to begin with. */
 export function reviewProofs(turn: RelocatorTurn): void {
-  const { reign, reasons } = turn;
+  const { reign } = turn;
   for (const [name, proof] of Object.entries(reign.proofs)) {
     const node = Number(name);
     const why = whyVoid(turn, node, proof);
     if (why === null) continue;
     delete reign.proofs[node];
-    const message = `Node ${node} no longer counts as off: ${why}.`;
-    reasons.push({ code: "HOST_OFF_VOID", message, facts: { node } });
+    turn.say("HOST_OFF_VOID", `Node ${node} no longer counts as off: ${why}.`, { node });
   }
 }
 

@@ -31,8 +31,7 @@ export function recognise(turn: RelocatorTurn): void {
     const { term, number } = found.placement;
     const where = found.owner === null ? "has no host" : `belongs to node ${found.owner}`;
     const message = `${vm} ${where}: ${found.why}.`;
-    const facts = { vm, owner: found.owner, placement: `${term}.${number}` };
-    turn.reasons.push({ code: "VM_RECOGNISED", message, facts });
+    turn.say("VM_RECOGNISED", message, { vm, owner: found.owner, placement: `${term}.${number}` });
   }
 }
 

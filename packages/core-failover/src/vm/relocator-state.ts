@@ -11,7 +11,7 @@ import type {
   VmReport,
   VmStatement,
 } from "./words.ts";
-import type { CoreTurn } from "../turn.ts";
+import { CoreTurn } from "../turn.ts";
 
 export interface RelocatorConfig {
   node: NodeId;
@@ -198,13 +198,24 @@ interface KnownHost {
   marks: ReadonlyMap<VmId, UnprotectedMark>;
 }
 
-export interface RelocatorTurn extends CoreTurn<RelocatorState, RelocatorEffect> {
-  known: Known;
-  reign: Reign;
-  judgement: Judgement;
+export class RelocatorTurn extends CoreTurn<RelocatorState, RelocatorEffect> {
+  readonly known: Known;
+  readonly reign: Reign;
+  readonly judgement: Judgement;
   /** Everybody who may have a copy: the node list, and whom the evaluator counts while it changes. Sorted. */
-  nodes: NodeId[];
+  readonly nodes: NodeId[];
+
+  constructor(state: Reigning, known: Known, nodes: NodeId[], nowUs: number) {
+    super(state, nowUs);
+    this.known = known;
+    this.reign = state.reign;
+    this.judgement = state.judgement;
+    this.nodes = nodes;
+  }
 }
+
+/** The state of a master. */
+export type Reigning = RelocatorState & { reign: Reign; judgement: Judgement };
 
 export function createRelocatorState(config: RelocatorConfig): RelocatorState {
   return {

@@ -1,11 +1,4 @@
-import {
-  assertNever,
-  compareViews,
-  type Issuer,
-  type NodeId,
-  type Reason,
-  type Stepped,
-} from "@quorate/contracts";
+import { assertNever, compareViews, type Issuer, type NodeId, type Stepped } from "@quorate/contracts";
 import { clearLeavers } from "./clear-leavers.ts";
 import { leaveStorages } from "./leave-storages.ts";
 import { recognise } from "./recognise.ts";
@@ -22,7 +15,7 @@ import {
   type RelocatorConfig,
   type RelocatorEffect,
   type RelocatorState,
-  type RelocatorTurn,
+  RelocatorTurn,
 } from "./relocator-state.ts";
 import { answered, isFenced, knownOf, knownVms, ungatedKeepers } from "./survey.ts";
 import { WAITS_FOR_RETURN } from "./waiting.ts";
@@ -60,9 +53,7 @@ export function stepRelocator(
   nowUs: number,
 ): Stepped<RelocatorState, RelocatorEffect> {
   const state = { ...before };
-  const effects: RelocatorEffect[] = [];
-  const reasons: Reason[] = [];
-  const idle = { state, effects, reasons, wakeAtUs: Number.MAX_SAFE_INTEGER };
+  const idle = { state, effects: [], reasons: [], wakeAtUs: Number.MAX_SAFE_INTEGER };
   take(state, input, nowUs);
   const { judgement } = state;
   if (judgement === null || !judgement.master) {
@@ -75,13 +66,18 @@ export function stepRelocator(
     if (state.reign !== null) state.reign = keepForLater(state.reign, input, nowUs);
     return idle;
   }
-  const reign = reignOf(state, judgement, nowUs, effects, reasons);
-  state.reign = reign;
-  state.blocked = { ...state.blocked };
+  const { term } = judgement;
+  const goesOn = state.reign?.term === term ? state.reign : null;
+  const reign = goesOn === null ? newReign(term, state.marker, nowUs) : copyReign(goesOn);
   const known = knownOf(state);
-  const nodes = nodesOf(state, judgement, known);
-  const wakeAtUs = judgement.masterLeaseEndUs;
-  const turn: RelocatorTurn = { state, known, reign, judgement, nodes, nowUs, effects, reasons, wakeAtUs };
+  const reigning = Object.assign(state, { reign, judgement, blocked: { ...state.blocked } });
+  const turn = new RelocatorTurn(reigning, known, nodesOf(state, judgement, known), nowUs);
+  wakeAt(turn, judgement.masterLeaseEndUs);
+  if (goesOn === null) {
+    turn.effects.push({ kind: "load-replica", term });
+    const message = `This node is the new master (term ${term}). It asks every host which VMs run there before it starts any.`;
+    turn.say("VM_REIGN", message, { term });
+  }
   reviewProofs(turn);
   if (input.kind === "confirm-off") confirmOff(turn, input);
   if (input.kind === "power-off") takeAttempt(turn, input);
@@ -96,7 +92,7 @@ export function stepRelocator(
   planStatements(turn);
   markRelocated(turn);
   dropBlocks(turn);
-  return { state, effects, reasons, wakeAtUs: turn.wakeAtUs };
+  return turn.result();
 }
 
 function askToMove(reign: Reign, { vm, to, by }: RelocatorInput & { kind: "move" }, nowUs: number): void {
@@ -196,19 +192,7 @@ function hear(state: RelocatorState, node: NodeId, atUs: number): void {
   if (atUs > (state.heardAtUs[node] ?? 0)) state.heardAtUs = { ...state.heardAtUs, [node]: atUs };
 }
 
-function reignOf(
-  state: RelocatorState,
-  judgement: Judgement,
-  nowUs: number,
-  effects: RelocatorEffect[],
-  reasons: Reason[],
-): Reign {
-  const { reign } = state;
-  if (reign !== null && reign.term === judgement.term) return copyReign(reign);
-  const { term } = judgement;
-  effects.push({ kind: "load-replica", term });
-  const message = `This node is the new master (term ${term}). It asks every host which VMs run there before it starts any.`;
-  reasons.push({ code: "VM_REIGN", message, facts: { term } });
+function newReign(term: number, marker: boolean, nowUs: number): Reign {
   return {
     term,
     // The clock never goes back in a boot, and a boot ends every mastership: no number is used twice in a term.
@@ -224,8 +208,8 @@ function reignOf(
     diskless: {},
     attempts: {},
     // With its marker there, this is a restart: what the last life took in is asked again, not waited for.
-    replica: state.marker ? "none" : "asked",
-    relocated: state.marker,
+    replica: marker ? "none" : "asked",
+    relocated: marker,
   };
 }
 

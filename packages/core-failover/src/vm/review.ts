@@ -1,4 +1,4 @@
-import { issuedBy, type Issuer, type NodeId } from "@quorate/contracts";
+import type { Issuer, NodeId } from "@quorate/contracts";
 import { lookEveryUs, samePlacement } from "./host-state.ts";
 import { plan, type PlanVm } from "./planner.ts";
 import {
@@ -24,8 +24,8 @@ import {
   recordAt,
   reportOf,
 } from "./survey.ts";
-import { sortedKeys, type VmRecord } from "./words.ts";
-import { wakeAt } from "../turn.ts";
+import type { VmRecord } from "./words.ts";
+import { sortedKeys, wakeAt } from "../turn.ts";
 
 const RETRY_FIRST_US = 500_000;
 const RETRY_MOST_US = 10_000_000;
@@ -126,7 +126,7 @@ function reviewMove(turn: RelocatorTurn, entry: Entry): void {
       const free = record !== null && isFreeBut(turn, vm, record, [moving.to]);
       if (!free) return;
       const message = `${vm} was moved live from node ${owner} to node ${moving.to}.`;
-      turn.reasons.push({ code: "VM_MOVED", message, facts: { vm, from: owner, to: moving.to } });
+      turn.say("VM_MOVED", message, { vm, from: owner, to: moving.to });
       entry.owner = moving.to;
       entry.placement = moving.target;
       entry.givenAtUs = turn.nowUs;
@@ -191,7 +191,7 @@ export function breakOff(turn: RelocatorTurn, entry: Entry, why: string): void {
   if (owner !== null && isLeaving(turn, owner)) entry.retryAtUs = turn.nowUs;
   if (moving !== null) turn.reign.refusals[vm] = { to: moving.to, why: `it failed: ${why}` };
   const message = `The move of ${vm} from node ${owner} to node ${moving?.to} failed: ${why}.`;
-  turn.reasons.push({ code: "VM_MOVE_FAILED", message, facts: { vm, to: moving?.to ?? null } });
+  turn.say("VM_MOVE_FAILED", message, { vm, to: moving?.to ?? null });
 }
 
 /** Both hosts are there, and it does not go live: where its policy says so it goes by a restart, at once. */
@@ -266,8 +266,7 @@ export function beginMoves(turn: RelocatorTurn): void {
     entry.retryAtUs = turn.nowUs + RETRY_MOST_US;
     const why = lost === null ? "" : `, because it cannot be reached there on ${lost}`;
     const message = `${vm} is moved live from node ${entry.owner} to node ${target}${why}.`;
-    const facts = { vm, from: entry.owner, to: target };
-    turn.reasons.push(issuedBy({ code: "VM_MOVING", message, facts }, asked?.by));
+    turn.say("VM_MOVING", message, { vm, from: entry.owner, to: target }, asked?.by);
   }
 }
 
@@ -307,8 +306,7 @@ function isRefused(
   delete turn.reign.moves[entry.vm];
   turn.reign.refusals[entry.vm] = { to: asked.to, why };
   const message = `${entry.vm} is not moved to node ${asked.to}: ${why}.`;
-  const facts = { vm: entry.vm, to: asked.to };
-  turn.reasons.push(issuedBy({ code: "VM_MOVE_FAILED", message, facts }, asked.by));
+  turn.say("VM_MOVE_FAILED", message, { vm: entry.vm, to: asked.to }, asked.by);
   return true;
 }
 
@@ -348,8 +346,7 @@ function restartThere(turn: RelocatorTurn, entry: Entry, target: NodeId, by: Iss
   entry.refusedBy = [];
   delete turn.reign.moves[vm];
   const message = `${vm} is shut down on node ${owner} and will be started on node ${target}.`;
-  const facts = { vm, from: owner, to: target };
-  turn.reasons.push(issuedBy({ code: "VM_RESTARTING", message, facts }, by));
+  turn.say("VM_RESTARTING", message, { vm, from: owner, to: target }, by);
 }
 
 function isMovable(turn: RelocatorTurn, entry: Entry, record: VmRecord): boolean {

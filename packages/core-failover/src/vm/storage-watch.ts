@@ -1,6 +1,6 @@
 import { assertNever, type Reason, type Stepped } from "@quorate/contracts";
 import type { StepError } from "../step.ts";
-import { sortedKeys } from "./words.ts";
+import { sortedKeys } from "../turn.ts";
 
 /** A storage that answers is asked again after this long: its loss is known some three seconds later. */
 const CALM_US = 2_000_000;

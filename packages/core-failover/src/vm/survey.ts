@@ -1,7 +1,14 @@
 import { CLOCK_RATE_ERROR, type NodeId } from "@quorate/contracts";
 import { samePlacement } from "./host-state.ts";
 import { marksOf, unprotectedOn } from "./marks.ts";
-import { type Kept, type Known, type RelocatorState, type RelocatorTurn } from "./relocator-state.ts";
+import {
+  copyReign,
+  type Kept,
+  type Known,
+  type Reigning,
+  type RelocatorState,
+  RelocatorTurn,
+} from "./relocator-state.ts";
 import {
   comparePlacements,
   compareRecords,
@@ -145,6 +152,12 @@ export function knownOf({ reports, replica }: RelocatorState): Known {
   );
   const marks = marksOf(Object.values(reports), newest);
   return { newest, names: [...newest.keys()].sort(), at: new Map(at), marks };
+}
+
+/** A turn on a copy of what a master knows, for asking what would be done: nothing of it is kept. */
+export function supposedTurn(state: Reigning, nowUs: number): RelocatorTurn {
+  const copy = { ...state, reign: copyReign(state.reign), blocked: {} };
+  return new RelocatorTurn(copy, knownOf(state), state.config.nodes, nowUs);
 }
 
 function byName<Of extends { vm: VmId }>(all: readonly Of[]): ReadonlyMap<VmId, Of> {

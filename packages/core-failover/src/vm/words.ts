@@ -45,7 +45,3 @@ export function isPromised(record: VmRecord): boolean {
 export function isGivenUp({ wanted, released }: VmRecord): boolean {
   return wanted === "undefined" && released !== null && released.to === null;
 }
-
-export function sortedKeys(record: Record<string, unknown>): string[] {
-  return Object.keys(record).sort();
-}
