@@ -64,17 +64,14 @@ export {
   type RelocatorEffect,
   type RelocatorState,
 } from "./vm/relocator-state.ts";
-export {
-  type CopyFailure,
-  type CopyReport,
-  type CopyState,
-  compareRecords,
-  isGivenUp,
-  type PlacementName,
-  type VmId,
-  type VmInventory,
-  type VmOrder,
-  type VmRecord,
-  type VmReport,
-  type VmStatement,
-} from "./vm/words.ts";
+export { compareRecords, isGivenUp } from "./vm/words.ts";
+export type {
+  CopyFailure,
+  CopyReport,
+  PlacementName,
+  VmInventory,
+  VmOrder,
+  VmRecord,
+  VmReport,
+  VmStatement,
+} from "@quorate/contracts";

@@ -1,4 +1,4 @@
-import type { NodeId } from "@quorate/contracts";
+import type { NodeId, VmRecord } from "@quorate/contracts";
 import type { Entry, RelocatorTurn } from "./relocator-state.ts";
 import { candidateNodes, lacksDisk, lacksNetwork, lacksStorage } from "./place.ts";
 import { STOP_PATIENCE_US, targetOf } from "./review.ts";
@@ -11,7 +11,7 @@ import {
   isSameCopy,
   newestRecord,
 } from "./survey.ts";
-import { isPromised, type VmRecord } from "./words.ts";
+import { isPromised } from "./words.ts";
 import { sortedKeys, wakeAt } from "../turn.ts";
 
 /** For so long another host may still come to take it, where all have said what they have. */

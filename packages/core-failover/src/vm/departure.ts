@@ -1,11 +1,11 @@
-import type { ClusterConfig, NodeId } from "@quorate/contracts";
+import type { ClusterConfig, CopyReport, NodeId, VmId } from "@quorate/contracts";
 import { STOP_PATIENCE_US } from "./review.ts";
 import { isLeftBehind, isStillHere, staysBehind } from "./host-leaving.ts";
-import { samePlacement, type VmFacts, type VmHostState } from "./host-state.ts";
+import type { VmFacts, VmHostState } from "./host-state.ts";
 import type { RelocatorState } from "./relocator-state.ts";
 import { isLeaving } from "./survey.ts";
-import type { CopyReport, VmId } from "./words.ts";
-import { sortedKeys } from "../turn.ts";
+import { samePlacement } from "./words.ts";
+import { hasFailed, sortedValues } from "../turn.ts";
 
 export interface Departure {
   /** Machines that are still here, and what becomes of each. */
@@ -32,14 +32,12 @@ export function departureOf(
   nowUs: number,
 ): Departure {
   const { leaving, config } = host;
-  const here = sortedKeys(host.vms).flatMap((vm) => {
-    const facts = host.vms[vm];
-    return facts !== undefined && isStillHere(facts) && !mayStay(host, facts, nowUs) ? [facts] : [];
-  });
+  const all = sortedValues(host.vms);
+  const here = all.filter((facts) => isStillHere(facts) && !mayStay(host, facts, nowUs));
   const left = here.map((facts) => ({ vm: facts.vm, now: fateOf(host, facts) }));
-  for (const vm of sortedKeys(host.vms)) {
-    const node = arrivingAt(host, relocator, vm);
-    if (node !== undefined) left.push({ vm, now: `arrives at node ${node}` });
+  for (const facts of all) {
+    const node = arrivingAt(relocator, facts);
+    if (node !== undefined) left.push({ vm: facts.vm, now: `arrives at node ${node}` });
   }
   if (leaving === null) return { left, waits: null, mayGo: false };
   if (isLeftBehind({ state: host, nowUs })) return { left, waits: null, mayGo: true };
@@ -62,7 +60,7 @@ export function departureOf(
 /** Once the others know that this node comes back to it; a disk that refuses or hangs holds up nobody. */
 function mayStay(host: VmHostState, facts: VmFacts, nowUs: number): boolean {
   const hangs = nowUs - (host.flights["records"]?.startedAtUs ?? nowUs) > STOP_PATIENCE_US;
-  const isRefused = hangs || host.troubles["records/save-records"] !== undefined;
+  const isRefused = hangs || hasFailed(host, "records", "save-records");
   // That it was shut down cannot be written: it starts elsewhere only when this node has gone and is fenced.
   if (isRefused && facts.copy === null && facts.record?.released?.to === null) return true;
   if (!staysBehind(host, facts)) return false;
@@ -71,8 +69,8 @@ function mayStay(host: VmHostState, facts: VmFacts, nowUs: number): boolean {
 }
 
 /** Where a machine that was moved off this host still stands still: who moves it may be this host's own master. */
-function arrivingAt({ vms }: VmHostState, { reports }: RelocatorState, vm: VmId): NodeId | undefined {
-  const target = vms[vm]?.record?.released?.to ?? null;
+function arrivingAt({ reports }: RelocatorState, { vm, record }: VmFacts): NodeId | undefined {
+  const target = record?.released?.to;
   const isThere = (copy: CopyReport) =>
     copy.vm === vm && samePlacement(copy.placement, target) && copy.state.startsWith("incoming");
   return Object.values(reports).find(({ copies }) => copies.some(isThere))?.node;

@@ -1,13 +1,13 @@
-import { assertNever } from "@quorate/contracts";
+import { assertNever, type CopyState, type VmId } from "@quorate/contracts";
 import { renews } from "./host-gates.ts";
 import { forgetWatchdogTroubles } from "./host-watchdog.ts";
 import {
   type CopyEnd,
   ENDLESS_US,
+  factsFor,
   isGateShut,
   isUnprotected,
   leaseVerdict,
-  newFacts,
   RELAPSE_FORGIVEN_US,
   type SeenCopy,
   setSuspended,
@@ -17,8 +17,9 @@ import {
   type VmTurn,
 } from "./host-state.ts";
 import type { StepError } from "../step.ts";
-import type { PlacementName } from "./words.ts";
-import { clearTrouble, count, land, noteTrouble, sortedKeys } from "../turn.ts";
+import { clearTrouble, count, land, noteTrouble } from "../turn.ts";
+
+type Outcome<Kind> = VmOutcome & { kind: Kind };
 
 /** Takes the answer to one step. An answer to a step nobody waits for is dropped. */
 export function takeVmOutcome(turn: VmTurn, id: number, outcome: VmOutcome): void {
@@ -52,18 +53,13 @@ export function takeVmOutcome(turn: VmTurn, id: number, outcome: VmOutcome): voi
   }
 }
 
-function factsFor(turn: VmTurn, vm: string): VmFacts {
-  const facts = turn.state.vms[vm] ?? newFacts(turn.state, vm);
-  turn.state.vms[vm] = facts;
-  return facts;
-}
-
 function applyDone(turn: VmTurn, flight: VmFlight): void {
   const { step } = flight;
   switch (step.kind) {
     case "inspect-copies":
     case "inspect-gates":
     case "renew-gates":
+    case "receive-copy":
     case "cancel-migration":
     case "arm-watchdog":
       // These answer with what they saw; a migration says itself how it ended.
@@ -81,14 +77,11 @@ function applyDone(turn: VmTurn, flight: VmFlight): void {
       return applyShut(turn, flight, step.vms);
     case "save-records":
       turn.state.savedMarks = step.marks ?? [];
-      for (const record of step.records) factsFor(turn, record.vm).saved = record;
-      for (const vm of sortedKeys(turn.state.vms)) {
-        const kept = step.records.some((record) => record.vm === vm);
-        if (!kept) factsFor(turn, vm).saved = null;
-      }
+      for (const facts of Object.values(turn.state.vms)) facts.saved = null;
+      for (const record of step.records) factsFor(turn.state, record.vm).saved = record;
       return;
     case "reset-storage": {
-      const facts = factsFor(turn, step.vm);
+      const facts = factsFor(turn.state, step.vm);
       // A gate that was opened meanwhile has new connections, or the old ones.
       if (facts.storage === "dirty" && turn.nowUs >= facts.openUntilUs) facts.storage = "clean";
       return;
@@ -96,17 +89,15 @@ function applyDone(turn: VmTurn, flight: VmFlight): void {
     case "start-copy":
       return setCopy(turn, step.vm, "running");
     case "resume-copy":
-      setSuspended(factsFor(turn, step.vm), false);
+      setSuspended(factsFor(turn.state, step.vm), false);
       // Its disk may have paused it again before this answer, while no look at it counted.
       turn.state.copiesStale = true;
       return setCopy(turn, step.vm, "running");
     case "pause-copy":
       return setCopy(turn, step.vm, "paused");
-    case "receive-copy":
-      return;
     case "destroy-copy":
     case "shutdown-copy": {
-      const facts = factsFor(turn, step.vm);
+      const facts = factsFor(turn.state, step.vm);
       if (facts.copy === null) return;
       setCopy(turn, step.vm, "ended");
       // A guest that shut down may leave something behind all the same.
@@ -114,7 +105,7 @@ function applyDone(turn: VmTurn, flight: VmFlight): void {
       return;
     }
     case "migrate-copy": {
-      const facts = factsFor(turn, step.vm);
+      const facts = factsFor(turn.state, step.vm);
       facts.movedTo = facts.migrationTried;
       setCopy(turn, step.vm, "moved-out");
       return;
@@ -132,8 +123,8 @@ function noteForced(turn: VmTurn, { step }: VmFlight): void {
   turn.say("VM_ENDED_HARD", message, { vm, seconds });
 }
 
-function setCopy(turn: VmTurn, vm: string, state: NonNullable<VmFacts["copy"]>["state"]): void {
-  const facts = factsFor(turn, vm);
+function setCopy(turn: VmTurn, vm: string, state: CopyState): void {
+  const facts = factsFor(turn.state, vm);
   if (facts.copy === null) return;
   facts.copy = { state, placement: facts.copy.placement, sinceUs: turn.nowUs };
   facts.destroyed = false;
@@ -152,11 +143,9 @@ function distrust(facts: VmFacts): void {
 function applyShut(turn: VmTurn, flight: VmFlight, vms: readonly string[]): void {
   const { state, nowUs, timing } = turn;
   if (flight.startedAtUs < state.startedAtUs + timing.permitUs) return;
-  const renewal = state.flights["gates"];
   for (const vm of vms) {
     const facts = state.vms[vm];
-    if (facts === undefined) continue;
-    if (renewal !== undefined && renews(renewal.step, vm)) continue;
+    if (facts === undefined || renews(state.flights["gates"], vm)) continue;
     // Until now something may have left: by an opening of this life, or of the last, of which this one knows nothing.
     facts.quietSinceUs = Math.max(facts.quietSinceUs, Math.min(nowUs, facts.openUntilUs));
     facts.openUntilUs = 0;
@@ -205,12 +194,11 @@ function applyFailed(turn: VmTurn, flight: VmFlight, error: StepError): void {
   const { step } = flight;
   switch (step.kind) {
     case "start-copy":
+    case "receive-copy":
       // Whatever came of it is taken away; the placement is over, the master decides on the next one.
       return fail(turn, step.vm, error, "ended");
-    case "receive-copy":
-      return fail(turn, step.vm, error, "ended");
     case "migrate-copy":
-      return fail(turn, step.vm, error, "running", factsFor(turn, step.vm).migrationTried);
+      return fail(turn, step.vm, error, "running");
     case "pause-copy":
     case "resume-copy":
     case "shutdown-copy":
@@ -221,8 +209,8 @@ function applyFailed(turn: VmTurn, flight: VmFlight, error: StepError): void {
       return;
     case "reset-storage":
       // Open though it should have run out: left so for a record that is lost since.
-      if (error.code === "GATE_OPEN" && isGateShut(factsFor(turn, step.vm), turn.nowUs))
-        factsFor(turn, step.vm).openUntilUs = ENDLESS_US;
+      if (error.code === "GATE_OPEN" && isGateShut(factsFor(turn.state, step.vm), turn.nowUs))
+        factsFor(turn.state, step.vm).openUntilUs = ENDLESS_US;
       return;
     case "inspect-gates":
     case "renew-gates":
@@ -242,39 +230,29 @@ function applyFailed(turn: VmTurn, flight: VmFlight, error: StepError): void {
   }
 }
 
-function fail(
-  turn: VmTurn,
-  vm: string,
-  error: StepError,
-  state: "ended" | "running",
-  move: PlacementName | null = null,
-): void {
-  const facts = factsFor(turn, vm);
+function fail(turn: VmTurn, vm: VmId, error: StepError, state: "ended" | "running"): void {
+  const facts = factsFor(turn.state, vm);
   if (facts.copy === null) return;
   const { placement } = facts.copy;
+  // Only the source of a live move runs on after its failure.
+  const move = state === "running" ? facts.migrationTried : null;
   if (placement !== null) facts.failure = { vm, placement, move, code: error.code, message: error.message };
   setCopy(turn, vm, state);
   if (state === "running") turn.state.copiesStale = true;
 }
 
-function applyCopiesSeen(
-  turn: VmTurn,
-  flight: VmFlight,
-  { copies, ends }: VmOutcome & { kind: "copies-seen" },
-): void {
+function applyCopiesSeen(turn: VmTurn, flight: VmFlight, { copies, ends }: Outcome<"copies-seen">): void {
   const { state, nowUs } = turn;
   state.copiesSeenAtUs = nowUs;
   const seen = new Map(copies.map((copy) => [copy.vm, copy]));
-  for (const vm of new Set([...sortedKeys(state.vms), ...seen.keys()].sort())) {
-    const facts = factsFor(turn, vm);
+  for (const vm of new Set([...Object.keys(state.vms), ...seen.keys()].sort())) {
+    const facts = factsFor(turn.state, vm);
     // What was ordered while we looked is known better by its own answer.
     if (state.flights[`copy:${vm}`] !== undefined) continue;
+    const look = seen.get(vm);
     if ((facts.copy?.sinceUs ?? 0) > flight.startedAtUs) state.copiesStale = true;
-    else {
-      const look = seen.get(vm);
-      if (look === undefined) noteEnd(turn, facts, ends?.[vm] ?? "died");
-      else takeSeen(turn, facts, look);
-    }
+    else if (look === undefined) noteEnd(turn, facts, ends?.[vm] ?? "died");
+    else takeSeen(turn, facts, look);
   }
 }
 
@@ -354,11 +332,11 @@ function noteRelapse(turn: VmTurn, facts: VmFacts): void {
 const LONGEST_LEASE_US = 86_400_000_000;
 
 /** Open after a restart: the lease under which it was opened still runs, and with it the word of a master. */
-function applyGatesSeen(turn: VmTurn, outcome: VmOutcome & { kind: "gates-seen" }): void {
+function applyGatesSeen(turn: VmTurn, outcome: Outcome<"gates-seen">): void {
   const { state, nowUs } = turn;
   state.gatesSeen = true;
   for (const { vm, network, storage, remainingUs } of outcome.open) {
-    const facts = factsFor(turn, vm);
+    const facts = factsFor(turn.state, vm);
     if (remainingUs <= 0 || facts.storage !== "dirty" || facts.open.storage) continue;
     // A predecessor with a longer token may have left it open for longer than ours lasts.
     facts.openUntilUs = Math.max(facts.openUntilUs, nowUs + remainingUs);
@@ -373,7 +351,6 @@ function applyGatesSeen(turn: VmTurn, outcome: VmOutcome & { kind: "gates-seen" 
     }
     if (record === null || record.released !== null || leaseVerdict(state, nowUs) !== "yes") continue;
     facts.open = { network, storage };
-    facts.openUntilUs = Math.max(facts.openUntilUs, nowUs + remainingUs);
     facts.keptUntilUs = nowUs + remainingUs;
     facts.storage = storage ? "in-use" : "dirty";
     facts.confirmed = storage ? record.placement : null;

@@ -1,4 +1,4 @@
-import { assertNever } from "@quorate/contracts";
+import { assertNever, type PlacementName, type VmOrder, type VmRecord } from "@quorate/contracts";
 import { isClaimed } from "./host-gates.ts";
 import { graceUs, noteReturns, orderWhileLeaving } from "./host-leaving.ts";
 import { planProtection } from "./host-protection.ts";
@@ -6,10 +6,10 @@ import { guardOf, isGuarded, isWatchdogLost } from "./host-watchdog.ts";
 import {
   type HeldOrder,
   isGateShut,
+  isToBegin,
   leaseVerdict,
   LOOK_KEY,
   lookEveryUs,
-  samePlacement,
   setSuspended,
   type VmFacts,
   type VmHostState,
@@ -21,11 +21,12 @@ import {
   FIRST_PLACEMENT,
   isGated,
   isPromised,
-  type PlacementName,
-  type VmOrder,
-  type VmRecord,
+  nameOf,
+  promiseOf,
+  samePlacement,
 } from "./words.ts";
-import { orderStep, sortedKeys, wakeAt } from "../turn.ts";
+import { hasFailed, orderStep, sortedValues, wakeAt } from "../turn.ts";
+import { backOffUs } from "../config.ts";
 
 const RESUME_FIRST_US = 200_000;
 const RESUME_MOST_US = 10_000_000;
@@ -33,14 +34,12 @@ const RESUME_MOST_US = 10_000_000;
 /** Has the copies looked at: first, from time to time, and when they may have changed. */
 export function planLook(turn: VmTurn): void {
   const { state, nowUs } = turn;
-  if (state.copiesSeenAtUs === null && areGatesFirst(state, nowUs)) {
-    wakeAt(turn, state.startedAtUs + state.config.tokenUs);
-    return;
-  }
+  if (state.copiesSeenAtUs === null && areGatesFirst(state, nowUs))
+    return wakeAt(turn, state.startedAtUs + state.config.tokenUs);
   const lookAtUs = (state.copiesSeenAtUs ?? 0) + lookEveryUs(turn.timing.tokenUs);
   if (state.copiesSeenAtUs !== null) wakeAt(turn, lookAtUs);
   if (state.copiesSeenAtUs === null || state.copiesStale || nowUs >= lookAtUs) {
-    const vms = sortedKeys(state.vms).filter((vm) => (state.vms[vm]?.copy ?? null) !== null);
+    const vms = sortedValues(state.vms).flatMap(({ vm, copy }) => (copy === null ? [] : vm));
     // Now, and not with the answer: what changes while it is looked at may not be in that.
     if (orderStep(turn, LOOK_KEY, { kind: "inspect-copies", vms })) state.copiesStale = false;
   }
@@ -50,25 +49,22 @@ export function planLook(turn: VmTurn): void {
  * Until what a predecessor left open has been renewed, for a token at most: looking starts processes, and on a busy host those
  * would take the time that its leases have left.
  */
-function areGatesFirst(
-  { vms, gatesSeen, flights, troubles, startedAtUs, config }: VmHostState,
-  nowUs: number,
-) {
+function areGatesFirst(state: VmHostState, nowUs: number): boolean {
+  const { vms, gatesSeen, flights, startedAtUs, config } = state;
   if (nowUs >= startedAtUs + config.tokenUs || !Object.values(vms).some(isClaimed)) return false;
-  return !gatesSeen || flights["gates"] !== undefined || troubles["gates/renew-gates"] !== undefined;
+  return !gatesSeen || flights["gates"] !== undefined || hasFailed(state, "gates", "renew-gates");
 }
 
 /** Compares what is ordered with what is there, machine by machine, and orders what is missing. */
 export function planCopies(turn: VmTurn): void {
   const { state } = turn;
-  for (const vm of sortedKeys(state.orders)) {
-    const held = state.orders[vm];
-    const facts = state.vms[vm];
-    if (held !== undefined && facts !== undefined && state.copiesSeenAtUs !== null) planVm(turn, facts, held);
+  // Nothing is done to a copy before this life has looked which are here.
+  const all = state.copiesSeenAtUs === null ? [] : sortedValues(state.vms);
+  for (const facts of all) {
+    const held = state.orders[facts.vm];
+    if (held !== undefined) planVm(turn, facts, held);
   }
-  for (const vm of sortedKeys(state.vms)) {
-    const facts = state.vms[vm];
-    if (facts === undefined || state.copiesSeenAtUs === null) continue;
+  for (const facts of all) {
     planProtection(turn, facts);
     suspendUnconfirmed(turn, facts);
     endUnguarded(turn, facts);
@@ -89,16 +85,17 @@ function planVm(turn: VmTurn, facts: VmFacts, held: HeldOrder): void {
   // A placement that is over is over for its orders too: what runs here since was started by somebody else, and is
   // taken away, or left alone, when the master knows of it.
   if (order.kind !== "destroy" && isOver(facts, order.placement)) return;
+  if (order.kind === "destroy") return retire(turn, facts);
+  // A copy that was not made under this placement is taken away first.
+  if (facts.copy !== null && !samePlacement(facts.copy.placement, order.placement))
+    return retire(turn, facts);
+  if (order.kind === "run") return planRun(turn, facts, order, held.notBeforeUs);
+  if (!samePlacement(facts.confirmed, order.placement)) return;
   switch (order.kind) {
-    case "destroy":
-      if (facts.copy !== null) retire(turn, facts);
-      return;
     case "incoming":
       return planIncoming(turn, facts, order);
-    case "run":
-      return planRun(turn, facts, order, held.notBeforeUs);
     case "stop":
-      return planStop(turn, facts, order);
+      return planStop(turn, facts);
     case "migrate":
       return planMigrate(turn, facts, order);
     default:
@@ -111,17 +108,8 @@ function isOver({ record }: VmFacts, placement: PlacementName): boolean {
   return record !== null && record.released !== null && samePlacement(record.placement, placement);
 }
 
-/** Whether the copy there was made under this placement; any other is taken away first. */
-function isOwn(turn: VmTurn, facts: VmFacts, placement: PlacementName): boolean {
-  if (facts.copy === null) return true;
-  if (samePlacement(facts.copy.placement, placement)) return true;
-  retire(turn, facts);
-  return false;
-}
-
 function planRun(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "run" }, notBeforeUs: number): void {
   const { nowUs } = turn;
-  if (!isOwn(turn, facts, order.placement)) return;
   const known = facts.record;
   if (known !== null && comparePlacements(known.placement, order.placement) > 0) return;
   const current = known !== null && samePlacement(known.placement, order.placement);
@@ -177,8 +165,7 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   // A copy that is there already, which a live move brought, say, is what its source started.
   const fresh = { definition: record.definition, gated: record.gated };
   const started = facts.copy === null ? fresh : (ordered.started ?? fresh);
-  const promises = [own, ordered].flatMap((each) => each?.watchdogUs ?? []);
-  const promise = promises.length === 0 ? {} : { watchdogUs: Math.min(...promises) };
+  const promise = promiseOf(own?.watchdogUs, ordered.watchdogUs);
   const isSame = own?.definition === record.definition && own.snapshot !== undefined;
   const snapshot = isSame ? { snapshot: own.snapshot } : {};
   return { ...record, ...snapshot, ...promise, placement, started, released: null, suspended: false };
@@ -234,29 +221,23 @@ function resume(turn: VmTurn, facts: VmFacts): void {
 /** The first time at once; one that pauses itself again and again is resumed later and later. */
 function resumeAtUs({ relapses }: VmFacts): number {
   if (relapses === null || relapses.times < 2) return 0;
-  return relapses.atUs + Math.min(RESUME_MOST_US, RESUME_FIRST_US * 2 ** Math.min(relapses.times - 2, 12));
+  return relapses.atUs + backOffUs(RESUME_FIRST_US, RESUME_MOST_US, relapses.times - 2);
 }
 
-function planStop(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "stop" }): void {
-  if (!isOwn(turn, facts, order.placement) || facts.copy === null) return;
-  if (!samePlacement(facts.confirmed, order.placement)) return;
-  const { state } = facts.copy;
+function planStop(turn: VmTurn, facts: VmFacts): void {
+  const { vm } = facts;
+  const state = facts.copy?.state;
   if (state === "migrating") cancel(turn, facts);
   if (state === "paused") resume(turn, facts);
   if (state === "incoming" || state === "incoming-complete") retire(turn, facts);
-  if (state === "running") {
-    const { vm } = facts;
-    const step = { kind: "shutdown-copy" as const, vm, graceUs: graceUs(turn) };
-    if (!orderStep(turn, key(facts), step)) return;
-    const seconds = Math.round(step.graceUs / 1_000_000);
-    const message = `${vm} was asked to shut down, and has ${seconds} s for it.`;
-    turn.say("VM_SHUTTING_DOWN", message, { vm, seconds });
-  }
+  if (state !== "running") return;
+  const step = { kind: "shutdown-copy" as const, vm, graceUs: graceUs(turn) };
+  if (!orderStep(turn, key(facts), step)) return;
+  const seconds = Math.round(step.graceUs / 1_000_000);
+  turn.say("VM_SHUTTING_DOWN", `${vm} was asked to shut down, and has ${seconds} s for it.`, { vm, seconds });
 }
 
 function planIncoming(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "incoming" }): void {
-  if (!isOwn(turn, facts, order.placement)) return;
-  if (!samePlacement(facts.confirmed, order.placement)) return;
   // What an older copy left in its connections must not pass when the storage is opened for this one to look.
   if (facts.storage === "dirty") return resetStorage(turn, facts);
   if (facts.copy !== null || samePlacement(facts.receiveTried, order.placement)) return;
@@ -274,8 +255,7 @@ function planIncoming(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "in
 }
 
 function planMigrate(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "migrate" }): void {
-  if (!isOwn(turn, facts, order.placement) || facts.copy === null) return;
-  if (!samePlacement(facts.confirmed, order.placement)) return;
+  if (facts.copy === null) return;
   const { state } = facts.copy;
   if (state === "paused") return facts.copy.held === true ? undefined : resume(turn, facts);
   if (state !== "running" || samePlacement(facts.migrationTried, order.target)) return;
@@ -355,22 +335,21 @@ function isJustTaken({ state, nowUs }: VmTurn, { vm, record, wasOut }: VmFacts):
 /** That it is our pause is on disk first, or the next life would take it for somebody else's and leave it alone. */
 function suspend(turn: VmTurn, facts: VmFacts): void {
   setSuspended(facts, true);
-  const isTold = facts.saved?.suspended === true || turn.state.troubles["records/save-records"] !== undefined;
+  const isTold = facts.saved?.suspended === true || hasFailed(turn.state, "records", "save-records");
   if (isTold) orderStep(turn, key(facts), { kind: "pause-copy", vm: facts.vm });
 }
 
 /** Nothing is left of what was owned: the placement is over, and the disk says so before anybody is told. */
 function releaseWhatIsOver(turn: VmTurn, facts: VmFacts): void {
-  const { record, begun, copy } = facts;
+  const { record, copy } = facts;
   if (record === null || record.released !== null || copy !== null || record.unprotected !== undefined)
     return;
   if (turn.state.flights[key(facts)] !== undefined) return;
-  const waiting = begun !== null && !begun.started && samePlacement(begun.placement, record.placement);
   const order = turn.state.orders[facts.vm]?.order;
   const isRun = order?.kind === "run" && samePlacement(order.placement, record.placement);
   // A host that is being stopped starts nothing: another one can.
   const stillWanted = isRun && turn.state.leaving === null;
-  if (waiting && stillWanted) return;
+  if (stillWanted && isToBegin(facts, record.placement)) return;
   // Found gone after a start of this process: the last life, or the last boot, may have sent something just before.
   if (!isQuiet(turn, facts)) return;
   facts.record = { ...record, started: null, released: { to: facts.movedTo } };
@@ -380,19 +359,10 @@ function releaseWhatIsOver(turn: VmTurn, facts: VmFacts): void {
 
 function saveRecords(turn: VmTurn): void {
   const { vms, marks, savedMarks } = turn.state;
-  const dirty = sortedKeys(vms).some((vm) => {
-    const facts = vms[vm];
-    return facts !== undefined && JSON.stringify(facts.saved) !== JSON.stringify(facts.record);
-  });
-  if (!dirty && JSON.stringify(marks) === JSON.stringify(savedMarks)) return;
-  const records = sortedKeys(vms).flatMap((vm) => vms[vm]?.record ?? []);
-  orderStep(turn, "records", {
-    kind: "save-records",
-    records,
-    ...(marks.length === 0 ? {} : { marks: [...marks] }),
-  });
-}
-
-export function nameOf(placement: PlacementName): string {
-  return `${placement.term}.${placement.number}`;
+  const differs = (left: unknown, right: unknown) => JSON.stringify(left) !== JSON.stringify(right);
+  const isDirty = Object.values(vms).some(({ saved, record }) => differs(saved, record));
+  if (!isDirty && !differs(marks, savedMarks)) return;
+  const records = sortedValues(vms).flatMap(({ record }) => record ?? []);
+  const marked = marks.length === 0 ? {} : { marks: [...marks] };
+  orderStep(turn, "records", { kind: "save-records", records, ...marked });
 }

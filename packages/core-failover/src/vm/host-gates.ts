@@ -1,27 +1,29 @@
+import type { VmId, VmOrder } from "@quorate/contracts";
 import { renewalOf } from "../config.ts";
 import {
   ENDLESS_US,
+  factsFor,
   type GateOpening,
   isGateShut,
+  isToBegin,
   isUnprotected,
   leaseEndUs,
   leaseVerdict,
-  samePlacement,
   type VmFacts,
+  type VmFlight,
   type VmHostState,
   type VmTurn,
 } from "./host-state.ts";
 import { wantsEndless } from "./host-protection.ts";
-import type { VmOrder } from "./words.ts";
-import { count, orderStep, sortedKeys, troubleOf, wakeAt } from "../turn.ts";
+import { samePlacement } from "./words.ts";
+import { clearTrouble, count, orderStep, sortedValues, troubleOf, wakeAt } from "../turn.ts";
 
 /** What the clock has ended comes first, so that a host that was frozen acts on no lapsed right. */
 export function noteLapses(turn: VmTurn): void {
   const { state, nowUs } = turn;
   const verdict = leaseVerdict(state, nowUs);
-  for (const vm of sortedKeys(state.vms)) {
-    const facts = state.vms[vm];
-    if (facts === undefined) continue;
+  for (const facts of sortedValues(state.vms)) {
+    const { vm } = facts;
     if (verdict === "no" && facts.confirmed !== null) {
       facts.confirmed = null;
       const why =
@@ -44,25 +46,24 @@ export function noteLapses(turn: VmTurn): void {
  * that was started under it, with its record on disk and every older connection gone. The target of a live move may
  * look at its storage before it has a record.
  */
-export function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateOpening {
-  const { vm, record, copy, begun } = facts;
+function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateOpening {
+  const { vm, record, copy } = facts;
   const shut = { vm, network: false, storage: false };
   if (wantsEndless(state, facts)) return { vm, network: true, storage: true, endless: true };
-  if (state.copiesSeenAtUs === null) return keepFound(state, facts, nowUs) ?? shut;
+  if (leaseVerdict(state, nowUs) !== "yes") return shut;
   const held = state.orders[vm];
-  if (held === undefined || leaseVerdict(state, nowUs) !== "yes") {
-    return keepAdopted(state, facts, nowUs) ?? shut;
-  }
+  if (state.copiesSeenAtUs === null) return keepFound(facts, held?.order) ?? shut;
+  if (held === undefined) return keepAdopted(facts) ?? shut;
   const { order } = held;
   if (order.kind === "destroy") return shut;
   const { placement } = order;
   if (!samePlacement(facts.confirmed, placement) || facts.storage === "dirty") return shut;
   if (mayLook(state, facts, order)) return { vm, network: false, storage: true };
   if (order.kind === "incoming" || !isClaimed(facts)) return shut;
-  if (!samePlacement(record?.placement ?? null, placement)) return shut;
+  if (!samePlacement(record?.placement, placement)) return shut;
   if (copy === null) {
-    const starts = order.kind === "run" && begun !== null && !begun.started && nowUs >= held.notBeforeUs;
-    return { vm, network: false, storage: starts && samePlacement(begun.placement, placement) };
+    const starts = order.kind === "run" && isToBegin(facts, placement) && nowUs >= held.notBeforeUs;
+    return { vm, network: false, storage: starts };
   }
   if (!samePlacement(copy.placement, placement)) return shut;
   switch (copy.state) {
@@ -100,27 +101,26 @@ function mayLook(
  * Until this life knows which copies are here, which takes a busy hypervisor longer than a lease, what it found open stays as
  * it was: under the same lease, for the placement that its record claims, unless a master says otherwise.
  */
-function keepFound(state: VmHostState, facts: VmFacts, nowUs: number): GateOpening | null {
-  const { vm, open, record, confirmed, storage } = facts;
-  if (!open.storage || storage === "dirty" || leaseVerdict(state, nowUs) !== "yes") return null;
-  if (record === null || !isClaimed(facts) || !samePlacement(confirmed, record.placement)) return null;
-  const order = state.orders[vm]?.order;
+function keepFound(facts: VmFacts, order: VmOrder | undefined): GateOpening | null {
+  const { vm, open, confirmed } = facts;
   const isRecalled =
     order !== undefined && (order.kind === "destroy" || !samePlacement(order.placement, confirmed));
-  return isRecalled ? null : { vm, ...open };
+  return open.storage && mayStayOpen(facts) && !isRecalled ? { vm, ...open } : null;
 }
 
 /** Found open after a restart: the lease has not lapsed, so what was confirmed to the last life still holds. */
-function keepAdopted(state: VmHostState, facts: VmFacts, nowUs: number): GateOpening | null {
-  const { vm, copy, record } = facts;
-  if (state.orders[vm] !== undefined || leaseVerdict(state, nowUs) !== "yes") return null;
-  const placement = record?.placement ?? null;
-  const ours = copy !== null && samePlacement(copy.placement, placement) && isClaimed(facts);
-  if (!ours || !samePlacement(facts.confirmed, placement) || facts.storage === "dirty") return null;
+function keepAdopted(facts: VmFacts): GateOpening | null {
+  const { vm, copy, confirmed } = facts;
+  if (copy === null || !samePlacement(copy.placement, confirmed) || !mayStayOpen(facts)) return null;
+  if (copy.state === "ended" || copy.state === "moved-out") return null;
   const running = copy.state === "running" || copy.state === "migrating" || copy.held === true;
-  return copy.state === "ended" || copy.state === "moved-out"
-    ? null
-    : { vm, network: running, storage: true };
+  return { vm, network: running, storage: true };
+}
+
+/** A master's word holds for the placement that it claims, and no connection of before is left. */
+function mayStayOpen(facts: VmFacts): boolean {
+  const { record, confirmed, storage } = facts;
+  return isClaimed(facts) && samePlacement(confirmed, record?.placement) && storage !== "dirty";
 }
 
 /** Its record says that it is ours, and the disk says so too. */
@@ -140,9 +140,8 @@ export function planGates(turn: VmTurn): void {
   let changed = false;
   let keptUntilUs = Number.MAX_SAFE_INTEGER;
   const renewal = state.flights["gates"];
-  for (const vm of sortedKeys(state.vms)) {
-    const facts = state.vms[vm];
-    if (facts === undefined) continue;
+  for (const facts of sortedValues(state.vms)) {
+    const { vm } = facts;
     const opening = wantedOpening(state, facts, nowUs);
     if (opening.network || opening.storage) {
       wanted.push(opening);
@@ -152,19 +151,16 @@ export function planGates(turn: VmTurn): void {
       continue;
     }
     if (isGateShut(facts, nowUs)) continue;
-    // A token after the start everything has run out; until then, what is not known is left to run out.
-    if (leaseVerdict(state, nowUs) === "pending" || !state.gatesSeen) {
-      wakeAt(turn, facts.openUntilUs);
-      continue;
-    }
-    const waits = renewal?.overtaken === true && renews(renewal.step, vm);
-    if (!waits) close.push(vm);
     wakeAt(turn, facts.openUntilUs);
+    // A token after the start everything has run out; until then, what is not known is left to run out.
+    if (leaseVerdict(state, nowUs) === "pending" || !state.gatesSeen) continue;
+    const waits = renewal?.overtaken === true && renews(renewal, vm);
+    if (!waits) close.push(vm);
   }
   // What a predecessor sent may still be carried out for as long as its permit lives.
   const trustedFromUs = state.startedAtUs + timing.permitUs;
   if (close.length > 0) {
-    if (nowUs < trustedFromUs) wakeAt(turn, trustedFromUs);
+    wakeAt(turn, trustedFromUs);
     if (orderStep(turn, "shut", { kind: "shut-gates", vms: close }) && renewal !== undefined) {
       renewal.overtaken = true;
     }
@@ -176,7 +172,7 @@ function planRenewal(turn: VmTurn, wanted: GateOpening[], changed: boolean, kept
   const { state, nowUs, timing } = turn;
   if (wanted.length === 0) {
     // Nobody here is to be open: that it could not be is over. Without a lease it is the reason, and stays.
-    if (leaseVerdict(state, nowUs) === "yes") delete state.troubles["gates/renew-gates"];
+    if (leaseVerdict(state, nowUs) === "yes") clearTrouble(state, "gates", "renew-gates");
     return;
   }
   const endUs = leaseEndUs(state);
@@ -190,8 +186,7 @@ function planRenewal(turn: VmTurn, wanted: GateOpening[], changed: boolean, kept
   if (!orderStep(turn, "gates", step)) return;
   count(turn, "gate_renewals");
   for (const { vm, storage, endless } of wanted) {
-    const facts = state.vms[vm];
-    if (facts === undefined) continue;
+    const facts = factsFor(state, vm);
     // From here on it may be open, whatever is answered.
     facts.openUntilUs = Math.max(facts.openUntilUs, endless === true ? ENDLESS_US : endUs);
     if (endless === true) facts.endlessDueUs = Math.max(facts.endlessDueUs, endUs);
@@ -199,6 +194,6 @@ function planRenewal(turn: VmTurn, wanted: GateOpening[], changed: boolean, kept
   }
 }
 
-export function renews(step: { kind: string; open?: GateOpening[] }, vm: string): boolean {
-  return step.kind === "renew-gates" && step.open?.some((opening) => opening.vm === vm) === true;
+export function renews(flight: VmFlight | undefined, vm: VmId): boolean {
+  return flight?.step.kind === "renew-gates" && flight.step.open.some((opening) => opening.vm === vm);
 }

@@ -1,3 +1,4 @@
+import type { VmOrder } from "@quorate/contracts";
 import {
   isUnprotected,
   leaseEndUs,
@@ -5,10 +6,11 @@ import {
   LOOK_KEY,
   runsUnprotected,
   type VmFacts,
+  type VmHostState,
   type VmTurn,
 } from "./host-state.ts";
-import { isPromised, type VmOrder } from "./words.ts";
-import { sortedKeys, wakeAt } from "../turn.ts";
+import { isPromised } from "./words.ts";
+import { hasFailed, waitsUntil } from "../turn.ts";
 
 /** Whoever stops this host says so again and again; when he is gone, the host stays. */
 const SAID_FOR_US = 10_000_000;
@@ -44,9 +46,8 @@ export function beginToLeave(turn: VmTurn, leftUs: number, keepsLocal = false): 
 }
 
 export function endLeaving(turn: VmTurn): void {
-  const { state, nowUs } = turn;
-  if (state.leaving === null) return;
-  if (nowUs < state.leaving.saidUntilUs) return wakeAt(turn, state.leaving.saidUntilUs);
+  const { state } = turn;
+  if (state.leaving === null || waitsUntil(turn, state.leaving.saidUntilUs)) return;
   state.leaving = null;
   const message = "The stop of this host was interrupted, so it stays in the cluster and gets VMs again.";
   turn.say("HOST_STAYS", message);
@@ -76,32 +77,23 @@ export function orderWhileLeaving(turn: VmTurn, facts: VmFacts, order: VmOrder):
   const spanUs = leaving.endUs - leaving.sinceUs;
   const lastUs = leaving.endUs - Math.min(config.shutdownGraceUs + AFTER_GUEST_US, spanUs / 2);
   const unheededUs = leaving.heededAtUs + UNHEEDED_TOKENS * turn.timing.tokenUs;
-  const dueUs = Math.min(lastUs, unheededUs);
-  if (turn.nowUs >= dueUs) {
-    // A master who does not heed this host's stop would not wait for its return either.
-    if (!leaving.keepsLocal || turn.nowUs < lastUs || countsOnWatchdog(facts))
-      return { kind: "stop", vm, placement: order.placement };
-    turn.state.leaving = { ...leaving, leavesRest: true };
-    return order.kind === "migrate" ? null : order;
-  }
-  wakeAt(turn, dueUs);
-  return order;
+  if (waitsUntil(turn, Math.min(lastUs, unheededUs))) return order;
+  // A master who does not heed this host's stop would not wait for its return either.
+  if (!leaving.keepsLocal || turn.nowUs < lastUs || countsOnWatchdog(facts))
+    return { kind: "stop", vm, placement: order.placement };
+  turn.state.leaving = { ...leaving, leavesRest: true };
+  return order.kind === "migrate" ? null : order;
 }
 
 /** What has not arrived when the node goes stays behind: half a move ends with the node. */
 function orderWhileMoving(turn: VmTurn, { vm, record }: VmFacts, order: VmOrder): VmOrder {
   const lastUs = (turn.state.leaving?.endUs ?? 0) - AFTER_GUEST_US;
-  if (turn.nowUs >= lastUs && record !== null && order.kind === "migrate")
-    return { kind: "run", vm, placement: order.placement, record, waitUs: 0 };
-  wakeAt(turn, lastUs);
-  return order;
+  if (waitsUntil(turn, lastUs) || record === null || order.kind !== "migrate") return order;
+  return { kind: "run", vm, placement: order.placement, record, waitUs: 0 };
 }
 
 /** It runs on while the host's node is away, and no other host can have it. Unless it is unprotected, its gates are shut then. */
-export function staysBehind(
-  { leaving, orders }: Pick<VmTurn["state"], "leaving" | "orders">,
-  facts: VmFacts,
-): boolean {
+export function staysBehind({ leaving, orders }: VmHostState, facts: VmFacts): boolean {
   if (leaving === null || countsOnWatchdog(facts)) return false;
   if (runsUnprotected(facts)) return true;
   if (!leaving.keepsLocal) return false;
@@ -116,7 +108,7 @@ export function staysBehind(
  * still moves: should the host die meanwhile, nobody waits. Back, it goes on standing there until this host has a lease again.
  */
 export function noteReturns({ state, nowUs }: VmTurn): void {
-  const all = sortedKeys(state.vms).flatMap((vm) => state.vms[vm] ?? []);
+  const all = Object.values(state.vms);
   const goes = state.leaving !== null && all.every((each) => !isStillHere(each) || staysBehind(state, each));
   for (const facts of all) {
     const { record, copy } = facts;
@@ -138,7 +130,7 @@ function countsOnWatchdog({ record }: VmFacts): boolean {
 /** Nothing can be done for its machines any more: they are cut off and stand still, or nobody can reach them. */
 export function isLeftBehind({ state, nowUs }: Pick<VmTurn, "state" | "nowUs">): boolean {
   if (state.leaving === null) return false;
-  const isSilent = state.troubles[`${LOOK_KEY}/inspect-copies`] !== undefined;
+  const isSilent = hasFailed(state, LOOK_KEY, "inspect-copies");
   if (isSilent && nowUs >= state.leaving.sinceUs + SILENT_FOR_US) return true;
   if (leaseVerdict(state, nowUs) !== "no") return false;
   return nowUs >= Math.max(state.leaving.sinceUs, leaseEndUs(state)) + CUT_OFF_FOR_US;

@@ -1,15 +1,14 @@
-import type { Issuer } from "@quorate/contracts";
+import type { Issuer, VmId, VmRecord, VmStatement } from "@quorate/contracts";
 import {
   ENDLESS_US,
   isUnprotected,
   leaseVerdict,
-  samePlacement,
   type VmFacts,
   type VmHostState,
   type VmTurn,
 } from "./host-state.ts";
-import { compareRecords, isPromised, type VmId, type VmRecord, type VmStatement } from "./words.ts";
-import { wakeAt } from "../turn.ts";
+import { compareRecords, isPromised, samePlacement } from "./words.ts";
+import { waitsUntil, wakeAt } from "../turn.ts";
 
 /**
  * A machine that is to run on without a lease (ADR 46). Its gates lose their end only when every host has stored that no master
@@ -98,7 +97,7 @@ export function planProtection(turn: VmTurn, facts: VmFacts): void {
 }
 
 function planOpening(turn: VmTurn, facts: VmFacts, revision: number): void {
-  const { state, nowUs } = turn;
+  const { state } = turn;
   const { vm, unprotectAtUs } = facts;
   const order = state.orders[vm]?.order;
   const isMarked =
@@ -113,8 +112,7 @@ function planOpening(turn: VmTurn, facts: VmFacts, revision: number): void {
     return;
   }
   const endUs = unprotectAtUs === null ? 0 : unprotectAtUs + UNPROTECT_LIMIT_US;
-  if (nowUs < endUs && state.leaving === null) wakeAt(turn, endUs);
-  else setStage(facts, "ending");
+  if (state.leaving !== null || !waitsUntil(turn, endUs)) setStage(facts, "ending");
 }
 
 function runsHere({ copy }: VmFacts, record: VmRecord): boolean {

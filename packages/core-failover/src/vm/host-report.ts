@@ -1,18 +1,18 @@
-import { compareViews } from "@quorate/contracts";
+import { compareViews, type CopyReport, type VmReport } from "@quorate/contracts";
 import {
   isGateShut,
+  isToBegin,
   isUnprotected,
   LOOK_KEY,
   RELAPSE_FORGIVEN_US,
   runsUnprotected,
-  samePlacement,
   type VmFacts,
   type VmTurn,
 } from "./host-state.ts";
 import { staysBehind } from "./host-leaving.ts";
 import { isUnguarded } from "./host-watchdog.ts";
-import { type CopyReport, isGated, type VmReport } from "./words.ts";
-import { sortedKeys, wakeAt } from "../turn.ts";
+import { isGated, samePlacement } from "./words.ts";
+import { hasFailed, sortedValues, waitsUntil, wakeAt } from "../turn.ts";
 
 const SILENT_AFTER_US = 3_000_000;
 
@@ -27,9 +27,7 @@ export function planReport(turn: VmTurn): void {
   const said = state.lastReport;
   const text = JSON.stringify(content);
   const periodUs = Math.round(state.config.tokenUs / 2);
-  if (said !== null && said.content === text && nowUs < said.atUs + periodUs) {
-    return wakeAt(turn, said.atUs + periodUs);
-  }
+  if (said?.content === text && waitsUntil(turn, said.atUs + periodUs)) return;
   state.sequence += 1;
   state.lastReport = { content: text, atUs: nowUs };
   wakeAt(turn, nowUs + periodUs);
@@ -37,17 +35,17 @@ export function planReport(turn: VmTurn): void {
 }
 
 function bodyOf(turn: VmTurn): Omit<VmReport, "sequence"> {
-  const { state, nowUs } = turn;
-  const copies: CopyReport[] = [];
-  const body: Omit<VmReport, "sequence"> = {
+  const { state } = turn;
+  const all = sortedValues(state.vms);
+  return {
     node: state.config.node,
     incarnation: state.incarnation,
     adopted: state.adopted,
     view: state.adoptedView,
-    copies,
-    records: [],
+    copies: all.map((facts) => copyReportOf(turn, facts)).filter((copy) => copy !== null),
+    records: all.map(({ saved }) => saved).filter((saved) => saved !== null),
     ...(state.savedMarks.length === 0 ? {} : { marks: [...state.savedMarks] }),
-    failures: [],
+    failures: all.map(({ failure }) => failure).filter((failure) => failure !== null),
     memoryMib: state.config.memoryMib,
     vcpus: state.config.vcpus,
     storageGone: state.storageGone,
@@ -58,59 +56,38 @@ function bodyOf(turn: VmTurn): Omit<VmReport, "sequence"> {
     ...(state.leaving === null ? {} : { leaving: true }),
     ...(state.leaving?.keepsLocal === true ? { keepsLocal: true } : {}),
   };
-  for (const vm of sortedKeys(state.vms)) {
-    const facts = state.vms[vm];
-    if (facts === undefined) continue;
-    const { copy, failure } = facts;
-    const { saved } = facts;
-    if (copy !== null) {
-      const confirmed = samePlacement(facts.confirmed, copy.placement) && isReceptive(facts);
-      const unguarded = isUnguarded(turn, facts) ? { unguarded: true } : {};
-      const { wasOut } = facts;
-      const held = copy.held === true ? { held: true } : {};
-      const lost = state.network.cutOff[vm] ?? [];
-      const cutOff = lost.length === 0 ? {} : { cutOff: [...lost] };
-      const stays = staysBehind(state, facts) ? { stays: true } : {};
-      const stranded = isStranded(turn, facts) ? { stranded: true } : {};
-      const { times, atUs } = facts.relapses ?? { times: 0, atUs: 0 };
-      const relapsing = times < 2 || nowUs >= atUs + RELAPSE_FORGIVEN_US ? {} : { relapses: times };
-      copies.push({
-        vm,
-        state: copy.state,
-        placement: copy.placement,
-        confirmed,
-        wasOut,
-        ...unguarded,
-        ...held,
-        ...cutOff,
-        ...stranded,
-        ...stays,
-        ...(runsUnprotected(facts) ? { unprotected: true } : {}),
-        ...relapsing,
-      });
-    } else if (saved !== null && saved.released === null) {
-      const { placement } = saved;
-      const { wasOut } = facts;
-      // Gone, but what it sent may still be on its way, or a crash would forget that it is over.
-      if (!isToBegin(facts)) copies.push({ vm, state: "ended", placement, confirmed: false, wasOut });
-      // Its gate opens before it starts: from then on it is here for whoever becomes master.
-      else if (!isGateShut(facts, nowUs))
-        copies.push({ vm, state: "starting", placement, confirmed: false, wasOut });
-    }
-    if (saved !== null) body.records.push(saved);
-    if (failure !== null) body.failures.push(failure);
+}
+
+function copyReportOf(turn: VmTurn, facts: VmFacts): CopyReport | null {
+  const { state, nowUs } = turn;
+  const { vm, copy, saved, wasOut, relapses } = facts;
+  if (copy === null) {
+    if (saved === null || saved.released !== null) return null;
+    const { placement } = saved;
+    // Gone, but what it sent may still be on its way, or a crash would forget that it is over.
+    if (!isToBegin(facts, placement)) return { vm, state: "ended", placement, confirmed: false, wasOut };
+    // Its gate opens before it starts: from then on it is here for whoever becomes master.
+    return isGateShut(facts, nowUs) ? null : { vm, state: "starting", placement, confirmed: false, wasOut };
   }
-  return body;
+  const confirmed = samePlacement(facts.confirmed, copy.placement) && isReceptive(facts);
+  const report: CopyReport = { vm, state: copy.state, placement: copy.placement, confirmed, wasOut };
+  const cutOff = state.network.cutOff[vm] ?? [];
+  if (isUnguarded(turn, facts)) report.unguarded = true;
+  if (copy.held === true) report.held = true;
+  if (cutOff.length > 0) report.cutOff = [...cutOff];
+  if (isStranded(turn, facts)) report.stranded = true;
+  if (staysBehind(state, facts)) report.stays = true;
+  if (runsUnprotected(facts)) report.unprotected = true;
+  if (relapses !== null && relapses.times >= 2 && nowUs < relapses.atUs + RELAPSE_FORGIVEN_US)
+    report.relapses = relapses.times;
+  return report;
 }
 
 /** It fails to say what is here, or takes long for it. What is ordered of it would wait as long. */
 function isHypervisorSilent(turn: VmTurn): boolean {
-  const { state, nowUs } = turn;
-  if (state.troubles[`${LOOK_KEY}/inspect-copies`] !== undefined) return true;
-  const flight = state.flights[LOOK_KEY];
-  if (flight === undefined) return false;
-  wakeAt(turn, flight.startedAtUs + SILENT_AFTER_US);
-  return nowUs >= flight.startedAtUs + SILENT_AFTER_US;
+  if (hasFailed(turn.state, LOOK_KEY, "inspect-copies")) return true;
+  const flight = turn.state.flights[LOOK_KEY];
+  return flight !== undefined && !waitsUntil(turn, flight.startedAtUs + SILENT_AFTER_US);
 }
 
 /**
@@ -132,11 +109,6 @@ function isStranded(turn: VmTurn, { vm, record }: VmFacts): boolean {
 /** The source of a live move may send when its target can look at its storage, and not before. */
 function isReceptive({ copy, open }: VmFacts): boolean {
   return copy?.state !== "incoming" || open.storage;
-}
-
-/** Claimed in this life, and its one start is still to come. */
-function isToBegin({ begun, saved }: VmFacts): boolean {
-  return begun !== null && !begun.started && samePlacement(begun.placement, saved?.placement ?? null);
 }
 
 /**
@@ -166,6 +138,6 @@ function isUnderCare({ state }: VmTurn, { vm, record, copy }: VmFacts): boolean 
 function isKept(turn: VmTurn, facts: VmFacts): boolean {
   const order = turn.state.orders[facts.vm]?.order;
   if (order === undefined || order.kind === "destroy" || order.kind === "incoming") return false;
-  if (!samePlacement(facts.copy?.placement ?? null, order.placement)) return false;
+  if (!samePlacement(facts.copy?.placement, order.placement)) return false;
   return facts.copy?.state === "paused" && facts.storage === "clean";
 }

@@ -1,5 +1,6 @@
-import { samePlacement, type VmTurn } from "./host-state.ts";
-import type { VmId, VmRecord } from "./words.ts";
+import type { VmId, VmRecord } from "@quorate/contracts";
+import type { VmTurn } from "./host-state.ts";
+import { samePlacement } from "./words.ts";
 
 /** A machine that was changed while it runs, past us. */
 export interface RunningMachine {
@@ -21,7 +22,7 @@ export function followRunning(turn: VmTurn, { vm, seen, next, started }: Running
   if (facts === undefined || record === null || record.released !== null) return;
   // Meanwhile it was defined anew, ended, or was given away: it is looked at again.
   if (record.definition !== seen.definition || (record.started?.definition ?? null) !== seen.started) return;
-  if (!samePlacement(facts.copy?.placement ?? null, record.placement)) return;
+  if (!samePlacement(facts.copy?.placement, record.placement)) return;
   facts.record = { ...record, ...next, started, revision: record.revision + 1 };
   const message = `${vm} was changed while it runs here: ${consequence(record, facts.record)}`;
   turn.say("VM_CHANGED", message, { vm, snapshot: next.snapshot ?? null });

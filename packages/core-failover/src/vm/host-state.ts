@@ -1,8 +1,7 @@
-import type { NodeId } from "@quorate/contracts";
-import type { StepError } from "../step.ts";
 import type {
   CopyFailure,
   CopyState,
+  NodeId,
   PlacementName,
   UnprotectedMark,
   ViewName,
@@ -11,7 +10,9 @@ import type {
   VmOrder,
   VmRecord,
   VmReport,
-} from "./words.ts";
+} from "@quorate/contracts";
+import type { StepError } from "../step.ts";
+import { samePlacement } from "./words.ts";
 import {
   copyEach,
   type CoreTurn,
@@ -267,16 +268,16 @@ export function createVmHostState(
     cleanUnderTerm: null,
   };
   for (const record of records) {
-    const facts = { ...newFacts(state, record.vm), record, saved: record };
+    const facts = Object.assign(factsFor(state, record.vm), { record, saved: record });
     if (record.unprotected !== undefined && record.unprotected.stage !== "asked")
       facts.openUntilUs = ENDLESS_US;
-    state.vms[record.vm] = facts;
   }
   return state;
 }
 
-export function newFacts(state: VmHostState, vm: VmId): VmFacts {
-  return {
+/** What is known of a machine here; from now on something is. */
+export function factsFor(state: VmHostState, vm: VmId): VmFacts {
+  state.vms[vm] ??= {
     vm,
     record: null,
     saved: null,
@@ -300,6 +301,7 @@ export function newFacts(state: VmHostState, vm: VmId): VmFacts {
     destroyed: false,
     movedTo: null,
   };
+  return state.vms[vm];
 }
 
 export type VmTurn = CoreTurn<VmHostState, VmHostEffect>;
@@ -349,6 +351,11 @@ export function setSuspended(facts: VmFacts, suspended: boolean): void {
     facts.record = { ...record, suspended };
 }
 
+/** Claimed under this placement in this life, and its one start is still to come. */
+export function isToBegin({ begun }: VmFacts, placement: PlacementName): boolean {
+  return begun !== null && !begun.started && samePlacement(begun.placement, placement);
+}
+
 export function isGateShut(facts: VmFacts, nowUs: number): boolean {
   return nowUs >= facts.openUntilUs;
 }
@@ -361,11 +368,6 @@ export function isUnprotected({ record, saved }: VmFacts): boolean {
 /** Quorate may go, and it would not notice. */
 export function runsUnprotected(facts: VmFacts): boolean {
   return facts.isEndless && isUnprotected(facts);
-}
-
-export function samePlacement(left: PlacementName | null, right: PlacementName | null): boolean {
-  if (left === null || right === null) return false;
-  return left.term === right.term && left.number === right.number;
 }
 
 /** Changes of the VMs are told to a host; if one is missed, it finds it after so long. */

@@ -1,6 +1,7 @@
-import { leaseVerdict, samePlacement, type VmFacts, type VmTurn, WATCHDOG_KEY } from "./host-state.ts";
-import { isGated, isPromised, type VmRecord } from "./words.ts";
-import { orderStep, sortedKeys, wakeAt } from "../turn.ts";
+import type { VmRecord } from "@quorate/contracts";
+import { leaseVerdict, type VmFacts, type VmTurn, WATCHDOG_KEY } from "./host-state.ts";
+import { isGated, isPromised, promiseOf, samePlacement } from "./words.ts";
+import { hasFailed, orderStep, sortedValues, troubleOf, wakeAt } from "../turn.ts";
 
 /**
  * The watchdog makes a lease out of the host's own power for machines that no gate holds: fed only while the lease runs,
@@ -46,7 +47,7 @@ export function isWatchdogLost(turn: VmTurn): boolean {
 /** What runs here without the watchdog that was promised: nobody may count on the reset of this host. */
 export function isUnguarded({ state }: VmTurn, { record, copy }: VmFacts): boolean {
   if (copy === null || record === null || !isPromised(record) || state.watchdog !== null) return false;
-  return STEPS.some((step) => state.troubles[`${WATCHDOG_KEY}/${step}`] !== undefined);
+  return STEPS.some((step) => hasFailed(state, WATCHDOG_KEY, step));
 }
 
 const STEPS = ["adopt-watchdog", "arm-watchdog"] as const;
@@ -54,7 +55,7 @@ const STEPS = ["adopt-watchdog", "arm-watchdog"] as const;
 /** An attempt failed so often, and the next one is not due yet. */
 function isTroubled({ state, nowUs }: VmTurn, failures: number): boolean {
   return STEPS.some((step) => {
-    const trouble = state.troubles[`${WATCHDOG_KEY}/${step}`];
+    const trouble = troubleOf(state, WATCHDOG_KEY, step);
     return trouble !== undefined && trouble.failures >= failures && nowUs < trouble.retryAtUs;
   });
 }
@@ -78,16 +79,14 @@ function isAtRisk({ state }: VmTurn, { record, saved, copy }: VmFacts): boolean 
 /** How soon it would have to bite for what is ordered here and not claimed yet. */
 function awaitedTimeouts({ state }: VmTurn): number[] {
   const { config, orders, vms } = state;
-  return sortedKeys(orders).flatMap((vm) => {
-    const order = orders[vm]?.order;
-    if (order?.kind !== "run" && order?.kind !== "incoming") return [];
-    const own = vms[vm]?.record ?? null;
-    if (order.kind === "run" && samePlacement(own?.placement ?? null, order.placement)) return [];
+  return Object.values(orders).flatMap(({ order }) => {
+    if (order.kind !== "run" && order.kind !== "incoming") return [];
+    const own = vms[order.vm]?.record;
+    if (order.kind === "run" && samePlacement(own?.placement, order.placement)) return [];
     const { record } = order;
     if (isGated(record)) return [];
-    const promises = [record.watchdogUs, own?.watchdogUs].flatMap((each) => each ?? []);
-    if (promises.length > 0) return [Math.min(...promises)];
-    return record.storage === "local" ? [] : (config.watchdogUs ?? []);
+    const unpromised = record.storage === "local" ? [] : (config.watchdogUs ?? []);
+    return promiseOf(record.watchdogUs, own?.watchdogUs).watchdogUs ?? unpromised;
   });
 }
 
@@ -95,8 +94,7 @@ function awaitedTimeouts({ state }: VmTurn): number[] {
 export function planWatchdog(turn: VmTurn): void {
   const { state, nowUs } = turn;
   const awaited = awaitedTimeouts(turn);
-  const facts = sortedKeys(state.vms).flatMap((vm) => state.vms[vm] ?? []);
-  const atRisk = facts.filter((each) => isAtRisk(turn, each));
+  const atRisk = sortedValues(state.vms).filter((each) => isAtRisk(turn, each));
   const isIdle = atRisk.length === 0 && state.copiesSeenAtUs !== null;
   // With nothing at risk it may be fed as long as anybody likes.
   const mayFeed = isIdle || leaseVerdict(state, nowUs) === "yes";

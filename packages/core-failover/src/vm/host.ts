@@ -1,4 +1,12 @@
-import { assertNever, compareViews, type Issuer, type Stepped } from "@quorate/contracts";
+import {
+  assertNever,
+  compareViews,
+  type Issuer,
+  type Stepped,
+  type VmId,
+  type VmRecord,
+  type VmStatement,
+} from "@quorate/contracts";
 import { takeVmOutcome } from "./host-apply.ts";
 import { planCopies, planLook } from "./host-copies.ts";
 import { noteLapses, planGates } from "./host-gates.ts";
@@ -6,10 +14,9 @@ import { cleanUnderTerm, planReport } from "./host-report.ts";
 import {
   copyHostState,
   ENDLESS_US,
+  factsFor,
   forgetTroubles,
   leaseVerdict,
-  newFacts,
-  samePlacement,
   type VmFacts,
   type VmGrant,
   type VmHostConfig,
@@ -27,9 +34,8 @@ import {
   compareRecords,
   FIRST_PLACEMENT,
   isGivenUp,
-  type VmId,
-  type VmRecord,
-  type VmStatement,
+  promiseOf,
+  samePlacement,
 } from "./words.ts";
 import { CoreTurn, count, wakeAt } from "../turn.ts";
 
@@ -191,15 +197,14 @@ function takeStatement(turn: VmTurn, statement: VmStatement): void {
       if (same) notBeforeUs = Math.min(notBeforeUs, known.notBeforeUs);
     }
     orders[order.vm] = { order, notBeforeUs };
-    const facts = state.vms[order.vm] ?? newFacts(state, order.vm);
-    state.vms[order.vm] = facts;
+    const facts = factsFor(state, order.vm);
     if (order.kind === "destroy") {
-      if (order.forget && facts.copy === null) forget(turn, order.vm);
+      if (order.forget && facts.copy === null && facts.record?.released !== null) facts.record = null;
       continue;
     }
     if (!lease) continue;
     facts.confirmed = order.placement;
-    if (samePlacement(facts.copy?.placement ?? null, order.placement)) facts.wasOut = false;
+    if (samePlacement(facts.copy?.placement, order.placement)) facts.wasOut = false;
   }
   state.orders = orders;
 }
@@ -216,24 +221,17 @@ function objectionTo(state: VmHostState, statement: VmStatement): string | null 
   return null;
 }
 
-function forget(turn: VmTurn, vm: VmId): void {
-  const facts = turn.state.vms[vm];
-  if (facts !== undefined && facts.record !== null && facts.record.released !== null) facts.record = null;
-}
-
 function define(turn: VmTurn, { record: wish, after = null, running }: Definition): void {
   const { state } = turn;
-  const facts = state.vms[wish.vm] ?? newFacts(state, wish.vm);
-  state.vms[wish.vm] = facts;
+  const facts = factsFor(state, wish.vm);
   const { record } = facts;
   if (after !== null) {
     if (!maySucceed(turn, facts, after)) return;
-    const promises = [after.watchdogUs, wish.watchdogUs].flatMap((promise) => promise ?? []);
     // Under the placement that is over, which nobody starts again: newer than what is said of it elsewhere, and of no
     // weight against a placement that a master gives later. Who was away knows the old promise: it is kept under that name.
     facts.record = {
       ...wish,
-      ...(promises.length === 0 ? {} : { watchdogUs: Math.min(...promises) }),
+      ...promiseOf(after.watchdogUs, wish.watchdogUs),
       placement: after.placement,
       revision: after.revision + 1,
       released: after.released,

@@ -1,11 +1,10 @@
-import type { NodeId } from "@quorate/contracts";
+import type { NodeId, VmRecord } from "@quorate/contracts";
 import { blame, candidateNodes, fixedVms, planVmOf } from "./place.ts";
 import { plan } from "./planner.ts";
 import type { Entry, Kept, RelocatorTurn } from "./relocator-state.ts";
 import { breakOff, canReceive } from "./review.ts";
 import { copyAt, isFenced, isSameCopy, newestRecord } from "./survey.ts";
 import { STORAGE_KNOWN_US } from "./storage-watch.ts";
-import type { VmRecord } from "./words.ts";
 import { sortedKeys } from "../turn.ts";
 
 /**

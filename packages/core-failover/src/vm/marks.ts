@@ -1,6 +1,6 @@
-import type { NodeId } from "@quorate/contracts";
+import type { NodeId, UnprotectedMark, VmId, VmReport, VmStatement } from "@quorate/contracts";
 import type { Kept, RelocatorTurn } from "./relocator-state.ts";
-import { compareRecords, type UnprotectedMark, type VmId, type VmReport, type VmStatement } from "./words.ts";
+import { compareRecords } from "./words.ts";
 
 /**
  * The master's side of machines that run without a lease (ADR 46). Their owner's record may not reach a later master, so every

@@ -1,4 +1,4 @@
-import { compareViews, type NodeId } from "@quorate/contracts";
+import { compareViews, type NodeId, type VmId, type VmOrder } from "@quorate/contracts";
 import { isMarkedEverywhere, marksFor } from "./marks.ts";
 import { isKeptBy } from "./recognise.ts";
 import type { Entry, Given, RelocatorTurn, Told } from "./relocator-state.ts";
@@ -13,7 +13,7 @@ import {
   newestRecord,
   recordAt,
 } from "./survey.ts";
-import { comparePlacements, isGivenUp, type VmId, type VmOrder } from "./words.ts";
+import { comparePlacements, isGivenUp } from "./words.ts";
 import { wakeAt } from "../turn.ts";
 
 /** Says to every host that has been heard what is wanted of it: on change, until it has answered, and now and then. */

@@ -1,4 +1,4 @@
-import { CLOCK_RATE_ERROR, type NodeId } from "@quorate/contracts";
+import { CLOCK_RATE_ERROR, type NodeId, type VmId, type VmRecord } from "@quorate/contracts";
 import { comparePriority, plan, type PlanNode, type PlanVm } from "./planner.ts";
 import { block, type Entry, type RelocatorTurn } from "./relocator-state.ts";
 import {
@@ -13,7 +13,7 @@ import {
   settledAtUs,
 } from "./survey.ts";
 import { waitFor, waitForHolders, waitForHome, waitForReturn } from "./waiting.ts";
-import { isPromised, type VmId, type VmRecord } from "./words.ts";
+import { isPromised } from "./words.ts";
 import { sortedKeys, wakeAt } from "../turn.ts";
 
 /** Gives every machine that should run, and of which no copy can be left anywhere, to the best host. */

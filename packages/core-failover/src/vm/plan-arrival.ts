@@ -1,10 +1,10 @@
-import type { NodeId } from "@quorate/contracts";
+import type { NodeId, VmId, VmRecord } from "@quorate/contracts";
 import { candidateNodes, fixedVms, planVmOf } from "./place.ts";
 import { plan, type PlanVm } from "./planner.ts";
 import { entryOf } from "./recognise.ts";
 import type { RelocatorState } from "./relocator-state.ts";
 import { answered, supposedTurn } from "./survey.ts";
-import { FIRST_PLACEMENT, type VmId, type VmRecord } from "./words.ts";
+import { FIRST_PLACEMENT } from "./words.ts";
 
 /** A machine that runs on a host and that nobody has taken under care yet. */
 export interface Arrival {

@@ -1,8 +1,7 @@
-import type { NodeId, Reason } from "@quorate/contracts";
+import type { NodeId, Reason, VmId } from "@quorate/contracts";
 import type { RelocatorState, RelocatorTurn } from "./relocator-state.ts";
 import { beginMoves } from "./review.ts";
 import { supposedTurn } from "./survey.ts";
-import type { VmId } from "./words.ts";
 
 export interface PlanCutOff {
   /** Machines that would be moved live, and to where. */

@@ -1,8 +1,7 @@
-import type { NodeId, Reason } from "@quorate/contracts";
+import type { NodeId, Reason, VmId } from "@quorate/contracts";
 import { placeAll } from "./place.ts";
 import type { Judgement, RelocatorState } from "./relocator-state.ts";
 import { supposedTurn } from "./survey.ts";
-import type { VmId } from "./words.ts";
 import { sortedKeys, sortedValues } from "../turn.ts";
 
 /** Tokens until a start is ordered after a host's death, at the most, `storage_settle` apart (protocol page, timing). */

@@ -1,5 +1,4 @@
-import type { NodeId, Reason } from "@quorate/contracts";
-import type { VmId } from "./words.ts";
+import type { NodeId, Reason, VmId } from "@quorate/contracts";
 
 export interface PlanNode {
   node: NodeId;

@@ -1,4 +1,4 @@
-import type { NodeId } from "@quorate/contracts";
+import type { NodeId, VmId } from "@quorate/contracts";
 import { hasUnprotected } from "./marks.ts";
 import { candidateNodes, fixedVms, planVmOf } from "./place.ts";
 import { plan, type PlanVm } from "./planner.ts";
@@ -6,7 +6,7 @@ import { prove, whyNotOff } from "./power-off.ts";
 import { entryOf } from "./recognise.ts";
 import type { OffAttempt, RelocatorState, RelocatorTurn } from "./relocator-state.ts";
 import { answered, hindrances, isFenced, isFencedFor, knownVms, newestRecord } from "./survey.ts";
-import { FIRST_PLACEMENT, isGated, type VmId } from "./words.ts";
+import { FIRST_PLACEMENT, isGated } from "./words.ts";
 import { isAwaited } from "./waiting.ts";
 import { wakeAt } from "../turn.ts";
 

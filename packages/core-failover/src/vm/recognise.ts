@@ -1,5 +1,10 @@
-import { compareViews, type NodeId } from "@quorate/contracts";
-import { samePlacement } from "./host-state.ts";
+import {
+  compareViews,
+  type CopyReport,
+  type NodeId,
+  type PlacementName,
+  type VmId,
+} from "@quorate/contracts";
 import type { Entry, RelocatorTurn } from "./relocator-state.ts";
 import {
   answered,
@@ -12,13 +17,7 @@ import {
   reportOf,
 } from "./survey.ts";
 import { waitForHolders, waitForHome, waitForReturn } from "./waiting.ts";
-import {
-  comparePlacements,
-  type CopyReport,
-  FIRST_PLACEMENT,
-  type PlacementName,
-  type VmId,
-} from "./words.ts";
+import { comparePlacements, FIRST_PLACEMENT, samePlacement } from "./words.ts";
 
 /** Finds out, for every machine not yet in the table, whose it is. The existing placement wins. */
 export function recognise(turn: RelocatorTurn): void {

@@ -1,6 +1,6 @@
+import type { VmRecord } from "@quorate/contracts";
 import { stepVmHost, type VmHostInput } from "./host.ts";
 import { createVmHostState, type VmOutcome, type VmStep } from "./host-state.ts";
-import type { VmRecord } from "./words.ts";
 
 const TOKEN_US = 1_000_000;
 const TURN_US = 50_000;

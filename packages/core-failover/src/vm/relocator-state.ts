@@ -1,16 +1,18 @@
-import type { Issuer, NodeId, Reason } from "@quorate/contracts";
-import type { PlanPolicy } from "./planner.ts";
 import type {
   CopyReport,
-  UnprotectedMark,
+  Issuer,
+  NodeId,
   PlacementName,
+  Reason,
+  UnprotectedMark,
   ViewName,
   VmId,
   VmOrder,
   VmRecord,
   VmReport,
   VmStatement,
-} from "./words.ts";
+} from "@quorate/contracts";
+import type { PlanPolicy } from "./planner.ts";
 import { CoreTurn } from "../turn.ts";
 
 export interface RelocatorConfig {

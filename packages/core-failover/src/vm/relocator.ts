@@ -1,4 +1,13 @@
-import { assertNever, compareViews, type Issuer, type NodeId, type Stepped } from "@quorate/contracts";
+import {
+  assertNever,
+  compareViews,
+  type Issuer,
+  type NodeId,
+  type Stepped,
+  type VmId,
+  type VmRecord,
+  type VmReport,
+} from "@quorate/contracts";
 import { clearLeavers } from "./clear-leavers.ts";
 import { leaveStorages } from "./leave-storages.ts";
 import { recognise } from "./recognise.ts";
@@ -19,7 +28,6 @@ import {
 } from "./relocator-state.ts";
 import { answered, isFenced, knownOf, knownVms, ungatedKeepers } from "./survey.ts";
 import { WAITS_FOR_RETURN } from "./waiting.ts";
-import type { VmId, VmRecord, VmReport } from "./words.ts";
 import { wakeAt } from "../turn.ts";
 
 export type RelocatorInput =

@@ -1,5 +1,5 @@
-import type { Issuer, NodeId } from "@quorate/contracts";
-import { lookEveryUs, samePlacement } from "./host-state.ts";
+import type { Issuer, NodeId, VmRecord } from "@quorate/contracts";
+import { lookEveryUs } from "./host-state.ts";
 import { plan, type PlanVm } from "./planner.ts";
 import {
   candidateNodes,
@@ -24,7 +24,7 @@ import {
   recordAt,
   reportOf,
 } from "./survey.ts";
-import type { VmRecord } from "./words.ts";
+import { samePlacement } from "./words.ts";
 import { sortedKeys, wakeAt } from "../turn.ts";
 
 const RETRY_FIRST_US = 500_000;

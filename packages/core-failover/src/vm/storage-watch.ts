@@ -1,6 +1,7 @@
 import { assertNever, type Reason, type Stepped } from "@quorate/contracts";
 import type { StepError } from "../step.ts";
-import { sortedKeys } from "../turn.ts";
+import { copyEach, sortedKeys, sortedValues } from "../turn.ts";
+import { backOffUs } from "../config.ts";
 
 /** A storage that answers is asked again after this long: its loss is known some three seconds later. */
 const CALM_US = 2_000_000;
@@ -33,9 +34,11 @@ export interface SeenStorage {
   lookAtUs: number;
 }
 
+type Storages = Record<string, SeenStorage>;
+
 /** Which of the machines' storages answer this host. Plain data. */
 export interface StorageWatchState {
-  storages: Record<string, SeenStorage>;
+  storages: Storages;
 }
 
 export type StorageWatchInput =
@@ -57,32 +60,19 @@ export function stepStorageWatch(
   input: StorageWatchInput,
   nowUs: number,
 ): Stepped<StorageWatchState, StorageWatchEffect> {
-  const storages: Record<string, SeenStorage> = {};
-  for (const [name, seen] of Object.entries(before.storages)) storages[name] = { ...seen };
+  const storages = copyEach(before.storages);
   const reasons: Reason[] = [];
   take(storages, input, nowUs, reasons);
   const names = sortedKeys(storages);
-  const effects: StorageWatchEffect[] = [];
-  let free = LOOKS_AT_ONCE - names.filter((name) => storages[name]?.looking === true).length;
-  let wakeAtUs = Number.MAX_SAFE_INTEGER;
+  const idle = sortedValues(storages).filter(({ looking }) => !looking);
+  const free = Math.max(0, LOOKS_AT_ONCE - (names.length - idle.length));
   // Who waited longest first, or the first names would be looked at for ever.
-  const waiting = names
-    .flatMap((name) => storages[name] ?? [])
-    .filter(({ looking }) => !looking)
-    .sort((left, right) => left.lookAtUs - right.lookAtUs);
-  for (const seen of waiting) {
-    if (seen.lookAtUs > nowUs) {
-      wakeAtUs = Math.min(wakeAtUs, seen.lookAtUs);
-      continue;
-    }
-    if (free <= 0) continue;
-    free -= 1;
-    seen.looking = true;
-  }
-  for (const name of names) {
-    if (storages[name]?.looking === true && before.storages[name]?.looking !== true)
-      effects.push({ kind: "look", name });
-  }
+  idle.sort((left, right) => left.lookAtUs - right.lookAtUs);
+  for (const seen of idle.slice(0, free)) seen.looking = seen.lookAtUs <= nowUs;
+  const wakeAtUs = idle.find(({ lookAtUs }) => lookAtUs > nowUs)?.lookAtUs ?? Number.MAX_SAFE_INTEGER;
+  const effects = names
+    .filter((name) => storages[name]?.looking === true && before.storages[name]?.looking !== true)
+    .map((name): StorageWatchEffect => ({ kind: "look", name }));
   return { state: { storages }, effects, reasons, wakeAtUs };
 }
 
@@ -91,12 +81,7 @@ export function storagesGone({ storages }: StorageWatchState): string[] {
   return sortedKeys(storages).filter((name) => storages[name]?.gone === true);
 }
 
-function take(
-  storages: Record<string, SeenStorage>,
-  input: StorageWatchInput,
-  nowUs: number,
-  reasons: Reason[],
-): void {
+function take(storages: Storages, input: StorageWatchInput, nowUs: number, reasons: Reason[]): void {
   switch (input.kind) {
     case "tick":
       return;
@@ -110,7 +95,7 @@ function take(
       const seen = storages[input.name];
       if (seen?.looking !== true) return;
       seen.looking = false;
-      return judge(seen, input, nowUs, reasons);
+      return judge(seen, input.name, input.look, nowUs, reasons);
     }
     default:
       assertNever(input);
@@ -121,12 +106,7 @@ function newStorage(nowUs: number): SeenStorage {
   return { looking: false, failures: 0, gone: false, trouble: null, lookAtUs: nowUs };
 }
 
-function judge(
-  seen: SeenStorage,
-  { name, look }: { name: string; look: StorageLook },
-  nowUs: number,
-  reasons: Reason[],
-): void {
+function judge(seen: SeenStorage, name: string, look: StorageLook, nowUs: number, reasons: Reason[]): void {
   if (look.kind === "answers") {
     if (seen.gone) {
       const message = `Storage ${name} answers this host again.`;
@@ -136,8 +116,8 @@ function judge(
     return;
   }
   seen.failures += 1;
-  const backOffUs = BACK_OFF_FIRST_US * 2 ** Math.min(seen.failures - GONE_AFTER, 10);
-  seen.lookAtUs = nowUs + (seen.failures < GONE_AFTER ? AGAIN_US : Math.min(BACK_OFF_MOST_US, backOffUs));
+  const beyond = seen.failures - GONE_AFTER;
+  seen.lookAtUs = nowUs + (beyond < 0 ? AGAIN_US : backOffUs(BACK_OFF_FIRST_US, BACK_OFF_MOST_US, beyond));
   if (look.kind === "unknown") {
     const facts = { storage: name, remedy: look.error.hint };
     if (seen.trouble?.code !== look.error.code)

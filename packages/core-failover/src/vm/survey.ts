@@ -1,5 +1,12 @@
-import { CLOCK_RATE_ERROR, type NodeId } from "@quorate/contracts";
-import { samePlacement } from "./host-state.ts";
+import {
+  CLOCK_RATE_ERROR,
+  type CopyReport,
+  type NodeId,
+  type PlacementName,
+  type VmId,
+  type VmRecord,
+  type VmReport,
+} from "@quorate/contracts";
 import { marksOf, unprotectedOn } from "./marks.ts";
 import {
   copyReign,
@@ -9,16 +16,7 @@ import {
   type RelocatorState,
   RelocatorTurn,
 } from "./relocator-state.ts";
-import {
-  comparePlacements,
-  compareRecords,
-  type CopyReport,
-  isGated,
-  type PlacementName,
-  type VmId,
-  type VmRecord,
-  type VmReport,
-} from "./words.ts";
+import { comparePlacements, compareRecords, isGated, samePlacement } from "./words.ts";
 import { wakeAt } from "../turn.ts";
 
 /** Whether a host has taken a statement of this reign, and so will obey nothing older. */

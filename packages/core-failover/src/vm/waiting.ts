@@ -1,8 +1,7 @@
-import type { NodeId } from "@quorate/contracts";
+import type { NodeId, VmId } from "@quorate/contracts";
 import { hasUnprotected, unprotectedOn } from "./marks.ts";
 import { block, type Kept, type RelocatorTurn } from "./relocator-state.ts";
 import { isFenced, isRemoved, newestRecord, resetAtUs } from "./survey.ts";
-import type { VmId } from "./words.ts";
 import { wakeAt } from "../turn.ts";
 
 export function waitFor(turn: RelocatorTurn, vm: VmId, node: NodeId, member: boolean): void {
