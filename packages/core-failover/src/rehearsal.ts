@@ -1,4 +1,4 @@
-import { assertNever, type GrantMessage } from "@quorate/contracts";
+import type { GrantMessage } from "@quorate/contracts";
 import type { FailoverConfig } from "./config.ts";
 import { type FailoverInput, step } from "./failover.ts";
 import { createFailoverState, type FailoverEvent, type FailoverState } from "./state.ts";
@@ -119,17 +119,8 @@ class Stage {
       case "remove-file":
         this.#files.delete(what.file);
         return { kind: "done" };
-      case "load-gate":
-      case "prepare-gate":
-      case "persist-closed":
-      case "refresh-address":
-      case "announce":
-      case "watch-claims":
-      case "relocate":
-      case "cut-power":
-        return { kind: "done" };
       default:
-        return assertNever(what);
+        return { kind: "done" };
     }
   }
 }

@@ -1,18 +1,10 @@
 import type { NodeId, VmRecord } from "@quorate/contracts";
-import type { Entry, RelocatorTurn } from "./relocator-state.ts";
+import { type Entry, isOwned, type Kept, type Owned, type RelocatorTurn } from "./relocator-state.ts";
 import { candidateNodes, lacksDisk, lacksNetwork, lacksStorage } from "./place.ts";
 import { STOP_PATIENCE_US, targetOf } from "./review.ts";
-import {
-  answered,
-  copyAt,
-  isBackSoon,
-  isHandingOver,
-  isLeaving,
-  isSameCopy,
-  newestRecord,
-} from "./survey.ts";
+import { answered, caredFor, copyAt, isBackSoon, isHandingOver, isLeaving, isSameCopy } from "./survey.ts";
 import { isPromised } from "./words.ts";
-import { sortedKeys, wakeAt } from "../turn.ts";
+import { waitsUntil } from "../turn.ts";
 
 /** For so long another host may still come to take it, where all have said what they have. */
 const PATIENCE_TOKENS = 3;
@@ -24,10 +16,9 @@ const PATIENCE_TOKENS = 3;
 export function clearLeavers(turn: RelocatorTurn): void {
   noteLeavers(turn);
   if (isHandingOver(turn)) return;
-  for (const vm of sortedKeys(turn.reign.table)) {
-    const entry = turn.reign.table[vm];
-    const newest = newestRecord(turn, vm);
-    if (entry === undefined || newest === null || entry.owner === null) continue;
+  for (const { entry, newest } of caredFor(turn)) {
+    if (!isOwned(entry)) continue;
+    const { vm } = entry;
     const hadStayed = entry.staysBehind;
     entry.staysBehind = false;
     if (!isLeaving(turn, entry.owner) || entry.moving !== null || entry.leavingFor !== null) continue;
@@ -66,19 +57,18 @@ function noteLeavers(turn: RelocatorTurn): void {
 }
 
 /** Whether a host that stays may still turn out to have room. */
-function mayStillBeTaken(turn: RelocatorTurn, owner: NodeId, entry: Entry, record: VmRecord): boolean {
+function mayStillBeTaken(turn: RelocatorTurn, entry: Owned, record: VmRecord): boolean {
   const { reign, judgement, state, nowUs } = turn;
   const staying = judgement.members.filter((node) => !isLeaving(turn, node));
   if (staying.length === 0) return false;
   const isPassing = staying.some((node) => cannotJustNow(turn, node, entry, record));
   const patienceUs = isPassing ? STOP_PATIENCE_US : 0;
   const sinceUs = Math.max(
-    reign.leavers[owner] ?? nowUs,
+    reign.leavers[entry.owner] ?? nowUs,
     ...staying.map((node) => reign.diskless[node] ?? 0),
   );
   const endUs = sinceUs + Math.max(patienceUs, PATIENCE_TOKENS * state.config.tokenUs);
-  wakeAt(turn, endUs);
-  return nowUs < endUs || staying.some((node) => !answered(turn, node));
+  return waitsUntil(turn, endUs) || staying.some((node) => !answered(turn, node));
 }
 
 function cannotJustNow(turn: RelocatorTurn, node: NodeId, entry: Entry, record: VmRecord): boolean {
@@ -87,25 +77,18 @@ function cannotJustNow(turn: RelocatorTurn, node: NodeId, entry: Entry, record: 
 }
 
 /** Why it does not go on elsewhere with its memory; null: it does, or may yet. */
-function whyNotLive(
-  turn: RelocatorTurn,
-  entry: Entry,
-  newest: { node: NodeId; record: VmRecord },
-): string | null {
+function whyNotLive(turn: RelocatorTurn, entry: Owned, newest: Kept): string | null {
   const { vm } = entry;
   if (turn.judgement.disarmed) return "automatic failover is off";
   if (newest.record.storage === "local") return "its disk is on that host only";
-  if (newest.record.move === "restart" && entry.owner !== null && isBackSoon(turn, entry.owner))
+  if (newest.record.move === "restart" && isBackSoon(turn, entry.owner))
     return "it is set to restart when it moves";
-  const disklessSinceUs = entry.owner === null ? undefined : turn.reign.diskless[entry.owner];
-  if (disklessSinceUs !== undefined) {
-    // One slow write, as an upgrade brings them, is not worth a machine's memory.
-    const endUs = disklessSinceUs + STOP_PATIENCE_US;
-    wakeAt(turn, endUs);
-    return turn.nowUs < endUs ? null : "the disk of that host takes no writes";
-  }
+  const sinceUs = turn.reign.diskless[entry.owner];
+  // One slow write, as an upgrade brings them, is not worth a machine's memory.
+  if (sinceUs !== undefined)
+    return waitsUntil(turn, sinceUs + STOP_PATIENCE_US) ? null : "the disk of that host takes no writes";
   if (entry.moveBroken) return turn.reign.refusals[vm]?.why ?? "its live move failed";
   if (turn.state.blocked[vm]?.code === "VM_MOVE_WAITS" || targetOf(turn, entry, newest) !== null) return null;
-  if (entry.owner !== null && mayStillBeTaken(turn, entry.owner, entry, newest.record)) return null;
+  if (mayStillBeTaken(turn, entry, newest.record)) return null;
   return turn.state.blocked[vm]?.message.replace(/\.$/, "") ?? "no other host can take it";
 }

@@ -1,11 +1,9 @@
 import type { NodeId, VmRecord } from "@quorate/contracts";
-import { blame, candidateNodes, fixedVms, planVmOf } from "./place.ts";
-import { plan } from "./planner.ts";
+import { blame, planFor, planVmOf } from "./place.ts";
 import type { Entry, Kept, RelocatorTurn } from "./relocator-state.ts";
 import { breakOff, canReceive } from "./review.ts";
-import { copyAt, isFenced, isSameCopy, newestRecord } from "./survey.ts";
+import { caredFor, copyAt, isFenced, isSameCopy } from "./survey.ts";
 import { STORAGE_KNOWN_US } from "./storage-watch.ts";
-import { sortedKeys } from "../turn.ts";
 
 /**
  * Machines whose disk stands still on their host, and would not elsewhere. A live move cannot help, as it ends by waiting for
@@ -13,11 +11,7 @@ import { sortedKeys } from "../turn.ts";
  */
 export function leaveStorages(turn: RelocatorTurn): void {
   if (turn.judgement.disarmed) return;
-  const stranded = sortedKeys(turn.reign.table).flatMap((vm) => {
-    const entry = turn.reign.table[vm];
-    const newest = newestRecord(turn, vm);
-    return entry !== undefined && newest !== null && isStranded(turn, entry, newest) ? { entry, newest } : [];
-  });
+  const stranded = caredFor(turn).filter(({ entry, newest }) => isStranded(turn, entry, newest));
   if (stranded.length === 0) return;
   // All at once, those that are on their way too: the room of one is not the next one's.
   const vms = stranded.map(({ entry, newest }) => {
@@ -25,11 +19,7 @@ export function leaveStorages(turn: RelocatorTurn): void {
     const only = (vm.only ?? turn.nodes).filter((node) => isSteady(turn, node, newest.record));
     return { ...vm, only };
   });
-  const { placed, left } = plan(
-    candidateNodes(turn),
-    [...fixedVms(turn, vms), ...vms],
-    turn.state.config.policy,
-  );
+  const { placed, left } = planFor(turn, vms);
   for (const { entry, newest } of stranded) {
     const { vm, owner } = entry;
     if (entry.isStranded) continue;
@@ -46,7 +36,7 @@ export function leaveStorages(turn: RelocatorTurn): void {
       const message = `${vm} is ended on node ${owner}, where its storage (${storages}) does not serve it, to be started on node ${target}.`;
       turn.say("VM_STRANDED", message, { vm, from: owner, to: target });
     } else if (reason !== undefined) {
-      const [code, message] = blame(turn, planVmOf(turn, entry, newest), reason.message);
+      const [code, message] = blame(turn, vm, reason.message);
       turn.state.blocked[vm] = { code, message, facts: { vm } };
     }
   }

@@ -9,7 +9,6 @@ import type {
   ReportMessage,
   StepRecorder,
   VmInventory,
-  VmRecord,
   VmReport,
   VmStatement,
   WatchdogConfig,
@@ -26,7 +25,12 @@ import {
 } from "./host-state.ts";
 import { isOffWanted } from "./power-device.ts";
 import { type RelocatorInput, stepRelocator } from "./relocator.ts";
-import { createRelocatorState, type RelocatorConfig, type RelocatorState } from "./relocator-state.ts";
+import {
+  createRelocatorState,
+  type Kept,
+  type RelocatorConfig,
+  type RelocatorState,
+} from "./relocator-state.ts";
 import { straysOf } from "./survey.ts";
 
 /** What follows from the cluster's configuration. */
@@ -56,7 +60,7 @@ export interface MachinesWorld extends Pick<LeaseWorld, "nowUs" | "suspendedUs">
   publishReport(report: VmReport): void;
   publishStatement(statement: VmStatement): void;
   /** The newest replica of all inventories; null when none can be reached. */
-  loadReplica(answer: (records: { node: NodeId; record: VmRecord }[] | null) => void): void;
+  loadReplica(answer: (records: Kept[] | null) => void): void;
   /** Has a host's power device switch it off, as long as that is wanted; null when it is off, else what went wrong. */
   switchOff(node: NodeId, isWanted: () => boolean, answer: (failure: string | null) => void): void;
   /** For people. */

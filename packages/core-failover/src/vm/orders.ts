@@ -1,6 +1,5 @@
 import { compareViews, type NodeId, type VmId, type VmOrder } from "@quorate/contracts";
 import { isMarkedEverywhere, marksFor } from "./marks.ts";
-import { isKeptBy } from "./recognise.ts";
 import type { Entry, Given, RelocatorTurn, Told } from "./relocator-state.ts";
 import {
   answered,
@@ -13,7 +12,7 @@ import {
   newestRecord,
   recordAt,
 } from "./survey.ts";
-import { comparePlacements, isGivenUp } from "./words.ts";
+import { comparePlacements, isGivenUp, samePlacement } from "./words.ts";
 import { wakeAt } from "../turn.ts";
 
 /** Says to every host that has been heard what is wanted of it: on change, until it has answered, and now and then. */
@@ -43,8 +42,8 @@ function tell(turn: RelocatorTurn, node: NodeId): void {
     const number = told === undefined && orders.length === 0 ? reign.startNumber : reign.counter;
     const { incarnation } = report;
     const given = givenBy(told, orders, number);
-    reign.told[node] = { key, number, incarnation, view: judgement.view, sentAtUs: nowUs, orders, given };
-    return send(turn, node);
+    const { view } = judgement;
+    return send(turn, node, { key, number, incarnation, view, sentAtUs: nowUs, orders, given });
   }
   const { tokenUs } = state.config;
   const unheard = report.adopted.term !== reign.term || report.adopted.number < told.number;
@@ -54,32 +53,16 @@ function tell(turn: RelocatorTurn, node: NodeId): void {
   });
   const dueUs = told.sentAtUs + Math.round(unheard || unconfirmed ? tokenUs / 5 : tokenUs / 2);
   if (nowUs < dueUs) return wakeAt(turn, dueUs);
-  reign.told[node] = { ...told, orders, sentAtUs: nowUs };
-  send(turn, node);
+  send(turn, node, { ...told, orders, sentAtUs: nowUs });
 }
 
-function send(turn: RelocatorTurn, node: NodeId): void {
+function send(turn: RelocatorTurn, node: NodeId, told: Told): void {
   const { reign, state, effects, nowUs } = turn;
-  const told = reign.told[node];
-  if (told === undefined) return;
+  reign.told[node] = told;
   const { number, incarnation, view, orders } = told;
-  const { term } = reign;
-  const from = state.config.node;
+  const head = { term: reign.term, view, number, from: state.config.node, to: node, incarnation };
   const clears = isLeaving(turn, node) ? { clears: true } : {};
-  effects.push({
-    kind: "statement",
-    statement: {
-      term,
-      view,
-      number,
-      from,
-      to: node,
-      incarnation,
-      ...clears,
-      ...marksFor(turn, node),
-      orders,
-    },
-  });
+  effects.push({ kind: "statement", statement: { ...head, ...clears, ...marksFor(turn, node), orders } });
   wakeAt(turn, nowUs + Math.round(state.config.tokenUs / 5));
 }
 
@@ -119,7 +102,7 @@ function orderFor(turn: RelocatorTurn, node: NodeId, vm: VmId): VmOrder | null {
   if (copy !== null && !isTheirs) return { kind: "destroy", vm, owner, forget: false };
   const record = recordAt(turn, node, vm);
   const outdated = record !== null && comparePlacements(record.placement, entry.placement) < 0;
-  if (outdated && owner !== null && isKeptBy(turn, owner, vm, entry.placement)) {
+  if (outdated && owner !== null && samePlacement(recordAt(turn, owner, vm)?.placement, entry.placement)) {
     return { kind: "destroy", vm, owner, forget: true };
   }
   return null;

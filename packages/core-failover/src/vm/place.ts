@@ -1,29 +1,29 @@
 import { CLOCK_RATE_ERROR, type NodeId, type VmId, type VmRecord } from "@quorate/contracts";
-import { comparePriority, plan, type PlanNode, type PlanVm } from "./planner.ts";
-import { block, type Entry, type RelocatorTurn } from "./relocator-state.ts";
+import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "./planner.ts";
+import { block, type Entry, type Kept, type RelocatorTurn } from "./relocator-state.ts";
 import {
+  caredFor,
   copyAt,
   hindrances,
   holdsNone,
   isFenced,
   isFencedFor,
   isLeaving,
+  mayBeBooting,
   newestRecord,
   reportOf,
   settledAtUs,
 } from "./survey.ts";
 import { waitFor, waitForHolders, waitForHome, waitForReturn } from "./waiting.ts";
-import { isPromised } from "./words.ts";
-import { sortedKeys, wakeAt } from "../turn.ts";
+import { isPromised, nameOf } from "./words.ts";
+import { waitsUntil } from "../turn.ts";
 
 /** Gives every machine that should run, and of which no copy can be left anywhere, to the best host. */
 export function placeAll(turn: RelocatorTurn): void {
   const { reign, judgement, state } = turn;
   const waiting: PlanVm[] = [];
-  for (const vm of sortedKeys(reign.table)) {
-    const entry = reign.table[vm];
-    const newest = newestRecord(turn, vm);
-    if (entry === undefined || newest === null) continue;
+  for (const { entry, newest } of caredFor(turn)) {
+    const { vm } = entry;
     if (!needsPlace(turn, entry, newest.record)) {
       const gone = entry.owner !== null && !judgement.members.includes(entry.owner);
       if (newest.record.wanted === "running" && gone) waitFor(turn, vm, entry.owner ?? 0, false);
@@ -37,15 +37,14 @@ export function placeAll(turn: RelocatorTurn): void {
     for (const { vm } of waiting) block(turn, vm, "DISARMED", `${vm} waits: automatic failover is off.`);
     return;
   }
-  const nodes = candidateNodes(turn);
-  const { placed, left } = plan(nodes, [...fixedVms(turn, waiting), ...waiting], state.config.policy);
+  const { placed, left } = planFor(turn, waiting);
   for (const vm of [...waiting].sort(comparePriority)) {
     const entry = reign.table[vm.vm];
     const node = placed.get(vm.vm);
     const reason = left.get(vm.vm);
     if (entry === undefined) continue;
     if (node !== undefined) give(turn, entry, node);
-    else if (reason !== undefined) block(turn, vm.vm, ...blame(turn, vm, reason.message));
+    else if (reason !== undefined) block(turn, vm.vm, ...blame(turn, vm.vm, reason.message));
   }
 }
 
@@ -55,10 +54,9 @@ function needsPlace(turn: RelocatorTurn, entry: Entry, record: VmRecord): boolea
   return entry.owner === null || isFenced(turn, entry.owner);
 }
 
-function mayBePlaced(turn: RelocatorTurn, entry: Entry, newest: { node: NodeId; record: VmRecord }): boolean {
-  const { state, reign, nowUs } = turn;
+function mayBePlaced(turn: RelocatorTurn, entry: Entry, newest: Kept): boolean {
+  const { state, reign } = turn;
   const { vm } = entry;
-  const { config } = state;
   const isHome = newest.record.storage === "local";
   const isAway = reportOf(turn, newest.node) === null || isFenced(turn, newest.node);
   if (isHome && (isAway || isLeaving(turn, newest.node))) {
@@ -74,20 +72,12 @@ function mayBePlaced(turn: RelocatorTurn, entry: Entry, newest: { node: NodeId; 
     waitForHolders(turn, vm, holders);
     return false;
   }
-  const graceEndUs = config.bootedAtUs + config.bootGraceUs;
-  const unseen = !state.seen.includes(newest.node) && state.reports[newest.node] === undefined;
-  if (unseen && newest.node !== config.node && nowUs < graceEndUs) {
+  if (newest.node !== state.config.node && mayBeBooting(turn, newest.node)) {
     const message = `${vm} was on node ${newest.node}, which has not appeared since this host was started.`;
     block(turn, vm, "VM_BOOT_GRACE", message, newest.node);
-    wakeAt(turn, graceEndUs);
     return false;
   }
-  if (reign.replica === "asked") return false;
-  if (nowUs < entry.retryAtUs) {
-    wakeAt(turn, entry.retryAtUs);
-    return false;
-  }
-  return true;
+  return reign.replica !== "asked" && !waitsUntil(turn, entry.retryAtUs);
 }
 
 /** Hosts that are members, have answered, are neither fenced nor being stopped, and whose hypervisor and disk answer. */
@@ -100,34 +90,32 @@ export function candidateNodes(turn: RelocatorTurn): PlanNode[] {
   });
 }
 
+/** Where these machines would go, beside all that has its place. */
+export function planFor(
+  turn: RelocatorTurn,
+  vms: readonly PlanVm[],
+  nodes = candidateNodes(turn),
+  policy = turn.state.config.policy,
+): Plan {
+  return plan(nodes, [...fixedVms(turn, vms), ...vms], policy);
+}
+
 /** What has its place already, live moves at both ends, and foreign copies: they take room. */
-export function fixedVms(turn: RelocatorTurn, waiting: readonly PlanVm[]): PlanVm[] {
+function fixedVms(turn: RelocatorTurn, waiting: readonly PlanVm[]): PlanVm[] {
   const fixed: PlanVm[] = [];
-  for (const vm of sortedKeys(turn.reign.table)) {
-    const entry = turn.reign.table[vm];
-    const record = newestRecord(turn, vm)?.record;
-    if (entry === undefined || record === undefined || waiting.some((other) => other.vm === vm)) continue;
-    const room = {
-      memoryMib: record.memoryMib,
-      vcpus: record.vcpus,
-      prio: record.prio,
-      only: null,
-      avoid: [],
-    };
+  for (const { entry, newest } of caredFor(turn)) {
+    const { vm, memoryMib, vcpus, prio, wanted } = newest.record;
+    if (waiting.some((other) => other.vm === vm)) continue;
+    const room = { memoryMib, vcpus, prio, only: null, avoid: [] };
     // What belongs together, or is kept apart, goes by where it will be.
     if (entry.moving !== null) fixed.push({ ...room, vm, at: entry.moving.to });
     const name = entry.moving === null ? vm : `${vm} (leaving)`;
-    if (entry.owner !== null && record.wanted === "running")
-      fixed.push({ ...room, vm: name, at: entry.owner });
+    if (entry.owner !== null && wanted === "running") fixed.push({ ...room, vm: name, at: entry.owner });
   }
   return fixed;
 }
 
-export function planVmOf(
-  turn: RelocatorTurn,
-  entry: Entry,
-  newest: { node: NodeId; record: VmRecord },
-): PlanVm {
+export function planVmOf(turn: RelocatorTurn, entry: Entry, newest: Kept): PlanVm {
   const { record } = newest;
   const { nodes } = turn;
   const reach = nodes.filter(
@@ -176,32 +164,28 @@ export function lacksWatchdog(turn: RelocatorTurn, node: NodeId, record: VmRecor
 }
 
 /** When every candidate lacks the machine's storage, the storage is to blame, not the hosts. */
-export function blame(turn: RelocatorTurn, vm: PlanVm, message: string): [string, string] {
-  const candidates = candidateNodes(turn);
-  const record = newestRecord(turn, vm.vm)?.record;
-  if (record !== undefined && candidates.length > 0) {
-    if (candidates.every(({ node }) => lacksStorage(turn, node, record))) {
-      const names = record.storages.join(", ");
-      return ["VM_STORAGE_GONE", `${vm.vm} waits: no host reaches its storage (${names}).`];
-    }
-  }
-  const without = candidates.filter(({ node }) => record !== undefined && lacksStorage(turn, node, record));
-  const notes = without.map(({ node }) => ` Node ${node} does not reach its storage.`);
-  const silent = turn.judgement.members.filter((node) => reportOf(turn, node)?.hypervisorSilent === true);
-  notes.push(...silent.map((node) => ` The hypervisor of node ${node} does not answer.`));
-  const diskless = turn.judgement.members.filter((node) => lacksDisk(turn, node));
-  notes.push(...diskless.map((node) => ` The disk of node ${node} takes no writes.`));
-  const leavers = turn.judgement.members.filter((node) => isLeaving(turn, node));
-  notes.push(...leavers.map((node) => ` Node ${node} is being stopped.`));
-  const unwatched = candidates.filter(
-    ({ node }) => record !== undefined && lacksWatchdog(turn, node, record),
-  );
-  notes.push(...unwatched.map(({ node }) => ` Node ${node} lacks the watchdog that it needs.`));
-  return ["VM_NO_ROOM", message + notes.join("")];
+export function blame(turn: RelocatorTurn, vm: VmId, message: string): [string, string] {
+  const candidates = candidateNodes(turn).map(({ node }) => node);
+  const record = newestRecord(turn, vm)?.record;
+  const without = candidates.filter((node) => record !== undefined && lacksStorage(turn, node, record));
+  if (record !== undefined && candidates.length > 0 && without.length === candidates.length)
+    return ["VM_STORAGE_GONE", `${vm} waits: no host reaches its storage (${record.storages.join(", ")}).`];
+  const { members } = turn.judgement;
+  const silent = members.filter((node) => reportOf(turn, node)?.hypervisorSilent === true);
+  const diskless = members.filter((node) => lacksDisk(turn, node));
+  const unwatched = candidates.filter((node) => record !== undefined && lacksWatchdog(turn, node, record));
+  const notes = [
+    ...without.map((node) => `Node ${node} does not reach its storage.`),
+    ...silent.map((node) => `The hypervisor of node ${node} does not answer.`),
+    ...diskless.map((node) => `The disk of node ${node} takes no writes.`),
+    ...members.filter((node) => isLeaving(turn, node)).map((node) => `Node ${node} is being stopped.`),
+    ...unwatched.map((node) => `Node ${node} lacks the watchdog that it needs.`),
+  ];
+  return ["VM_NO_ROOM", [message, ...notes].join(" ")];
 }
 
 /** A new placement: one more start, on this host. */
-export function give(turn: RelocatorTurn, entry: Entry, node: NodeId): void {
+function give(turn: RelocatorTurn, entry: Entry, node: NodeId): void {
   const { reign, nowUs, state } = turn;
   reign.counter += 1;
   entry.owner = node;
@@ -217,7 +201,7 @@ export function give(turn: RelocatorTurn, entry: Entry, node: NodeId): void {
   entry.notBeforeUs = nowUs + Math.ceil(waitUs * (1 + 2 * CLOCK_RATE_ERROR));
   delete state.blocked[entry.vm];
   const message = `${entry.vm} is started on node ${node}. It is certain that it runs on no other host.`;
-  turn.say("VM_PLACED", message, { vm: entry.vm, node, placement: `${reign.term}.${reign.counter}`, waitUs });
+  turn.say("VM_PLACED", message, { vm: entry.vm, node, placement: nameOf(entry.placement), waitUs });
 }
 
 /** Whether every other host than these has none of the machine. */

@@ -1,6 +1,6 @@
 import type { NodeId, VmId, VmRecord } from "@quorate/contracts";
-import { candidateNodes, fixedVms, planVmOf } from "./place.ts";
-import { plan, type PlanVm } from "./planner.ts";
+import { candidateNodes, planFor, planVmOf } from "./place.ts";
+import type { PlanVm } from "./planner.ts";
 import { entryOf } from "./recognise.ts";
 import type { RelocatorState } from "./relocator-state.ts";
 import { answered, supposedTurn } from "./survey.ts";
@@ -54,8 +54,7 @@ export function planArrival(state: RelocatorState, arrival: Arrival, nowUs: numb
     }),
   );
   const nodes = candidateNodes(turn).filter(({ node }) => hosts.some((host) => host.node === node));
-  const waiting = [wanted];
-  const { placed, left } = plan(nodes, [...fixedVms(turn, waiting), ...others, ...waiting], config.policy);
+  const { placed, left } = planFor(turn, [...others, wanted], nodes);
   return { to: placed.get(vm) ?? null, why: left.get(vm)?.message ?? null };
 }
 

@@ -1,4 +1,4 @@
-import type { NodeId, Reason, VmId } from "@quorate/contracts";
+import type { MachinesConfig, NodeId, Reason, VmId } from "@quorate/contracts";
 
 export interface PlanNode {
   node: NodeId;
@@ -22,18 +22,9 @@ export interface PlanVm {
   unwell?: readonly NodeId[];
 }
 
-export interface PlanPolicy {
-  /** 150 lets machines have one and a half times the host's memory. */
-  memoryPercent: number;
-  vcpuPercent: number;
-  /** Machines on one host at most; null for no limit. */
-  maximumPerNode: number | null;
-  /** Live moves that a host has part in at a time, from it or to it. */
-  liveMovesPerNode: number;
-  /** Machines of one group run on one host. */
-  together: readonly (readonly VmId[])[];
-  /** Machines of one group run on different hosts. */
-  apart: readonly (readonly VmId[])[];
+type Limits = "memoryPercent" | "vcpuPercent" | "maximumPerNode" | "liveMovesPerNode";
+
+export interface PlanPolicy extends Pick<MachinesConfig, Limits | "together" | "apart"> {
   /** Nothing is placed there (drained, in maintenance, blocked by hand). */
   blocked: readonly NodeId[];
 }

@@ -1,14 +1,23 @@
 import type { NodeId, VmId } from "@quorate/contracts";
 import { hasUnprotected } from "./marks.ts";
-import { candidateNodes, fixedVms, planVmOf } from "./place.ts";
-import { plan, type PlanVm } from "./planner.ts";
+import { planFor, planVmOf } from "./place.ts";
+import type { PlanVm } from "./planner.ts";
 import { prove, whyNotOff } from "./power-off.ts";
 import { entryOf } from "./recognise.ts";
 import type { OffAttempt, RelocatorState, RelocatorTurn } from "./relocator-state.ts";
-import { answered, hindrances, isFenced, isFencedFor, knownVms, newestRecord } from "./survey.ts";
+import {
+  answered,
+  hindrances,
+  isFenced,
+  isFencedFor,
+  knownVms,
+  mayBeBooting,
+  newestRecord,
+} from "./survey.ts";
 import { FIRST_PLACEMENT, isGated } from "./words.ts";
 import { isAwaited } from "./waiting.ts";
-import { wakeAt } from "../turn.ts";
+import { waitsUntil, wakeAt } from "../turn.ts";
+import { backOffUs } from "../config.ts";
 
 const RETRY_FIRST_US = 2_000_000;
 const RETRY_MOST_US = 60_000_000;
@@ -21,7 +30,7 @@ export function isOffWanted(state: RelocatorState, node: NodeId, attempt: number
 
 /** Has hosts switched off for which a machine waits that has a place elsewhere. What is heard is never among them. */
 export function askDevices(turn: RelocatorTurn): void {
-  const { reign, state, nowUs, effects } = turn;
+  const { reign, state, effects } = turn;
   const wanted = state.config.devices.length === 0 ? new Map<NodeId, VmId[]>() : hostsInTheWay(turn);
   for (const node of state.config.devices) {
     const vms = wanted.get(node);
@@ -31,11 +40,7 @@ export function askDevices(turn: RelocatorTurn): void {
       continue;
     }
     const known = reign.attempts[node] ?? UNTRIED;
-    if (known.id !== null) continue;
-    if (nowUs < known.retryAtUs) {
-      wakeAt(turn, known.retryAtUs);
-      continue;
-    }
+    if (known.id !== null || waitsUntil(turn, known.retryAtUs)) continue;
     reign.counter += 1;
     reign.attempts[node] = { ...known, id: reign.counter };
     effects.push({ kind: "power-off", node, attempt: reign.counter });
@@ -60,7 +65,7 @@ export function takeAttempt(
     return;
   }
   const failures = known.failures + 1;
-  const waitUs = Math.min(RETRY_MOST_US, RETRY_FIRST_US * 2 ** Math.min(known.failures, 10));
+  const waitUs = backOffUs(RETRY_FIRST_US, RETRY_MOST_US, known.failures);
   const why = failure ?? "The host was heard meanwhile.";
   reign.attempts[node] = { id: null, failures, retryAtUs: nowUs + waitUs, why };
   wakeAt(turn, nowUs + waitUs);
@@ -74,13 +79,7 @@ function mayBeSwitchedOff(turn: RelocatorTurn, node: NodeId): boolean {
   if (judgement.disarmed || turn.reign.proofs[node] !== undefined) return false;
   // What is unprotected there would go with it, and that host may be silent on purpose.
   if (whyNotOff(state, node, nowUs) !== null || hasUnprotected(turn, node)) return false;
-  const { bootedAtUs, bootGraceUs } = state.config;
-  const graceEndUs = bootedAtUs + bootGraceUs;
-  const unseen = !state.seen.includes(node) && state.reports[node] === undefined;
-  // After a power loss of the whole site it may just be booting.
-  if (!unseen || nowUs >= graceEndUs) return true;
-  wakeAt(turn, graceEndUs);
-  return false;
+  return !mayBeBooting(turn, node);
 }
 
 /** Hosts whose being off would let a machine start, and which: those that only lack the proof, and fit elsewhere. */
@@ -104,11 +103,7 @@ function hostsInTheWay(turn: RelocatorTurn): Map<NodeId, VmId[]> {
     waiting.push(planVmOf(turn, entry ?? entryOf(vm, null, FIRST_PLACEMENT), newest));
   }
   // Nobody is switched off for a machine that would fit nowhere: one whose disk is on that very host, for instance.
-  const { placed } = plan(
-    candidateNodes(turn),
-    [...fixedVms(turn, waiting), ...waiting],
-    turn.state.config.policy,
-  );
+  const { placed } = planFor(turn, waiting);
   const hosts = new Map<NodeId, VmId[]>();
   for (const vm of placed.keys()) {
     for (const node of holders.get(vm) ?? []) hosts.set(node, [...(hosts.get(node) ?? []), vm]);

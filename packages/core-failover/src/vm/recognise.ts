@@ -17,7 +17,7 @@ import {
   reportOf,
 } from "./survey.ts";
 import { waitForHolders, waitForHome, waitForReturn } from "./waiting.ts";
-import { comparePlacements, FIRST_PLACEMENT, samePlacement } from "./words.ts";
+import { comparePlacements, FIRST_PLACEMENT, nameOf, samePlacement } from "./words.ts";
 
 /** Finds out, for every machine not yet in the table, whose it is. The existing placement wins. */
 export function recognise(turn: RelocatorTurn): void {
@@ -27,10 +27,9 @@ export function recognise(turn: RelocatorTurn): void {
     const found = findOwner(turn, vm);
     if (found === null) continue;
     reign.table[vm] = entryOf(vm, found.owner, found.placement);
-    const { term, number } = found.placement;
     const where = found.owner === null ? "has no host" : `belongs to node ${found.owner}`;
     const message = `${vm} ${where}: ${found.why}.`;
-    turn.say("VM_RECOGNISED", message, { vm, owner: found.owner, placement: `${term}.${number}` });
+    turn.say("VM_RECOGNISED", message, { vm, owner: found.owner, placement: nameOf(found.placement) });
   }
 }
 
@@ -67,6 +66,10 @@ interface Found {
   why: string;
 }
 
+function foundAt({ node, placement }: { node: NodeId; placement: PlacementName }, why: string): Found {
+  return { owner: node, placement, why };
+}
+
 function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
   const { nodes } = turn;
   const newest = newestRecord(turn, vm);
@@ -78,22 +81,16 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
   // Under a lease that never lapsed since a master's word: nobody else can have been given it.
   const whole = copies.filter(({ node, copy }) => isWhole(turn, node, copy));
   const live = whole.find(({ node, copy }) => copy.confirmed && !isFenced(turn, node));
-  if (live !== undefined) {
-    return {
-      owner: live.node,
-      placement: live.placement,
-      why: "it has been running there without interruption",
-    };
-  }
+  if (live !== undefined) return foundAt(live, "it has been running there without interruption");
   const best = whole.sort((left, right) => comparePlacements(right.placement, left.placement))[0];
   const newer = best !== undefined && comparePlacements(best.placement, known) >= 0;
   // A member that was never out: who was removed learns it before it is a member again. One that was removed and
   // has not heard of it yet does not know, so only the word of a member of this very view counts.
   if (best !== undefined && newer && !best.copy.wasOut && hasAnsweredInView(turn, best.node)) {
-    return { owner: best.node, placement: best.placement, why: "it was not given to another node" };
+    return foundAt(best, "it was not given to another node");
   }
   if (best !== undefined && newer && recordAt(turn, best.node, vm)?.unprotected?.stage === "open") {
-    return { owner: best.node, placement: best.placement, why: "it has been running there unprotected" };
+    return foundAt(best, "it has been running there unprotected");
   }
   if (newest !== null && !answered(turn, newest.node) && waitForReturn(turn, newest)) return null;
   const open = nodes.filter(
@@ -112,11 +109,7 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
   // A copy whose host was out may have been overtaken by one that only a dead host knows of.
   const everybody = nodes.every((node) => answered(turn, node));
   if (best !== undefined && newer && everybody) {
-    return {
-      owner: best.node,
-      placement: best.placement,
-      why: "all nodes have answered, and none knows of a newer host",
-    };
+    return foundAt(best, "all nodes have answered, and none knows of a newer host");
   }
   const placement = best !== undefined && newer ? best.placement : known;
   const why =
@@ -156,13 +149,4 @@ function movedCopy(turn: RelocatorTurn, vm: VmId): Found | null {
     return { owner: node, placement: target, why: `it was moved there live from node ${newest.node}` };
   }
   return null;
-}
-
-/** Whether the host's inventory already has the machine under this placement. */
-export function isKeptBy(turn: RelocatorTurn, node: NodeId, vm: VmId, placement: PlacementName): boolean {
-  return (
-    reportOf(turn, node)?.records.some(
-      (record) => record.vm === vm && samePlacement(record.placement, placement),
-    ) === true
-  );
 }

@@ -13,7 +13,7 @@ import type {
   VmStatement,
 } from "@quorate/contracts";
 import type { PlanPolicy } from "./planner.ts";
-import { CoreTurn } from "../turn.ts";
+import { copyEach, CoreTurn } from "../turn.ts";
 
 export interface RelocatorConfig {
   node: NodeId;
@@ -85,6 +85,12 @@ export interface Entry {
   retryAtUs: number;
 }
 
+export type Owned = Entry & { owner: NodeId };
+
+export function isOwned(entry: Entry): entry is Owned {
+  return entry.owner !== null;
+}
+
 /** What a host was told of one machine: until it is known to have taken the withdrawal, it may act on it. */
 export interface Given {
   placement: PlacementName;
@@ -150,7 +156,7 @@ export interface RelocatorState {
   /** The newest of each host, of whatever term. */
   reports: Record<NodeId, VmReport>;
   /** Each host's inventory as the replica has it. */
-  replica: { node: NodeId; record: VmRecord }[];
+  replica: Kept[];
   /** The `relocated` marker: this mastership has moved here before. */
   marker: boolean;
   /** Heard since this host's kernel started. */
@@ -238,11 +244,9 @@ export function createRelocatorState(config: RelocatorConfig): RelocatorState {
 
 /** A private copy of what one turn may change. */
 export function copyReign(reign: Reign): Reign {
-  const table: Reign["table"] = {};
-  for (const [vm, entry] of Object.entries(reign.table)) table[vm] = { ...entry };
   return {
     ...reign,
-    table,
+    table: copyEach(reign.table),
     told: { ...reign.told },
     moves: { ...reign.moves },
     refusals: { ...reign.refusals },
@@ -254,8 +258,7 @@ export function copyReign(reign: Reign): Reign {
 /** Says once why a machine waits, and again when the reason changes. */
 export function block(turn: RelocatorTurn, vm: VmId, code: string, message: string, node?: NodeId): void {
   const known = turn.state.blocked[vm];
-  const facts = node === undefined ? { vm } : { vm, node };
-  const reason = { code, message, facts };
+  const reason = { code, message, facts: node === undefined ? { vm } : { vm, node } };
   turn.state.blocked[vm] = reason;
   if (known?.code !== code || known.message !== message) turn.reasons.push(reason);
 }

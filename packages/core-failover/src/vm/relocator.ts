@@ -5,7 +5,6 @@ import {
   type NodeId,
   type Stepped,
   type VmId,
-  type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
 import { clearLeavers } from "./clear-leavers.ts";
@@ -19,6 +18,7 @@ import { beginMoves, reviewAll } from "./review.ts";
 import {
   copyReign,
   type Judgement,
+  type Kept,
   type Known,
   type Reign,
   type RelocatorConfig,
@@ -35,7 +35,7 @@ export type RelocatorInput =
   | { kind: "judgement"; judgement: Judgement }
   | { kind: "report"; report: VmReport }
   /** The answer to `load-replica`; null: no replicating node can be reached. */
-  | { kind: "replica"; records: { node: NodeId; record: VmRecord }[] | null }
+  | { kind: "replica"; records: Kept[] | null }
   /** Whether this mastership has moved its machines already; a marker of an older term counts as missing. */
   | { kind: "marker"; present: boolean }
   /** Hosts heard since this host's kernel started. */

@@ -1,22 +1,32 @@
-import type { Issuer, NodeId, VmRecord } from "@quorate/contracts";
+import type { Issuer, NodeId, VmId, VmRecord } from "@quorate/contracts";
 import { lookEveryUs } from "./host-state.ts";
-import { plan, type PlanVm } from "./planner.ts";
+import type { PlanVm } from "./planner.ts";
 import {
   candidateNodes,
-  fixedVms,
   isFreeBut,
   lacksDisk,
   lacksStorage,
   lacksWatchdog,
+  planFor,
   planVmOf,
 } from "./place.ts";
-import { block, type Entry, type RelocatorTurn } from "./relocator-state.ts";
 import {
+  block,
+  type Entry,
+  isOwned,
+  type Kept,
+  type Moving,
+  type Owned,
+  type Reign,
+  type RelocatorTurn,
+} from "./relocator-state.ts";
+import {
+  caredFor,
   copyAt,
   holdsNone,
+  isBackSoon,
   isFenced,
   isFencedFor,
-  isBackSoon,
   isHandingOver,
   isLeaving,
   isSameCopy,
@@ -25,7 +35,8 @@ import {
   reportOf,
 } from "./survey.ts";
 import { samePlacement } from "./words.ts";
-import { sortedKeys, wakeAt } from "../turn.ts";
+import { sortedValues, waitsUntil, wakeAt } from "../turn.ts";
+import { backOffUs } from "../config.ts";
 
 const RETRY_FIRST_US = 500_000;
 const RETRY_MOST_US = 10_000_000;
@@ -44,25 +55,22 @@ const FORGIVEN_AFTER_US = 60_000_000;
 
 /** Takes what the hosts say of the machines in the table: started, refused, ended, moved. */
 export function reviewAll(turn: RelocatorTurn): void {
-  for (const vm of sortedKeys(turn.reign.table)) {
-    const entry = turn.reign.table[vm];
-    if (entry === undefined || entry.owner === null) continue;
-    if (entry.moving !== null) reviewMove(turn, entry);
+  for (const entry of sortedValues(turn.reign.table)) {
+    if (!isOwned(entry)) continue;
+    if (entry.moving !== null) reviewMove(turn, entry, entry.moving);
     if (!isHandedOver(turn, entry)) reviewOwner(turn, entry);
   }
 }
 
 /** The source says that the live move took it away, and the target has not yet said that it has it. */
-function isHandedOver(turn: RelocatorTurn, { vm, owner, placement, moving }: Entry): boolean {
-  if (moving === null || owner === null) return false;
+function isHandedOver(turn: RelocatorTurn, { vm, owner, placement, moving }: Owned): boolean {
+  if (moving === null) return false;
   const source = recordAt(turn, owner, vm);
-  const isOver = source !== null && samePlacement(source.placement, placement);
-  return isOver && samePlacement(source.released?.to ?? null, moving.target);
+  return samePlacement(source?.placement, placement) && samePlacement(source?.released?.to, moving.target);
 }
 
-function reviewOwner(turn: RelocatorTurn, entry: Entry): void {
+function reviewOwner(turn: RelocatorTurn, entry: Owned): void {
   const { vm, owner, placement } = entry;
-  if (owner === null) return;
   const report = reportOf(turn, owner);
   // Silence is neither a refusal nor an end. What a fenced host ran is placed anew by the plan.
   if (report === null || isFenced(turn, owner)) return;
@@ -83,8 +91,7 @@ function reviewOwner(turn: RelocatorTurn, entry: Entry): void {
     return comeToNothing(turn, entry, failure?.message ?? "It ended.", failure?.code === "VM_ENDED");
   }
   const since = Math.max(entry.givenAtUs, entry.notBeforeUs, turn.reign.sinceUs);
-  if (turn.nowUs - since < START_LIMIT_US) return wakeAt(turn, since + START_LIMIT_US);
-  comeToNothing(turn, entry, "It was not started in time.");
+  if (!waitsUntil(turn, since + START_LIMIT_US)) comeToNothing(turn, entry, "It was not started in time.");
 }
 
 function comeToNothing(turn: RelocatorTurn, entry: Entry, why: string, hasRun = false): void {
@@ -104,8 +111,7 @@ function comeToNothing(turn: RelocatorTurn, entry: Entry, why: string, hasRun = 
   const stays = hasRun && entry.failures === 1;
   if (stays) entry.tries = turn.nodes.filter((node) => node !== owner);
   else entry.tries = others.length === 0 ? [owner] : [...entry.tries, owner];
-  const waitUs = Math.min(RETRY_MOST_US, RETRY_FIRST_US * 2 ** Math.min(entry.failures - 1, 12));
-  entry.retryAtUs = turn.nowUs + waitUs;
+  entry.retryAtUs = turn.nowUs + backOffUs(RETRY_FIRST_US, RETRY_MOST_US, entry.failures - 1);
   wakeAt(turn, entry.retryAtUs);
   const where = stays ? "there" : "on another host if possible";
   const message = `${vm} does not run on node ${owner}: ${why} It is tried again, ${where}.`;
@@ -113,9 +119,8 @@ function comeToNothing(turn: RelocatorTurn, entry: Entry, why: string, hasRun = 
 }
 
 /** A live migration: ownership passes when the source says, from its disk, that it is over and where it went. */
-function reviewMove(turn: RelocatorTurn, entry: Entry): void {
-  const { vm, owner, placement, moving } = entry;
-  if (moving === null || owner === null) return;
+function reviewMove(turn: RelocatorTurn, entry: Owned, moving: Moving): void {
+  const { vm, owner, placement } = entry;
   const record = newestRecord(turn, vm)?.record ?? null;
   const source = recordAt(turn, owner, vm);
   const gone = source !== null && samePlacement(source.placement, placement) && source.released !== null;
@@ -144,8 +149,7 @@ function reviewMove(turn: RelocatorTurn, entry: Entry): void {
     entry.moving = { ...moving, leftAtUs };
     const { tokenUs } = turn.state.config;
     const limitUs = 2 * (isSameCopy(copy, moving.target) ? lookEveryUs(tokenUs) : tokenUs);
-    const endUs = leftAtUs + limitUs;
-    if (!lost && turn.nowUs < endUs) return wakeAt(turn, endUs);
+    if (!lost && waitsUntil(turn, leftAtUs + limitUs)) return;
     return breakOff(turn, entry, "the target host lost it");
   }
   // A guest that is under way cannot be asked to shut down; its source can be told to keep it.
@@ -158,7 +162,7 @@ function reviewMove(turn: RelocatorTurn, entry: Entry): void {
   }
   if (isFenced(turn, moving.to)) return breakOff(turn, entry, "the target host is gone");
   if (isLeaving(turn, moving.to) && !moving.calledOff) entry.moving = { ...moving, calledOff: true };
-  if (entry.moving?.calledOff === true && isKept(turn, entry, owner)) {
+  if (entry.moving?.calledOff === true && isKept(turn, entry)) {
     entry.retryAtUs = turn.nowUs;
     return breakOff(turn, entry, "the target host is being stopped");
   }
@@ -166,7 +170,7 @@ function reviewMove(turn: RelocatorTurn, entry: Entry): void {
     const failure = reportOf(turn, node)?.failures.find((each) => each.vm === vm);
     // The source tells of earlier moves too.
     const about = node === owner ? failure?.move : failure?.placement;
-    if (failure !== undefined && samePlacement(about ?? null, moving.target))
+    if (failure !== undefined && samePlacement(about, moving.target))
       return refuseMove(turn, entry, failure.message);
   }
   if (turn.nowUs - moving.sinceUs > MOVE_LIMIT_US) return refuseMove(turn, entry, "it took too long");
@@ -174,7 +178,7 @@ function reviewMove(turn: RelocatorTurn, entry: Entry): void {
 }
 
 /** The source has heard that it is to keep the machine, and none of it is on its way. */
-function isKept({ reign, state }: RelocatorTurn, { vm }: Entry, owner: NodeId): boolean {
+function isKept({ reign, state }: RelocatorTurn, { vm, owner }: Owned): boolean {
   const told = reign.told[owner];
   const report = state.reports[owner];
   const isTold = told?.orders.some((order) => order.vm === vm && order.kind === "run") === true;
@@ -195,7 +199,7 @@ export function breakOff(turn: RelocatorTurn, entry: Entry, why: string): void {
 }
 
 /** Both hosts are there, and it does not go live: where its policy says so it goes by a restart, at once. */
-function refuseMove(turn: RelocatorTurn, entry: Entry, why: string): void {
+function refuseMove(turn: RelocatorTurn, entry: Owned, why: string): void {
   const { vm, owner, moving } = entry;
   breakOff(turn, entry, why);
   if (moving === null) return;
@@ -203,7 +207,7 @@ function refuseMove(turn: RelocatorTurn, entry: Entry, why: string): void {
     entry.retryAtUs = turn.nowUs;
     return;
   }
-  if (owner !== null && isLeaving(turn, owner)) {
+  if (isLeaving(turn, owner)) {
     // Elsewhere first, where there is an elsewhere; a host that refuses to the end means it.
     const sinceUs = turn.reign.leavers[owner] ?? turn.nowUs;
     if (!entry.refusedBy.includes(moving.to)) entry.refusedBy = [...entry.refusedBy, moving.to];
@@ -226,11 +230,9 @@ export function beginMoves(turn: RelocatorTurn): void {
   const { reign, state, judgement } = turn;
   if (judgement.disarmed) return;
   const { blocked } = state.config.policy;
-  for (const vm of sortedKeys(reign.table)) {
-    const entry = reign.table[vm];
-    const newest = newestRecord(turn, vm);
-    if (entry === undefined || newest === null || entry.owner === null || entry.moving !== null) continue;
-    if (entry.leavingFor !== null) continue;
+  for (const { entry, newest } of caredFor(turn)) {
+    if (!isOwned(entry) || entry.moving !== null || entry.leavingFor !== null) continue;
+    const { vm } = entry;
     const asked = reign.moves[vm];
     if (asked?.to === entry.owner) delete reign.moves[vm];
     else if (asked !== undefined && isRefused(turn, entry, newest, asked)) continue;
@@ -274,8 +276,8 @@ export function beginMoves(turn: RelocatorTurn): void {
  * The bridges on which nobody reaches the machine where it runs, while others do reach each other; null: none. One whose disk
  * stands still there too would not arrive.
  */
-function unreachedAt(turn: RelocatorTurn, { vm, owner }: Entry, record: VmRecord): string | null {
-  if (owner === null || lacksStorage(turn, owner, record)) return null;
+function unreachedAt(turn: RelocatorTurn, { vm, owner }: Owned, record: VmRecord): string | null {
+  if (lacksStorage(turn, owner, record)) return null;
   return copyAt(turn, owner, vm)?.cutOff?.join(", ") ?? null;
 }
 
@@ -292,17 +294,10 @@ function waitsForTurn({ state, reign }: RelocatorTurn, { vm }: Entry, node: Node
 }
 
 /** Waits a little for what stands against a move that was asked for, then drops it: nothing moves long after it was asked. */
-function isRefused(
-  turn: RelocatorTurn,
-  entry: Entry,
-  newest: { node: NodeId; record: VmRecord },
-  asked: RelocatorTurn["reign"]["moves"][string],
-): boolean {
+function isRefused(turn: RelocatorTurn, entry: Owned, newest: Kept, asked: Reign["moves"][VmId]): boolean {
   const why = whyNotMoved(turn, entry, newest, asked.to);
   if (why === null) return false;
-  const endUs = asked.askedAtUs + MOVE_PATIENCE_TOKENS * turn.state.config.tokenUs;
-  wakeAt(turn, endUs);
-  if (turn.nowUs < endUs) return true;
+  if (waitsUntil(turn, asked.askedAtUs + MOVE_PATIENCE_TOKENS * turn.state.config.tokenUs)) return true;
   delete turn.reign.moves[entry.vm];
   turn.reign.refusals[entry.vm] = { to: asked.to, why };
   const message = `${entry.vm} is not moved to node ${asked.to}: ${why}.`;
@@ -310,12 +305,7 @@ function isRefused(
   return true;
 }
 
-function whyNotMoved(
-  turn: RelocatorTurn,
-  entry: Entry,
-  newest: { node: NodeId; record: VmRecord },
-  to: NodeId,
-): string | null {
+function whyNotMoved(turn: RelocatorTurn, entry: Owned, newest: Kept, to: NodeId): string | null {
   const { record } = newest;
   if (record.storage === "local") return "its disk is on its host only";
   if (record.unprotected !== undefined) return `it is unprotected (quorate vm protect ${entry.vm})`;
@@ -330,8 +320,7 @@ function whyNotMoved(
   const { policy } = turn.state.config;
   const vm = planVmOf(turn, { ...entry, tries: [], leavingFor: null }, newest);
   // The operator may part what belongs together: room is what counts.
-  const room = plan(nodes, [...fixedVms(turn, [vm]), vm], { ...policy, together: [], apart: [] });
-  const reason = room.left.get(entry.vm);
+  const reason = planFor(turn, [vm], nodes, { ...policy, together: [], apart: [] }).left.get(entry.vm);
   if (reason !== undefined) return reason.message;
   return canReceive(turn, entry, record, to)
     ? null
@@ -349,24 +338,18 @@ function restartThere(turn: RelocatorTurn, entry: Entry, target: NodeId, by: Iss
   turn.say("VM_RESTARTING", message, { vm, from: owner, to: target }, by);
 }
 
-function isMovable(turn: RelocatorTurn, entry: Entry, record: VmRecord): boolean {
-  const { owner, vm, placement } = entry;
-  if (owner === null || isFenced(turn, owner) || record.storage === "local" || record.wanted !== "running")
-    return false;
+function isMovable(turn: RelocatorTurn, { owner, vm, placement }: Owned, record: VmRecord): boolean {
+  if (isFenced(turn, owner) || record.storage === "local" || record.wanted !== "running") return false;
   if (record.unprotected !== undefined) return false;
   const copy = copyAt(turn, owner, vm);
   return isSameCopy(copy, placement) && copy.state === "running" && copy.confirmed;
 }
 
 /** The best other host for it; null: none, and `blocked` says why. */
-export function targetOf(
-  turn: RelocatorTurn,
-  entry: Entry,
-  newest: { node: NodeId; record: VmRecord },
-): NodeId | null {
+export function targetOf(turn: RelocatorTurn, entry: Entry, newest: Kept): NodeId | null {
   const leaving = [planVmOf(turn, entry, newest), ...companionsOf(turn, entry)];
   const nodes = candidateNodes(turn).filter(({ node }) => node !== entry.owner);
-  const result = plan(nodes, [...fixedVms(turn, leaving), ...leaving], turn.state.config.policy);
+  const result = planFor(turn, leaving, nodes);
   const reason = result.left.get(entry.vm);
   if (reason !== undefined) turn.state.blocked[entry.vm] = reason;
   return result.placed.get(entry.vm) ?? null;

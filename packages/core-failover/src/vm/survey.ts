@@ -10,6 +10,7 @@ import {
 import { marksOf, unprotectedOn } from "./marks.ts";
 import {
   copyReign,
+  type Entry,
   type Kept,
   type Known,
   type Reigning,
@@ -17,7 +18,7 @@ import {
   RelocatorTurn,
 } from "./relocator-state.ts";
 import { comparePlacements, compareRecords, isGated, samePlacement } from "./words.ts";
-import { wakeAt } from "../turn.ts";
+import { waitsUntil } from "../turn.ts";
 
 /** Whether a host has taken a statement of this reign, and so will obey nothing older. */
 export function answered(turn: RelocatorTurn, node: NodeId): boolean {
@@ -46,12 +47,10 @@ const HAND_OVER_TOKENS = 2;
 
 /** Whether somebody else is about to lead, who would have to begin anew with what is begun here. */
 export function isHandingOver(turn: RelocatorTurn): boolean {
-  const { state, judgement, nowUs } = turn;
+  const { state, judgement } = turn;
   const { ownLeavingSinceUs: sinceUs } = state;
   if (sinceUs === null || judgement.members.every((node) => isLeaving(turn, node))) return false;
-  const endUs = sinceUs + HAND_OVER_TOKENS * state.config.tokenUs;
-  wakeAt(turn, endUs);
-  return nowUs < endUs;
+  return waitsUntil(turn, sinceUs + HAND_OVER_TOKENS * state.config.tokenUs);
 }
 
 /** By its lapsed lease; so is a host that left the node list, for that takes one. */
@@ -69,9 +68,7 @@ export function isFencedFor(turn: RelocatorTurn, node: NodeId, record: VmRecord 
   // It is counted for what it kept, not for the others' machines.
   if (isRemoved(turn, node) && newestRecord(turn, record.vm)?.node !== node) return true;
   const atUs = resetAtUs(turn, node, record.vm);
-  if (atUs === null) return false;
-  wakeAt(turn, atUs);
-  return turn.nowUs >= atUs;
+  return atUs !== null && !waitsUntil(turn, atUs);
 }
 
 /** Timeouts are whole seconds, and a driver may count one more. */
@@ -176,6 +173,24 @@ export function isRemoved({ state, judgement }: RelocatorTurn, node: NodeId): bo
 /** The newest record of a machine, the living's and the replica's, and whose it is. */
 export function newestRecord(turn: RelocatorTurn, vm: VmId): Kept | null {
   return turn.known.newest.get(vm) ?? null;
+}
+
+/** The machines in the table of which somebody has a record, sorted. */
+export function caredFor({ reign, known }: RelocatorTurn): { entry: Entry; newest: Kept }[] {
+  const all = [];
+  for (const vm of known.names) {
+    const entry = reign.table[vm];
+    const newest = known.newest.get(vm);
+    if (entry !== undefined && newest !== undefined) all.push({ entry, newest });
+  }
+  return all;
+}
+
+/** Not heard since this host was started, a short while ago: after a power loss of the whole site it may just be booting. */
+export function mayBeBooting(turn: RelocatorTurn, node: NodeId): boolean {
+  const { seen, reports, config } = turn.state;
+  if (seen.includes(node) || reports[node] !== undefined) return false;
+  return waitsUntil(turn, config.bootedAtUs + config.bootGraceUs);
 }
 
 /**

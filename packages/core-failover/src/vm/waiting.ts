@@ -2,7 +2,7 @@ import type { NodeId, VmId } from "@quorate/contracts";
 import { hasUnprotected, unprotectedOn } from "./marks.ts";
 import { block, type Kept, type RelocatorTurn } from "./relocator-state.ts";
 import { isFenced, isRemoved, newestRecord, resetAtUs } from "./survey.ts";
-import { wakeAt } from "../turn.ts";
+import { waitsUntil } from "../turn.ts";
 
 export function waitFor(turn: RelocatorTurn, vm: VmId, node: NodeId, member: boolean): void {
   const message = member
@@ -29,10 +29,7 @@ const AWAY_FOR_US = 90_000_000;
 export function isAwaited(turn: RelocatorTurn, { node, record }: Kept): boolean {
   const atUs = turn.judgement.fences.find((fence) => fence.node === node)?.atUs ?? null;
   if (record.returns !== true || record.released !== null || atUs === null) return false;
-  const endUs = atUs + AWAY_FOR_US;
-  if (turn.nowUs >= endUs) return false;
-  wakeAt(turn, endUs);
-  return true;
+  return waitsUntil(turn, atUs + AWAY_FOR_US);
 }
 
 export function waitForReturn(turn: RelocatorTurn, kept: Kept): boolean {
@@ -54,38 +51,30 @@ export function waitForHolders(turn: RelocatorTurn, vm: VmId, holders: readonly 
   if (node === undefined) return;
   const resetUs = resetAtUs(turn, node, vm);
   const { reign, state } = turn;
+  const wait = (code: string, what: string, how: string) => block(turn, vm, code, `${what} ${how}`, node);
+  const confirm = `quorate node confirm-off ${node}`;
+  const switchOff = `Switch that host off, then confirm it: ${confirm}`;
   if (isRemoved(turn, node)) {
     const what = `${vm} may still run on node ${node}, which was removed from the node list. Quorate cannot cut it off there.`;
-    const how = `Switch that host off, then confirm it: quorate node confirm-off ${node}`;
-    return block(turn, vm, "VM_NEEDS_HUMAN", `${what} ${how}`, node);
+    return wait("VM_NEEDS_HUMAN", what, switchOff);
   }
   if (unprotectedOn(turn, vm) === node) {
     const what = `${vm} is unprotected, so it may run on without Quorate on node ${node}, which is silent.`;
-    const how = `If that host is off, confirm it to have the VM started elsewhere: quorate node confirm-off ${node}`;
-    return block(turn, vm, "VM_NEEDS_HUMAN", `${what} ${how}`, node);
+    const how = `If that host is off, confirm it to have the VM started elsewhere: ${confirm}`;
+    return wait("VM_NEEDS_HUMAN", what, how);
   }
   const what = `${vm} may still run on node ${node}, which is silent, and Quorate cannot cut it off there.`;
   if (resetUs !== null) {
     const fencedAtUs = turn.judgement.fences.find((each) => each.node === node)?.atUs ?? resetUs;
     const seconds = Math.ceil((resetUs - fencedAtUs) / 1_000_000);
     const how = `It waits until that host's watchdog has certainly reset the host, which takes ${seconds} s.`;
-    return block(turn, vm, "VM_WAITS_FOR_RESET", `${what} ${how}`, node);
+    return wait("VM_WAITS_FOR_RESET", what, how);
   }
-  const trust = trustOf(turn, node, vm);
-  if (!state.config.devices.includes(node) || hasUnprotected(turn, node)) {
-    const how = `${trust}Switch that host off, then confirm it: quorate node confirm-off ${node}`;
-    return block(turn, vm, "VM_NEEDS_HUMAN", `${what} ${how}`, node);
-  }
+  if (!state.config.devices.includes(node) || hasUnprotected(turn, node))
+    return wait("VM_NEEDS_HUMAN", what, trustOf(turn, node, vm) + switchOff);
   const why = reign.attempts[node]?.why ?? null;
-  const said =
-    why === null ? "" : ` So far: ${why} If you know that it is off: quorate node confirm-off ${node}`;
-  block(
-    turn,
-    vm,
-    "VM_WAITS_FOR_DEVICE",
-    `${what} It waits until the host's power device reports that it is off.${said}`,
-    node,
-  );
+  const said = why === null ? "" : ` So far: ${why} If you know that it is off: ${confirm}`;
+  wait("VM_WAITS_FOR_DEVICE", what, `It waits until the host's power device reports that it is off.${said}`);
 }
 
 /** What is to be said of a host whose watchdog should have reset it: it still speaks of the machine. */
