@@ -20,7 +20,7 @@ export function rehearseRestart(): number {
   for (let life = 1; life <= LIVES; life += 1) {
     let nowUs = life * 100 * TOKEN_US;
     let state = createVmHostState(CONFIG, { records: [RECORD] }, life, nowUs);
-    let issued: { id: number; step: VmStep }[] = [];
+    const issued: { id: number; step: VmStep }[] = [];
     const give = (input: VmHostInput) => {
       const result = stepVmHost(state, input, nowUs);
       state = result.state;
@@ -28,9 +28,7 @@ export function rehearseRestart(): number {
     };
     for (let turn = 0; turn < TURNS; turn += 1) {
       nowUs += TURN_US;
-      const done = issued;
-      issued = [];
-      for (const { id, step } of done) {
+      for (const { id, step } of issued.splice(0)) {
         if (step.kind === "renew-gates") renewals += 1;
         give({ kind: "done", id, outcome: outcomeOf(step) });
       }
