@@ -26,7 +26,7 @@ import {
   Turn,
 } from "./state.ts";
 import type { StepOutcome } from "./step.ts";
-import { count, sortedValues, wakeAt } from "./turn.ts";
+import { count, isEmpty, sortedValues, wakeAt } from "./turn.ts";
 
 export type FailoverInput =
   | { kind: "tick" }
@@ -225,6 +225,7 @@ function noteReported(turn: Turn, report: ReportMessage): void {
     reported.able = ok;
     tell(turn, { name: "ability_changed", old, new: ok ? "able" : "unable", reason: { code, message } });
   }
+  if (report.problems.length === 0 && isEmpty(reported.problems)) return;
   const found: Record<string, Reason> = {};
   for (const problem of report.problems) found[problem.code] ??= problem;
   for (const reason of sortedValues(found)) {

@@ -208,7 +208,7 @@ function orKnown(fresh: Guarantees, known: Guarantees | undefined): Guarantees {
 function guaranteesOf(state: FailoverState): Guarantees {
   const { gate } = state;
   const intact = gate.tables === "intact";
-  const asked = sortedAddresses(state).every(
+  const asked = Object.values(state.addresses).every(
     ({ ip }) => !hasFailed(state, `probe:${ip.address}`, "probe-address"),
   );
   return [

@@ -200,7 +200,7 @@ export interface Known {
   marks: ReadonlyMap<VmId, UnprotectedMark>;
 }
 
-interface KnownHost {
+export interface KnownHost {
   records: ReadonlyMap<VmId, VmRecord>;
   copies: ReadonlyMap<VmId, CopyReport>;
   marks: ReadonlyMap<VmId, UnprotectedMark>;

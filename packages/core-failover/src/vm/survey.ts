@@ -13,6 +13,7 @@ import {
   type Entry,
   type Kept,
   type Known,
+  type KnownHost,
   type Reigning,
   type RelocatorState,
   RelocatorTurn,
@@ -132,21 +133,20 @@ export function hindrances(turn: RelocatorTurn, vm: VmId, record: VmRecord | nul
 
 /** What is known by the reports and the replica, which stay as they are for the whole turn. */
 export function knownOf({ reports, replica }: RelocatorState): Known {
+  const all = Object.values(reports);
   const newest = new Map<VmId, Kept>();
   const consider = (each: Kept) => {
     const before = newest.get(each.record.vm);
     if (before === undefined || compareRecords(each.record, before.record) > 0)
       newest.set(each.record.vm, each);
   };
-  for (const { node, records } of Object.values(reports))
+  const at = new Map<NodeId, KnownHost>();
+  for (const { node, records, copies, marks = [] } of all) {
     for (const record of records) consider({ node, record });
+    at.set(node, { records: byName(records), copies: byName(copies), marks: byName(marks) });
+  }
   for (const each of replica) consider(each);
-  const at = Object.values(reports).map(
-    ({ node, records, copies, marks = [] }) =>
-      [node, { records: byName(records), copies: byName(copies), marks: byName(marks) }] as const,
-  );
-  const marks = marksOf(Object.values(reports), newest);
-  return { newest, names: [...newest.keys()].sort(), at: new Map(at), marks };
+  return { newest, names: [...newest.keys()].sort(), at, marks: marksOf(all, newest) };
 }
 
 /** A turn on a copy of what a master knows, for asking what would be done: nothing of it is kept. */
@@ -156,7 +156,9 @@ export function supposedTurn(state: Reigning, nowUs: number): RelocatorTurn {
 }
 
 function byName<Of extends { vm: VmId }>(all: readonly Of[]): ReadonlyMap<VmId, Of> {
-  return new Map(all.map((each) => [each.vm, each]));
+  const named = new Map<VmId, Of>();
+  for (const each of all) named.set(each.vm, each);
+  return named;
 }
 
 /** Hosts whose record of a machine that no gate holds is the newest one, and not over. */
