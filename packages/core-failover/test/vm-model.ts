@@ -31,7 +31,6 @@ export interface Host {
   /** Bytes that wait for an open gate, by machine: the executions that wrote them. */
   sockets: Map<string, number[]>;
   disk: VmRecord[];
-  marker: number;
   incarnation: number;
   alive: boolean;
   pausedUntilUs: number;

@@ -243,7 +243,6 @@ export class VmWorld {
       gates: new Map(),
       sockets: new Map(),
       disk,
-      marker: 0,
       incarnation: 0,
       alive: false,
       pausedUntilUs: 0,
@@ -358,8 +357,6 @@ export class VmWorld {
             break;
           }
           case "relocated":
-            host.marker = effect.term;
-            break;
           case "power-off":
             break;
         }

@@ -146,7 +146,7 @@ export interface Reign {
   diskless: Record<NodeId, number>;
   attempts: Record<NodeId, OffAttempt>;
   replica: "asked" | "here" | "none";
-  /** The first placing of this mastership is over; its marker is written. */
+  /** The first placing of this mastership is over. */
   relocated: boolean;
 }
 
@@ -157,8 +157,6 @@ export interface RelocatorState {
   reports: Record<NodeId, VmReport>;
   /** Each host's inventory as the replica has it. */
   replica: Kept[];
-  /** The `relocated` marker: this mastership has moved here before. */
-  marker: boolean;
   /** Heard since this host's kernel started. */
   seen: NodeId[];
   /** When the newest report of each came in, on this clock. */
@@ -231,7 +229,6 @@ export function createRelocatorState(config: RelocatorConfig): RelocatorState {
     judgement: null,
     reports: {},
     replica: [],
-    marker: false,
     seen: [],
     reportedAtUs: {},
     storageLostAtUs: {},

@@ -36,8 +36,6 @@ export type RelocatorInput =
   | { kind: "report"; report: VmReport }
   /** The answer to `load-replica`; null: no replicating node can be reached. */
   | { kind: "replica"; records: Kept[] | null }
-  /** Whether this mastership has moved its machines already; a marker of an older term counts as missing. */
-  | { kind: "marker"; present: boolean }
   /** Hosts heard since this host's kernel started. */
   | { kind: "seen"; nodes: readonly NodeId[] }
   /** When other hosts were heard last. */
@@ -76,7 +74,7 @@ export function stepRelocator(
   }
   const { term } = judgement;
   const goesOn = state.reign?.term === term ? state.reign : null;
-  const reign = goesOn === null ? newReign(term, state.marker, nowUs) : copyReign(goesOn);
+  const reign = goesOn === null ? newReign(term, nowUs) : copyReign(goesOn);
   const known = knownOf(state);
   const reigning = Object.assign(state, { reign, judgement, blocked: { ...state.blocked } });
   const turn = new RelocatorTurn(reigning, known, nodesOf(state, judgement, known), nowUs);
@@ -172,9 +170,6 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
         state.reign = { ...state.reign, replica: input.records === null ? "none" : "here" };
       }
       return;
-    case "marker":
-      state.marker = input.present;
-      return;
     case "seen":
       state.seen = [...input.nodes].sort((left, right) => left - right);
       return;
@@ -200,7 +195,7 @@ function hear(state: RelocatorState, node: NodeId, atUs: number): void {
   if (atUs > (state.heardAtUs[node] ?? 0)) state.heardAtUs = { ...state.heardAtUs, [node]: atUs };
 }
 
-function newReign(term: number, marker: boolean, nowUs: number): Reign {
+function newReign(term: number, nowUs: number): Reign {
   return {
     term,
     // The clock never goes back in a boot, and a boot ends every mastership: no number is used twice in a term.
@@ -215,9 +210,8 @@ function newReign(term: number, marker: boolean, nowUs: number): Reign {
     leavers: {},
     diskless: {},
     attempts: {},
-    // With its marker there, this is a restart: what the last life took in is asked again, not waited for.
-    replica: marker ? "none" : "asked",
-    relocated: marker,
+    replica: "asked",
+    relocated: false,
   };
 }
 
@@ -232,7 +226,6 @@ function markRelocated(turn: RelocatorTurn): void {
   const asked = turn.nodes.every((node) => answered(turn, node) || isFenced(turn, node));
   if (!known || !asked) return;
   reign.relocated = true;
-  state.marker = true;
   effects.push({ kind: "relocated", term: reign.term });
   wakeAt(turn, turn.nowUs + 1);
 }
