@@ -125,6 +125,14 @@ export function renewalOf(
   };
 }
 
+/**
+ * When what is said every T/2 is said again, counted from the last time: with a turn that comes anyway, as with every second
+ * calm grant; without one a little later. All hosts then speak with the heartbeat, and one wake does for many messages.
+ */
+export function repeatUs(tokenUs: number): { ridingUs: number; aloneUs: number } {
+  return { ridingUs: Math.round(tokenUs * 0.45), aloneUs: Math.round(tokenUs * 0.55) };
+}
+
 /** After this long without an answer, a service that once was ready is taken for hung and started anew. */
 export function hungAfterUs(tokenUs: number): number {
   return Math.max(10 * SECOND_US, 10 * tokenUs);

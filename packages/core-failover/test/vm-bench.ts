@@ -22,6 +22,7 @@ export const OURS: PlacementName = { term: 1, number: 10 };
 /** One host whose steps are answered by hand, or at once by kind. */
 export class Bench {
   nowUs = START_US;
+  wakeAtUs = START_US;
   state: VmHostState;
   steps: { id: number; step: VmStep }[] = [];
   done: VmStep[] = [];
@@ -60,6 +61,7 @@ export class Bench {
   input(input: VmHostInput): void {
     const result = stepVmHost(this.state, input, this.nowUs);
     this.state = result.state;
+    this.wakeAtUs = result.wakeAtUs;
     this.clean = result.state.cleanUnderTerm;
     this.reasons.push(...result.reasons.map(({ code }) => code));
     this.messages.push(...result.reasons.map(({ message }) => message));

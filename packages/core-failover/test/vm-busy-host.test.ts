@@ -16,6 +16,32 @@ function answerLate(bench: Bench, outcome: Parameters<Bench["input"]>[0] & { kin
   bench.input(outcome);
 }
 
+it("a host repeats its report with every second calm grant, and needs no wake of its own", () => {
+  const bench = running();
+  bench.reports = [];
+  for (let grant = 0; grant < 8; grant += 1) {
+    bench.nowUs += 252_000;
+    bench.grant("lease");
+    if (grant > 1) expect(bench.wakeAtUs).toBeGreaterThan(bench.nowUs + 252_000);
+  }
+  expect(bench.reports).toHaveLength(4);
+  // Where receivers look for it, to read the rest only once.
+  expect(JSON.stringify(bench.reports[0])).toMatch(/,"sequence":\d+\}$/);
+});
+
+it("a renewal that the host's own shut has voided is no failure", () => {
+  const bench = running();
+  bench.held.add("renew-gates");
+  bench.run(300_000);
+  bench.grant("out");
+  expect(bench.kinds()).toContain("shut-gates");
+  bench.failing.add("renew-gates");
+  bench.held.clear();
+  bench.answerAll();
+  expect(bench.kinds()).toContain("renew-gates");
+  expect(bench.reasons).not.toContain("TOOL_FAILED");
+});
+
 describe("a guest that its disk pauses on a busy host", () => {
   it("is resumed at once, though that happened while the copies were looked at", () => {
     const bench = running();

@@ -23,6 +23,7 @@ export const START_US = 500_000_000;
 /** The master, node 1 of three, and hosts that answer when they are told to. */
 export class Desk {
   nowUs = START_US;
+  wakeAtUs = START_US;
   state: RelocatorState;
   statements = new Map<NodeId, VmStatement>();
   effects: string[] = [];
@@ -66,6 +67,7 @@ export class Desk {
   input(input: RelocatorInput): void {
     const result = stepRelocator(this.state, input, this.nowUs);
     this.state = result.state;
+    this.wakeAtUs = result.wakeAtUs;
     this.codes.push(...result.reasons.map(({ code }) => code));
     this.messages.push(...result.reasons.map(({ message }) => message));
     this.told.push(...result.reasons);

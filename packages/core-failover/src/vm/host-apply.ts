@@ -28,7 +28,8 @@ export function takeVmOutcome(turn: VmTurn, id: number, outcome: VmOutcome): voi
   if (landed === null) return;
   const { key, flight } = landed;
   if (outcome.kind === "failed") {
-    noteTrouble(turn, key, flight.step.kind, outcome.error);
+    // A shut voids the renewal under way. The gates of other machines must not wait for that as for a fault.
+    if (!flight.overtaken) noteTrouble(turn, key, flight.step.kind, outcome.error);
     return applyFailed(turn, flight, outcome.error);
   }
   clearTrouble(state, key, flight.step.kind);

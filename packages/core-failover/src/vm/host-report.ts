@@ -12,6 +12,7 @@ import {
 import { staysBehind } from "./host-leaving.ts";
 import { isUnguarded } from "./host-watchdog.ts";
 import { isGated, samePlacement } from "./words.ts";
+import { repeatUs } from "../config.ts";
 import { hasFailed, sortedValues, waitsUntil, wakeAt } from "../turn.ts";
 
 const SILENT_AFTER_US = 3_000_000;
@@ -26,11 +27,11 @@ export function planReport(turn: VmTurn): void {
   const content = bodyOf(turn);
   const said = state.lastReport;
   const text = JSON.stringify(content);
-  const periodUs = Math.round(state.config.tokenUs / 2);
-  if (said?.content === text && waitsUntil(turn, said.atUs + periodUs)) return;
+  const { ridingUs, aloneUs } = repeatUs(state.config.tokenUs);
+  if (said?.content === text && nowUs < said.atUs + ridingUs) return wakeAt(turn, said.atUs + aloneUs);
   state.sequence += 1;
   state.lastReport = { content: text, atUs: nowUs };
-  wakeAt(turn, nowUs + periodUs);
+  wakeAt(turn, nowUs + aloneUs);
   turn.effects.push({ kind: "report", report: { ...content, sequence: state.sequence } });
 }
 

@@ -13,6 +13,7 @@ import {
   recordAt,
 } from "./survey.ts";
 import { comparePlacements, isGivenUp, samePlacement } from "./words.ts";
+import { repeatUs } from "../config.ts";
 import { wakeAt } from "../turn.ts";
 
 /** Says to every host that has been heard what is wanted of it: on change, until it has answered, and now and then. */
@@ -31,6 +32,7 @@ function tell(turn: RelocatorTurn, node: NodeId): void {
     ...orders.map((order) => (order.kind === "run" ? { ...order, waitUs: 0 } : order)),
   ]);
   const told = reign.told[node];
+  const hurriedUs = Math.round(state.config.tokenUs / 5);
   const isNew =
     told === undefined ||
     told.key !== key ||
@@ -43,27 +45,28 @@ function tell(turn: RelocatorTurn, node: NodeId): void {
     const { incarnation } = report;
     const given = givenBy(told, orders, number);
     const { view } = judgement;
+    wakeAt(turn, nowUs + hurriedUs);
     return send(turn, node, { key, number, incarnation, view, sentAtUs: nowUs, orders, given });
   }
-  const { tokenUs } = state.config;
   const unheard = report.adopted.term !== reign.term || report.adopted.number < told.number;
   const unconfirmed = orders.some((order) => {
     const copy = copyAt(turn, node, order.vm);
     return copy !== null && !copy.confirmed && order.kind !== "destroy";
   });
-  const dueUs = told.sentAtUs + Math.round(unheard || unconfirmed ? tokenUs / 5 : tokenUs / 2);
-  if (nowUs < dueUs) return wakeAt(turn, dueUs);
+  const { ridingUs, aloneUs } =
+    unheard || unconfirmed ? { ridingUs: hurriedUs, aloneUs: hurriedUs } : repeatUs(state.config.tokenUs);
+  if (nowUs < told.sentAtUs + ridingUs) return wakeAt(turn, told.sentAtUs + aloneUs);
+  wakeAt(turn, nowUs + aloneUs);
   send(turn, node, { ...told, orders, sentAtUs: nowUs });
 }
 
 function send(turn: RelocatorTurn, node: NodeId, told: Told): void {
-  const { reign, state, effects, nowUs } = turn;
+  const { reign, state, effects } = turn;
   reign.told[node] = told;
   const { number, incarnation, view, orders } = told;
   const head = { term: reign.term, view, number, from: state.config.node, to: node, incarnation };
   const clears = isLeaving(turn, node) ? { clears: true } : {};
   effects.push({ kind: "statement", statement: { ...head, ...clears, ...marksFor(turn, node), orders } });
-  wakeAt(turn, nowUs + Math.round(state.config.tokenUs / 5));
 }
 
 /** What the host may act upon once it was told: until it is known to have taken a statement without it. */
