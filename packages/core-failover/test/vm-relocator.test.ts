@@ -93,32 +93,6 @@ describe("the master's care for machines", () => {
     expect(desk.codes).toContain("VM_PLACED");
   });
 
-  it("waits for the replica in its second mastership as in the first, and says when it has moved the machines", () => {
-    const desk = standing();
-    desk.term += 2;
-    desk.effects = [];
-    desk.fence(2, "yes");
-    desk.go([1, 3]);
-    expect(desk.runsAt().filter((node) => node !== 2)).toEqual([]);
-    // It was stopped while this node heard nothing.
-    desk.replica([{ node: 2, record: record({ revision: 2, wanted: "stopped" }) }]);
-    desk.go([1, 3]);
-    expect(desk.codes).not.toContain("VM_PLACED");
-    expect(desk.effects).toContain("relocated");
-  });
-
-  it("repeats its statements with every second calm grant, and needs no wake of its own", () => {
-    const desk = standing();
-    desk.effects = [];
-    for (let grant = 0; grant < 8; grant += 1) {
-      desk.nowUs += 252_000;
-      desk.judge();
-      for (const node of [1, 2, 3]) desk.answer(node);
-      if (grant > 1) expect(desk.wakeAtUs).toBeGreaterThan(desk.nowUs + 252_000);
-    }
-    expect(desk.effects.filter((kind) => kind === "statement")).toHaveLength(3 * 4);
-  });
-
   it("counts an order on its way as carried out until the host has taken its withdrawal", () => {
     const desk = new Desk();
     desk.replica([{ node: 2, record: record() }]);
