@@ -97,3 +97,19 @@ tests:
             exp_annotations:
               summary: "3 VMs of prod should run and do not."
               remedy: "`quorate vm list` says of each what it waits for."
+  - name: a VM that was left unprotected after some work
+    interval: 1m
+    input_series:
+      - series: 'quorate_machines_unprotected{cluster="prod",node="2"}'
+        values: "0 2x90"
+      - series: 'quorate_machines_unprotected{cluster="prod",node="4"}'
+        values: "0 1x30 0x59"
+    alert_rule_test:
+      - { eval_time: 50m, alertname: QuorateMachinesUnprotected }
+      - eval_time: 70m
+        alertname: QuorateMachinesUnprotected
+        exp_alerts:
+          - exp_labels: { cluster: prod, node: "2", severity: warning }
+            exp_annotations:
+              summary: "2 VMs on node 2 have no failover."
+              remedy: "Somebody ran `quorate vm unprotect`. When that work is done: `quorate vm protect --all`."

@@ -122,6 +122,14 @@ groups:
         annotations:
           summary: "The hosts of {{ $labels.cluster }} have different versions of the configuration."
           remedy: "`quorate config log` on each; a host that was away fetches it when it is heard."
+      - alert: QuorateMachinesUnprotected
+        expr: "quorate_machines_unprotected > 0"
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} VMs on node {{ $labels.node }} have no failover."
+          remedy: "Somebody ran `quorate vm unprotect`. When that work is done: `quorate vm protect --all`."
       - alert: QuorateFileEdited
         expr: "quorate_config_file_differs == 1"
         for: 1h

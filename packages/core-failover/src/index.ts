@@ -26,6 +26,7 @@ export {
   type VmHostState,
   type VmOutcome,
   type VmStep,
+  runsUnprotected,
 } from "./vm/host-state.ts";
 export { type Arrival, planArrival } from "./vm/plan-arrival.ts";
 export { planCutOff } from "./vm/plan-cut-off.ts";

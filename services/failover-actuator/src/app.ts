@@ -119,12 +119,7 @@ export async function startFailoverActuator(
     await actuator.takeDown(TAKE_DOWN_LIMIT_MS);
     await actuator.close();
   });
-  exportMetrics(
-    metrics,
-    actuator.loop,
-    drivers.gate,
-    () => Object.keys(machines.room?.machines.relocator.blocked ?? {}).length,
-  );
+  exportMetrics(metrics, actuator.loop, drivers.gate, () => machines.room?.machines);
   exportStorages(metrics, () => machines.room?.parts.storages.reached ?? []);
 
   bus.subscribeLocal("grant", (grant) => actuator.loop.input({ kind: "grant", grant }));

@@ -1,14 +1,30 @@
-import type { FailoverEvent, FailoverLoop } from "@quorate/core-failover";
+import {
+  type FailoverEvent,
+  type FailoverLoop,
+  type MachinesLoop,
+  runsUnprotected,
+} from "@quorate/core-failover";
 import type { Gate } from "@quorate/host";
 import { type Metrics, monotonicUs } from "@quorate/runtime";
 
 /** What Prometheus reads of this service; collected when it asks. */
-export function exportMetrics(metrics: Metrics, loop: FailoverLoop, gate: Gate, waiting: () => number): void {
+export function exportMetrics(
+  metrics: Metrics,
+  loop: FailoverLoop,
+  gate: Gate,
+  machines: () => MachinesLoop | undefined,
+): void {
   metrics.gauge(
     "quorate_machines_waiting",
     "VMs that should run and do not, at the master; 0 elsewhere",
     [],
-    (gauge) => gauge.set(waiting()),
+    (gauge) => gauge.set(Object.keys(machines()?.relocator.blocked ?? {}).length),
+  );
+  metrics.gauge(
+    "quorate_machines_unprotected",
+    "VMs that run on this host without failover, on an operator's order",
+    [],
+    (gauge) => gauge.set(Object.values(machines()?.host.vms ?? {}).filter(runsUnprotected).length),
   );
   metrics.gauge("quorate_gate_open", "1 while this host may answer for the cluster address", [], (gauge) =>
     gauge.set(loop.report?.gate === "open" ? 1 : 0),

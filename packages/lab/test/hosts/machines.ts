@@ -171,6 +171,7 @@ export function describeMachines(bed: () => DebianHosts): void {
     await untilWhole(cluster, ["unprotected"]);
     expect(await host.run("quorate status")).toContain(`Unprotected on node ${host.id}`);
     expect(await host.run("quorate vm list")).toMatch(/^web1 .* running .* no: unprotected$/m);
+    expect(await host.run("quorate metrics")).toMatch(/^quorate_machines_unprotected\{.*\} 1$/m);
     await hosts.follow("protect", cluster);
     await expectRunsOn(before);
     expect(await host.run("nft list set inet quorate_machines user")).not.toMatch(/timeout \d+d/);
