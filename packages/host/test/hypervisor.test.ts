@@ -219,6 +219,8 @@ describe("what libvirt says", () => {
     expect(statesInSession(asked + end)).toEqual([]);
     // One that was built without readline repeats nothing.
     expect(statesInSession(`virsh # ${states}virsh # `)).toEqual(running);
+    for (const unfinished of ["", "virsh # ", asked, asked + states])
+      expect(statesInSession(unfinished)).toBeNull();
     expect(statesInSession(`${asked}error: failed to connect to the hypervisor\n${end}`)).toBeNull();
     expect(statesInSession(`${asked}error: Reconnected to the hypervisor\n${states}${end}`)).toBeNull();
   });

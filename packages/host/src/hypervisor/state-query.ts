@@ -6,13 +6,15 @@ import { SYSTEM_URI, unanswered, virsh, type VirshOptions } from "./virsh.ts";
 const COMMAND = ["domstats", "--state", "--list-active"];
 const LINE = COMMAND.join(" ");
 const PROMPT = /^virsh [#>] /gm;
+const NEXT_PROMPT = /(\n|virsh [#>] )virsh [#>] (quorate_end_\d+\n)?$/;
 const STATE_LINE = /^(Domain: '.*'| +state\.\w+=\d+|quorate_end_\d+|)$/;
 
 /** What a virsh that stays open has said of the domains; null unless it is an answer and nothing else. */
 export function statesInSession(text: string): DomainProcess[] | null {
   const lines = text.replace(PROMPT, "").split("\n");
   const isAnswer = lines.every((line) => line === LINE || STATE_LINE.test(line));
-  return isAnswer ? parseDomainStates(lines.join("\n")) : null;
+  // The complaint comes by another stream. Only the prompt after the list shows that none of it is still on its way.
+  return isAnswer && NEXT_PROMPT.test(text) ? parseDomainStates(lines.join("\n")) : null;
 }
 
 /**
@@ -24,6 +26,7 @@ export class StateQuery {
   readonly #options: VirshOptions;
   readonly #session: ToolSession;
   #isAnswering = false;
+  #isAsking = false;
   #closed = false;
 
   constructor(context: HostContext, options: VirshOptions) {
@@ -41,11 +44,13 @@ export class StateQuery {
 
   /** Throws as `Hypervisor` says. */
   async ask(): Promise<DomainProcess[]> {
-    if (this.#isAnswering && !this.#closed) {
+    // Nobody waits behind a question that libvirt may never answer.
+    if (this.#isAnswering && !this.#isAsking && !this.#closed) {
       const { timeoutMs } = this.#options;
-      const answer = await this.#session.execute(LINE, timeoutMs);
+      this.#isAsking = true;
+      const answer = await this.#session.execute(LINE, timeoutMs).finally(() => (this.#isAsking = false));
       const states = answer.kind === "answered" ? statesInSession(answer.text) : null;
-      // A question that waited for its turn may have started another after the end.
+      // It may have been started in the moment of the end.
       if (states !== null && !this.#closed) return states;
       this.#isAnswering = false;
       await this.#session.close();
