@@ -134,7 +134,7 @@ export class Desk {
 
   replica(records: { node: NodeId; record: VmRecord }[] | null = []): void {
     this.judge();
-    this.input({ kind: "replica", records });
+    this.input({ kind: "replica", term: this.term, records });
   }
 
   orderTo(node: NodeId): VmOrder | undefined {

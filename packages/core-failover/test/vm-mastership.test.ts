@@ -7,6 +7,7 @@ describe("a master", () => {
     desk.term += 2;
     desk.effects = [];
     desk.fence(2, "yes");
+    desk.input({ kind: "replica", term: desk.term - 2, records: [] });
     desk.go([1, 3]);
     expect(desk.runsAt().filter((node) => node !== 2)).toEqual([]);
     // It was stopped while this node heard nothing.

@@ -352,7 +352,7 @@ export class VmWorld {
             const { incarnation } = host;
             this.at(5_000 + this.random() * 30_000, () => {
               if (host.incarnation === incarnation)
-                this.#relocate(host, { kind: "replica", records: answer });
+                this.#relocate(host, { kind: "replica", term: effect.term, records: answer });
             });
             break;
           }

@@ -219,7 +219,7 @@ export class MachinesLoop {
     for (const effect of result.effects) {
       if (effect.kind === "statement") this.#world.publishStatement(effect.statement);
       else if (effect.kind === "load-replica")
-        this.#world.loadReplica((records) => this.toMaster({ kind: "replica", records }));
+        this.#world.loadReplica((records) => this.toMaster({ kind: "replica", term: effect.term, records }));
       else if (effect.kind === "power-off") this.#switchOff(effect.node, effect.attempt);
       else this.#moved(effect.term);
     }

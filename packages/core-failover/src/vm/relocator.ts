@@ -35,7 +35,7 @@ export type RelocatorInput =
   | { kind: "judgement"; judgement: Judgement }
   | { kind: "report"; report: VmReport }
   /** The answer to `load-replica`; null: no replicating node can be reached. */
-  | { kind: "replica"; records: Kept[] | null }
+  | { kind: "replica"; term: number; records: Kept[] | null }
   /** Hosts heard since this host's kernel started. */
   | { kind: "seen"; nodes: readonly NodeId[] }
   /** When other hosts were heard last. */
@@ -165,10 +165,10 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
       return;
     }
     case "replica":
+      // What an earlier mastership asked for is older than what this one waits for.
+      if (state.reign?.term !== input.term) return;
       state.replica = input.records ?? state.replica;
-      if (state.reign !== null) {
-        state.reign = { ...state.reign, replica: input.records === null ? "none" : "here" };
-      }
+      state.reign = { ...state.reign, replica: input.records === null ? "none" : "here" };
       return;
     case "seen":
       state.seen = [...input.nodes].sort((left, right) => left - right);
