@@ -52,7 +52,7 @@ export function judgeFences(state: QuorumState, nowUs: number): Reason[] {
   for (const node of absentNodes(state)) {
     const fencing = fencingOf(state, node);
     if (fencing.fencedAtUs !== null) continue;
-    const own = state.lastGrants.get(node)?.atUs ?? state.startedAtUs;
+    const own = Math.max(state.lastGrants.get(node)?.atUs ?? state.startedAtUs, state.otherStoppedAtUs);
     const lastGrantUs = -quorumValue(electoratesOf(state), (voter) => {
       if (voter === durable.node) return -own;
       const report = fencing.reports.get(voter);

@@ -104,6 +104,8 @@ export type QuorumState = {
   headStartUs: number | null;
   /** The other one of them, while it must be proved off, since when, and when that was last looked at. */
   proveOff: { node: NodeId; cut: boolean; sinceUs: number; lookedAtUs: number } | null;
+  /** When this process learnt that the other one had stopped. As master that one needed nobody's grant for its lease. */
+  otherStoppedAtUs: number;
   report: ReportMessage | null;
   /** What the config-distributor last said it has on its disk; null until it has said anything. */
   register: ConfigRef | null;
@@ -294,6 +296,7 @@ export function startQuorum(
     leaving: false,
     headStartUs: null,
     proveOff: null,
+    otherStoppedAtUs: 0,
     report: null,
     hasMachines: true,
     fencing: new Map(),

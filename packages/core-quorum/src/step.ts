@@ -240,7 +240,7 @@ function takeBallot(
   considerPreVote(state, ballot, nowUs);
   note(reasons, adoptView(state, ballot));
   if (state.storedAhead?.from === node) note(reasons, takeStored(state, state.storedAhead));
-  note(reasons, hearOther(state, ballot));
+  note(reasons, hearOther(state, ballot, nowUs));
   if (mayPromise(state)) note(reasons, considerReadmission(state, ballot));
   // Who has not stored the last change of the votes would go on counting by the old ones.
   const counts = compareConfigRefs(ballot.stored, state.durable.electorateRef) >= 0;

@@ -25,7 +25,7 @@ export function standingToOther({ durable, headStartUs }: QuorumState): OtherHos
 }
 
 /** What follows from the other one's word. */
-export function hearOther(state: QuorumState, ballot: Ballot): Reason | null {
+export function hearOther(state: QuorumState, ballot: Ballot, nowUs: number): Reason | null {
   const { durable } = state;
   const { node } = ballot;
   if (otherHostOf(durable.voters, durable.node) !== node || !mayPromise(state)) return null;
@@ -37,7 +37,9 @@ export function hearOther(state: QuorumState, ballot: Ballot): Reason | null {
   if (known === "met") {
     // Whoever lost his state is silent first, for longer than any lease: he holds nothing any more, and has no vote.
     if (ballot.amnesic) return decideAlone(state, node, "has lost its stored votes");
-    return ballot.leaving && ballot.other === "unknown" ? decideAlone(state, node, "was stopped") : null;
+    if (!ballot.leaving || ballot.other !== "unknown") return null;
+    state.otherStoppedAtUs = nowUs;
+    return decideAlone(state, node, "was stopped");
   }
   if (ballot.leaving || ballot.amnesic) return null;
   if (known === "off") return countAgain(state, ballot);

@@ -121,6 +121,26 @@ describe("two hosts without a third vote", () => {
     expect([1, 2].map((id) => cluster.core(id).durable.other?.is)).toEqual(["met", "met"]);
   });
 
+  it("a master that stops is fenced only when the lease that it gave itself is over", () => {
+    const cluster = pair();
+    for (const { id } of NODES) cluster.reboot(id);
+    cluster.start();
+    for (const { id } of NODES) cluster.store(id, 1, configOf(2));
+    // Node 2 votes, and does not learn that node 1 is a member again: it grants nothing to this boot.
+    cluster.runUntil(() => cluster.core(2).durable.follows === 1 && cluster.core(2).durable.term > 1, 6000);
+    cluster.member(2).deafTo.add(1);
+    cluster.runUntil(() => cluster.core(1).nodeLeaseEndUs > cluster.nowUs, 1000);
+    cluster.give(1, { kind: "drain" });
+    cluster.runUntil(() => cluster.core(1).wonTerm === null, 200);
+    cluster.run(5);
+    const leaseEndUs = cluster.core(1).nodeLeaseEndUs;
+    cluster.member(2).deafTo.clear();
+    cluster.runUntil(() => cluster.codes(2).includes("DECIDES_ALONE"), 500);
+    cluster.kill(1);
+    cluster.runUntil(() => (cluster.core(2).fencing.get(1)?.fencedAtUs ?? null) !== null, 3000);
+    expect(cluster.nowUs).toBeGreaterThanOrEqual(leaseEndUs);
+  });
+
   it("nobody's power is cut who has said goodbye", () => {
     const cluster = pair();
     cluster.give(1, { kind: "drain" });

@@ -125,6 +125,23 @@ const shortMeeting = inRounds({
   },
 });
 
+const shortReign = inRounds({
+  name: "two-hosts-short-reign",
+  about:
+    "Both boot, and the winner is stopped before the other one has heard that it is a member: it holds a lease that nobody granted.",
+  tokens: 7,
+  hasDevices: true,
+  play(round) {
+    const [winner, voter] = round.shuffled() as [number, number];
+    for (const node of round.ids) round.powerCut(0, node, 0.3);
+    // A slow disk draws out the time from the vote to the view that has the winner in it.
+    round.delay(0.4, "disk-slow", winner, 0.15, 2);
+    const [cutAt, stopAt] = [round.between(1.5, 2.1), round.between(2.2, 2.5)];
+    round.cut(cutAt, voter, "in", "all", stopAt - cutAt + 0.005);
+    round.at(stopAt, { kind: "drain", node: winner, downUs: round.us(1.5) });
+  },
+});
+
 export const twoHosts: readonly Generator[] = [
   mixedWithDevices,
   apart,
@@ -132,6 +149,7 @@ export const twoHosts: readonly Generator[] = [
   shortMeeting,
   headStart,
   lateWord,
+  shortReign,
   withMachines(mixedWithDevices),
   withMachines(apart),
 ];

@@ -18,6 +18,11 @@ export const TWO_HOSTS_GUARDS = guards({
     ],
     attempts: [seedsOf("two-hosts-apart", 20, { nodes: 2 })],
   },
+  "stopped-host-keeps-its-lease": {
+    rule: "Of two hosts the one that said goodbye is fenced a token later: as master it had its lease without a grant.",
+    edits: [{ file: TWO_HOSTS, find: "state.otherStoppedAtUs = nowUs;", replace: "" }],
+    attempts: [seedsOf("two-hosts-short-reign", 150, { nodes: 2 })],
+  },
   "boots-wait-for-the-other": {
     rule: "A host that has booted decides nothing alone until it has met the other one.",
     edits: [

@@ -186,8 +186,8 @@ export const VIEWS = guards({
       },
       {
         file: FENCING,
-        find: "const own = state.lastGrants.get(node)?.atUs ?? state.startedAtUs;",
-        replace: "const own = state.lastGrants.get(node)?.atUs ?? -1e12;",
+        find: "state.lastGrants.get(node)?.atUs ?? state.startedAtUs,",
+        replace: "state.lastGrants.get(node)?.atUs ?? -1e12,",
       },
     ],
     attempts: [seedsOf("grant-forgotten", 10)],
