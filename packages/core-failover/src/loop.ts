@@ -84,7 +84,7 @@ export class FailoverLoop {
     }
     this.#publish(isSame, nowUs);
     if (result.reasons.length + events.length > 0) this.#world.tell(result.reasons, events);
-    const repeatAtUs = this.#reportedAtUs + repeatReportUs(this.#state).aloneUs;
+    const repeatAtUs = this.#reportedAtUs + repeatReportUs(this.#state.config.tokenUs).aloneUs;
     this.#world.wakeAfter(Math.min(result.wakeAtUs, repeatAtUs) - nowUs, this.#tick);
   }
 
@@ -97,8 +97,9 @@ export class FailoverLoop {
     this.#report = report;
     // Not knowing yet is not being unable: the last report stands, for a token.
     if (report.able.code === "STARTING") return;
+    const { tokenUs } = this.#state.config;
     const known = this.#published;
-    const isDue = known === null || nowUs >= this.#reportedAtUs + repeatReportUs(this.#state).ridingUs;
+    const isDue = known === null || nowUs >= this.#reportedAtUs + repeatReportUs(tokenUs).ridingUs;
     if (!isDue && (isSame || isSameJson({ ...report, stampUs: known.stampUs }, known))) return;
     this.#published = report;
     this.#reportedAtUs = nowUs;

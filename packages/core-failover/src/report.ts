@@ -13,17 +13,11 @@ type Guarantees = ReportMessage["guarantees"];
 
 /**
  * When a report that says nothing new is said again, counted from the last one: with a turn that comes anyway, as with
- * each grant of a calm master and every second of anybody else; without one after 0.6 T. After T the evaluator takes the
- * actuator for dead.
+ * each grant of a calm master, from T/5 on; without one after 0.6 T. After T the evaluator takes the actuator for dead. One
+ * that was frozen drops what is older than T/5, so its first grant must bring a new report then.
  */
-export function repeatReportUs({ config: { tokenUs }, holding }: FailoverState): {
-  ridingUs: number;
-  aloneUs: number;
-} {
-  return {
-    ridingUs: Math.round(tokenUs * (holding === null ? 0.45 : 0.2)),
-    aloneUs: Math.round(tokenUs * 0.6),
-  };
+export function repeatReportUs(tokenUs: number): { ridingUs: number; aloneUs: number } {
+  return { ridingUs: Math.round(tokenUs / 5), aloneUs: Math.round(tokenUs * 0.6) };
 }
 
 /** What is, in the form the other services and people read. */
