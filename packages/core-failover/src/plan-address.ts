@@ -119,7 +119,9 @@ function planLifetime(turn: Turn, { ip, validUntilUs }: AddressFacts): void {
 
 function planAnnounce(turn: Turn, facts: AddressFacts): void {
   const { state, nowUs, timing } = turn;
-  if (facts.announce === null || !isOpenFor(state, facts.ip.address, nowUs)) return;
+  if (!isOpenFor(state, facts.ip.address, nowUs)) return;
+  // A predecessor may have opened the gate and died before it announced anything.
+  facts.announce ??= { fromUs: nowUs, next: 0 };
   const dueAtUs = facts.announce.fromUs + announceAfterUs(timing, facts.announce.next);
   if (dueAtUs > nowUs) return wakeAt(turn, dueAtUs);
   if (orderStep(turn, `announce:${facts.ip.address}`, { kind: "announce", ip: facts.ip }))

@@ -58,6 +58,17 @@ describe("repair", () => {
     expect([...world.interface.keys()]).not.toContain(VIP.address);
   });
 
+  it("announces an address behind a gate that its predecessor opened, who may have died before it said so", () => {
+    const world = master();
+    // News of the link would have it announced too.
+    world.broken.add("inspect-carrier");
+    world.restart();
+    const from = world.log.length;
+    granting(world, 300_000);
+    expect(world.answers(VIP.address)).toBe(true);
+    expect(world.log.slice(from).some((each) => each.kind === "announce")).toBe(true);
+  });
+
   it("loads flushed tables again; when it cannot, takes the address away until it can", () => {
     const world = master();
     world.tables = false;
