@@ -1,7 +1,7 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import {
   createRealHypervisor,
   type Hypervisor,
@@ -44,6 +44,12 @@ kill -KILL "$0"
 until grep "failed to get domain" "$work/out" >&2; do sleep 0.02; done
 rm -r "$work"; exit 1
 `;
+
+/** Each tool that is started leaves its command line in the file. */
+function logging(context: OwnLibvirtd["context"], file: string): OwnLibvirtd["context"] {
+  const prefix = ["sh", "-c", 'echo "$*" >> "$0"; exec "$@"', file];
+  return { ...context, commandPrefix: [...prefix, ...(context.commandPrefix ?? [])] };
+}
 
 function bootSector(code: string): string {
   const bytes = Buffer.alloc(512);
@@ -146,9 +152,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
   it("are asked for the states without a new process each time, and not believed once libvirtd is gone", async () => {
     const dying = await startLibvirtd();
     const log = join(tmpdir(), `tools-${process.pid}`);
-    const prefix = ["sh", "-c", 'echo "$*" >> "$0"; exec "$@"', log];
-    const commandPrefix = [...prefix, ...(dying.context.commandPrefix ?? [])];
-    const hypervisor = createRealHypervisor({ ...dying.context, commandPrefix }, { uri: URI });
+    const hypervisor = createRealHypervisor(logging(dying.context, log), { uri: URI });
     try {
       await hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: machineNumber(UUID) }));
       await hypervisor.inspect();
@@ -163,6 +167,16 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
       await dying.end();
       rmSync(log, { force: true });
     }
+  });
+
+  it("press the power button again for a guest that may have been booting", async () => {
+    const log = join(tmpdir(), `buttons-${process.pid}`);
+    onTestFinished(() => rmSync(log, { force: true }));
+    const hypervisor = createRealHypervisor(logging(own.context, log), { uri: URI });
+    drivers.push(hypervisor);
+    await hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: machineNumber(UUID) }));
+    expect(await hypervisor.shutDown("a", 5600)).toBe(false);
+    expect(readFileSync(log, "utf8").match(/ shutdown a$/gm)).toHaveLength(2);
   });
 
   it("take no machine for gone when libvirtd dies before it has answered", async () => {

@@ -141,7 +141,7 @@ export interface Hypervisor {
   resume(name: string): Promise<void>;
   /** Done also when there was none. The process is gone when this returns. */
   destroy(name: string): Promise<void>;
-  /** Asks the guest, and destroys it after the grace. Done: it has ended; false: not by itself. */
+  /** Asks the guest, again every few seconds, and destroys it after the grace. Done: it has ended; false: not by itself. */
   shutDown(name: string, graceMs: number): Promise<boolean>;
   /**
    * Moves the copy live to the libvirtd at `target`, where it stays paused. Done: it is complete there, and the copy

@@ -48,6 +48,8 @@ const START_TIMEOUT_MS = 60_000;
 const DESTROY_TIMEOUT_MS = 40_000;
 const WARM_UP_TIMEOUT_MS = 120_000;
 const MIGRATE_TIMEOUT_MS = 3_600_000;
+/** A guest that is booting misses the power button. */
+const PRESS_AGAIN_MS = 5000;
 const UUID_LENGTH = 36;
 /** Libvirt keeps a folder for each machine's process in it. */
 const PROCESSES_FOLDER = "/var/lib/libvirt/qemu";
@@ -205,8 +207,11 @@ class RealHypervisor implements Hypervisor {
   }
 
   async shutDown(name: string, graceMs: number): Promise<boolean> {
-    if ((await this.#ofActive(name, (domain) => ["shutdown", domain])) === null) return true;
-    if (await this.#endsWithin(name, graceMs)) return true;
+    const press = () => this.#ofActive(name, (domain) => ["shutdown", domain]);
+    if ((await press()) === null) return true;
+    // The first one was taken: a later one that is refused changes nothing.
+    const again = setInterval(() => void press().catch(() => null), PRESS_AGAIN_MS);
+    if (await this.#endsWithin(name, graceMs).finally(() => clearInterval(again))) return true;
     await this.destroy(name);
     return false;
   }
