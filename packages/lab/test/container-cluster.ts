@@ -209,7 +209,9 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
   /** For a test that failed. */
   async describe(): Promise<string> {
     const parts = this.ids.map(async (id) => {
-      const why = `docker exec ${CONTAINER} quorate why`;
+      const why = ["why", "vm list", "log -n 40"]
+        .map((words) => `docker exec ${CONTAINER} quorate ${words}`)
+        .join("; ");
       const said = await this.host(id).try(
         `docker ps --all; ${why}; docker logs --tail 30 ${CONTAINER} 2>&1`,
       );
