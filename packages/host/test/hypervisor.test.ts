@@ -364,6 +364,18 @@ describe("who is on the move", () => {
     expect(await stateIn(moves, "paused", asked({}))).toEqual(["paused"]);
   });
 
+  it("has libvirt forget the arrival too, when a look finds the copy running before its resume has answered", async () => {
+    const moves = new Moves();
+    expect(await stateIn(moves, "paused", asked({ arrived: true }))).toEqual(["incoming-complete"]);
+    const commands: string[] = [];
+    await stateIn(moves, "running", (domains) => {
+      commands.push(domainJobsCommand(domains));
+      return asked({ arrived: true })(domains);
+    });
+    expect(moves.settle("a")).toBe(false);
+    expect(commands).toEqual([expect.stringContaining("domjobinfo 'a' --completed; ")]);
+  });
+
   it("does not take a target for a source when its move ends between the two questions", async () => {
     const moves = new Moves();
     expect(await stateIn(moves, "between", asked({ arriving: false, arrived: true }))).toEqual(["incoming"]);

@@ -71,7 +71,8 @@ export class Moves {
     if (!PLAIN_NAME.test(name) || this.#begun.has(name)) return false;
     switch (process) {
       case "running":
-        return this.#doubtful === null || this.#doubtful.has(name);
+        // Asking makes libvirt forget an arrival. If only we forgot it, its next pause would pass for that arrival.
+        return this.#doubtful === null || this.#doubtful.has(name) || this.#arrived.has(name);
       case "starting":
         return false;
       case "between":
