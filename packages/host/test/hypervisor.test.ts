@@ -367,6 +367,7 @@ describe("who is on the move", () => {
   it("has libvirt forget the arrival too, when a look finds the copy running before its resume has answered", async () => {
     const moves = new Moves();
     expect(await stateIn(moves, "paused", asked({ arrived: true }))).toEqual(["incoming-complete"]);
+    await stateIn(moves, "running", () => Promise.reject(new Error("hangs")));
     const commands: string[] = [];
     await stateIn(moves, "running", (domains) => {
       commands.push(domainJobsCommand(domains));

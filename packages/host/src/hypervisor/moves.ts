@@ -86,7 +86,8 @@ export class Moves {
     const begun = this.#begun.has(name);
     switch (process) {
       case "running":
-        this.#arrived.delete(name);
+        // Not while libvirt still has to be asked, and so to forget it too.
+        if (jobs !== undefined || !PLAIN_NAME.test(name)) this.#arrived.delete(name);
         return begun || jobs?.leaving === true ? "migrating" : "running";
       case "starting":
         return "incoming";

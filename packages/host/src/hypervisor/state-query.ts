@@ -50,12 +50,11 @@ export class StateQuery {
       this.#isAsking = true;
       const answer = await this.#session.execute(LINE, timeoutMs).finally(() => (this.#isAsking = false));
       const states = answer.kind === "answered" ? statesInSession(answer.text) : null;
-      // It may have been started in the moment of the end.
+      // A virsh that was started just as this was closed has to be ended too.
       if (states !== null && !this.#closed) return states;
       this.#isAnswering = false;
       await this.#session.close();
-      if (answer.kind === "lost" && answer.message.includes("did not answer"))
-        throw unanswered("domstats", timeoutMs);
+      if (answer.kind === "lost" && answer.timedOut) throw unanswered("domstats", timeoutMs);
     }
     const states = parseDomainStates(await virsh(this.#context, this.#options, COMMAND));
     // A session has no home folder, and other connections may need theirs.

@@ -7,7 +7,7 @@ export type SessionAnswer =
   /** The tool has carried out the line, or said why not: its words, empty for silence. */
   | { readonly kind: "answered"; readonly text: string }
   /** No answer in time, or the tool ended: whether the line was carried out is unknown, and it will not be later. */
-  | { readonly kind: "lost"; readonly message: string };
+  | { readonly kind: "lost"; readonly message: string; readonly timedOut: boolean };
 
 export interface ToolSessionOptions {
   readonly tool: string;
@@ -110,7 +110,11 @@ export class ToolSession {
         if (this.#pending?.mark !== mark) return;
         this.#kills += 1;
         child.kill("SIGKILL");
-        this.#abandon(child, `${this.#options.tool} did not answer within ${limitMs} ms and was killed`);
+        this.#abandon(
+          child,
+          `${this.#options.tool} did not answer within ${limitMs} ms and was killed`,
+          true,
+        );
       };
       // If it is we who were late, the answer is there: it is read first.
       const timer = setTimeout(() => setImmediate(giveUp), limitMs);
@@ -190,9 +194,9 @@ export class ToolSession {
     child.stdin.end();
   }
 
-  #abandon(child: Child, message: string): void {
+  #abandon(child: Child, message: string, timedOut = false): void {
     if (child !== this.#child) return;
     this.#child = undefined;
-    this.#pending?.settle({ kind: "lost", message });
+    this.#pending?.settle({ kind: "lost", message, timedOut });
   }
 }
