@@ -9,7 +9,6 @@ import {
 } from "@quorate/contracts";
 import type { Msg, NatsConnection, Subscription } from "nats";
 import type { z } from "zod";
-import { monotonicUs } from "./clock.ts";
 import {
   type Answer,
   type FailureBody,
@@ -40,11 +39,6 @@ export interface BusSubscription {
   unsubscribe(): void;
 }
 
-export interface LocalSubscribeOptions {
-  /** Drop what was stamped longer ago than this, by the clock that all services of a host share. */
-  maxAgeUs?: number;
-}
-
 export interface BusCounters {
   sent: number;
   received: number;
@@ -52,7 +46,7 @@ export interface BusCounters {
   droppedAway: number;
   /** Came in, or would have gone out, in a form that nobody agreed to. */
   invalid: number;
-  /** Came in too late to be true still. */
+  /** Always 0, for the cores judge a message's age; the metric has had it since the first release. */
   stale: number;
   reconnects: number;
 }
@@ -204,19 +198,13 @@ export class Bus {
   subscribeLocal<Topic extends LocalTopic>(
     topic: Topic,
     handler: (message: LocalMessage<Topic>) => void,
-    options: LocalSubscribeOptions = {},
   ): BusSubscription {
     const schema: z.ZodType<{ stampUs: number }> = LOCAL_SCHEMAS[topic];
     return this.#add(this.#localSubjectOf(topic), (received) => {
       if (received !== this.#newestLocal?.received)
         this.#newestLocal = { received, message: this.#read(received, compiled(schema))?.data };
       const { message } = this.#newestLocal;
-      if (message === undefined) return;
-      if (options.maxAgeUs !== undefined && monotonicUs() - message.stampUs > options.maxAgeUs) {
-        this.#counters.stale += 1;
-        return;
-      }
-      handler(message as LocalMessage<Topic>);
+      if (message !== undefined) handler(message as LocalMessage<Topic>);
     });
   }
 

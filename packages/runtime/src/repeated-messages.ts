@@ -11,7 +11,7 @@ interface Known<Message> {
 
 /**
  * For statements that are said again and again: one that says what the last on its subject said, but for a `sequence` at its
- * end, is not read and checked again. What a host costs at rest then hardly grows with its VMs. Nobody may change a message.
+ * end, is not read and checked again. Nobody may change a message.
  */
 export class RepeatedMessages<Message extends object> {
   readonly #last = new Map<string, Known<Message>>();

@@ -47,21 +47,6 @@ async function connected(nodeId = 2): Promise<Bus> {
 }
 
 describe("bus", () => {
-  it("carries local messages and drops what is stale", async () => {
-    const [sender, receiver] = [await connected(), await connected()];
-    const got: number[] = [];
-    const fresh: number[] = [];
-    receiver.subscribeLocal("peers", (message) => got.push(message.incarnation));
-    receiver.subscribeLocal("peers", (message) => fresh.push(message.incarnation), { maxAgeUs: 1_000_000 });
-    await receiverReady(receiver);
-    sender.publishLocal("peers", { ...peersMessage(1), stampUs: monotonicUs() - 2_000_000 });
-    sender.publishLocal("peers", peersMessage(2));
-    await until("both", () => got.length === 2);
-    expect(got).toEqual([1, 2]);
-    expect(fresh).toEqual([2]);
-    expect(receiver.counters.stale).toBe(1);
-  });
-
   it("gives a message to all its handlers, read once, and to none that has left", async () => {
     const [sender, receiver] = [await connected(), await connected()];
     const got: PeersMessage[][] = [[], []];

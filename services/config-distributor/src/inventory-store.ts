@@ -13,8 +13,6 @@ interface Seen {
   readonly incarnation: number;
   readonly sequence: number;
   readonly records: string;
-  /** A repeated report brings this very list. */
-  readonly list: VmReport["records"];
 }
 
 /**
@@ -71,13 +69,11 @@ export class InventoryStore {
         incarnation < known.incarnation || (incarnation === known.incarnation && sequence <= known.sequence);
       if (older) return false;
     }
-    const list = report.records;
-    const records =
-      list === known?.list ? known.records : JSON.stringify([list, report.recordsLost === true]);
+    const records = JSON.stringify([report.records, report.recordsLost === true]);
     const changed = records !== known?.records;
     // Of a host whose disk has lost them the others are the memory.
     if (changed) this.#replace(node, report.recordsLost === true ? this.#kept(report) : report.records);
-    this.#seen.set(node, { incarnation, sequence, records, list });
+    this.#seen.set(node, { incarnation, sequence, records });
     return changed;
   }
 

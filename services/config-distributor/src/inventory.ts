@@ -21,7 +21,7 @@ export class Inventory {
   #store: InventoryStore | null = null;
   #subscription: BusSubscription | null = null;
   readonly #asking = new Set<string>();
-  /** Lists of records whose definitions are all here. A repeated report brings the same list. */
+  /** Lists of records that are stored with all their definitions. A repeated report brings the same list. */
   #complete = new WeakSet<VmReport["records"]>();
   readonly #sweeper: NodeJS.Timeout;
 
@@ -85,7 +85,7 @@ export class Inventory {
 
   #take(report: VmReport): void {
     const store = this.#store;
-    if (store === null) return;
+    if (store === null || this.#complete.has(report.records)) return;
     try {
       store.take(report);
     } catch (error) {
@@ -93,7 +93,6 @@ export class Inventory {
       this.#logger.error({ error: String(error), node: report.node }, "an inventory could not be copied");
       return;
     }
-    if (this.#complete.has(report.records)) return;
     const missing = report.records.filter(({ definition }) => !store.hasDefinition(definition));
     for (const { definition } of missing) void this.#fetch(definition, report.node);
     if (missing.length === 0) this.#complete.add(report.records);

@@ -118,6 +118,7 @@ export function assembleParts(
     suspendedUs: () => options.kernelPauseUs?.() ?? boottime.check(),
     carryOut: (step) => carryOutVmStep(step, doors),
     publishReport: (report) => {
+      // `sequence` stays last: receivers then read a repeated report only once.
       const said = lost ? { recordsLost: true, ...report } : report;
       bus.publish(machineSubject(clusterName, nodeId, "report"), compiled(VmReportSchema), said);
     },
