@@ -98,8 +98,12 @@ const virtualisation =
 export const debianTrees = [
   {
     suite: "bookworm",
-    packages: `${installed} ${virtualisation}`.split(" "),
-    later: ["libatomic1", "nats-server", "systemd", "libvirt-daemon", "libvirt-daemon-system", "nftables"],
+    // qemu-block-extra has QEMU's iSCSI driver. Debian installs it with QEMU, as a recommended package.
+    packages: `${installed} ${virtualisation} qemu-block-extra virtinst`.split(" "),
+    later: [
+      ...["libatomic1", "nats-server", "systemd", "libvirt-daemon", "libvirt-daemon-system", "nftables"],
+      "prometheus-node-exporter",
+    ],
   },
   {
     suite: "trixie",
