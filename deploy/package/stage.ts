@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { gzipSync } from "node:zlib";
+import { VM_FEATURES } from "../../packages/contracts/src/index.ts";
 import { copyright } from "./licences.ts";
 import { manualPages, said } from "./manual-pages.ts";
 import type { Architecture } from "./node-release.ts";
@@ -81,6 +82,7 @@ function control(architecture: Architecture, { version }: Release, kilobytes: nu
   return `Package: quorate
 Version: ${version}
 Host-Keys: yes
+Features: ${["host-keys", ...VM_FEATURES].join(" ")}
 Architecture: ${architecture}
 Maintainer: ${MAINTAINER}
 Installed-Size: ${kilobytes}

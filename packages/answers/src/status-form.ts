@@ -1,6 +1,7 @@
 /** The form of `quorate status --json`. Only generators need it at run time: everybody else imports the types. */
 import {
   ConfigRefSchema,
+  FeatureInUseSchema,
   NetworkSchema,
   NodeIdSchema,
   PeerStateSchema,
@@ -52,6 +53,13 @@ const MachinesStatusSchema = z
       .readonly()
       .optional()
       .describe("They run on without a quorum and without Quorate; missing: none."),
+    featuresInUse: z
+      .array(FeatureInUseSchema)
+      .readonly()
+      .optional()
+      .describe(
+        "What keeps the cluster from going back to a version without that feature; missing: nothing.",
+      ),
     lostStorages: z.array(LostStorageSchema).readonly(),
     masterKnown: z.boolean(),
     powerDevices: z.array(NodeIdSchema).readonly().describe("Hosts that a power device can switch off."),

@@ -14,8 +14,10 @@ export function machinesStatus(said: Said<KnownAround> | null): MachinesStatus |
   const wanted = lines.filter((line) => line.wanted === "running");
   const running = wanted.filter((line) => line.state === "running" || line.state === "migrating");
   const unprotected = unprotectedOf(around.master ?? around.own);
+  const { featuresInUse = [] } = around.own;
   return {
     ...(unprotected.length === 0 ? {} : { unprotected }),
+    ...(featuresInUse.length === 0 ? {} : { featuresInUse }),
     running: running.length,
     waiting: wanted
       .filter((line) => !running.includes(line))

@@ -8,6 +8,7 @@ import { temporaryFolder } from "./fixture.ts";
 const CONTROL = `Package: quorate
 Version: 1.2+3
 Architecture: arm64
+Features: one two
 Maintainer: nobody <nobody@noreply.invalid>
 Description: for a test
 `;
@@ -30,6 +31,7 @@ test("the version and architecture of a package, however it is packed, and nothi
       version: "1.2+3",
       architecture: "arm64",
       knowsHostKeys: false,
+      features: ["one", "two"],
     });
   }
   const foreign = pack(CONTROL.replace("quorate", "corosync"), "gzip");

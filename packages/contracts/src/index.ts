@@ -17,4 +17,5 @@ export * from "./requests.ts";
 export * from "./same-json.ts";
 export * from "./subjects.ts";
 export * from "./timing.ts";
+export * from "./vm-features.ts";
 export * from "./voters.ts";

@@ -220,6 +220,8 @@ export const VmReportSchema = z.object({
   leaving: z.boolean().optional(),
   /** Only for a while: what cannot be moved live runs on there. */
   keepsLocal: z.boolean().optional(),
+  /** Those of VM_FEATURES that this host's version has. */
+  features: z.array(z.string()).optional(),
 });
 export type VmReport = z.infer<typeof VmReportSchema>;
 

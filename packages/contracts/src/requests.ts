@@ -22,6 +22,7 @@ import {
   VmRecordSchema,
   VmReportSchema,
 } from "./machine-messages.ts";
+import { FeatureInUseSchema } from "./vm-features.ts";
 
 export const FailureSchema = z.object({
   ok: z.literal(false),
@@ -118,6 +119,7 @@ const machinesShape = () => ({
   obstacles: z.array(z.object({ vm: VmIdSchema, obstacles: z.array(z.string()) })),
   elsewhere: ELSEWHERE,
   problems: z.array(ReasonSchema),
+  featuresInUse: z.array(FeatureInUseSchema).optional(),
 });
 
 /** Verbs by service. The distributor of a node that is not master passes `propose` on to the master's. */

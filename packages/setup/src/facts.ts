@@ -1,5 +1,5 @@
 /** What is known of a host by having looked. Everything else in this package is decided from it. */
-import type { ConfigRef, NodeId } from "@quorate/contracts";
+import type { ConfigRef, FeatureInUse, NodeId } from "@quorate/contracts";
 
 export interface HostInterface {
   name: string;
@@ -46,6 +46,7 @@ export interface ClusterStatus {
   /** Of the documents that the other nodes had when they were last heard. */
   heard: ConfigRef[];
   degraded: { code: string; message: string; remedy: string | null; node?: number }[];
+  featuresInUse?: FeatureInUse[];
 }
 
 export interface HostFacts {
@@ -73,6 +74,8 @@ export interface HostFacts {
   packages: Record<"before" | "next" | "folder", string | null>;
   /** With the version before it could go on with a key of its own. */
   couldGoBackWithKeys: boolean;
+  /** The features of the saved package; a version that ran from a directory has none. */
+  featuresBefore: string[];
   /** Processes of the node that run other files than those that are installed. */
   oldPrograms: string[];
   /** Virtual machines that run here, by name. */

@@ -55,4 +55,5 @@ export {
   wellBefore,
   worseThan,
 } from "./upgrade.ts";
+export { featuresBefore, lackingFeatures } from "./lacking-features.ts";
 export type { Cluster, Finding, GivenFile, Hosts, Wish, WishedHost } from "./wish.ts";

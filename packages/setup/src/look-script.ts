@@ -41,6 +41,7 @@ part is-packaged; [ "\${installed#installed }" = "$installed" ] || echo yes
 part package-before; dpkg-deb --field ${KEPT_PACKAGES}/before.deb Version
 part package-next; dpkg-deb --field ${KEPT_PACKAGES}/next.deb Version
 part keys-before; dpkg-deb --field ${KEPT_PACKAGES}/before.deb Host-Keys
+part features-before; dpkg-deb --field ${KEPT_PACKAGES}/before.deb Features
 part folder-before
 case $installed in
   "" | "not-installed "* | "config-files "*) ;;

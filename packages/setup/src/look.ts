@@ -1,5 +1,5 @@
 /** What a host said of itself (look-script.ts), read. */
-import { ConfigRefSchema, EvaluatorStateSchema } from "@quorate/contracts";
+import { ConfigRefSchema, EvaluatorStateSchema, FeatureInUseSchema } from "@quorate/contracts";
 import { decodeText } from "@quorate/corosync-conf";
 import { z } from "zod";
 import type { ClusterStatus, HostFacts, Listener, NodeMemory, Unit } from "./facts.ts";
@@ -23,6 +23,7 @@ const StatusSchema = z.object({
   clusterIp: z.object({ state: z.string(), gate: z.string() }),
   service: z.object({ state: z.string() }),
   peers: z.array(z.object({ config: ConfigRefSchema.nullable() })).optional(),
+  machines: z.object({ featuresInUse: z.array(FeatureInUseSchema).optional() }).nullish(),
   degraded: z.array(
     z.object({
       code: z.string(),
@@ -89,6 +90,7 @@ export function readLook(output: string, mark: string, nowMs: number): HostFacts
       folder: part("folder-before") || null,
     },
     couldGoBackWithKeys: part("keys-before") === "yes",
+    featuresBefore: part("features-before").match(/\S+/g) ?? [],
     oldPrograms: words(part("old-programs")),
     machines: words(part("machines")),
     keys: part("keys") || null,
@@ -144,6 +146,7 @@ function readStatus(text: string): ClusterStatus | null {
     holdsAddress: status.clusterIp.state === "present" && status.clusterIp.gate === "open",
     service: status.service.state,
     heard: (status.peers ?? []).flatMap(({ config }) => config ?? []),
+    featuresInUse: status.machines?.featuresInUse ?? [],
     degraded: status.degraded.map(({ code, message, facts }) => {
       const about = typeof facts?.node === "number" ? { node: facts.node } : {};
       return { code, message, remedy: facts?.remedy ?? null, ...about };

@@ -42,6 +42,7 @@ export function stockHost(number: number): HostFacts {
     isPackaged: false,
     packages: { before: null, next: null, folder: null },
     couldGoBackWithKeys: true,
+    featuresBefore: [],
     oldPrograms: [],
     machines: [],
     keys: null,

@@ -4,10 +4,12 @@ import { type NodeId, QuorateError } from "@quorate/contracts";
 import {
   BRING_SCRIPT,
   chooseActor,
+  featuresBefore,
   type HostFacts,
   type Hosts,
   installKeptScript,
   KEEP_SCRIPT,
+  lackingFeatures,
   type Member,
   planUpgrade,
   rotateKeysScript,
@@ -80,6 +82,13 @@ export async function upgrade(
     const late = members.filter(({ facts }) => facts?.version !== wish.version);
     const architectures = new Set(late.map(({ facts }) => facts?.architecture ?? ""));
     const packages = named === null ? new Map<string, PackageFile>() : choosePackages(files, architectures);
+    const features =
+      named === null
+        ? featuresBefore(late.map(({ facts }) => facts))
+        : [...packages.values()].flatMap((file) => file.features);
+    const allFacts = members.map(({ facts }) => facts);
+    const lacking = late.length === 0 ? [] : lackingFeatures(allFacts, wish.version, features);
+    if (lacking.length > 0) throw refusal(lacking);
     say(upgradePage(found.members, wish, steps.flat()));
     const { clusterName: cluster } = found.cluster.config;
     const planned = { cluster, version: wish.version, without, steps: steps.flat() };

@@ -9,6 +9,7 @@ export interface PackageFile {
   architecture: string;
   /** Its hosts can have keys of their own. */
   knowsHostKeys: boolean;
+  features: string[];
 }
 
 const MAKE =
@@ -33,6 +34,7 @@ export function readPackage(file: string): PackageFile {
     version: field("Version"),
     architecture: field("Architecture"),
     knowsHostKeys: field("Host-Keys") === "yes",
+    features: field("Features").match(/\S+/g) ?? [],
   };
 }
 

@@ -1,4 +1,4 @@
-import { compareViews, type CopyReport, type VmReport } from "@quorate/contracts";
+import { compareViews, type CopyReport, VM_FEATURES, type VmReport } from "@quorate/contracts";
 import {
   isGateShut,
   isToBegin,
@@ -56,6 +56,7 @@ function bodyOf(turn: VmTurn): Omit<VmReport, "sequence"> {
     ...(isHypervisorSilent(turn) ? { hypervisorSilent: true } : {}),
     ...(state.leaving === null ? {} : { leaving: true }),
     ...(state.leaving?.keepsLocal === true ? { keepsLocal: true } : {}),
+    features: [...VM_FEATURES],
   };
 }
 
