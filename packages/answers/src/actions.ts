@@ -1,5 +1,11 @@
 /** What an operator can do from the console: each is one `quorate` command, and is carried out by that command. */
-import { DEFINITION_LIMIT_BYTES, type NodeId, PRIO_MAXIMUM, VmMoveSchema } from "@quorate/contracts";
+import {
+  DEFINITION_LIMIT_BYTES,
+  type NodeId,
+  PRIO_MAXIMUM,
+  VmMoveSchema,
+  quotedForShell,
+} from "@quorate/contracts";
 import { z } from "zod";
 import type { MachineLine, MachineList, MachinePlan } from "./machine-form.ts";
 import { parseDuration } from "./moment.ts";
@@ -272,8 +278,4 @@ function reasonsOf(reason: string | null | undefined): string[] {
 /** Throws QuorateError USAGE for what is no duration. */
 function clockAfter(duration: string): string {
   return `${new Date(Date.now() + parseDuration(duration)).toISOString().slice(0, 16).replace("T", " ")} UTC`;
-}
-
-export function quotedForShell(text: string): string {
-  return /^[\w:.@%+,/=-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -7,7 +7,6 @@ export {
   DEFINITION_FILE,
   offWarning,
   previewOf,
-  quotedForShell,
 } from "./actions.ts";
 export { ASK_LIMIT_MS, openBus } from "./bus-client.ts";
 export {
@@ -52,6 +51,8 @@ export {
   storedRef,
   takeSnapshot,
 } from "./snapshot.ts";
+export { quotedForShell } from "@quorate/contracts";
+export { VmStates } from "./vm-state.ts";
 export { machineGuarantees, machineRows, machinesStatus } from "./status-machines.ts";
 export { networkRows } from "./status-networks.ts";
 export { lostStorageText } from "./status-storages.ts";

@@ -12,7 +12,11 @@ const MachineLineSchema = z
     keeper: NodeIdSchema.describe(
       "In whose inventory its newest record is, stopped or running: wishes are written there.",
     ),
-    state: z.string(),
+    state: z
+      .string()
+      .describe(
+        "As its host reports it. `down`: its host is fenced. `unknown`: its host or that host's libvirt is silent. `crashed`: its guest has panicked.",
+      ),
     wanted,
     prio: z.int(),
     memoryMib: z.int(),
@@ -37,6 +41,10 @@ const MachineLineSchema = z
         "It is to run on without Quorate (`quorate vm unprotect`), so it is neither moved nor started elsewhere.",
       ),
     movingTo: NodeIdSchema.nullable(),
+    ends: z
+      .int()
+      .optional()
+      .describe("How often it has ended without running for a minute in between; missing below three."),
     troubles: texts.describe(
       "What is wrong with it where it is: its storage that does not answer that node, a resume that does not last.",
     ),

@@ -7,6 +7,10 @@ import {
 } from "@quorate/contracts";
 import type { Answer } from "@quorate/runtime";
 import type { MachineLine } from "./machine-form.ts";
+import { VmStates } from "./vm-state.ts";
+
+/** Two ends in a minute may be an administrator's doing. */
+const REPEATED_ENDS = 3;
 
 export type Wish = VmRecord["wanted"];
 
@@ -16,6 +20,8 @@ export type KnownMachines = Extract<Answer<"failover-actuator", "machines">, { o
 /** All machines under care, by name. */
 export function machineLines(own: KnownMachines, master: KnownMachines | null): MachineLine[] {
   const reports = (master ?? own).reports;
+  const states = new VmStates(own, master);
+  const current = reports.filter((report) => states.isCurrent(report));
   const newest = newestOf(reports);
   const table = byName(master?.table);
   const reasons = byName(master?.blocked);
@@ -33,17 +39,22 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
     const copy = node === null ? undefined : copies.get(node)?.get(vm);
     const obstacles = said.flatMap((known) => known.obstacles.get(vm)?.obstacles ?? []);
     const notes = said.flatMap((known) => known.elsewhere.get(vm)?.notes ?? []);
-    const strangers = [...copies].flatMap(([at, all]) => (all.get(vm)?.placement === null ? at : []));
+    const strangers = current.flatMap(({ node: at }) =>
+      copies.get(at)?.get(vm)?.placement === null ? at : [],
+    );
+    const state = states.of(vm, node, kept.node, copy);
+    const size = (state === "stopped" || state === "down" ? undefined : record.started?.size) ?? record;
+    const ends = record.wanted === "running" ? (entry?.ends ?? 0) : 0;
     return [
       {
         vm,
         node,
         keeper: kept.node,
-        state: stateOf(copy),
+        state,
         wanted: record.wanted,
         prio: record.prio,
-        memoryMib: record.memoryMib,
-        vcpus: record.vcpus,
+        memoryMib: size.memoryMib,
+        vcpus: size.vcpus,
         storage: record.storage,
         snapshot: record.snapshot ?? null,
         obstacles: obstaclesOf(obstacles, record),
@@ -54,7 +65,12 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
           record.watchdogUs === undefined || copy?.unguarded === true ? null : record.watchdogUs / 1_000_000,
         unprotected: record.unprotected !== undefined,
         movingTo: entry?.movingTo ?? null,
-        troubles: [...pastUs(strangers, record), ...troublesOf(reports, node, record, copy)],
+        ...(ends < REPEATED_ENDS ? {} : { ends }),
+        troubles: [
+          ...pastUs(strangers, record),
+          ...(ends < REPEATED_ENDS ? [] : [`it ${endsText(ends)}`]),
+          ...troublesOf(current, node, record, copy),
+        ],
         blocked: reasons.get(vm)?.reason.message ?? null,
       },
     ];
@@ -113,12 +129,7 @@ function troublesOf(
   const gone = record.storages.filter((storage) => report.storageGone.includes(storage));
   const silent =
     report.hypervisorSilent === true ? [`the hypervisor of node ${report.node} does not answer`] : [];
-  const held =
-    copy?.held === true
-      ? [
-          `somebody paused it without Quorate, perhaps for a backup, so it is left alone. To resume it: virsh resume ${record.vm}`,
-        ]
-      : [];
+  const held = copy?.held === true ? [pauseText(copy)] : [];
   const times = copy?.relapses;
   const relapses =
     times === undefined
@@ -138,10 +149,16 @@ function troublesOf(
   return [...silent, ...networks, ...storages, ...relapses, ...held, ...given];
 }
 
-function stateOf(copy: CopyReport | undefined): string {
-  if (copy === undefined) return "stopped";
-  const isCutOff = copy.state === "running" && !copy.confirmed && copy.unprotected !== true;
-  return isCutOff ? "running, cut off" : copy.state;
+function pauseText({ vm, pausedBy }: CopyReport): string {
+  const restart = `To have it started again, run on its host: virsh destroy ${vm}`;
+  if (pausedBy === "panic")
+    return `its guest has panicked, and is preserved as its definition says (on_crash). ${restart}`;
+  if (pausedBy === "watchdog") return `its guest hung, and its <watchdog> has paused it. ${restart}`;
+  return `somebody paused it without Quorate, perhaps for a backup, so it is left alone. To resume it: virsh resume ${vm}`;
+}
+
+export function endsText(ends: number): string {
+  return `has ended ${ends} times without running for a minute in between`;
 }
 
 function obstaclesOf(named: readonly string[], record: VmRecord): string[] {
@@ -161,7 +178,8 @@ const COLUMNS = [
   { title: "NODE", of: (line: MachineLine) => (line.node === null ? "-" : String(line.node)) },
   {
     title: "STATE",
-    of: (line: MachineLine) => (line.movingTo === null ? line.state : `moving to ${line.movingTo}`),
+    of: (line: MachineLine) =>
+      line.movingTo === null || line.state === "unknown" ? line.state : `moving to ${line.movingTo}`,
   },
   { title: "WANTED", of: (line: MachineLine) => line.wanted },
   { title: "PRIO", of: (line: MachineLine) => String(line.prio) },

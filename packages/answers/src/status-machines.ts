@@ -1,6 +1,6 @@
 import type { Reason } from "@quorate/contracts";
 import type { MachineLine } from "./machine-form.ts";
-import { type KnownMachines, machineLines, proofNeeded, unprotectedOf } from "./machine-lines.ts";
+import { endsText, type KnownMachines, machineLines, proofNeeded, unprotectedOf } from "./machine-lines.ts";
 import type { KnownAround, Said } from "./snapshot.ts";
 import { lostStorages } from "./status-storages.ts";
 import type { MachinesStatus, Status } from "./status-form.ts";
@@ -46,8 +46,16 @@ function powerOf(master: KnownMachines | null): MachinesStatus["power"] {
 
 function whyNot({ vm, state, blocked, node, troubles }: MachineLine): string {
   if (blocked !== null) return blocked;
-  if (node === null) return `${vm} has no host yet.`;
-  return `${vm} is ${state} on node ${node}${troubles.map((trouble) => `: ${trouble}`).join("")}.`;
+  if (node === null)
+    return state === "unknown"
+      ? `${vm} may be down: no host that has it is heard.`
+      : `${vm} has no host yet.`;
+  if (state === "unknown" && troubles.length === 0)
+    return `${vm} may be down: node ${node} does not report its VMs.`;
+  const is = state === "unknown" ? "may be down" : `is ${state}`;
+  const text = `${vm} ${is} on node ${node}${troubles.map((trouble) => `: ${trouble}`).join("")}`;
+  // A full stop after a command would be copied with it.
+  return /: (virsh|quorate) [^:]*$/.test(text) ? text : `${text}.`;
 }
 
 function hindranceOf(line: MachineLine): { vm: string; why: string }[] {
@@ -60,6 +68,17 @@ function hindranceOf(line: MachineLine): { vm: string; why: string }[] {
   return proof === null
     ? []
     : [{ vm, why: `it is not started elsewhere at once: ${obstacles.join("; ")}; ${proof}` }];
+}
+
+/** A guest that dies at each boot runs for most of the time, so it is not among those that wait. */
+export function vmsThatKeepEnding(said: Said<KnownAround> | null): Reason[] {
+  const around = said?.value ?? null;
+  if (around === null || around.master?.table.some(({ ends = 0 }) => ends > 0) !== true) return [];
+  return machineLines(around.own, around.master).flatMap(({ vm, ends }) => {
+    if (ends === undefined) return [];
+    const remedy = `Check the guest's console and its definition. How it ended: quorate why ${vm}`;
+    return { code: "machine_keeps_ending", message: `${vm} ${endsText(ends)}.`, facts: { vm, ends, remedy } };
+  });
 }
 
 /** The hypervisor's and the gates' troubles on this host, as its service says them. */

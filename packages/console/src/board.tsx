@@ -106,7 +106,7 @@ const Host = memo(
           </p>
         )}
         {node.isMember && <Room node={node} lines={lines} />}
-        <Machines lines={lines} here={node.id} isKnown={isKnown && node.isMember} base={base} />
+        <Machines lines={lines} here={node.id} isKnown={isKnown} base={base} />
         {isKnown && node.isMember && <WhatIf node={node.id} {...prospect} />}
         {isKnown && node.isMember && fencedBy !== "" && <p class="faint">Fenced by {fencedBy}</p>}
         <p class="links">
@@ -149,7 +149,7 @@ function Room({ node, lines }: { node: NodeLine; lines: readonly MachineLine[] }
 
 interface Given {
   here: number | null;
-  /** Their host says how they are. */
+  /** The page is up to date. */
   isKnown: boolean;
   base: string;
 }
@@ -175,7 +175,7 @@ const Machine = memo(({ line, here, isKnown, base }: Given & { line: MachineLine
 ));
 
 function noteOf(line: MachineLine, here: number | null): string {
-  if (line.movingTo !== null)
+  if (line.movingTo !== null && line.state !== "unknown")
     return line.movingTo === here ? `comes from node ${line.node ?? "?"}` : `moves to node ${line.movingTo}`;
   if (line.state !== "running") return line.state;
   return `${gib(line.memoryMib)} GiB`;

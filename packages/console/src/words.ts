@@ -18,6 +18,7 @@ export function moodOfNode({ state }: NodeLine): Mood {
 }
 
 export function moodOfMachine({ state, wanted, movingTo, blocked, troubles }: MachineLine): Mood {
+  if (state === "unknown") return "unknown";
   if (movingTo !== null || state === "migrating" || state === "starting") return "busy";
   if (wanted !== "running") return troubles.length === 0 ? "off" : "warn";
   if (state === "running") return troubles.length === 0 && blocked === null ? "good" : "warn";

@@ -57,6 +57,11 @@ export const STATUS_FINDINGS = {
     rule: "A VM that should run does not, for the reason given.",
     otherwise: "It ends when that reason is gone.",
   },
+  machine_keeps_ending: {
+    weight: "notable",
+    rule: "A VM has ended three times or more without running for a minute in between.",
+    otherwise: "It ends when the VM has run for a minute, or is stopped.",
+  },
   peer_away: {
     weight: "notable",
     rule: "A host of the node list is not joined.",

@@ -84,6 +84,8 @@ export const VmRecordSchema = z.object({
       gated: z.boolean(),
       /** What it was given while it runs and its definition has not, in words: a restart loses it. */
       given: z.array(z.string()).optional(),
+      /** Its memory and CPUs, where it runs with more than its next start gives it. */
+      size: z.object({ memoryMib: z.int().min(0), vcpus: z.int().min(0) }).optional(),
     })
     .nullable()
     .optional(),
@@ -165,6 +167,8 @@ export const CopyReportSchema = z.object({
   relapses: z.int().min(2).optional(),
   /** Paused, and not by its host: left alone until whoever did it resumes it. */
   held: z.boolean().optional(),
+  /** Beside `held`: the guest has panicked and libvirt preserves it, or the guest's watchdog has paused it. */
+  pausedBy: z.enum(["panic", "watchdog"]).optional(),
   /** Bridges of its NICs on which other hosts reach each other and not this one: nobody reaches it there. */
   cutOff: z.array(z.string()).optional(),
   /** Its storage has not served it here for `storage_patience`: it may be ended, and started where that answers. */

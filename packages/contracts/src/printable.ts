@@ -14,6 +14,11 @@ export function quotedShort(text: string, limit = 80): string {
   return printable(JSON.stringify(cut));
 }
 
+/** One argument of a command that somebody will type; quoted only if a shell needs that. */
+export function quotedForShell(text: string): string {
+  return /^[\w:.@%+,/=-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
+}
+
 function escaped(character: string): string {
   const units = Array.from({ length: character.length }, (_, index) => character.charCodeAt(index));
   return units.map((unit) => `\\u${unit.toString(16).padStart(4, "0")}`).join("");

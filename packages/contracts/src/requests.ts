@@ -87,6 +87,10 @@ const machinesShape = () => ({
   report: VmReportSchema.nullable(),
   /** The newest report of each node, this one's included. */
   reports: z.array(VmReportSchema),
+  /** Hosts whose report is too old to say what runs there. */
+  silent: z.array(NodeIdSchema).optional(),
+  /** At the master: VMs that are certainly down with their fenced host. */
+  down: z.array(VmIdSchema).optional(),
   /** At the master, from when on it is sure: whose each machine is. */
   table: z.array(
     z.object({
@@ -94,6 +98,8 @@ const machinesShape = () => ({
       owner: NodeIdSchema.nullable(),
       placement: PlacementNameSchema,
       movingTo: NodeIdSchema.nullable(),
+      /** How often it has ended without running for a minute in between. */
+      ends: z.int().min(0).optional(),
     }),
   ),
   /** At the master: why each machine that should run does not. */
@@ -222,6 +228,8 @@ export const REQUESTS = {
         vm: VmIdSchema,
         obstacles: z.array(z.string()),
         elsewhere: z.array(z.string()).optional(),
+        /** What the VM of that name had before, if this definition describes another VM: its UUID, its disks. */
+        replaces: z.array(z.string()).optional(),
       }),
     })),
     /** Other wishes for a machine that this node owns. `undefined` gives it up; its disks stay. */

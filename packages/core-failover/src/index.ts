@@ -37,6 +37,7 @@ export {
   type MachinesWorld,
 } from "./vm/loop.ts";
 export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./vm/planner.ts";
+export { silentHosts, vmsDownWithHost } from "./vm/silent-hosts.ts";
 export { isOffWanted } from "./vm/power-device.ts";
 export { whyNotOff } from "./vm/power-off.ts";
 export {

@@ -64,7 +64,9 @@ const HOST_TITLES = ["HOST", "ADDRESS", "STATE", "ROLE", "LINK", "VMS", "MEMORY"
 /** Those that need somebody first, where there is no room for all. */
 function hostRows(status: Status, machines: MachineList | null, room: number): Row[] {
   const rows = status.nodes.map((node) => {
-    const here = (machines?.machines ?? []).filter((vm) => vm.node === node.id && vm.state !== "stopped");
+    const here = (machines?.machines ?? []).filter(
+      (vm) => vm.node === node.id && vm.state !== "stopped" && vm.state !== "down",
+    );
     const host = machines?.hosts.find((each) => each.node === node.id);
     const memoryMib = here.reduce((sum, vm) => sum + vm.memoryMib, 0);
     const cells = [

@@ -1,4 +1,5 @@
 import type { Reason } from "@quorate/contracts";
+import { silentHosts, vmsDownWithHost } from "@quorate/core-failover";
 import { monotonicUs } from "@quorate/runtime";
 import type { MachineParts } from "./machine-parts.ts";
 
@@ -7,7 +8,11 @@ export function describe(room: MachineParts) {
   const { host, relocator } = room.machines;
   const own = relocator.reports[host.config.node] ?? null;
   const records = Object.values(host.vms).flatMap(({ record }) => record ?? []);
+  const nowUs = monotonicUs();
+  const hasLease = (host.grant?.nodeLeaseEndUs ?? 0) > nowUs;
   return {
+    silent: silentHosts(relocator, hasLease, nowUs),
+    down: vmsDownWithHost(relocator, nowUs),
     report: host.copiesSeenAtUs === null ? null : own,
     reports: room.inventory.reports,
     table: Object.values(relocator.reign?.table ?? {}).map(

@@ -1,0 +1,37 @@
+/** The last report of a host is kept for ever, so that its records survive it. What it says about running VMs gets old. */
+import type { NodeId, VmId } from "@quorate/contracts";
+import type { RelocatorState } from "./relocator-state.ts";
+import { isFencedFor, supposedTurn } from "./survey.ts";
+import { isAwaited } from "./waiting.ts";
+
+/** A busy member may be late with a few reports. */
+const LATE_US = 3_000_000;
+
+/**
+ * The hosts whose last report no longer says what runs there. Every host reports twice per token. `hasLease`: without one,
+ * this host's list of members may be out of date.
+ */
+export function silentHosts(state: RelocatorState, hasLease: boolean, nowUs: number): NodeId[] {
+  const { config, judgement, reports, reportedAtUs } = state;
+  return Object.values(reports).flatMap(({ node }) => {
+    const isMember = node === config.node || (hasLease && judgement?.members.includes(node) === true);
+    const limitUs = isMember ? Math.max(LATE_US, 2 * config.tokenUs) : config.tokenUs;
+    return nowUs - (reportedAtUs[node] ?? 0) > limitUs ? node : [];
+  });
+}
+
+/**
+ * The VMs that are certainly down with their host: it is fenced well enough for them, and is no longer expected back with
+ * their memory. Only the master knows that.
+ */
+export function vmsDownWithHost(state: RelocatorState, nowUs: number): VmId[] {
+  const { reign, judgement } = state;
+  if (reign === null || judgement === null) return [];
+  const turn = supposedTurn({ ...state, reign, judgement }, nowUs);
+  return [...turn.known.newest].flatMap(([vm, { node: keeper, record }]) => {
+    const node = reign.table[vm]?.owner ?? (record.released === null ? keeper : null);
+    if (node === null || !isFencedFor(turn, node, record)) return [];
+    const isOff = reign.proofs[node] !== undefined;
+    return isOff || !isAwaited(turn, { node, record }) ? vm : [];
+  });
+}
