@@ -1,5 +1,6 @@
 import { parseMoment } from "@quorate/answers";
-import { NodeIdSchema } from "@quorate/contracts";
+import { NodeIdSchema, RELOCATE_AFTER_MAXIMUM_MS } from "@quorate/contracts";
+import { spanMs } from "@quorate/corosync-conf";
 import { InvalidArgumentError, Option } from "commander";
 
 /** What may stand behind an option, as people type it. */
@@ -31,6 +32,18 @@ export function moment(text: string): number {
   const atMs = parseMoment(text, Date.now());
   if (atMs === null) throw new InvalidArgumentError("Give a time: 10:15, '5m ago', 2026-11-22T10:15:03Z.");
   return atMs;
+}
+
+/** A time with a unit, or milliseconds as in the configuration. A small bare number is refused: it usually means seconds. */
+export function relocateAfter(typed: string): number | "default" {
+  const text = typed.trim().toLowerCase();
+  if (text === "default") return text;
+  const isBare = /^\d+$/.test(text);
+  const ms = isBare ? Number(text) : spanMs(text);
+  if (ms === null || ms > RELOCATE_AFTER_MAXIMUM_MS)
+    throw new InvalidArgumentError("Give a time of at most 24h (30s, 2m), 0, or default.");
+  if (isBare && ms > 0 && ms < 1000) throw new InvalidArgumentError(`Give a unit: ${ms}s or ${ms}ms.`);
+  return ms;
 }
 
 function chosen(word: string, choices: readonly string[]): string {

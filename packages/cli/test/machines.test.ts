@@ -204,6 +204,19 @@ copy         on node 2, running, placement 3.100
     expect(wishes).toHaveLength(2);
   });
 
+  it("set a VM's own relocate_after, take it back, and refuse it while a node would drop it", async () => {
+    const policy = (time: string) => quorate("vm", "policy", "web", "--relocate-after", time);
+    expect((await policy("30s")).errors).toContain("newer version of Quorate on node 2");
+    own = { ...own, reports: own.reports.map((report) => ({ ...report, features: ["relocate-after"] })) };
+    for (const mistaken of ["30", "soon", "-1", "25h"])
+      expect((await policy(mistaken)).errors).toContain("Give a");
+    expect(wishes).toEqual([]);
+    for (const time of ["30s", "1.5 min", "2500", "0", "default"]) await policy(time);
+    expect(wishes).toMatchObject(
+      [30_000, 90_000, 2500, 0, null].map((relocateAfterMs) => ({ vm: "web", prio: null, relocateAfterMs })),
+    );
+  });
+
   it("say what to type for one that waits for a proof", async () => {
     expect((await quorate("vm", "show", "raw")).out).toContain("quorate node confirm-off 4");
     own = known({ powerDevices: [4] });

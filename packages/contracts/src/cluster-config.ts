@@ -85,6 +85,8 @@ export const MachinesConfigSchema = z.object({
   migrationPort: z.int().min(1).max(65_535),
   /** For as long as this, what was sent before a gate was shut may still reach the storage. */
   storageSettleMs: z.int().min(0),
+  /** How long after its last heartbeat a lost host keeps its VMs. Missing means 0. */
+  relocateAfterMs: z.int().min(0).optional(),
   /** After a cold start: so long the hosts not yet seen are waited for before their machines are placed elsewhere. */
   bootGraceMs: z.int().min(0),
   /** For how long a guest may take to shut down before it is ended. */

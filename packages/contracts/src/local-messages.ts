@@ -225,6 +225,12 @@ export const QuorumMessageSchema = z.object({
       node: NodeIdSchema,
       verdict: z.enum(["yes", "pending"]),
       atUs: MicrosecondsSchema.nullable(),
+      /** Its last heartbeat before it was removed. Missing: this process did not see the removal. */
+      heardAtUs: MicrosecondsSchema.optional(),
+      /** It has left, has rebooted or is proved to be off, so none of its VMs can resume. */
+      gone: z.boolean().optional(),
+      /** This master removed it, in the present term. */
+      removedInTerm: z.boolean().optional(),
     }),
   ),
   /** At the master: nodes outside the view and how long each must be joined before it may come back. */

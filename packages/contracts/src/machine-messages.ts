@@ -42,6 +42,9 @@ export type ViewName = z.infer<typeof ViewNameSchema>;
 export const VmMoveSchema = z.enum(["live", "restart", "live-or-restart"]);
 export type VmMove = z.infer<typeof VmMoveSchema>;
 
+/** The upper limit of `machines.relocate_after`, and of a VM's own value: one day. */
+export const RELOCATE_AFTER_MAXIMUM_MS = 86_400_000;
+
 /**
  * Among what a machine was given while it runs: its process and its interfaces are libvirt's own, and no gate tells them from
  * others'. In words, as the rest of it: what does not know it shows it.
@@ -72,6 +75,8 @@ export const VmRecordSchema = z.object({
    */
   snapshot: z.string().nullable().optional(),
   move: VmMoveSchema.optional(),
+  /** Overrides `machines.relocate_after` for this VM. Null or missing: the cluster's value applies. */
+  relocateAfterMs: z.int().min(0).nullable().optional(),
   /** False when something of it passes by the gates (macvtap, hostdev …): a lease alone does not fence it. */
   gated: z.boolean(),
   /**
@@ -161,6 +166,8 @@ export const CopyReportSchema = z.object({
   confirmed: z.boolean(),
   /** Its host was out of the view since its last confirmation: it may have been relocated meanwhile. */
   wasOut: z.boolean(),
+  /** With `wasOut`: the term of the view from which the host first learnt of it. Missing: unknown. */
+  outInTerm: TermSchema.optional(),
   /** Its host's watchdog, which was promised for it, is lost: nobody may count on that. */
   unguarded: z.boolean().optional(),
   /** So often in a row it was found paused though nobody had paused it: it is resumed later and later. */

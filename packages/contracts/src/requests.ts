@@ -239,6 +239,8 @@ export const REQUESTS = {
         wanted: WISH.nullable(),
         prio: z.int().nullable(),
         move: VmMoveSchema.nullable(),
+        /** Missing leaves it as it is; null goes back to the cluster's value. */
+        relocateAfterMs: z.int().min(0).nullable().optional(),
         by: BY,
       }),
       answer: answer({}),
@@ -309,7 +311,15 @@ export const REQUESTS = {
       request: z.object({ down: z.array(NodeIdSchema) }),
       answer: answer({
         term: TermSchema,
-        placed: z.array(z.object({ vm: VmIdSchema, from: NodeIdSchema.nullable(), to: NodeIdSchema })),
+        placed: z.array(
+          z.object({
+            vm: VmIdSchema,
+            from: NodeIdSchema.nullable(),
+            to: NodeIdSchema,
+            /** How long the VM waits for its host to return. Missing means 0. */
+            relocateAfterMs: z.int().optional(),
+          }),
+        ),
         left: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })),
         elsewhere: ELSEWHERE,
         /** Storages that do not answer a host that would be left. */

@@ -17,6 +17,7 @@ export function readMachines(root: ConfSection, findings: Findings): MachinesCon
     hypervisor: typed.stringOrDefault("hypervisor").value,
     migrationPort: typed.integerOrDefault("migration_port").value,
     storageSettleMs: typed.integerOrDefault("storage_settle").value,
+    relocateAfterMs: typed.integerOrDefault("relocate_after").value,
     bootGraceMs: typed.integerOrDefault("boot_grace").value,
     shutdownGraceMs: typed.integerOrDefault("shutdown_grace").value,
     storagePatienceMs: typed.integerOrDefault("storage_patience").value,

@@ -1,3 +1,4 @@
+import { RELOCATE_AFTER_MAXIMUM_MS } from "@quorate/contracts";
 import type { ReferenceKey } from "./reference-types.ts";
 import { numbered, PORT, TEXT } from "./reference-types.ts";
 
@@ -136,6 +137,19 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
       "A VM of a fenced host starts elsewhere no sooner than this after the host was fenced. The default is what two switches and an array's queue may hold back, ten times over; bytes that the host itself still holds never leave it.",
     tradeOff:
       "Longer, each relocation takes that much longer. Shorter than what the network and the array really hold back, a late write may overtake the new copy's.",
+  },
+  {
+    section: "machines",
+    key: "relocate_after",
+    type: { kind: "duration", minimum: 0, maximum: RELOCATE_AFTER_MAXIMUM_MS, secondsBelow: 1000 },
+    use: "honoured",
+    default: "10000",
+    meaning:
+      "How long a lost host keeps its VMs. If it returns within this time they resume with their memory; afterwards they are started on other hosts.",
+    formula:
+      "Counted from the host's last heartbeat. Skipped when the host is known to have left, rebooted or been switched off. With 0, VMs are started elsewhere as soon as the host is fenced. `quorate vm policy --relocate-after` sets it for one VM. The cluster address does not wait for it.",
+    tradeOff:
+      "Longer, the VMs of a dead host are down for that much longer. Shorter, a brief network outage restarts them from their disks, as after a power loss.",
   },
   {
     section: "machines",

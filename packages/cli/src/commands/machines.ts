@@ -29,6 +29,7 @@ import type { Bus } from "@quorate/runtime";
 import { domainTable } from "../domain-lines.ts";
 import { issuer } from "../issuer.ts";
 import type { Shown } from "../output.ts";
+import { relocateAfterText, requireRelocateAfter } from "../relocate-after.ts";
 import { withBus } from "./change.ts";
 
 /** Libvirt is asked for every definition that it has. */
@@ -125,7 +126,7 @@ export async function nodeNamed(bus: Bus, nodeId: NodeId, wanted: string): Promi
 export async function wishMachine(
   places: Places,
   name: string,
-  wish: { wanted?: Wish; prio?: number; move?: VmMove },
+  wish: { wanted?: Wish; prio?: number; move?: VmMove; relocateAfterMs?: number | null },
 ): Promise<Shown> {
   return withMachines(places, async (bus, { nodeId }) => {
     const { own, master } = await lookAround(bus, nodeId);
@@ -137,8 +138,9 @@ export async function wishMachine(
         "Try again when it has arrived: quorate vm show NAME",
       );
     }
-    const { wanted = null, prio = null, move = null } = wish;
-    const body = { vm, wanted, prio, move, by: issuer() };
+    const { wanted = null, prio = null, move = null, relocateAfterMs } = wish;
+    if (typeof relocateAfterMs === "number") requireRelocateAfter((master ?? own).reports);
+    const body = { vm, wanted, prio, move, relocateAfterMs, by: issuer() };
     await bus.request("failover-actuator", "machine-wish", node, body, ASK_LIMIT_MS);
     const said = [
       ...(wish.wanted === undefined ? [] : [`is to be ${wish.wanted}`]),
@@ -146,6 +148,7 @@ export async function wishMachine(
       ...(wish.move === "live" ? ["is moved live"] : []),
       ...(wish.move === "restart" ? ["is shut down and restarted where others are moved live"] : []),
       ...(wish.move === "live-or-restart" ? ["is moved live, or by a restart if that fails"] : []),
+      ...(relocateAfterMs === undefined ? [] : [relocateAfterText(relocateAfterMs)]),
     ];
     return { json: { vm, node, ...wish }, text: `${vm} on node ${node} ${said.join(", ")}.\n` };
   });
@@ -245,8 +248,8 @@ async function planTolerance(places: Places): Promise<Shown> {
 function planShown(plan: MachinePlan): Shown {
   const { down, placed, left, unreachable, orderedWithinMs, elsewhere } = plan;
   const lines = [
-    ...placed.flatMap(({ vm, from, to }) => [
-      `${vm}: from node ${from ?? "none"} to node ${to}`,
+    ...placed.flatMap(({ vm, from, to, relocateAfterMs = 0 }) => [
+      `${vm}: from node ${from ?? "none"} to node ${to}${relocateAfterMs === 0 ? "" : `, after waiting ${relocateAfterMs / 1000} s for its host`}`,
       ...(elsewhere.find((each) => each.vm === vm)?.notes ?? []).map((note) => `  ${note}`),
     ]),
     ...left.map(

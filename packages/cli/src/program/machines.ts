@@ -1,7 +1,7 @@
 import type { Wish } from "@quorate/answers";
 import { PRIO_MAXIMUM, QuorateError, type VmMove, VmMoveSchema } from "@quorate/contracts";
 import type { Command } from "commander";
-import { choiceOption, wholeNumber } from "../argument-types.ts";
+import { choiceOption, relocateAfter, wholeNumber } from "../argument-types.ts";
 import { adoptMachines } from "../commands/adopt.ts";
 import { defineMachines } from "../commands/define.ts";
 import {
@@ -95,14 +95,24 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
         "live; by a restart; or live and, if that fails, by a restart",
         VmMoveSchema.options,
       ),
+    )
+    .option(
+      "--relocate-after <time>",
+      "how long it waits for a lost host to return: 30s, 0, or default",
+      relocateAfter,
     );
   shows(policy, (options) => {
-    const wish = policy.opts<{ prio?: number; move?: VmMove }>();
-    if (wish.prio !== undefined || wish.move !== undefined)
+    const { relocateAfter: wait, ...rest } = policy.opts<{
+      prio?: number;
+      move?: VmMove;
+      relocateAfter?: number | "default";
+    }>();
+    const wish = wait === undefined ? rest : { ...rest, relocateAfterMs: wait === "default" ? null : wait };
+    if (rest.prio !== undefined || rest.move !== undefined || wait !== undefined)
       return wishMachine(options, policy.args[0] ?? "", wish);
     throw new QuorateError(
       "USAGE",
-      "Neither --prio nor --move was given.",
+      "None of --prio, --move and --relocate-after was given.",
       "Add one of them; `quorate vm policy --help` explains them.",
     );
   });

@@ -36,10 +36,11 @@ interface Wishes {
   readonly wanted: VmRecord["wanted"] | null;
   readonly prio: number | null;
   readonly move: VmRecord["move"] | null;
+  readonly relocateAfterMs?: VmRecord["relocateAfterMs"];
   readonly by?: Issuer | undefined;
 }
 
-function wish(room: MachineParts, vm: string, { wanted, prio, move, by }: Wishes) {
+function wish(room: MachineParts, vm: string, { wanted, prio, move, relocateAfterMs, by }: Wishes) {
   const found = room.inventory.all().find((each) => each.record.vm === vm);
   const record = room.machines.host.vms[vm]?.record ?? null;
   if (record === null || record.wanted === "undefined" || found?.node !== room.machines.host.config.node) {
@@ -68,6 +69,7 @@ function wish(room: MachineParts, vm: string, { wanted, prio, move, by }: Wishes
       wanted: wanted ?? record.wanted,
       prio: prio ?? record.prio,
       ...(move === null ? {} : { move }),
+      ...(relocateAfterMs === undefined ? {} : { relocateAfterMs }),
     },
     by: by ?? null,
   });
