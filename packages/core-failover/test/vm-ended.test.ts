@@ -48,6 +48,21 @@ describe("a machine whose process was killed", () => {
     expect([1, 3]).toContain(desk.runsAt()[0]);
   });
 
+  it("has its ends counted, but not its failed starts, until it has run for a minute", () => {
+    const desk = standing();
+    const counted = [];
+    for (const code of ["VM_ENDED", "STORAGE_UNREACHABLE", "VM_SHUT_DOWN", "VM_ENDED"]) {
+      ends(desk, desk.runsAt()[0] ?? 0, code);
+      desk.go([1, 2, 3], 10 * TOKEN_US);
+      runs(desk, desk.runsAt()[0] ?? 0);
+      desk.go([1, 2, 3], TOKEN_US);
+      counted.push(desk.state.reign?.table["a"]?.ends);
+    }
+    expect(counted).toEqual([1, 1, 2, 3]);
+    desk.go([1, 2, 3], 60 * TOKEN_US);
+    expect(desk.state.reign?.table["a"]?.ends).toBeUndefined();
+  });
+
   it("stays away from a host that takes nothing any more", () => {
     const desk = standing();
     const { policy } = desk.state.config;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { RunningMachine } from "../src/index.ts";
 import { Bench, OURS, recordAt, running } from "./vm-bench.ts";
-import { standing, TOKEN_US } from "./vm-desk.ts";
+import { record, standing, TOKEN_US } from "./vm-desk.ts";
 
 const FILE = "/var/lib/libvirt/snap/o.qcow2";
 const SNAPSHOT: RunningMachine = {
@@ -78,3 +78,32 @@ function recordOf2(desk: ReturnType<typeof standing>) {
   if (record === undefined) throw new Error("node 2 has no record");
   return record;
 }
+
+describe("memory that was added to a running VM", () => {
+  const grown = (memoryMib: number) =>
+    standing({ memoryMib: 100, started: { definition: "a", gated: true, size: { memoryMib, vcpus: 1 } } });
+
+  it.each([
+    [100, 2],
+    [900, null],
+  ])("is counted on its host: with %d MiB, a new VM goes to node %s", (memoryMib, owner) => {
+    const desk = grown(memoryMib);
+    const other = record({ vm: "b", memoryMib: 500, released: { to: null } });
+    desk.hosts.set(1, { copies: [], records: [other], change: { memoryMib: 100 } });
+    desk.hosts.set(3, { copies: [], records: [], change: { memoryMib: 100 } });
+    desk.go([3, 1, 2]);
+    expect(desk.state.reign?.table["b"]?.owner).toBe(owner);
+  });
+
+  it("must fit on the target of a live migration, but not after a failover", () => {
+    const desk = grown(900);
+    for (const node of [1, 3]) desk.hosts.set(node, { copies: [], records: [], change: { memoryMib: 500 } });
+    desk.go([1, 2, 3]);
+    desk.input({ kind: "move", vm: "a", to: 3 });
+    desk.go([1, 2, 3], 3 * TOKEN_US);
+    expect(desk.codes).not.toContain("VM_MOVING");
+    desk.fence(2);
+    desk.go([1, 3]);
+    expect([1, 3]).toContain(desk.state.reign?.table["a"]?.owner);
+  });
+});

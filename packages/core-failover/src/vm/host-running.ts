@@ -46,5 +46,11 @@ function consequence(before: VmRecord, after: VmRecord): string {
     return "its snapshot was merged, so it can be started elsewhere again.";
   if (after.storage === "local" && before.storage === "shared")
     return "one of its disks is on this host only now, so it cannot be started elsewhere.";
+  const size = after.started?.size;
+  if (JSON.stringify(size) !== JSON.stringify(before.started?.size)) {
+    return size === undefined
+      ? "it has the memory and CPUs of its definition again."
+      : `it has more memory or CPUs than its definition says (${size.memoryMib} MiB, CPUs: ${size.vcpus}), which is counted until it ends.`;
+  }
   return "it has other disks now, and will be started with them from now on.";
 }

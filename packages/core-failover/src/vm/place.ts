@@ -104,7 +104,8 @@ export function planFor(
 function fixedVms(turn: RelocatorTurn, waiting: readonly PlanVm[]): PlanVm[] {
   const fixed: PlanVm[] = [];
   for (const { entry, newest } of caredFor(turn)) {
-    const { vm, memoryMib, vcpus, prio, wanted } = newest.record;
+    const { vm, prio, wanted, started } = newest.record;
+    const { memoryMib, vcpus } = started?.size ?? newest.record;
     if (waiting.some((other) => other.vm === vm)) continue;
     const room = { memoryMib, vcpus, prio, only: null, avoid: [] };
     // What belongs together, or is kept apart, goes by where it will be.
@@ -125,10 +126,14 @@ export function planVmOf(turn: RelocatorTurn, entry: Entry, newest: Kept): PlanV
       !lacksNetwork(turn, node, entry),
   );
   const only = record.storage === "local" ? reach.filter((node) => node === newest.node) : reach;
+  // A live migration takes along what was added at run time; a restart does not.
+  const isLive =
+    entry.owner !== null && !isFenced(turn, entry.owner) && record.move !== "restart" && !entry.moveBroken;
+  const size = (isLive ? record.started?.size : undefined) ?? record;
   return {
     vm: entry.vm,
-    memoryMib: record.memoryMib,
-    vcpus: record.vcpus,
+    memoryMib: size.memoryMib,
+    vcpus: size.vcpus,
     prio: record.prio,
     at: null,
     only: only.length === nodes.length ? null : only,

@@ -82,6 +82,8 @@ export interface Entry {
   /** Where it came to nothing, newest last. */
   tries: NodeId[];
   failures: number;
+  /** How many of those failures were ends of a guest that had started; missing: none. */
+  ends?: number;
   retryAtUs: number;
 }
 

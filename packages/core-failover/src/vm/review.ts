@@ -79,6 +79,7 @@ function reviewOwner(turn: RelocatorTurn, entry: Owned): void {
     if (copy.confirmed && copy.state === "running" && turn.nowUs - entry.givenAtUs > FORGIVEN_AFTER_US) {
       entry.failures = 0;
       entry.tries = [];
+      delete entry.ends;
     }
     return;
   }
@@ -87,11 +88,19 @@ function reviewOwner(turn: RelocatorTurn, entry: Owned): void {
   const over = record !== null && record.released !== null && samePlacement(record.placement, placement);
   if (over) {
     const failure = report.failures.find((each) => each.vm === vm);
+    countEnd(turn, entry, failure?.code);
     // It had run there: the host is well, as far as anybody knows.
     return comeToNothing(turn, entry, failure?.message ?? "It ended.", failure?.code === "VM_ENDED");
   }
   const since = Math.max(entry.givenAtUs, entry.notBeforeUs, turn.reign.sinceUs);
   if (!waitsUntil(turn, since + START_LIMIT_US)) comeToNothing(turn, entry, "It was not started in time.");
+}
+
+/** An end that was ordered shows that an administrator is at work, and the count begins again. */
+function countEnd(turn: RelocatorTurn, entry: Entry, code: string | undefined): void {
+  if (newestRecord(turn, entry.vm)?.record.wanted !== "running") delete entry.ends;
+  else if (entry.leavingFor === null && (code === "VM_ENDED" || code === "VM_SHUT_DOWN"))
+    entry.ends = (entry.ends ?? 0) + 1;
 }
 
 function comeToNothing(turn: RelocatorTurn, entry: Entry, why: string, hasRun = false): void {

@@ -16,10 +16,11 @@ export function describe(room: MachineParts) {
     report: host.copiesSeenAtUs === null ? null : own,
     reports: room.inventory.reports,
     table: Object.values(relocator.reign?.table ?? {}).map(
-      ({ vm, owner, placement, moving, leavingFor }) => ({
+      ({ vm, owner, placement, moving, leavingFor, ends }) => ({
         vm,
         owner,
         placement,
+        ...(ends === undefined ? {} : { ends }),
         // Shut down with its host, it goes wherever there is room.
         movingTo: moving?.to ?? (leavingFor === owner ? null : leavingFor),
       }),
