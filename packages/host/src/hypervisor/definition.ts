@@ -24,6 +24,8 @@ import {
 import type { DiskImage, MachineDefinition, MachineDisk, MachineNic, StorageEndpoint } from "./hypervisor.ts";
 import { isWithin } from "../tools/subnets.ts";
 import { differencesElsewhere, isEmulated, mediumOf } from "./elsewhere.ts";
+import { networkOfNic, obstacleOfNetwork, restoreNics } from "./libvirt-networks.ts";
+import { obstacleOfVolume } from "./libvirt-volumes.ts";
 import { isMachineUser, machineMac, machineNumber, machineUser, tapName } from "./machine-number.ts";
 import { dropNetworkHosts } from "./network-hosts.ts";
 
@@ -105,6 +107,7 @@ export function prepareDefinition(xml: string, { number }: { readonly number: nu
   const nics = all.filter((nic) => readNic(nic).gated);
   for (const [index, nic] of nics.entries())
     obtain(nic, "target").setAttribute("dev", tapName(number, index));
+  restoreNics(domain);
   return new XMLSerializer().serializeToString(domain);
 }
 
@@ -418,7 +421,7 @@ function obstaclesOf(
     if (kind === "network" && (endpoints.length === 0 || !isNamed))
       obstacles.push(`disk ${target} (${source}) uses connections that its definition does not name`);
     if (kind === "local" && snapshotOf === undefined)
-      obstacles.push(`disk ${target} is on this host only (${source})`);
+      obstacles.push(obstacleOfVolume(devices, target) ?? `disk ${target} is on this host only (${source})`);
     if (standsOn !== undefined)
       obstacles.push(
         `disk ${target} (${source}) is based on an image that is on this host only (${standsOn})`,
@@ -432,8 +435,11 @@ function obstaclesOf(
         `disk ${target} is reached through this host's kernel (${source}), which cannot be cut off for one VM alone`,
       );
   }
-  for (const { kind, source, gated } of nics) {
-    if (!gated)
+  const interfaces = devices === null ? [] : children(devices, "interface").map(networkOfNic);
+  for (const [index, { kind, source, gated }] of nics.entries()) {
+    const network = kind === "network" ? (interfaces[index] ?? null) : null;
+    if (network !== null) obstacles.push(obstacleOfNetwork(network));
+    else if (!gated)
       obstacles.push(`the interface of type ${kind} on ${source === "" ? "?" : source} cannot be cut off`);
   }
   if (devices === null) return obstacles;

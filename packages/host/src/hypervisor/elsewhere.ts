@@ -2,6 +2,7 @@ import { posix } from "node:path";
 import { printable } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
 import { child, children, targetOf } from "./disk-layers.ts";
+import { networkNotes } from "./libvirt-networks.ts";
 
 /** Addresses that each host has. */
 const EVERY_HOSTS = /^(127\.|0\.0\.0\.0$|::1?$|localhost$)/;
@@ -42,6 +43,7 @@ export function differencesElsewhere(domain: Element, isShared: (path: string) =
     ...tpm,
     ...given,
     ...folders,
+    ...networkNotes(domain),
     ...children(devices, "graphics").flatMap(addressOfDisplay),
   ].map(printable);
 }

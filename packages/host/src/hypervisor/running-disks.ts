@@ -1,6 +1,7 @@
 import { type Document, type Element, XMLSerializer } from "@xmldom/xmldom";
 import { child, children, keyOfLayer, layersOf, networksOf, targetOf } from "./disk-layers.ts";
 import { parseDomain } from "./definition.ts";
+import { applyResolvedVolumes } from "./libvirt-volumes.ts";
 import { cephSourcesOf, setNetworkHosts } from "./network-hosts.ts";
 
 /**
@@ -54,7 +55,9 @@ function replaceDisks(
   isReplaced: (disk: Element, other: Element) => boolean,
 ): string | null {
   const domain = parseDomain(xml, "the definition");
-  const found = disksOf(parseDomain(others, "the VM as it is"));
+  const actual = parseDomain(others, "the VM as it is");
+  applyResolvedVolumes(actual, domain);
+  const found = disksOf(actual);
   let isChanged = false;
   for (const [target, disk] of disksOf(domain)) {
     const other = found.get(target);

@@ -1,0 +1,125 @@
+/**
+ * Interfaces of type `network`. A definition is stored with the bridge interface that such a NIC is, so that every version
+ * of Quorate gates it. It is started as type `network` again, so that each host's libvirt picks its own bridge and VLAN.
+ * See docs/adr/0050-hosts-report-what-they-offer.md.
+ */
+import type { Element } from "@xmldom/xmldom";
+import { child, children } from "./disk-layers.ts";
+import { appendCopy, attribute, descendant, devicesOf, parseLibvirtXml } from "./xml-elements.ts";
+
+/** On a NIC's `<source>`: what kind of network it was resolved to. libvirt has no such attribute. */
+const FORWARD = "forward";
+/** On a NIC's child: it was copied from the network, and is not the user's. */
+const INHERITED = "inherited";
+const INHERITED_TAGS = ["vlan", "virtualport", "port", "bandwidth"];
+
+/** How a libvirt network connects its VMs. `macvtap` and `hostdev` have no bridge. */
+export type NetworkKind = "bridge" | "openvswitch" | "nat" | "routed" | "isolated" | "macvtap" | "hostdev";
+
+/** Networks whose bridge libvirt creates on each host, with no connection to the others. */
+const PER_HOST: Readonly<Record<string, string>> = {
+  nat: "a NAT network: there it is behind that host's address, and reaches only that host's VMs directly",
+  routed: "a routed network: it is reached there only if your router sends its subnet to that host",
+  isolated: "an isolated network: there it reaches only that host and its VMs",
+};
+
+/** The libvirt network that a NIC is on. */
+export interface NicNetwork {
+  readonly name: string;
+  /** Null: the host where the VM was defined did not have it. */
+  readonly kind: string | null;
+  /** Empty: the default one, if any. */
+  readonly portgroup: string;
+}
+
+export function networkOfNic(nic: Element): NicNetwork | null {
+  const source = child(nic, "source");
+  const [name, kind] = [attribute(source, "network"), attribute(source, FORWARD)];
+  if (name === "" || (attribute(nic, "type") !== "network" && kind === "")) return null;
+  return { name, kind: kind === "" ? null : kind, portgroup: attribute(source, "portgroup") };
+}
+
+/** What the XML of a network says about the NICs on it. */
+export function readNetwork(xml: string): { kind: NetworkKind; bridge: string; portgroups: string[] } {
+  const network = parseLibvirtXml(xml);
+  return {
+    kind: kindOf(network),
+    bridge: attribute(child(network, "bridge"), "name"),
+    portgroups: children(network, "portgroup").map((group) => attribute(group, "name")),
+  };
+}
+
+function kindOf(network: Element): NetworkKind {
+  const forward = child(network, "forward");
+  const mode = forward === null ? "none" : attribute(forward, "mode") || "nat";
+  if (mode === "none") return "isolated";
+  if (mode === "nat" || mode === "hostdev") return mode;
+  if (mode === "route" || mode === "open") return "routed";
+  if (mode !== "bridge" || attribute(child(network, "bridge"), "name") === "") return "macvtap";
+  const ports = [...network.getElementsByTagName("virtualport")];
+  return ports.some((port) => attribute(port, "type") === "openvswitch") ? "openvswitch" : "bridge";
+}
+
+/** Whether a NIC on a network of this kind is a tap on a bridge. */
+export function hasBridge(kind: string | null): boolean {
+  return kind !== null && kind !== "macvtap" && kind !== "hostdev";
+}
+
+export function isPerHost(kind: string | null): boolean {
+  return kind !== null && kind in PER_HOST;
+}
+
+/** Makes the NIC what it is on the network with this XML. */
+export function resolveNic(nic: Element, networkXml: string): void {
+  restoreNic(nic);
+  const network = parseLibvirtXml(networkXml);
+  const kind = kindOf(network);
+  const source = child(nic, "source");
+  source?.setAttribute(FORWARD, kind);
+  // A running domain's XML has the port that libvirt made for that run.
+  source?.removeAttribute("portid");
+  if (!hasBridge(kind)) return;
+  nic.setAttribute("type", "bridge");
+  source?.setAttribute("bridge", attribute(child(network, "bridge"), "name"));
+  const wanted = attribute(source, "portgroup");
+  const group = children(network, "portgroup").find((each) =>
+    wanted === "" ? attribute(each, "default") === "yes" : attribute(each, "name") === wanted,
+  );
+  for (const tag of INHERITED_TAGS) {
+    const [own, inherited] = [child(nic, tag), descendant(group ?? null, tag) ?? child(network, tag)];
+    if (inherited === null) continue;
+    if (own === null) appendCopy(nic, inherited).setAttribute(INHERITED, "yes");
+    else if (tag === "virtualport" && attribute(own, "type") === "")
+      own.setAttribute("type", attribute(inherited, "type"));
+  }
+}
+
+/** Turns the domain's resolved NICs back into interfaces of type `network`. */
+export function restoreNics(domain: Element): void {
+  for (const nic of devicesOf(domain, "interface")) if (networkOfNic(nic)?.kind != null) restoreNic(nic);
+}
+
+function restoreNic(nic: Element): void {
+  nic.setAttribute("type", "network");
+  for (const name of [FORWARD, "bridge"]) child(nic, "source")?.removeAttribute(name);
+  for (const each of INHERITED_TAGS.flatMap((tag) => children(nic, tag)))
+    if (each.hasAttribute(INHERITED)) nic.removeChild(each);
+}
+
+/** Why no gate holds a NIC of type `network`. */
+export function obstacleOfNetwork({ name, kind }: NicNetwork): string {
+  const what = `the interface on the libvirt network ${name} cannot be cut off`;
+  if (kind === null)
+    return `${what}: that network was not looked up, or not found, when the VM was defined. Define the VM again on a host that has it`;
+  return `${what}: that network uses ${kind === "hostdev" ? "PCI passthrough" : kind}, not a bridge`;
+}
+
+/** What differs on another host for NICs on networks that end at their host. */
+export function networkNotes(domain: Element): string[] {
+  const notes = devicesOf(domain, "interface").flatMap((nic) => {
+    const network = networkOfNic(nic);
+    const note = PER_HOST[network?.kind ?? ""];
+    return network === null || note === undefined ? [] : [`its libvirt network ${network.name} is ${note}`];
+  });
+  return [...new Set(notes)];
+}

@@ -1,0 +1,145 @@
+/** Disks of type `volume`. A definition is stored, and started, with the network disk or the path that the volume is. */
+import { posix } from "node:path";
+import type { Document, Element } from "@xmldom/xmldom";
+import { child, children, pathOf, targetOf } from "./disk-layers.ts";
+import { appendCopy, attribute, descendant, devicesOf, parseLibvirtXml, textAt } from "./xml-elements.ts";
+
+/** On a resolved `<source>`, beside its `pool` and `volume`, which libvirt ignores there. */
+const POOL_TYPE = "pool_type";
+/** Pools whose volumes lie directly below the pool's target path, and the type of disk that those are. */
+const BELOW_TARGET: Readonly<Record<string, string>> = {
+  dir: "file",
+  fs: "file",
+  netfs: "file",
+  vstorage: "file",
+  logical: "block",
+};
+
+/** The volume that a disk was defined by. */
+export interface PoolVolume {
+  readonly pool: string;
+  readonly name: string;
+  /** Null: the host where the VM was defined could not resolve it. */
+  readonly poolType: string | null;
+}
+
+export function volumeOf(source: Element): PoolVolume | null {
+  const [pool, name] = [attribute(source, "pool"), attribute(source, "volume")];
+  return pool === "" || name === "" ? null : { pool, name, poolType: attribute(source, POOL_TYPE) || null };
+}
+
+/** The `<disk>` and `<backingStore>` elements of type `volume`. */
+export function volumeLayers(domain: Element): { layer: Element; source: Element; volume: PoolVolume }[] {
+  return allLayers(domain).flatMap((layer) => {
+    const source = child(layer, "source");
+    const volume = source === null || attribute(layer, "type") !== "volume" ? null : volumeOf(source);
+    return source === null || volume === null ? [] : [{ layer, source, volume }];
+  });
+}
+
+function allLayers(domain: Element): Element[] {
+  return devicesOf(domain, "disk").flatMap((disk) => [disk, ...disk.getElementsByTagName("backingStore")]);
+}
+
+/**
+ * Makes the layer what the pool's XML says, and returns false if that does not tell. The pool need not be active: libvirt
+ * cannot start an iSCSI pool once the gates hold its portal.
+ */
+export function resolveVolume(layer: Element, source: Element, poolXml: string): boolean {
+  const pool = parseLibvirtXml(poolXml);
+  const [type, name] = [attribute(pool, "type"), attribute(source, "volume")];
+  const from = child(pool, "source");
+  if (from !== null && type === "rbd") {
+    makeNetworkDisk(layer, source, from, "rbd", `${textAt(from, "name")}/${name}`);
+  } else if (from !== null && isDirectIscsi(type, source)) {
+    const lun = /^unit:\d+:\d+:(\d+)$/.exec(name)?.[1];
+    if (lun === undefined) return false;
+    makeNetworkDisk(layer, source, from, "iscsi", `${attribute(child(from, "device"), "path")}/${lun}`);
+  } else {
+    const [diskType, directory] = [BELOW_TARGET[type], textAt(pool, "target", "path")];
+    if (diskType === undefined || directory === "" || name.includes("/")) return false;
+    makePath(layer, source, diskType, posix.join(directory, name));
+  }
+  source.setAttribute(POOL_TYPE, type);
+  return true;
+}
+
+/** For the other pools, whose volumes only libvirt can find: those with a block device are resolved. */
+export function resolveVolumeByPath(layer: Element, source: Element, poolXml: string, path: string): void {
+  if (!path.startsWith("/dev/")) return;
+  makePath(layer, source, "block", path);
+  source.setAttribute(POOL_TYPE, attribute(parseLibvirtXml(poolXml), "type"));
+}
+
+function isDirectIscsi(poolType: string, source: Element): boolean {
+  return poolType === "iscsi-direct" || (poolType === "iscsi" && attribute(source, "mode") === "direct");
+}
+
+function makePath(layer: Element, source: Element, type: string, path: string): void {
+  layer.setAttribute("type", type);
+  source.removeAttribute("mode");
+  source.setAttribute(type === "file" ? "file" : "dev", path);
+}
+
+function makeNetworkDisk(
+  layer: Element,
+  source: Element,
+  from: Element,
+  protocol: string,
+  name: string,
+): void {
+  layer.setAttribute("type", "network");
+  // libvirt refuses a startup policy on a network disk.
+  for (const each of ["mode", "startupPolicy"]) source.removeAttribute(each);
+  source.setAttribute("protocol", protocol);
+  source.setAttribute("name", name);
+  for (const host of children(from, "host")) appendCopy(source, host);
+  const initiator = child(from, "initiator");
+  if (initiator !== null && child(source, "initiator") === null) appendCopy(source, initiator);
+  const auth = child(from, "auth");
+  if (auth === null || child(source, "auth") !== null || child(layer, "auth") !== null) return;
+  // A pool gives the type of the authentication, a disk that of the secret.
+  const copy = appendCopy(source, auth);
+  copy.removeAttribute("type");
+  descendant(copy, "secret")?.setAttribute("type", protocol === "rbd" ? "ceph" : "iscsi");
+}
+
+/**
+ * Replaces the volumes of a running domain by what `definition` has resolved them to. A VM that libvirt started by itself
+ * still names its volumes, and must not pass for one whose disk was copied elsewhere.
+ */
+export function applyResolvedVolumes(running: Element, definition: Element): void {
+  const resolved = allLayers(definition).flatMap((layer) => {
+    const source = child(layer, "source");
+    const volume = source === null ? null : volumeOf(source);
+    return source === null || volume?.poolType == null ? [] : [{ layer, source, volume }];
+  });
+  for (const { layer, source, volume } of volumeLayers(running)) {
+    const known = resolved.find(
+      (each) => each.volume.pool === volume.pool && each.volume.name === volume.name,
+    );
+    if (known === undefined) continue;
+    layer.setAttribute("type", attribute(known.layer, "type"));
+    layer.replaceChild((running.ownerDocument as Document).importNode(known.source, true), source);
+  }
+}
+
+/** Why a VM waits for its host with this disk, if it is a volume and more can be said than of a local file. */
+export function obstacleOfVolume(devices: Element | null, target: string): string | null {
+  const disk = (devices === null ? [] : children(devices, "disk")).find((each) => targetOf(each) === target);
+  const source = descendant(disk ?? null, "source");
+  const volume = source === null ? null : volumeOf(source);
+  if (source === null || volume === null) return null;
+  const path = pathOf(source);
+  const { pool, name, poolType } = volume;
+  const what = `disk ${target} is the volume ${name} of the ${poolType === null ? "" : `${poolType} `}pool ${pool}`;
+  if (poolType === null)
+    return `${what}, which was not resolved when the VM was defined, so it counts as on this host only. Define the VM again on a host that has the pool`;
+  if (poolType === "netfs")
+    return `${what} (${path}). It counts as on this host only until machines.shared_mount names ${posix.dirname(path)}`;
+  if (poolType === "iscsi")
+    return `${what}, used through this host's kernel (${path}), so it counts as on this host only. With mode='direct' in its <source>, QEMU connects by itself`;
+  return BELOW_TARGET[poolType] === "file"
+    ? null
+    : `${what}, a block device of this host (${path}), so it counts as on this host only`;
+}

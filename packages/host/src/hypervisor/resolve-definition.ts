@@ -1,0 +1,74 @@
+import { printable, QuorateError } from "@quorate/contracts";
+import { XMLSerializer } from "@xmldom/xmldom";
+import { parseDomain } from "./definition.ts";
+import type { HostResources } from "./host-resources.ts";
+import { hasBridge, networkOfNic, readNetwork, resolveNic, restoreNics } from "./libvirt-networks.ts";
+import { resolveVolume, resolveVolumeByPath, volumeLayers } from "./libvirt-volumes.ts";
+import { devicesOf } from "./xml-elements.ts";
+
+/** Saves parsing the definitions that have none. */
+const RESOLVED_NIC = /\sforward=/;
+
+/**
+ * The definition with its libvirt networks and volumes as this host's libvirt has them. What that does not know stays as it
+ * is, and a definition that names neither stays the same to the byte. Throws QuorateError DEFINITION_BROKEN or HYPERVISOR_DOWN.
+ */
+export async function resolveDefinition(
+  xml: string,
+  fileName: string,
+  resources: HostResources,
+): Promise<string> {
+  if (!/\s(network|pool)\s*=/.test(xml)) return xml;
+  const domain = parseDomain(xml, fileName);
+  let isChanged = false;
+  for (const nic of devicesOf(domain, "interface")) {
+    const network = networkOfNic(nic);
+    const found = network === null ? null : await resources.network(network.name);
+    if (found === null) continue;
+    resolveNic(nic, found);
+    isChanged = true;
+  }
+  for (const { layer, source, volume } of volumeLayers(domain)) {
+    const pool = await resources.pool(volume.pool);
+    if (pool === null) continue;
+    isChanged = true;
+    if (resolveVolume(layer, source, pool)) continue;
+    resolveVolumeByPath(layer, source, pool, (await resources.volumePath(volume.pool, volume.name)) ?? "");
+  }
+  return isChanged ? new XMLSerializer().serializeToString(domain) : xml;
+}
+
+/** A stored definition with its NICs on libvirt networks as the user wrote them. */
+export function withLibvirtNetworks(xml: string): string {
+  if (!RESOLVED_NIC.test(xml)) return xml;
+  const domain = parseDomain(xml, "the definition");
+  restoreNics(domain);
+  return new XMLSerializer().serializeToString(domain);
+}
+
+/**
+ * Throws QuorateError if a NIC that counts as gated would not be a tap on this host, where a network of the same name may use
+ * macvtap. The VM could then not be cut off, and other hosts would start it while it still answers.
+ */
+export async function refuseUngatedNetworks(xml: string, resources: HostResources): Promise<void> {
+  if (!RESOLVED_NIC.test(xml)) return;
+  for (const network of devicesOf(parseDomain(xml, "the definition"), "interface").map(networkOfNic)) {
+    if (network === null || !hasBridge(network.kind)) continue;
+    const found = await resources.network(network.name);
+    const kind = found === null ? null : readNetwork(found).kind;
+    // A missing network is left to libvirt, which says so itself.
+    if (kind === null || isGatedAlike(kind, network.kind)) continue;
+    throw new QuorateError(
+      "TOOL_FAILED",
+      printable(
+        `The libvirt network ${network.name} is of the kind ${kind} on this host, and the VM was defined for ${network.kind}.`,
+      ),
+      "Give that network the same kind on every host (virsh net-edit), or define the VM again.",
+    );
+  }
+}
+
+/** Whether the gate that holds a NIC on a network of one kind holds it on the other too. */
+export function isGatedAlike(kind: string, other: string | null): boolean {
+  return hasBridge(kind) && (kind === "openvswitch") === (other === "openvswitch");
+}
