@@ -100,6 +100,8 @@ export const MachinesConfigSchema = z.object({
   maximumPerNode: z.int().min(1).nullable(),
   /** Live moves that a host has part in at a time, from it or to it. */
   liveMovesPerNode: z.int().min(1),
+  /** The bandwidth of each live migration in MiB/s. Without it there is no limit. */
+  migrationBandwidthMibPerS: z.int().min(1).optional(),
   /** Where shared storage is reached over the network, beside what the machines' own disks name. */
   storage: z.array(z.object({ address: z.string(), port: z.int().min(1).max(65_535) })),
   /** Where Ceph's monitors and OSDs are: `10.0.9.0/24`, and ports as `3300,6800-7568`. */

@@ -207,7 +207,7 @@ export const MACHINE_DECISIONS = {
   },
   VM_MOVE_WAITS: {
     weight: "notable",
-    rule: "A host takes part in a limited number of live moves at a time. The other VMs run on until it is their turn.",
+    rule: "A host takes part in a limited number of live moves at a time. The other VMs run on until it is their turn. A drain waits ten minutes before it repeats a migration that was cancelled or made no progress.",
     otherwise:
       "With a higher `live_moves_per_node` in the section `machines` the VM would have been moved earlier.",
   },
@@ -215,6 +215,22 @@ export const MACHINE_DECISIONS = {
     weight: "important",
     rule: "A moved VM belongs to the other host as soon as its old host has stopped it and written that down.",
     otherwise: "If the old host had still been running the VM, it would have kept it.",
+  },
+  VM_MOVE_STALLED: {
+    weight: "important",
+    rule: "A live migration is given up when four rounds and 20 s bring no progress although the guest is slowed down, or when nothing is sent for a minute. One that makes progress has no time limit.",
+    otherwise:
+      "With more bandwidth, or a guest that changes its memory more slowly, the migration would have gone on.",
+  },
+  VM_MOVE_CANCELLED: {
+    weight: "important",
+    rule: "An operator can cancel a live migration until the VM's memory is complete on the other host. The VM runs on where it is.",
+    otherwise: "Without `quorate vm cancel` the migration would have gone on.",
+  },
+  VM_MOVE_TAKEN_OVER: {
+    weight: "notable",
+    rule: "A new master continues a live migration that the source and the target report.",
+    otherwise: "If either host had lost its lease meanwhile, the migration would have been cancelled.",
   },
   VM_MOVE_FAILED: {
     weight: "important",

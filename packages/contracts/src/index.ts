@@ -19,3 +19,4 @@ export * from "./subjects.ts";
 export * from "./timing.ts";
 export * from "./vm-features.ts";
 export * from "./voters.ts";
+export * from "./vm-migration.ts";

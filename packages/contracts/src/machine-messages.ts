@@ -6,6 +6,7 @@
 import { z } from "zod";
 import { TermSchema } from "./ballot.ts";
 import { NodeIdSchema, WatchdogConfigSchema } from "./cluster-config.ts";
+import { MigrationBandwidthSchema, MigrationProgressSchema, ProcessorSchema } from "./vm-migration.ts";
 
 /** A machine's name, as libvirt has it. */
 export const VmIdSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9_.+-]{0,62}$/);
@@ -184,6 +185,16 @@ export const CopyReportSchema = z.object({
   stays: z.boolean().optional(),
   /** Its gates are open without an end. */
   unprotected: z.boolean().optional(),
+  /** The live migration of which this is the source. A new master takes it over by this. */
+  migration: z
+    .object({
+      to: NodeIdSchema,
+      target: PlacementNameSchema,
+      /** The source is cancelling it. It may still complete. */
+      cancelling: z.boolean().optional(),
+      progress: MigrationProgressSchema.optional(),
+    })
+    .optional(),
 });
 export type CopyReport = z.infer<typeof CopyReportSchema>;
 
@@ -195,6 +206,8 @@ export const CopyFailureSchema = z.object({
   move: PlacementNameSchema.nullable().optional(),
   code: z.string(),
   message: z.string(),
+  /** What an operator can do about a failed live migration. */
+  hint: z.string().optional(),
 });
 export type CopyFailure = z.infer<typeof CopyFailureSchema>;
 
@@ -231,6 +244,10 @@ export const VmReportSchema = z.object({
   leaving: z.boolean().optional(),
   /** Only for a while: what cannot be moved live runs on there. */
   keepsLocal: z.boolean().optional(),
+  /** This host's processor. Released versions do not report it. */
+  processor: ProcessorSchema.optional(),
+  /** The VMs here that were given that processor as it is, and so migrate only to a host with a like one. */
+  hostCpuVms: z.array(VmIdSchema).optional(),
   /** Those of VM_FEATURES that this host's version has. */
   features: z.array(z.string()).optional(),
 });
@@ -272,6 +289,8 @@ export const VmOrderSchema = z.discriminatedUnion("kind", [
   /** Yours; move it live. Without success it stays yours. */
   z.object({
     kind: z.literal("migrate"),
+    /** An operator's limit for this migration, which overrides `migration_bandwidth`. */
+    bandwidthMibPerS: MigrationBandwidthSchema.optional(),
     vm: VmIdSchema,
     placement: PlacementNameSchema,
     to: NodeIdSchema,

@@ -23,6 +23,7 @@ import {
   VmReportSchema,
 } from "./machine-messages.ts";
 import { FeatureInUseSchema } from "./vm-features.ts";
+import { MigrationBandwidthSchema } from "./vm-migration.ts";
 
 export const FailureSchema = z.object({
   ok: z.literal(false),
@@ -98,6 +99,10 @@ const machinesShape = () => ({
       owner: NodeIdSchema.nullable(),
       placement: PlacementNameSchema,
       movingTo: NodeIdSchema.nullable(),
+      /** Why the VM's last live migration did not take place, until it is asked to move again or runs elsewhere. */
+      moveFailure: z
+        .object({ to: NodeIdSchema, why: z.string(), hint: z.string().optional(), agoMs: z.int().min(0) })
+        .optional(),
       /** How often it has ended without running for a minute in between. */
       ends: z.int().min(0).optional(),
     }),
@@ -268,9 +273,19 @@ export const REQUESTS = {
         silent: z.array(NodeIdSchema).optional(),
       }),
     })),
+    /** At the master: cancels a VM's live migration, or the request for one. Answers when the order is taken. */
+    "machine-cancel-move": verb(() => ({
+      request: z.object({ vm: VmIdSchema, by: BY }),
+      answer: answer({ from: NodeIdSchema, to: NodeIdSchema }),
+    })),
     /** At the master: move it live. Answers when the order is taken. */
     "machine-move": verb(() => ({
-      request: z.object({ vm: VmIdSchema, to: NodeIdSchema, by: BY }),
+      request: z.object({
+        vm: VmIdSchema,
+        to: NodeIdSchema,
+        bandwidthMibPerS: MigrationBandwidthSchema.optional(),
+        by: BY,
+      }),
       answer: answer({ term: TermSchema }),
     })),
     /**

@@ -13,6 +13,7 @@ export function readMachines(root: ConfSection, findings: Findings): MachinesCon
   const typed = new TypedSection("machines", sections, findings, first);
   const groups = sections.flatMap((section) => readGroups(section, findings));
   refuseContradictions(groups, findings);
+  const bandwidth = typed.integer("migration_bandwidth")?.value;
   return {
     hypervisor: typed.stringOrDefault("hypervisor").value,
     migrationPort: typed.integerOrDefault("migration_port").value,
@@ -25,6 +26,7 @@ export function readMachines(root: ConfSection, findings: Findings): MachinesCon
     vcpuPercent: typed.integerOrDefault("vcpu_percent").value,
     maximumPerNode: typed.integer("maximum_per_node")?.value ?? null,
     liveMovesPerNode: typed.integerOrDefault("live_moves_per_node").value,
+    ...(bandwidth === undefined ? {} : { migrationBandwidthMibPerS: bandwidth }),
     storage: sections.flatMap((section) => readStorage(section, findings)),
     storageNetworks: sections.flatMap((section) => readStorageNetwork(section, findings)),
     sharedMounts: sections.flatMap((section) => readSharedMount(section, findings)),

@@ -217,7 +217,18 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     meaning:
       "How many live moves a host has part in at a time, from it or to it; the others wait their turn.",
     tradeOff:
-      "With more, each takes longer on the same network, and a guest that writes faster than its share is sent never arrives.",
+      "With more, each takes longer on the same network, and a guest that writes faster than its share is sent is slowed down, or stays.",
+  },
+  {
+    section: "machines",
+    key: "migration_bandwidth",
+    type: { kind: "integer", minimum: 1, maximum: 1_000_000 },
+    use: "honoured",
+    defaultMeaning: "no limit",
+    meaning:
+      "How many MiB per second each live migration may send. `quorate vm move --bandwidth` overrides it for one migration.",
+    tradeOff:
+      "A limit leaves bandwidth for heartbeats, storage and guests on the same network. With a low one, a busy guest is slowed down for longer, or its migration is given up.",
   },
   {
     section: "machines.storage",

@@ -1,0 +1,45 @@
+/** What hosts report about live migrations and about their processors. See docs/adr/0049-live-migration-is-safe-and-ends.md. */
+import { z } from "zod";
+
+/** The largest bandwidth limit, in MiB/s. It is more than any network carries. */
+export const MIGRATION_BANDWIDTH_MAXIMUM = 1_000_000;
+/** A limit in MiB/s; 0 means no limit. */
+export const MigrationBandwidthSchema = z.int().min(0).max(MIGRATION_BANDWIDTH_MAXIMUM);
+
+const count = z.int().min(0);
+
+/** One sample of libvirt's statistics for an outgoing live migration. */
+export const MigrationProgressSchema = z.object({
+  elapsedMs: count,
+  totalMib: count.describe("The guest's memory."),
+  remainingMib: count.describe("What is left to send in this round."),
+  sentMib: count.describe("What was sent in all rounds together."),
+  round: count.describe("Round 1 sends all memory. Each later one sends what the guest has changed since."),
+  sentMibPerS: count,
+  dirtyMibPerS: count.describe("How fast the guest changes its memory; 0 until the first round has ended."),
+  throttlePercent: count.describe("By how much QEMU slows the guest down so that the migration can end."),
+});
+export type MigrationProgress = z.infer<typeof MigrationProgressSchema>;
+
+export const ProcessorSchema = z.object({
+  /** The model's name and a digest of its features. Released versions answer `machine-discover` with this text alone. */
+  name: z.string(),
+  /** Vendor, family and model number. It is missing where only the name is known. */
+  model: z.string().optional(),
+  /** The feature flags, sorted and separated by blanks. */
+  flags: z.string().optional(),
+});
+export type Processor = z.infer<typeof ProcessorSchema>;
+
+/**
+ * Why a running guest that was given `source` as it is (`host-passthrough`, `maximum`) cannot continue on `target`; null if
+ * it can. The target may have more features, because a kernel update adds some, and hosts are updated one by one.
+ */
+export function processorDifference(source: Processor, target: Processor): string | null {
+  if (source.name === target.name) return null;
+  if (source.model === undefined || source.model !== target.model || source.flags === undefined)
+    return `has another processor (${target.name})`;
+  const offered = new Set(target.flags?.split(" "));
+  const missing = source.flags.split(" ").filter((flag) => !offered.has(flag));
+  return missing.length === 0 ? null : `lacks the processor features ${missing.join(" ")}`;
+}
