@@ -32,6 +32,7 @@ export type {
 } from "./hypervisor/hypervisor.ts";
 export { createRealHypervisor } from "./hypervisor/real-hypervisor.ts";
 export type { GatedMachine, MachineGate, MachineGateInspection } from "./machine-gate/machine-gate.ts";
+export { checkMachines } from "./machine-gate/machine-ruleset.ts";
 export { createRealMachineGate } from "./machine-gate/real-machine-gate.ts";
 export type { StorageProbe } from "./storage-probe/storage-probe.ts";
 export { createRealStorageProbe } from "./storage-probe/real-storage-probe.ts";

@@ -195,7 +195,10 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     expect(await find()).toMatchObject({ autostart: true, persistent: true });
     expect((await find())?.xml).toContain(uuidOf(9));
     expect(await hypervisor.autostarting()).toEqual(["kept"]);
-    await hypervisor.disableAutostart("kept");
+    await hypervisor.setAutostart("kept", false);
+    await hypervisor.setAutostart("kept", true);
+    expect(await hypervisor.autostarting()).toContain("kept");
+    await hypervisor.setAutostart("kept", false);
     expect((await find())?.autostart).toBe(false);
     expect(await hypervisor.autostarting()).toEqual([]);
   });

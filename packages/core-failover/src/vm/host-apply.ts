@@ -6,6 +6,7 @@ import {
   ENDLESS_US,
   factsFor,
   isGateShut,
+  isUnmanaged,
   isUnprotected,
   leaseVerdict,
   RELAPSE_FORGIVEN_US,
@@ -270,6 +271,7 @@ function noteEnd(turn: VmTurn, facts: VmFacts, how: CopyEnd): void {
   if (copy === null || copy.state === "ended" || copy.state === "moved-out") return;
   // It comes into being when its source begins to send.
   if (copy.state === "incoming") return;
+  if (isUnmanaged(turn.state, facts)) return setCopy(turn, vm, "ended");
   const remedy = how === "died" ? "" : ` To keep it off: quorate vm stop ${vm}`;
   const message = `${vm} ${END_WORDS[how]}.`;
   turn.say("VM_ENDED", message + remedy, { vm, how });
@@ -295,7 +297,7 @@ function takeSeen(turn: VmTurn, facts: VmFacts, { state: seen, held: isHeld }: S
     return;
   }
   // A copy that ended and is there again was started by somebody else.
-  if (copy.state === "ended") {
+  if (copy.state === "ended" && !isUnmanaged(turn.state, facts)) {
     if (seen === "running" || seen === "paused") facts.destroyed = false;
     return;
   }

@@ -7,6 +7,7 @@ import {
   type HeldOrder,
   isGateShut,
   isToBegin,
+  isUnmanaged,
   leaseVerdict,
   LOOK_KEY,
   lookEveryUs,
@@ -68,7 +69,8 @@ export function planCopies(turn: VmTurn): void {
     planProtection(turn, facts);
     suspendUnconfirmed(turn, facts);
     endUnguarded(turn, facts);
-    if (facts.copy?.state === "ended" || facts.copy?.state === "moved-out") retire(turn, facts);
+    if (facts.copy?.state === "ended" && isUnmanaged(state, facts)) dropUnmanaged(turn, facts);
+    else if (facts.copy?.state === "ended" || facts.copy?.state === "moved-out") retire(turn, facts);
     releaseWhatIsOver(turn, facts);
   }
   noteReturns(turn);
@@ -274,6 +276,15 @@ function resetStorage(turn: VmTurn, facts: VmFacts): void {
   // A reset while bytes may still pass proves nothing.
   if (!isGateShut(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
   orderStep(turn, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm });
+}
+
+/** Nothing is destroyed or reset for an unmanaged domain that has ended: its owner may be starting it again. */
+function dropUnmanaged(turn: VmTurn, facts: VmFacts): void {
+  // It may be a managed VM whose record was lost, and whose gate an earlier run of this process left open.
+  if (!isGateShut(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
+  if (!isQuiet(turn, facts)) return;
+  facts.copy = null;
+  facts.wasOut = false;
 }
 
 /** Takes a copy away for good: gate, copy, connections, in this order; each only after the one before is sure. */

@@ -2,6 +2,7 @@ import { compareViews, type CopyReport, VM_FEATURES, type VmReport } from "@quor
 import {
   isGateShut,
   isToBegin,
+  isUnmanaged,
   isUnprotected,
   LOOK_KEY,
   RELAPSE_FORGIVEN_US,
@@ -125,16 +126,10 @@ export function cleanUnderTerm(turn: VmTurn): number | null {
   const facts = Object.values(state.vms).filter((each) => !isUnprotected(each));
   if (!facts.every((each) => isGateShut(each, nowUs))) return null;
   if (Object.keys(state.flights).some((key) => key === "gates" || key.startsWith("copy:"))) return null;
-  const present = facts.filter((each) => each.copy !== null && isUnderCare(turn, each));
+  const present = facts.filter((each) => each.copy !== null && !isUnmanaged(state, each));
   if (present.length === 0) return grant.term;
   if (state.adopted.term !== grant.term || compareViews(state.adoptedView, grant.view) < 0) return null;
   return present.every((each) => isKept(turn, each)) ? grant.term : null;
-}
-
-/** One that was not started by us, that no master speaks of, and that nobody wants to run here, is the host's own affair. */
-function isUnderCare({ state }: VmTurn, { vm, record, copy }: VmFacts): boolean {
-  const isWanted = record !== null && (record.released === null || record.wanted === "running");
-  return isWanted || copy?.placement !== null || state.orders[vm] !== undefined;
 }
 
 function isKept(turn: VmTurn, facts: VmFacts): boolean {

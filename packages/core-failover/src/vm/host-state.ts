@@ -356,6 +356,12 @@ export function isToBegin({ begun }: VmFacts, placement: PlacementName): boolean
   return begun !== null && !begun.started && samePlacement(begun.placement, placement);
 }
 
+/** A domain that Quorate did not start, that no master speaks of, and that has no record here which is in force. */
+export function isUnmanaged({ orders }: VmHostState, { vm, record, copy }: VmFacts): boolean {
+  const isWanted = record !== null && (record.released === null || record.wanted === "running");
+  return !isWanted && copy?.placement === null && orders[vm] === undefined;
+}
+
 export function isGateShut(facts: VmFacts, nowUs: number): boolean {
   return nowUs >= facts.openUntilUs;
 }

@@ -89,6 +89,11 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
 
   load(held: Held): Promise<void> {
     this.#epoch += 1;
+    return this.loadInTurn(held);
+  }
+
+  /** As `load`, but a renewal that is under way is completed first, with what was held before. */
+  loadInTurn(held: Held): Promise<void> {
     return this.#inTurn(async () => {
       this.#held = undefined;
       await this.#filter.load(held);

@@ -114,10 +114,10 @@ class FakeHypervisor implements Hypervisor {
     return [...this.#machines.kept].flatMap(([name, { autostart }]) => (autostart ? [name] : []));
   }
 
-  async disableAutostart(name: string): Promise<void> {
+  async setAutostart(name: string, isOn: boolean): Promise<void> {
     this.#mustAnswer();
     const kept = this.#machines.kept.get(name);
-    if (kept !== undefined) kept.autostart = false;
+    if (kept !== undefined) kept.autostart = isOn;
   }
 
   async warmUp(): Promise<void> {

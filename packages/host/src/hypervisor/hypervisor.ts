@@ -123,8 +123,8 @@ export interface Hypervisor {
   snapshots(name: string): Promise<number>;
   /** Which of them libvirt starts with its host. */
   autostarting(): Promise<string[]>;
-  /** Libvirt must not start a machine by itself. */
-  disableAutostart(name: string): Promise<void>;
+  /** Whether libvirt starts this domain with its host, which it must not do with a managed VM. */
+  setAutostart(name: string, isOn: boolean): Promise<void>;
   capacity(): Promise<HostCapacity>;
   /** Has the hypervisor look ahead at what the first start would wait for. Whatever is wrong then, that start says. */
   warmUp(): Promise<void>;

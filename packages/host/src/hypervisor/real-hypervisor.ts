@@ -137,8 +137,8 @@ class RealHypervisor implements Hypervisor {
     return linesOf(await this.#virsh(["list", "--all", "--autostart", "--name"]));
   }
 
-  async disableAutostart(name: string): Promise<void> {
-    await this.#ofKnown(name, (domain) => ["autostart", "--disable", domain]);
+  async setAutostart(name: string, isOn: boolean): Promise<void> {
+    await this.#ofKnown(name, (domain) => ["autostart", ...(isOn ? [] : ["--disable"]), domain]);
   }
 
   async capacity(): Promise<HostCapacity> {

@@ -21,6 +21,8 @@ export class LeaseMachineGate implements MachineGate {
   readonly #filter: MachineFilter;
   readonly #sockets: MachineSockets;
   #held: HeldMachines = NOTHING_HELD;
+  /** Raised by `close` and `unload`, so that a load that began earlier does not bring the tables back. */
+  #lifetime = 0;
 
   constructor(
     context: HostContext,
@@ -44,8 +46,12 @@ export class LeaseMachineGate implements MachineGate {
   ): Promise<MachineGateInspection["open"] | null> {
     const wanted = { machines: [...machines], storage: [...storage], networks: [...networks] };
     checkMachines(wanted);
-    this.#held = { ...wanted, outsiders: await this.#sockets.outsiders(wanted) };
-    await this.#rule.load(this.#held);
+    const lifetime = this.#lifetime;
+    const outsiders = await this.#sockets.outsiders(wanted);
+    if (lifetime !== this.#lifetime) return null;
+    this.#held = { ...wanted, outsiders };
+    // Adding one VM must not void the renewal of the others.
+    await this.#rule.loadInTurn(this.#held);
     return this.#filter.found;
   }
 
@@ -89,10 +95,12 @@ export class LeaseMachineGate implements MachineGate {
   }
 
   close(): Promise<void> {
+    this.#lifetime += 1;
     return this.#rule.close();
   }
 
   unload(): Promise<void> {
+    this.#lifetime += 1;
     return this.#rule.unload();
   }
 

@@ -131,7 +131,7 @@ export function checkMachines({ machines, storage, networks }: Omit<HeldMachines
     if (!inRange)
       throw invalid(`The number of ${vm} is ${number}.`, "Take the number that machineNumber() gives.");
     if (!Number.isInteger(nicCount) || nicCount < 0 || nicCount > MOST_NICS) {
-      throw invalid(`${vm} has ${nicCount} network interfaces.`, `At most ${MOST_NICS} are held.`);
+      throw invalid(`${vm} has ${nicCount} network interfaces.`, `Give it ${MOST_NICS} at most.`);
     }
     const other = numbers.get(number);
     if (other !== undefined) {

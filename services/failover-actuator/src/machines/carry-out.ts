@@ -1,5 +1,5 @@
-import { assertNever, type NodeId, QuorateError, type VmRecord } from "@quorate/contracts";
-import type { VmOutcome, VmStep } from "@quorate/core-failover";
+import { assertNever, type NodeId, QuorateError, VmIdSchema, type VmRecord } from "@quorate/contracts";
+import { isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-failover";
 import { type Hypervisor, type MachineGate, machineNumber, prepareDefinition } from "@quorate/host";
 import { type Definitions, holdRecord } from "./definitions.ts";
 import type { ConfiguredWatchdog } from "./configured-watchdog.ts";
@@ -25,6 +25,8 @@ export interface MachineDoors {
   recordOf(vm: string): VmRecord | null;
   /** Whether a machine may be on this host, by what was seen here or written down. */
   mayHaveMachines(): boolean;
+  /** Logs a failure that does not fail the step. */
+  complain(error: unknown, what: string): void;
   /** A step failed in a way that nobody expected. */
   unexpected(step: VmStep, error: unknown): void;
 }
@@ -57,7 +59,10 @@ async function perform(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
       // A host that never answers holds up every start in the cluster, and is never taken back. One that had a machine waits
       // for libvirt's own word: a container may merely lack the folder.
       const hasNone = !doors.mayHaveMachines() && (await hypervisor.isAbsent());
-      const seen = hasNone ? [] : await hypervisor.inspect();
+      // A domain whose name no managed VM can have would make this host's whole report invalid.
+      const seen = (hasNone ? [] : await hypervisor.inspect()).filter(
+        ({ name }) => VmIdSchema.safeParse(name).success,
+      );
       const gone = step.vms.filter((vm) => !seen.some(({ name }) => name === vm));
       const ends = Object.fromEntries(
         gone.flatMap((vm) => {
@@ -94,7 +99,9 @@ async function perform(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
     case "reset-storage": {
       // The first step of a start: the gate may not have heard of the machine yet.
       const record = doors.recordOf(step.vm);
-      if (record !== null) await hold(record, doors);
+      if (record !== null && !isGivenUp(record)) await hold(record, doors);
+      // An unmanaged domain has no user of its own, and so no connections that could be reset.
+      if (!holder.has(step.vm)) return DONE;
       await holder.load();
       await gate.resetStorage(step.vm);
       return DONE;
@@ -153,11 +160,24 @@ async function perform(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
 
 async function renew(step: VmStep & { kind: "renew-gates" }, doors: MachineDoors): Promise<VmOutcome> {
   const { gate, holder } = doors;
-  const { open, leaseEndUs, permitUs } = step;
-  await holder.load();
+  const { leaseEndUs, permitUs } = step;
+  const complain = (error: unknown) => doors.complain(error, "the packet filter for VMs is not up to date");
+  // A VM whose definition is missing stays cut off, and the others are renewed without it.
+  const held = step.open.filter(({ vm }) => holder.has(vm));
+  if (held.length === 0 || !held.every(({ vm }) => holder.isLoaded(vm))) {
+    await holder.load().catch((error: unknown) => {
+      if (!held.some(({ vm }) => holder.isLoaded(vm))) throw error;
+      complain(error);
+    });
+  }
+  const open = held.filter(({ vm }) => holder.isLoaded(vm));
   holder.takeFound();
   const renewal = await gate.renew({ open, leaseEndUs, permitUs });
-  if (renewal.outcome === "open") return { kind: "renewed", leaseEndUs: renewal.leaseEndUs };
+  if (renewal.outcome === "open") {
+    // Other changes are loaded afterwards, because a load may be slow or fail for the sake of another VM.
+    void holder.load().catch(complain);
+    return { kind: "renewed", leaseEndUs: renewal.leaseEndUs };
+  }
   if (renewal.refusal === "not-loaded" || renewal.refusal === "tool-failed") holder.invalidate();
   const message = `The network and storage of the VMs here could not be kept open: ${renewal.message}`;
   return failed("TOOL_FAILED", message, "It is tried again automatically.");

@@ -1,11 +1,15 @@
 import { randomUUID } from "node:crypto";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promises";
 import { type Issuer, QuorateError, type VmRecord } from "@quorate/contracts";
-import { completeDefinition, givenDevices, keepSnapshots } from "@quorate/host";
-import { type KnownDefinition, relocatabilityOf, storagesOf } from "./definitions.ts";
+import { completeDefinition, givenDevices, keepSnapshots, type MachineDefinition } from "@quorate/host";
+import { type KnownDefinition, relocatabilityOf, type StagedDefinition, storagesOf } from "./definitions.ts";
 import type { KeptRecord } from "./inventory.ts";
 import type { MachineParts } from "./machine-parts.ts";
 import { refuseClash, refuseLateName, refuseRival } from "./refuse-clash.ts";
+
+/** How long a definition waits for this host to finish with an unmanaged domain that has just ended. */
+const ENDED_WAIT_MS = 3000;
+const ENDED_POLL_MS = 20;
 
 interface Asked {
   readonly xml: string;
@@ -42,23 +46,41 @@ export class Definer {
     });
   }
 
-  /** Resolves when it is on this host's disk and the others have heard of it. Throws QuorateError. */
+  /**
+   * Resolves when it is on this host's disk and the others have heard of it. Throws QuorateError; nothing has changed then:
+   * no file is left, the packet filter holds what it held, and libvirt's autostart is as it was.
+   */
   async define(asked: Asked) {
-    const { vms } = this.#room.machines.host;
-    const [heard, kept] = await Promise.all([this.#hear(), this.#keep(asked.xml)]);
-    const { name: vm } = kept.meaning;
-    const { digest, meaning, isNew } = await this.#taking(async () => {
-      // It has been defined, or has got a snapshot, since this one was completed by what was known.
-      const isOld = this.#room.machines.host.vms[vm]?.record?.definition !== vms[vm]?.record?.definition;
-      const known = isOld ? await this.#keep(asked.xml) : kept;
-      return { ...known, isNew: await takeIn(this.#room, asked, known, heard) };
-    });
-    if (isNew) await refuseRival(this.#room, vm, digest);
-    return { vm, obstacles: [...meaning.obstacles], elsewhere: [...meaning.elsewhere] };
+    const room = this.#room;
+    const { vms } = room.machines.host;
+    const staged: StagedDefinition[] = [];
+    const stage = async () => {
+      const definition = await this.#stage(asked.xml);
+      staged.push(definition);
+      return definition;
+    };
+    try {
+      const [heard, first] = await bothSettled(this.#hear(), stage());
+      const { name: vm } = first.meaning;
+      await untilEndedIsGone(room, vm);
+      const hasAutostart = heard.autostarting.includes(vm);
+      const { digest, meaning, isNew } = await this.#taking(async () => {
+        // It has been defined, or has got a snapshot, since this one was completed by what was known.
+        const isOld = room.machines.host.vms[vm]?.record?.definition !== vms[vm]?.record?.definition;
+        const known = isOld ? await stage() : first;
+        return { ...known, isNew: await takeIn(room, asked, known, heard) };
+      });
+      if (isNew) await restoringAutostart(room, vm, hasAutostart, () => refuseRival(room, vm, digest));
+      staged.pop()?.settle(true);
+      await holdAccepted(room, vm, meaning);
+      return { vm, obstacles: [...meaning.obstacles], elsewhere: [...meaning.elsewhere] };
+    } finally {
+      for (const each of staged) each.settle(isReferenced(room, each.digest));
+    }
   }
 
   /** Completed, and on disk. */
-  async #keep(asked: string): Promise<KnownDefinition> {
+  async #stage(asked: string): Promise<StagedDefinition> {
     const { definitions } = this.#room;
     const { xml, meaning } = await this.#reading(async () => {
       // Every reading takes this process's time, and leases are kept by it.
@@ -71,7 +93,58 @@ export class Definer {
       const xml = definitions.fit(followed);
       return { xml, meaning: definitions.read(xml, "the definition") };
     });
-    return await definitions.add(xml, meaning);
+    return await definitions.stage(xml, meaning);
+  }
+}
+
+/** As `Promise.all`, but it waits for both, so that nothing is written after the command has failed. */
+async function bothSettled<First, Second>(first: Promise<First>, second: Promise<Second>) {
+  await Promise.allSettled([first, second]);
+  return await Promise.all([first, second]);
+}
+
+function isReferenced({ inventory }: MachineParts, digest: string): boolean {
+  return inventory
+    .all()
+    .some(({ record }) => record.definition === digest || record.started?.definition === digest);
+}
+
+async function untilEndedIsGone({ machines }: MachineParts, vm: string): Promise<void> {
+  const endMs = performance.now() + ENDED_WAIT_MS;
+  const hasJustEnded = () => {
+    const copy = machines.host.vms[vm]?.copy;
+    return copy?.state === "ended" && copy.placement === null;
+  };
+  while (hasJustEnded() && performance.now() < endMs) await delay(ENDED_POLL_MS);
+}
+
+/** The record stands by now, so a failure refuses nothing: the VM's start loads the filter again, and reports it. */
+async function holdAccepted({ holder, complain }: MachineParts, vm: string, meaning: MachineDefinition) {
+  try {
+    holder.hold(vm, meaning);
+    await holder.load();
+  } catch (error) {
+    complain(error, `${vm} is not in the packet filter yet`);
+  }
+}
+
+/** Turns libvirt's autostart on again if `act` refuses the command and the domain had it. */
+async function restoringAutostart(
+  { hypervisor, complain }: MachineParts,
+  vm: string,
+  hadAutostart: boolean,
+  act: () => Promise<void>,
+): Promise<void> {
+  try {
+    await act();
+  } catch (error) {
+    if (hadAutostart)
+      await hypervisor
+        .setAutostart(vm, true)
+        .catch((failure: unknown) =>
+          complain(failure, `the autostart of ${vm} could not be turned on again`),
+        );
+    throw error;
   }
 }
 
@@ -98,32 +171,37 @@ async function takeIn(
         : `Shut it down (virsh shutdown ${vm}) and define it again; then it is started.`,
     );
   }
-  room.holder.hold(vm, meaning);
+  room.holder.check(vm, meaning);
+  // A host whose packet filter does not work accepts no VM.
   await room.holder.load();
-  if (autostarting.includes(vm)) await room.hypervisor.disableAutostart(vm);
   const running = isTaken ? await startedOutside(room, vm, { digest, xml }) : undefined;
-  // From here to the record there is no pause in which another's could arrive.
-  if (known === null && after === null) refuseLateName(room, vm);
-  room.machines.toHost({
-    kind: "define",
-    after,
-    ...(running === undefined ? {} : { running }),
-    record: {
-      vm,
-      definition: digest,
-      memoryMib: meaning.memoryMib,
-      vcpus: meaning.vcpus,
-      prio: prio ?? known?.prio ?? 0,
-      wanted: wanted ?? known?.wanted ?? "running",
-      ...relocatabilityOf(meaning),
-      storages: storagesOf(meaning),
-    },
-    by: by ?? null,
+  const hasAutostart = autostarting.includes(vm);
+  await restoringAutostart(room, vm, hasAutostart, async () => {
+    // Before the record, or a crash in between would leave a managed VM that libvirt starts at boot.
+    if (hasAutostart) await room.hypervisor.setAutostart(vm, false);
+    // From here to the record there is no pause in which another's could arrive.
+    if (known === null && after === null) refuseLateName(room, vm);
+    room.machines.toHost({
+      kind: "define",
+      after,
+      ...(running === undefined ? {} : { running }),
+      record: {
+        vm,
+        definition: digest,
+        memoryMib: meaning.memoryMib,
+        vcpus: meaning.vcpus,
+        prio: prio ?? known?.prio ?? 0,
+        wanted: wanted ?? known?.wanted ?? "running",
+        ...relocatabilityOf(meaning),
+        storages: storagesOf(meaning),
+      },
+      by: by ?? null,
+    });
+    if (after !== null && room.machines.host.vms[vm]?.record?.definition !== digest) {
+      const message = `${vm} was not accepted yet: this host is still busy with an earlier command for it.`;
+      throw new QuorateError("MACHINE_BUSY", message, "Try again in a moment.");
+    }
   });
-  if (after !== null && room.machines.host.vms[vm]?.record?.definition !== digest) {
-    const message = `${vm} was not accepted yet: this host is still busy with an earlier command for it.`;
-    throw new QuorateError("MACHINE_BUSY", message, "Try again in a moment.");
-  }
   return known === null;
 }
 

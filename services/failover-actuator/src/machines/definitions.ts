@@ -1,5 +1,6 @@
 import { posix } from "node:path";
 import { type NodeId, QuorateError, type VmRecord } from "@quorate/contracts";
+import { isGivenUp } from "@quorate/core-failover";
 import {
   completeDefinition,
   type GatedMachine,
@@ -11,7 +12,7 @@ import {
   type StorageNetwork,
   withStorageNetworks,
 } from "@quorate/host";
-import type { RecordStore } from "./record-store.ts";
+import { definitionDigest, type RecordStore } from "./record-store.ts";
 
 /** Asks somebody else for a definition; null when he has none, or cannot be reached. */
 export type AskForDefinition = (digest: string, node: NodeId | null) => Promise<string | null>;
@@ -30,12 +31,20 @@ export interface UnreadableDefinition {
   readonly problem: QuorateError;
 }
 
+/** A definition that is on disk for a command which may still be refused. */
+export interface StagedDefinition extends KnownDefinition {
+  /** Call it once. A definition that no command has used is deleted again, unless it was there before. */
+  settle(isUsed: boolean): void;
+}
+
 /** The machines' definitions by digest: on this host's disk, else from whoever has them. */
 export class Definitions {
   readonly #store: RecordStore;
   readonly #ask: AskForDefinition;
   readonly #known = new Map<string, KnownDefinition>();
   readonly #unreadable = new Map<string, UnreadableDefinition>();
+  /** How many commands wait with each staged definition, and whether it stays when they are all refused. */
+  readonly #staged = new Map<string, { commands: number; stays: boolean }>();
   #sharedMounts: readonly string[] = [];
   #networks: readonly StorageNetwork[] = [];
   /** Definitions that have what is configured. */
@@ -127,6 +136,29 @@ export class Definitions {
     return this.#keep({ digest: await this.#store.writeDefinition(xml), xml, meaning });
   }
 
+  /** As `add`, for a command that may still be refused. */
+  async stage(xml: string, meaning: MachineDefinition): Promise<StagedDefinition> {
+    const digest = definitionDigest(xml);
+    const entry = this.#staged.get(digest) ?? { commands: 0, stays: this.#store.hasDefinition(digest) };
+    this.#staged.set(digest, entry);
+    entry.commands += 1;
+    const settle = (isUsed: boolean): void => {
+      entry.stays ||= isUsed;
+      entry.commands -= 1;
+      if (entry.commands > 0) return;
+      this.#staged.delete(digest);
+      if (entry.stays) return;
+      this.#known.delete(digest);
+      this.#store.removeDefinition(digest);
+    };
+    try {
+      return { ...(await this.add(xml, meaning)), settle };
+    } catch (error) {
+      settle(false);
+      throw error;
+    }
+  }
+
   #remember(digest: string, xml: string): KnownDefinition {
     return this.#keep({ digest, xml, meaning: this.read(xml, `definition ${digest.slice(0, 12)}`) });
   }
@@ -163,28 +195,41 @@ function isBroken(error: unknown): error is QuorateError {
 }
 
 /**
- * Has the gate hold what would be started by this record, and the storages of what was. Where the former cannot be read,
- * the latter is held alone: what runs must not lose its gates for it. To its networks a process is kept from its start:
+ * Has the gate hold what was started by this record, and what would be started next. Where one of the two is missing or
+ * cannot be read, the other is held alone: a running VM must not lose its gates for it. To its networks a process is kept from its start:
  * one that runs already may have connections elsewhere.
  */
 export async function holdRecord(
   { vm, definition, started }: VmRecord,
   holder: {
     hold(vm: string, meaning: MachineDefinition): void;
-    holdStorage(meaning: MachineDefinition): void;
     confine(meaning: MachineDefinition): void;
   },
   find: (digest: string) => Promise<KnownDefinition | UnreadableDefinition>,
 ): Promise<void> {
-  const isOther = started !== null && started !== undefined && started.definition !== definition;
-  const ran = isOther ? (await find(started.definition)).meaning : null;
-  if (ran !== null) holder.holdStorage(ran);
-  const next = await find(definition);
-  const runs = ran ?? next.meaning;
-  if (runs !== null && networksOf(runs).length > 0) holder.confine(runs);
-  if (next.meaning !== null) return holder.hold(vm, next.meaning);
-  if (ran === null) throw next.problem;
-  holder.hold(vm, ran);
+  let problem: unknown;
+  let isHeld = false;
+  for (const digest of new Set([started?.definition ?? definition, definition])) {
+    try {
+      const found = await find(digest);
+      if (found.meaning === null) throw found.problem;
+      holder.hold(vm, found.meaning);
+      if (!isHeld && networksOf(found.meaning).length > 0) holder.confine(found.meaning);
+      isHeld = true;
+    } catch (error) {
+      problem = error;
+    }
+  }
+  if (!isHeld) throw problem;
+}
+
+/** The records whose VMs the gate holds from the start. Those that may run come first, so they keep a number that two have. */
+export function recordsToHold(records: readonly VmRecord[]): VmRecord[] {
+  const managed = records.filter((record) => !isGivenUp(record));
+  return [
+    ...managed.filter(({ released }) => released === null),
+    ...managed.filter(({ released }) => released !== null),
+  ];
 }
 
 export function gatedMachine(vm: string, { uuid, nics }: MachineDefinition): GatedMachine {

@@ -1,4 +1,7 @@
+import { QuorateError } from "@quorate/contracts";
 import {
+  checkMachines,
+  type GatedMachine,
   isWithin,
   type MachineDefinition,
   type MachineGate,
@@ -12,13 +15,15 @@ import { endpointsOf, gatedMachine, networksOf } from "./definitions.ts";
 type OpenGates = MachineGateInspection["open"];
 
 /**
- * What the machines' gate holds: every machine that this process has heard of, and every storage and network that one of
- * them or the configuration names. Nothing is ever let go of while the process lives: a storage that is no more behind the gate
- * would be open to what is left of an old copy.
+ * What the gate holds: every VM that this process has heard of, and every storage and network that one of them or the
+ * configuration names. Each VM is validated before it is added, so that no VM can make the load fail for the others.
+ * A storage is never dropped while the process lives, because it would then be open to what is left of an old instance.
  */
 export class GateHolder {
   readonly #gate: MachineGate;
-  readonly #machines = new Map<string, MachineDefinition>();
+  readonly #isInUse: (vm: string) => boolean;
+  readonly #machines = new Map<string, GatedMachine>();
+  readonly #namesByNumber = new Map<number, string>();
   /** By address and port. */
   readonly #storage = new Map<string, StorageEndpoint>();
   readonly #networks = new Map<string, StorageNetwork>();
@@ -26,22 +31,60 @@ export class GateHolder {
   readonly #confined = new Set<number>();
   #configured: readonly StorageEndpoint[] = [];
   #loaded = "";
+  /** The VMs of the last successful load; null when the tables may be gone. */
+  #inKernel: ReadonlyMap<string, GatedMachine> | null = null;
   #found: { readonly open: OpenGates; readonly atMs: number } | null = null;
   #loading: Promise<void> = Promise.resolve();
 
-  constructor(gate: MachineGate) {
+  /** A VM for which `isInUse` is false gives up its number to another VM that needs it: a renamed one, for example. */
+  constructor(gate: MachineGate, isInUse: (vm: string) => boolean) {
     this.#gate = gate;
+    this.#isInUse = isInUse;
   }
 
+  /** Throws QuorateError where `hold` would, and changes nothing. */
+  check(vm: string, meaning: MachineDefinition): void {
+    const machine = gatedMachine(vm, meaning);
+    checkMachines({ machines: [machine], storage: endpointsOf(meaning), networks: networksOf(meaning) });
+    const other = this.#namesByNumber.get(machine.number);
+    if (other === undefined || other === vm || !this.#isInUse(other)) return;
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      `${other} is still active on this host, with the UUID of ${vm} or one that counts as the same.`,
+      `Wait until it has ended (quorate vm list), or give ${vm} another UUID.`,
+    );
+  }
+
+  /** Throws QuorateError if this VM cannot be held; nothing has changed then. */
   hold(vm: string, meaning: MachineDefinition): void {
-    this.#machines.set(vm, meaning);
+    this.check(vm, meaning);
+    const { number, nicCount } = gatedMachine(vm, meaning);
+    const before = this.#machines.get(vm);
+    if (before !== undefined) this.#namesByNumber.delete(before.number);
+    this.#machines.delete(this.#namesByNumber.get(number) ?? vm);
+    // A running VM keeps the NICs that its new definition lacks.
+    const nicsBefore = before?.number === number ? before.nicCount : 0;
+    this.#machines.set(vm, { vm, number, nicCount: Math.max(nicCount, nicsBefore) });
+    this.#namesByNumber.set(number, vm);
     this.holdStorage(meaning);
   }
 
-  /** The storages of a definition by which something runs that is defined otherwise by now. */
+  has(vm: string): boolean {
+    return this.#machines.has(vm);
+  }
+
+  /** Whether the kernel holds this VM as it is known now, so that its gate can be renewed without a load. */
+  isLoaded(vm: string): boolean {
+    const [wanted, loaded] = [this.#machines.get(vm), this.#inKernel?.get(vm)];
+    return wanted !== undefined && wanted.number === loaded?.number && wanted.nicCount === loaded.nicCount;
+  }
+
+  /** The storages of a definition by which something runs that is defined otherwise by now. Throws as `hold`. */
   holdStorage(meaning: MachineDefinition): void {
-    for (const each of endpointsOf(meaning)) this.#storage.set(`${each.address} ${each.port}`, each);
-    this.#holdNetworks(networksOf(meaning));
+    const [storage, networks] = [endpointsOf(meaning), networksOf(meaning)];
+    checkMachines({ machines: [], storage, networks });
+    for (const each of storage) this.#storage.set(`${each.address} ${each.port}`, each);
+    this.#holdNetworks(networks);
   }
 
   /** From before its process is started by this definition. */
@@ -59,14 +102,15 @@ export class GateHolder {
     for (const each of networks) this.#networks.set(`${each.network} ${each.ports}`, each);
   }
 
-  /** One that nobody has under care may have ended: whether its user is still let through is looked at anew. */
+  /** An unmanaged VM may have ended, so the next load checks again whether its user is still let through. */
   reviewOutsiders(): void {
-    if (this.#gate.hasOutsiders) this.invalidate();
+    if (this.#gate.hasOutsiders) this.#loaded = "";
   }
 
   /** The tables may not be there any more. */
   invalidate(): void {
     this.#loaded = "";
+    this.#inKernel = null;
   }
 
   /**
@@ -91,8 +135,7 @@ export class GateHolder {
   }
 
   async #loadNow(): Promise<void> {
-    const machines = [...this.#machines]
-      .map(([vm, meaning]) => gatedMachine(vm, meaning))
+    const machines = [...this.#machines.values()]
       .map((machine) =>
         this.#confined.has(machine.number) ? { ...machine, confined: true as const } : machine,
       )
@@ -111,5 +154,6 @@ export class GateHolder {
     const open = await this.#gate.load(machines, endpoints, networks);
     this.#found = open === null ? null : { open, atMs };
     this.#loaded = wanted;
+    this.#inKernel = new Map(machines.map((machine) => [machine.vm, machine]));
   }
 }

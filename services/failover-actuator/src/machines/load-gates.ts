@@ -10,7 +10,7 @@ import {
   monotonicUs,
   readRunningConf,
 } from "@quorate/runtime";
-import { Definitions, holdRecord } from "./definitions.ts";
+import { Definitions, holdRecord, recordsToHold } from "./definitions.ts";
 import { GateHolder } from "./gate-holder.ts";
 import { RecordStore } from "./record-store.ts";
 
@@ -36,10 +36,10 @@ export async function loadGates({ stateDir, configFile, gate, logger }: LoadGate
     return "The configuration has no section machines, so no packet filter for VMs is needed.";
   const store = new RecordStore(stateDir);
   const definitions = new Definitions(store, () => Promise.resolve(null));
-  const holder = new GateHolder(gate);
+  const holder = new GateHolder(gate, () => true);
   holder.configure(machines.storage, machines.storageNetworks);
   let held = 0;
-  for (const record of store.peekRecords(logger)) {
+  for (const record of recordsToHold(store.peekRecords(logger))) {
     try {
       await holdRecord(record, holder, (digest) => definitions.find(digest, []));
       held += 1;

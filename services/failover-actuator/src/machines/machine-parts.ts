@@ -24,7 +24,7 @@ import { Networks } from "./networks.ts";
 import { OwnPauses } from "./own-pauses.ts";
 import { PowerDevices } from "./power-devices.ts";
 import type { RecordStore } from "./record-store.ts";
-import { RecordUpkeep } from "./record-upkeep.ts";
+import { isActive, RecordUpkeep } from "./record-upkeep.ts";
 import { Replicas } from "./replicas.ts";
 import { RunningWatch } from "./running-watch.ts";
 import { ServedWatch } from "./served-watch.ts";
@@ -74,7 +74,7 @@ export function assembleParts(
   };
 
   const hypervisor = drivers.hypervisor(settings.machines);
-  const holder = new GateHolder(gate);
+  const holder = new GateHolder(gate, (vm): boolean => isActive(machines.host, vm));
   const replicas = new Replicas(bus, config, complain);
   const definitions = new Definitions(store, (digest, node) => replicas.definition(digest, node));
   const watchdog = new ConfiguredWatchdog(
@@ -106,6 +106,7 @@ export function assembleParts(
     mayHaveMachines: () =>
       lost ||
       Object.values(machines.host.vms).some(({ copy, record }) => copy !== null || record?.released === null),
+    complain,
     unexpected: (step, error) => {
       const stack = error instanceof Error ? error.stack : String(error);
       logger.error({ step: step.kind, stack }, "a step failed in a way that nobody expected");

@@ -1,4 +1,4 @@
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { createHash } from "node:crypto";
 import { join } from "node:path";
@@ -91,7 +91,9 @@ export class RecordStore {
       const xml = await readFile(this.#pathOf(digest), "utf8");
       return definitionDigest(xml) === digest ? xml : null;
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
+      // A file that cannot be read is fetched from another host, like one that is missing.
+      if (["ENOENT", "EIO", "EISDIR", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? ""))
+        return null;
       throw error;
     }
   }
@@ -103,6 +105,15 @@ export class RecordStore {
       await writeFileDurably(this.#pathOf(digest), xml, { mode: 0o600 });
     }
     return digest;
+  }
+
+  hasDefinition(digest: string): boolean {
+    return existsSync(this.#pathOf(digest));
+  }
+
+  /** Synchronous, so that it cannot overtake a later write of the same definition. */
+  removeDefinition(digest: string): void {
+    rmSync(this.#pathOf(digest), { force: true });
   }
 
   #pathOf(digest: string): string {

@@ -1,7 +1,13 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { NodeId, VmRecord, VmStatement } from "@quorate/contracts";
-import type { MachinesLoop } from "@quorate/core-failover";
-import { type Definitions, holdRecord, type KnownDefinition, relocatabilityOf } from "./definitions.ts";
+import type { MachinesLoop, VmHostState } from "@quorate/core-failover";
+import {
+  type Definitions,
+  holdRecord,
+  type KnownDefinition,
+  recordsToHold,
+  relocatabilityOf,
+} from "./definitions.ts";
 import type { GateHolder } from "./gate-holder.ts";
 
 const REFIT_AGAIN_MS = 10_000;
@@ -12,6 +18,13 @@ export interface RecordUpkeepOptions {
   readonly holder: GateHolder;
   likelyHolders(): readonly NodeId[];
   complain(error: unknown, what: string): void;
+}
+
+/** Whether the VM has a process on this host, or may be about to get one. */
+export function isActive({ vms, orders }: Readonly<VmHostState>, vm: string): boolean {
+  const { copy = null, record = null } = vms[vm] ?? {};
+  const kind = orders[vm]?.order.kind;
+  return copy !== null || record?.released === null || kind === "run" || kind === "incoming";
 }
 
 /** Gates and definitions follow the records of this host, and records follow what the definitions mean by now. */
@@ -27,12 +40,11 @@ export class RecordUpkeep {
   /** At the start, when nobody else can be asked yet: shut from the first moment on, whoever wants what. */
   async holdKnown(): Promise<void> {
     const { machines, definitions, holder, complain } = this.#options;
-    for (const { record } of Object.values(machines.host.vms)) {
-      if (record === null) continue;
+    for (const record of recordsToHold(Object.values(machines.host.vms).flatMap((vm) => vm.record ?? []))) {
       try {
         await holdRecord(record, holder, (digest) => definitions.find(digest, []));
       } catch (error) {
-        complain(error, `the definition of ${record.vm} is not here`);
+        complain(error, `${record.vm} is not in the packet filter`);
       }
     }
     await holder.load().catch((error: unknown) => complain(error, "the packet filter for VMs is not loaded"));
@@ -40,14 +52,16 @@ export class RecordUpkeep {
 
   /** What an order needs is fetched while it is still being considered. */
   fetchFor({ orders }: VmStatement): void {
-    const { definitions, holder, likelyHolders, complain } = this.#options;
+    const { machines, definitions, holder, likelyHolders, complain } = this.#options;
     for (const order of orders) {
       if (order.kind !== "run" && order.kind !== "incoming") continue;
       const { vm, definition } = order.record;
-      if (definitions.peek(definition) !== undefined) continue;
+      // A VM that is about to start may have been defined anew on another host since it was held here.
+      const runsHere = (machines.host.vms[vm]?.copy ?? null) !== null;
+      if (runsHere && holder.has(vm) && definitions.peek(definition) !== undefined) continue;
       const find = (digest: string) => definitions.find(digest, likelyHolders());
       void holdRecord(order.record, holder, find).catch((error: unknown) =>
-        complain(error, `the definition of ${vm} is not here yet`),
+        complain(error, `${vm} is not in the packet filter yet`),
       );
     }
   }
@@ -70,22 +84,23 @@ export class RecordUpkeep {
     const { definitions, complain } = this.#options;
     if (performance.now() < this.#refitAtMs) return;
     this.#refitAtMs = Number.POSITIVE_INFINITY;
-    try {
-      for (const { record, known } of this.#own()) {
-        if (definitions.isFit(known)) continue;
-        await nextTurn();
+    let hasFailed = false;
+    for (const { record, known } of this.#own()) {
+      if (definitions.isFit(known)) continue;
+      await nextTurn();
+      try {
         const xml = definitions.refit(known);
         if (xml === null) continue;
         const { digest, meaning } = await definitions.add(xml);
         const now = this.#own().find((each) => each.record.vm === record.vm)?.record;
         if (now?.definition === known.digest)
           this.#define(now, { ...relocatabilityOf(meaning), definition: digest });
+      } catch (error) {
+        hasFailed = true;
+        complain(error, `the definition of ${record.vm} does not name the networks of its storage yet`);
       }
-      this.#refitAtMs = 0;
-    } catch (error) {
-      this.#refitAtMs = performance.now() + REFIT_AGAIN_MS;
-      complain(error, "not all definitions name the networks of their storage yet");
     }
+    this.#refitAtMs = hasFailed ? performance.now() + REFIT_AGAIN_MS : 0;
   }
 
   /** The records that are this host's to write, with what they mean. */

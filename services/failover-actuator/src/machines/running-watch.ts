@@ -142,8 +142,11 @@ export class RunningWatch {
     try {
       problem = await this.#compare(record, live);
     } catch (error) {
-      if (!(error instanceof QuorateError)) throw error;
-      problem = error;
+      // Whatever goes wrong with one VM, the others are still compared.
+      problem =
+        error instanceof QuorateError
+          ? error
+          : new QuorateError("TOOL_FAILED", String(error), "It is tried again automatically.");
       isCompared = false;
     }
     const before = this.#problems.get(vm);
