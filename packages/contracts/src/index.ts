@@ -1,6 +1,7 @@
 export * from "./ballot.ts";
 export * from "./broken-promises.ts";
 export * from "./cluster-config.ts";
+export * from "./cluster-records.ts";
 export * from "./compiled.ts";
 export * from "./decision.ts";
 export * from "./decision-rules.ts";

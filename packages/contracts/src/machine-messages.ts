@@ -59,6 +59,8 @@ export const VmRecordSchema = z.object({
   placement: PlacementNameSchema,
   /** Rises with every change that the writer makes under one placement. */
   revision: z.int().min(0),
+  /** The serial of the newest command in the cluster's records that it contains (ADR 51). Missing: none. */
+  applied: z.int().min(0).optional(),
   /** Names the definition (the domain's XML) among the documents: its SHA-256, hex. */
   definition: z.string(),
   memoryMib: z.int().min(0),

@@ -5,6 +5,13 @@
 import { z } from "zod";
 import { ConfigRefSchema, TermSchema } from "./ballot.ts";
 import { NodeIdSchema } from "./cluster-config.ts";
+import {
+  RecordsDeltaSchema,
+  RecordsRefSchema,
+  RecordsStatusSchema,
+  RecordsSyncSchema,
+  RecordWriteSchema,
+} from "./cluster-records.ts";
 import { DecisionSchema } from "./decision.ts";
 import { ERROR_TABLE, type ErrorCode } from "./errors.ts";
 import { IssuerSchema } from "./issuer.ts";
@@ -83,7 +90,19 @@ const BY = IssuerSchema.optional();
 /** What is otherwise with a machine once another host starts it: a CD, UEFI variables. Only those with something. */
 const ELSEWHERE = z.array(z.object({ vm: VmIdSchema, notes: z.array(z.string()) })).optional();
 
+/** Of a command that a quorum has stored. Missing: the cluster's records are not in use, and the VM's host took it. */
+const RECORDED = z
+  .object({
+    /** The host that keeps the VM's record. */
+    node: NodeIdSchema,
+    /** False: that host has not confirmed the command yet. */
+    isDone: z.boolean(),
+  })
+  .optional();
+
 const machinesShape = () => ({
+  /** Records as the cluster's records have them, where no report shows that. Missing: those are not in use. */
+  recorded: z.array(z.object({ node: NodeIdSchema, record: VmRecordSchema, isDone: z.boolean() })).optional(),
   /** Null until this node has looked. */
   report: VmReportSchema.nullable(),
   /** The newest report of each node, this one's included. */
@@ -227,12 +246,17 @@ export const REQUESTS = {
         wanted: WISH.nullable(),
         /** It runs here, started by libvirt alone, and is taken as it runs. */
         running: z.boolean().optional(),
+        /** The host for a new VM, if that is not the one asked. Needs the cluster's records. */
+        node: NodeIdSchema.optional(),
+        /** From a backup: the VM must be new, and gets these policies. Needs the cluster's records. */
+        restored: VmRecordSchema.pick({ move: true, relocateAfterMs: true }).optional(),
         by: BY,
       }),
       answer: answer({
         vm: VmIdSchema,
         obstacles: z.array(z.string()),
         elsewhere: z.array(z.string()).optional(),
+        recorded: RECORDED,
         /** What the VM of that name had before, if this definition describes another VM: its UUID, its disks. */
         replaces: z.array(z.string()).optional(),
       }),
@@ -248,7 +272,7 @@ export const REQUESTS = {
         relocateAfterMs: z.int().min(0).nullable().optional(),
         by: BY,
       }),
-      answer: answer({}),
+      answer: answer({ recorded: RECORDED }),
     })),
     /** Whether machines that run on this node are to run on without a lease, or to need one again. */
     "machine-protection": verb(() => ({
@@ -301,6 +325,16 @@ export const REQUESTS = {
         waits: z.string().nullable(),
         mayGo: z.boolean(),
       }),
+    })),
+    /** Gives a stopped VM another name. `isRepeated`: an earlier request did that. */
+    "machine-rename": verb(() => ({
+      request: z.object({ vm: VmIdSchema, to: VmIdSchema, by: BY }),
+      answer: answer({ recorded: RECORDED, isRepeated: z.boolean() }),
+    })),
+    /** The newest record of any host's VM, and the text of its definition. */
+    "machine-export": verb(() => ({
+      request: z.object({ vm: VmIdSchema }),
+      answer: answer({ node: NodeIdSchema, record: VmRecordSchema, xml: z.string() }),
     })),
     "machine-definition": verb(() => ({
       request: z.object({ digest: z.string() }),
@@ -370,7 +404,13 @@ export const REQUESTS = {
     /** The document itself, newest here; carries the asker's term, refused by a node that is older. */
     get: verb(() => ({
       request: z.object({ term: TermSchema, ref: ConfigRefSchema }),
-      answer: answer({ ref: ConfigRefSchema, text: z.string(), reason: ReasonSchema }),
+      answer: answer({
+        ref: ConfigRefSchema,
+        text: z.string(),
+        reason: ReasonSchema,
+        /** The cluster's records here. The asker must have them before it stores the document. */
+        records: RecordsRefSchema.optional(),
+      }),
     })),
     /** Compare-and-swap: `text` becomes version base.version + 1 if `base` is still the committed one. */
     propose: verb(() => ({
@@ -382,6 +422,31 @@ export const REQUESTS = {
         forwarded: z.boolean().optional(),
       }),
       answer: answer({ ref: ConfigRefSchema }),
+    })),
+    /** From the master. A null status: this host is in another term, or could not fetch the records. */
+    "records-sync": verb(() => ({
+      request: RecordsSyncSchema,
+      answer: answer({ status: RecordsStatusSchema.nullable() }),
+    })),
+    /** What this host has stored after `since`, whether committed or not. Null: it has no records. */
+    "records-get": verb(() => ({
+      request: z.object({ since: RecordsRefSchema.nullable() }),
+      answer: answer({ delta: RecordsDeltaSchema.nullable() }),
+    })),
+    /** The texts of these digests, as far as this host has them and one message holds them. */
+    "records-documents": verb(() => ({
+      request: z.object({ digests: z.array(z.string()) }),
+      answer: answer({ texts: z.array(z.string()) }),
+    })),
+    /** At the master: what is committed after `since`. Null: the cluster has no records yet. */
+    "records-read": verb(() => ({
+      request: z.object({ since: RecordsRefSchema.nullable() }),
+      answer: answer({ term: TermSchema, delta: RecordsDeltaSchema.nullable() }),
+    })),
+    /** At the master: commits all writes or none. `texts`: the documents that are new. */
+    "records-commit": verb(() => ({
+      request: z.object({ writes: z.array(RecordWriteSchema), texts: z.array(z.string()), isOptional: z.boolean() }),
+      answer: answer({ isConflict: z.boolean() }),
     })),
     /** All nodes' inventories as this node has them; `replication: off`: REPLICA_OFF. */
     inventory: verb(() => ({

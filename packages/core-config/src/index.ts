@@ -24,6 +24,18 @@ export {
 } from "./operator-file.ts";
 export { registerProblems } from "./problems.ts";
 export { RecordedTools, replayTools, type ToolAnswer } from "./recorded-tools.ts";
+export {
+  createRecordsState,
+  type RecordsCluster,
+  type RecordsDisk,
+  type RecordsEffect,
+  type RecordsInput,
+  type RecordsState,
+  type StoredRecords,
+  type WriteOutcome,
+} from "./records/state.ts";
+export { stepRecords } from "./records/step.ts";
+export { compareRecordsRefs, deltaSince } from "./records/table.ts";
 export { chooseRings, type RouteRings } from "./route-rings.ts";
 export {
   createRegister,

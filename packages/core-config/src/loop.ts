@@ -39,6 +39,8 @@ export interface ProposalRequest {
   readonly reason: Reason;
   /** Another node's distributor asks. */
   readonly forwarded: boolean;
+  /** An unchanged text becomes a new version too. */
+  readonly renews?: boolean;
 }
 
 /** With what its tools answered. */

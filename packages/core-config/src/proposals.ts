@@ -44,6 +44,7 @@ export function onPropose(draft: Draft, input: Extract<RegisterInput, { kind: "p
     text: input.text,
     reason: input.reason,
     forwarded: input.forwarded,
+    ...(input.renews === true ? { renews: true } : {}),
     deadlineUs: draft.nowUs + PROPOSAL_LIMIT_US,
   };
   if (!isMaster(quorum, draft.state.self)) {

@@ -23,6 +23,8 @@ export interface Proposal {
   readonly reason: Reason;
   /** Passed on by another node's distributor: never passed on again. */
   readonly forwarded: boolean;
+  /** An unchanged text becomes a new version too. */
+  readonly renews?: boolean;
   readonly deadlineUs: number;
 }
 
@@ -113,6 +115,7 @@ export type RegisterInput =
       readonly text: string;
       readonly reason: Reason;
       readonly forwarded: boolean;
+      readonly renews?: boolean;
     };
 
 export type ProposalResult =

@@ -1,0 +1,218 @@
+/** The master's part: read enough hosts, then commit one batch of writes after the other. */
+import type { NodeId, RecordEntry, RecordsRef, RecordsStatus } from "@quorate/contracts";
+import {
+  isBefore,
+  type Leading,
+  noteFlags,
+  type Peer,
+  type RecordsCluster,
+  type RecordsProposal,
+  type RecordsTurn,
+  statusOf,
+  type WriteOutcome,
+} from "./state.ts";
+import { compareRecordsRefs, sameRecordsRef, withDelta } from "./table.ts";
+
+export const RETRY_US = 100_000;
+/** Hosts that are up to date are asked this often, in case one has lost its file. */
+const REFRESH_US = 15_000_000;
+/** A host outside the view is probably dead, and one that never answers probably has an earlier version. */
+const SLOW_RETRY_US = 2_000_000;
+
+const UNASKED: Peer = { asking: null, said: null, answered: 0, status: null, hasFailed: false, atUs: -Infinity };
+
+interface MasterTurn extends RecordsTurn {
+  readonly leading: Leading;
+  readonly cluster: RecordsCluster;
+}
+
+export function lead(turn: MasterTurn): void {
+  // A later master has written, and the evaluator has not said so yet.
+  const isReplaced = statuses(turn).some(({ ref }) => ref !== null && ref.term > turn.leading.term);
+  if (!isReplaced && !turn.leading.isRead) read(turn);
+  if (!isReplaced && turn.leading.isRead) {
+    commit(turn);
+    write(turn);
+    commit(turn);
+  }
+  expire(turn);
+  for (const { id } of turn.cluster.hosts) if (id !== turn.state.self) ask(turn, id);
+}
+
+export function answerAll(turn: RecordsTurn, proposals: readonly RecordsProposal[], outcome: WriteOutcome) {
+  for (const { id } of proposals) turn.effects.push({ kind: "answer", id, outcome });
+}
+
+function peerOf({ state, leading }: MasterTurn, node: NodeId): Peer {
+  if (node !== state.self) return leading.peers[node] ?? UNASKED;
+  return { ...UNASKED, answered: Infinity, status: statusOf(state) };
+}
+
+function votesOf(turn: MasterTurn, counts: (peer: Peer, node: NodeId) => boolean): number {
+  return turn.cluster.hosts.reduce((sum, { id, votes }) => (counts(peerOf(turn, id), id) ? sum + votes : sum), 0);
+}
+
+function statuses(turn: MasterTurn): (RecordsStatus & { node: NodeId })[] {
+  return turn.cluster.hosts.flatMap(({ id }) => {
+    const { status } = peerOf(turn, id);
+    return status === null ? [] : [{ ...status, node: id }];
+  });
+}
+
+/**
+ * A write was committed by hosts with a quorum of votes, or behind a barrier, which this host passed to be elected. So all
+ * are found once the hosts that were not read have no quorum. If every host was read, there is nothing more to find.
+ */
+function read(turn: MasterTurn): void {
+  const { state, leading, cluster } = turn;
+  const all = statuses(turn);
+  const own = state.stored.table?.ref ?? null;
+  const newest = all.toSorted((left, right) => compareRecordsRefs(right.ref, left.ref))[0];
+  const isAllRead = all.length === cluster.hosts.length;
+  const isEmpty = own === null && (newest?.ref ?? null) === null;
+  const unasked = votesOf(turn, ({ status, hasFailed }) => status === null && !hasFailed);
+  leading.isUnused = isEmpty && !isAllRead && unasked < cluster.quorumVotes;
+  if (!isAllRead && votesOf(turn, ({ status }) => status?.isComplete !== true) >= cluster.quorumVotes) return;
+  if (isEmpty && !isAllRead) return;
+  if (newest !== undefined && compareRecordsRefs(newest.ref, own) > 0) {
+    if (leading.isFetching || isBefore(turn, leading.retryAtUs)) return;
+    leading.isFetching = true;
+    turn.effects.push({ kind: "fetch", from: newest.node });
+    return;
+  }
+  // A state that is known to be committed needs no write, so VMs fail over even when a disk is full.
+  if (all.some(({ ref, isCommitted }) => isCommitted && sameRecordsRef(ref, own))) markCommitted(turn);
+  else if (!store(turn, [])) {
+    // Records that cannot even be created must not keep VMs from starting.
+    leading.isUnused = isEmpty;
+    return;
+  }
+  leading.isRead = true;
+}
+
+/** Above this host's state and every state that another host reported. */
+function nextRef(turn: MasterTurn): RecordsRef {
+  const { term, writer } = turn.leading;
+  const own = turn.state.stored.table?.ref ?? null;
+  const refs = [own, ...statuses(turn).map(({ ref }) => ref)].flatMap((ref) => ref ?? []);
+  // An earlier run in this term may have sent the next version, and this disk may have lost it since.
+  const step = own?.writer === writer ? 1 : 2;
+  return { term, version: Math.max(0, ...refs.map(({ version }) => version)) + step, writer };
+}
+
+/** Puts the next state on this host's disk. No other host learns of it before. */
+function store(turn: MasterTurn, written: readonly Omit<RecordEntry, "version">[]): boolean {
+  const { state, leading } = turn;
+  if (isBefore(turn, leading.retryAtUs)) return false;
+  const { table } = state.stored;
+  const ref = nextRef(turn);
+  const since = table?.ref ?? null;
+  const origin = since?.writer === ref.writer ? (table?.origin ?? null) : since;
+  const entries = written.map(({ key, value, documents }) => ({ key, version: ref.version, value, documents }));
+  const delta = { ref, origin, since, entries };
+  if (!turn.disk.write(delta)) {
+    leading.retryAtUs = turn.nowUs + SLOW_RETRY_US;
+    isBefore(turn, leading.retryAtUs);
+    return false;
+  }
+  state.stored = { ...state.stored, table: withDelta(table, delta), isCommitted: false };
+  noteFlags(turn, { isCommitted: false, isComplete: true });
+  leading.barrier = "none";
+  return true;
+}
+
+function isPending({ state, leading }: MasterTurn): boolean {
+  return leading.committed !== state.stored.table;
+}
+
+/** The quorum that keeps this master in office includes the witness, or it is one of two hosts that decides alone. */
+function needsBarrier(turn: MasterTurn): boolean {
+  const { members, hasWitness, quorumVotes } = turn.cluster;
+  const present = votesOf(turn, ({ hasFailed }, node) => members.includes(node) && !(hasWitness && hasFailed));
+  return present < quorumVotes;
+}
+
+function commit(turn: MasterTurn): void {
+  const { state, leading, cluster } = turn;
+  const ref = state.stored.table?.ref;
+  if (ref === undefined || !isPending(turn)) return;
+  const stored = votesOf(turn, ({ status }) => status?.isComplete === true && sameRecordsRef(status.ref, ref));
+  if (leading.barrier === "done" || (cluster.isSettled && stored >= cluster.quorumVotes)) {
+    markCommitted(turn);
+    answerAll(turn, leading.written, "committed");
+    leading.written = [];
+  } else if (leading.barrier === "none" && needsBarrier(turn) && !isBefore(turn, leading.retryAtUs)) {
+    leading.barrier = "asked";
+    turn.effects.push({ kind: "barrier", ref });
+  }
+}
+
+function markCommitted(turn: MasterTurn): void {
+  const { table } = turn.state.stored;
+  if (table === null) return;
+  turn.leading.committed = table;
+  noteFlags(turn, { isCommitted: true, isComplete: true });
+  turn.effects.push({ kind: "committed", ref: table.ref });
+}
+
+/** Writes what waits as one batch, once a quorum has answered since it came: without one, nothing is changed. */
+function write(turn: MasterTurn): void {
+  const { state, leading, cluster } = turn;
+  const { table } = state.stored;
+  if (table === null || isPending(turn)) return;
+  const isByBarrier = needsBarrier(turn);
+  const written = new Map<string, Omit<RecordEntry, "version">>();
+  const taken: RecordsProposal[] = [];
+  leading.waiting = leading.waiting.filter((proposal) => {
+    const { writes, firstAsk, isOptional } = proposal;
+    if (writes.some(({ key }) => written.has(key))) return true;
+    if (writes.some(({ key, expected }) => (table.entries.get(key)?.version ?? 0) !== expected))
+      answerAll(turn, [proposal], "conflict");
+    else if (isByBarrier && isOptional) answerAll(turn, [proposal], "no-quorum");
+    else if (!cluster.isSettled) return true;
+    else if (!isByBarrier && votesOf(turn, ({ answered }) => answered >= firstAsk) < cluster.quorumVotes)
+      return true;
+    else {
+      taken.push(proposal);
+      for (const each of writes) written.set(each.key, each);
+    }
+    return false;
+  });
+  // A host that was away may have a write that no quorum got. A newer state keeps that from being committed much later.
+  const isOvertaken = statuses(turn).some(
+    ({ ref }) => compareRecordsRefs(ref, table.ref) >= 0 && !sameRecordsRef(ref, table.ref),
+  );
+  if (taken.length === 0 && !isOvertaken) return;
+  if (store(turn, [...written.values()])) leading.written = taken;
+  else answerAll(turn, taken, "disk");
+}
+
+function expire(turn: MasterTurn): void {
+  const { leading } = turn;
+  const keep = (outcome: WriteOutcome) => (proposal: RecordsProposal) => {
+    if (isBefore(turn, proposal.deadlineUs)) return true;
+    answerAll(turn, [proposal], outcome);
+    return false;
+  };
+  leading.waiting = leading.waiting.filter(keep("no-quorum"));
+  leading.written = leading.written.filter(keep("unknown"));
+}
+
+function ask(turn: MasterTurn, node: NodeId): void {
+  const { state, leading, cluster } = turn;
+  const peer = peerOf(turn, node);
+  if (peer.asking !== null) return;
+  const ref = leading.isRead ? (state.stored.table?.ref ?? null) : null;
+  const isCommitted = ref !== null && !isPending(turn);
+  const { said } = peer;
+  const isCurrent = said?.isCommitted === isCommitted && sameRecordsRef(said.ref, ref);
+  const isAwaited = leading.waiting.some(({ firstAsk }) => peer.answered < firstAsk);
+  const retryUs = cluster.members.includes(node) && !leading.isUnused ? RETRY_US : SLOW_RETRY_US;
+  const pauseUs = peer.hasFailed ? retryUs : isCurrent && !isAwaited ? REFRESH_US : 0;
+  if (isBefore(turn, peer.atUs + pauseUs)) return;
+  const id = state.nextAsk;
+  state.nextAsk += 1;
+  leading.peers = { ...leading.peers, [node]: { ...peer, asking: id, said: { ref, isCommitted } } };
+  const sync = { term: leading.term, from: state.self, ref, isCommitted };
+  turn.effects.push({ kind: "ask", to: node, ask: id, sync });
+}
