@@ -28,7 +28,9 @@ export const RecordEntrySchema = z.object({
 export type RecordEntry = z.infer<typeof RecordEntrySchema>;
 
 /** Compare-and-swap: `expected` is the version that the entry must still have, or 0 if there must be none. */
-export const RecordWriteSchema = RecordEntrySchema.omit({ version: true }).extend({ expected: z.int().min(0) });
+export const RecordWriteSchema = RecordEntrySchema.omit({ version: true }).extend({
+  expected: z.int().min(0),
+});
 export type RecordWrite = z.infer<typeof RecordWriteSchema>;
 
 export const RecordsDeltaSchema = z.object({

@@ -445,7 +445,11 @@ export const REQUESTS = {
     })),
     /** At the master: commits all writes or none. `texts`: the documents that are new. */
     "records-commit": verb(() => ({
-      request: z.object({ writes: z.array(RecordWriteSchema), texts: z.array(z.string()), isOptional: z.boolean() }),
+      request: z.object({
+        writes: z.array(RecordWriteSchema),
+        texts: z.array(z.string()),
+        isOptional: z.boolean(),
+      }),
       answer: answer({ isConflict: z.boolean() }),
     })),
     /** All nodes' inventories as this node has them; `replication: off`: REPLICA_OFF. */

@@ -138,7 +138,8 @@ function takeProposal(draft: Draft, quorum: QuorumMessage, proposal: Proposal): 
     );
   }
   const asIs = draft.tools.withVersion(proposal.text, stored.ref.version);
-  if (asIs.ok && asIs.text === stored.text && proposal.renews !== true) return reply({ ok: true, ref: stored.ref });
+  if (asIs.ok && asIs.text === stored.text && proposal.renews !== true)
+    return reply({ ok: true, ref: stored.ref });
   const verdict = draft.tools.read(proposal.text, "proposal");
   if (!verdict.ok) {
     const code = verdict.reason.code === "CONFIG_SYNTAX" ? "CONFIG_SYNTAX" : "CONFIG_INVALID";

@@ -151,7 +151,8 @@ export class RecordsModel {
     if (!host.isUp) return;
     const { state, effects } = stepRecords(host.state, input, this.nowUs, {
       write: (delta) => {
-        if (!host.isFull) host.disk = { ...host.disk, table: withDelta(host.disk.table, delta), isCommitted: false };
+        if (!host.isFull)
+          host.disk = { ...host.disk, table: withDelta(host.disk.table, delta), isCommitted: false };
         return !host.isFull;
       },
       note: (flags) => {

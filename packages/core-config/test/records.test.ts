@@ -3,7 +3,9 @@ import { describe, expect, it } from "vitest";
 import { RecordsModel, WITNESS } from "./records-model.ts";
 
 const write = (key: string, expected = 0, value = key) => ({ key, expected, value, documents: [] });
-const keysAt = (model: RecordsModel, id: number) => [...(model.host(id).state.leading?.committed?.entries.keys() ?? [])];
+const keysAt = (model: RecordsModel, id: number) => [
+  ...(model.host(id).state.leading?.committed?.entries.keys() ?? []),
+];
 
 function running(hosts: number, hasWitness = false): RecordsModel {
   const model = new RecordsModel(hosts, hasWitness);

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { choiceOption, relocateAfter, wholeNumber } from "../argument-types.ts";
 import { adoptMachines } from "../commands/adopt.ts";
 import { defineMachines } from "../commands/define.ts";
+import { dumpDefinition } from "../commands/dumpxml.ts";
 import {
   discoverMachines,
   listMachines,
@@ -30,6 +31,10 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
   );
   const showing = located(vm.command("show").description("show one VM").argument("<name>"));
   shows(showing, (options) => showMachine(options, showing.args[0] ?? ""));
+  const dumping = located(vm.command("dumpxml"), "act")
+    .description("print a VM's definition (libvirt XML)")
+    .argument("<name>");
+  shows(dumping, (options) => dumpDefinition(options, dumping.args[0] ?? ""));
   const defining = located(vm.command("define"), "act")
     .summary("let Quorate manage VMs, or change them")
     .description("let Quorate manage VMs, or change their definitions (libvirt XML)")

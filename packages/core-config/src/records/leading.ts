@@ -19,7 +19,14 @@ const REFRESH_US = 15_000_000;
 /** A host outside the view is probably dead, and one that never answers probably has an earlier version. */
 const SLOW_RETRY_US = 2_000_000;
 
-const UNASKED: Peer = { asking: null, said: null, answered: 0, status: null, hasFailed: false, atUs: -Infinity };
+const UNASKED: Peer = {
+  asking: null,
+  said: null,
+  answered: 0,
+  status: null,
+  hasFailed: false,
+  atUs: -Infinity,
+};
 
 interface MasterTurn extends RecordsTurn {
   readonly leading: Leading;
@@ -49,7 +56,10 @@ function peerOf({ state, leading }: MasterTurn, node: NodeId): Peer {
 }
 
 function votesOf(turn: MasterTurn, counts: (peer: Peer, node: NodeId) => boolean): number {
-  return turn.cluster.hosts.reduce((sum, { id, votes }) => (counts(peerOf(turn, id), id) ? sum + votes : sum), 0);
+  return turn.cluster.hosts.reduce(
+    (sum, { id, votes }) => (counts(peerOf(turn, id), id) ? sum + votes : sum),
+    0,
+  );
 }
 
 function statuses(turn: MasterTurn): (RecordsStatus & { node: NodeId })[] {
@@ -108,7 +118,12 @@ function store(turn: MasterTurn, written: readonly Omit<RecordEntry, "version">[
   const ref = nextRef(turn);
   const since = table?.ref ?? null;
   const origin = since?.writer === ref.writer ? (table?.origin ?? null) : since;
-  const entries = written.map(({ key, value, documents }) => ({ key, version: ref.version, value, documents }));
+  const entries = written.map(({ key, value, documents }) => ({
+    key,
+    version: ref.version,
+    value,
+    documents,
+  }));
   const delta = { ref, origin, since, entries };
   if (!turn.disk.write(delta)) {
     leading.retryAtUs = turn.nowUs + SLOW_RETRY_US;
@@ -128,7 +143,10 @@ function isPending({ state, leading }: MasterTurn): boolean {
 /** The quorum that keeps this master in office includes the witness, or it is one of two hosts that decides alone. */
 function needsBarrier(turn: MasterTurn): boolean {
   const { members, hasWitness, quorumVotes } = turn.cluster;
-  const present = votesOf(turn, ({ hasFailed }, node) => members.includes(node) && !(hasWitness && hasFailed));
+  const present = votesOf(
+    turn,
+    ({ hasFailed }, node) => members.includes(node) && !(hasWitness && hasFailed),
+  );
   return present < quorumVotes;
 }
 
@@ -136,7 +154,10 @@ function commit(turn: MasterTurn): void {
   const { state, leading, cluster } = turn;
   const ref = state.stored.table?.ref;
   if (ref === undefined || !isPending(turn)) return;
-  const stored = votesOf(turn, ({ status }) => status?.isComplete === true && sameRecordsRef(status.ref, ref));
+  const stored = votesOf(
+    turn,
+    ({ status }) => status?.isComplete === true && sameRecordsRef(status.ref, ref),
+  );
   if (leading.barrier === "done" || (cluster.isSettled && stored >= cluster.quorumVotes)) {
     markCommitted(turn);
     answerAll(turn, leading.written, "committed");

@@ -95,7 +95,13 @@ function take(turn: RecordsTurn, input: RecordsInput): void {
       return;
     case "propose": {
       const { id, writes, isOptional } = input;
-      const proposal = { id, writes, isOptional, deadlineUs: nowUs + RECORDS_WRITE_LIMIT_US, firstAsk: state.nextAsk };
+      const proposal = {
+        id,
+        writes,
+        isOptional,
+        deadlineUs: nowUs + RECORDS_WRITE_LIMIT_US,
+        firstAsk: state.nextAsk,
+      };
       if (leading === null) answerAll(turn, [proposal], "not-master");
       else leading.waiting = [...leading.waiting, proposal];
       return;

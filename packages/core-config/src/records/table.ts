@@ -24,7 +24,12 @@ export function deltaSince({ ref, origin, entries }: RecordsTable, since: Record
     since !== null && later !== null && later.writer === since.writer && since.version <= later.version;
   const base = precedes(ref) || precedes(origin) ? since : null;
   const after = base?.version ?? 0;
-  return { ref, origin, since: base, entries: [...entries.values()].filter(({ version }) => version > after) };
+  return {
+    ref,
+    origin,
+    since: base,
+    entries: [...entries.values()].filter(({ version }) => version > after),
+  };
 }
 
 /** The table after the delta. Null: the delta was made for another state. */

@@ -5,6 +5,7 @@ import { confirmOff, masterTerm } from "./confirm-off.ts";
 import { Definer } from "./define.ts";
 import { describe } from "./describe.ts";
 import { discover } from "./discover.ts";
+import { exportVm } from "./export-vm.ts";
 import type { MachineParts } from "./machine-parts.ts";
 
 /** What operators and other nodes can ask of a node's machines. */
@@ -18,6 +19,7 @@ export function serveMachines(bus: Bus, room: MachineParts): BusSubscription[] {
     bus.serve(service, "machine-wish", ({ vm, ...wishes }) => wish(room, vm, wishes)),
     bus.serve(service, "machine-protection", (asked) => protect(room, asked)),
     bus.serve(service, "machine-move", (asked) => move(room, asked)),
+    bus.serve(service, "machine-export", ({ vm }) => exportVm(room, vm)),
     bus.serve(service, "machine-definition", async ({ digest }) => {
       const { xml } = await room.definitions.get(digest, []);
       return { xml };

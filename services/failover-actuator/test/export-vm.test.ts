@@ -1,0 +1,21 @@
+import { afterEach, beforeEach, expect, it } from "vitest";
+import { configFor, MachineSite, until, uuidOf } from "./machine-site.ts";
+
+let site: MachineSite;
+beforeEach(async () => {
+  site = new MachineSite();
+  await site.start();
+});
+afterEach(() => site.remove());
+
+it("gives the definition of another host's VM, in a form that changes nothing when it is defined again", async () => {
+  const [keeper, other] = [await site.host(2, configFor([2, 4])), await site.host(4, configFor([2, 4]))];
+  const exported = (vm: string) => other.bus.request("failover-actuator", "machine-export", 4, { vm }, 5000);
+  await keeper.define("vm1", 1);
+  await until("the other host knows it", () => other.room.inventory.all().length === 1);
+  const { node, record, xml } = await exported("vm1");
+  expect([node, xml]).toEqual([2, expect.stringContaining(uuidOf(1))]);
+  await keeper.define("vm1", 1, xml);
+  expect(keeper.room.machines.host.vms["vm1"]?.record?.definition).toBe(record.definition);
+  await expect(exported("vm2")).rejects.toMatchObject({ code: "MACHINE_UNKNOWN" });
+});
