@@ -3,24 +3,26 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { brokenPromises, ERROR_TABLE, EXIT_CODES } from "../src/index.ts";
 
-const RELEASED = join(import.meta.dirname, "released/surface");
-const EVENTS = join(import.meta.dirname, "../../../docs/schemas/events.json");
-const readJson = (file: string) => JSON.parse(readFileSync(file, "utf8"));
+const readJson = (file: string) => JSON.parse(readFileSync(join(import.meta.dirname, file), "utf8"));
+const surface = (release: string, name: string) => readJson(`released/${release}/surface/${name}`);
+const schema = (name: string) => readJson(`../../../docs/schemas/${name}`);
+const SENTENCES = new Set(["description", "title", "summary"]);
 
-describe("a program that was written for the released version", () => {
-  it("finds every exit code, and every error with its own", () => {
-    const errors = Object.fromEntries(Object.entries(ERROR_TABLE).map(([code, { exit }]) => [code, exit]));
-    const now = { exitCodes: EXIT_CODES, errors };
-    expect(brokenPromises(readJson(join(RELEASED, "exit-codes.json")), now)).toEqual([]);
-  });
+it.each(["998cd12", "7f31c106"])("every exit code of %s is there, and every error has its own", (release) => {
+  const errors = Object.fromEntries(Object.entries(ERROR_TABLE).map(([code, { exit }]) => [code, exit]));
+  const now = { exitCodes: EXIT_CODES, errors };
+  expect(brokenPromises(surface(release, "exit-codes.json"), now)).toEqual([]);
+});
 
-  it("can read every event by the schema that it has", () => {
-    const words = new Set(["description", "title"]);
-    const released = readJson(join(RELEASED, "events.schema.json"));
-    // CloudEvents has no greater whole numbers: the few nodes whose id is above are named by a string since.
-    released.properties.nodeid = { anyOf: [{ type: "integer", minimum: 1, maximum: 2_147_483_647 }] };
-    expect(brokenPromises(released, readJson(EVENTS), words)).toEqual([]);
-  });
+it("every event can be read by the schema of 998cd12", () => {
+  const released = surface("998cd12", "events.schema.json");
+  // CloudEvents has no greater whole numbers: the few nodes whose id is above are named by a string since.
+  released.properties.nodeid = { anyOf: [{ type: "integer", minimum: 1, maximum: 2_147_483_647 }] };
+  expect(brokenPromises(released, schema("events.json"), SENTENCES)).toEqual([]);
+});
+
+it.each(["events.json", "asyncapi.json"])("every event can be read by %s of 7f31c106", (name) => {
+  expect(brokenPromises(surface("7f31c106", name), schema(name), SENTENCES)).toEqual([]);
 });
 
 describe("a promise is broken", () => {

@@ -1,3 +1,6 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { brokenPromises } from "@quorate/contracts";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { describe, expect, it } from "vitest";
@@ -12,5 +15,12 @@ describe("the document of the console's API", () => {
     for (const name of Object.keys(document.components.schemas)) {
       expect(ajv.getSchema(`api#/components/schemas/${name}`)).toBeTypeOf("function");
     }
+  });
+
+  it("has every route and field that was released", () => {
+    const file = "../../../packages/contracts/test/released/7f31c106/surface/openapi.json";
+    const released = JSON.parse(readFileSync(join(import.meta.dirname, file), "utf8"));
+    const now = JSON.parse(JSON.stringify(apiDocument()));
+    expect(brokenPromises(released, now, new Set(["description", "title", "summary"]))).toEqual([]);
   });
 });

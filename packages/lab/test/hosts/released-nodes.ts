@@ -3,10 +3,10 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { DebianHost } from "../../src/debian/debian-host.ts";
+import { releaseFile } from "../../src/releases.ts";
 import { ROOT } from "../stand-in-plan.ts";
 import { copyGuestImage } from "./stock-machine.ts";
 
-const RELEASED = join(ROOT, "packages/contracts/test/released");
 const SERVICE = join(ROOT, "packages/lab/assets/service.mjs");
 
 /** That version brought the same Node. */
@@ -45,7 +45,7 @@ chmod 751 /var/lib/libvirt/qemu`;
 /** Three of them with three machines, vm3 stopped. */
 export async function startReleasedNodes(hosts: readonly DebianHost[]): Promise<void> {
   await copyGuestImage(hosts);
-  const program = execFileSync("xz", ["--decompress", "--stdout", join(RELEASED, "program.tar.xz")], {
+  const program = execFileSync("xz", ["--decompress", "--stdout", releaseFile("998cd12", "program.tar.xz")], {
     maxBuffer: 1e9,
   });
   const node = execFileSync("tar", ["--dereference", "-c", ...NODE], { maxBuffer: 1e9 });
@@ -55,7 +55,7 @@ export async function startReleasedNodes(hosts: readonly DebianHost[]): Promise<
       await host.run("cat > /usr/local/lib/vmmgr.mjs", { input: readFileSync(SERVICE) });
       await host.run(NODE_IN_PLACE, { input: node });
       await host.run("tar -x -C /opt/quorate", { input: program });
-      await host.run(SET_UP, { input: readFileSync(join(RELEASED, "state", `node-${host.id}.tar.gz`)) });
+      await host.run(SET_UP, { input: readFileSync(releaseFile("998cd12", `state/node-${host.id}.tar.gz`)) });
       await host.run(`echo QUORATE_NODE_ID=${host.id} > /etc/quorate/node.env
 systemctl daemon-reload
 systemctl enable --now quorate`);

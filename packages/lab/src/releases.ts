@@ -1,0 +1,63 @@
+/** Lab hosts that run a released version, and their upgrade to this checkout's. */
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
+import { hostDir } from "./host.ts";
+import type { Lab } from "./lab.ts";
+import { ROOT } from "./paths.ts";
+import type { LabPlan } from "./plan.ts";
+
+export const RELEASES = ["998cd12", "7f31c106"] as const;
+export type Release = (typeof RELEASES)[number];
+
+export function releaseFile(release: Release, path: string): string {
+  return join(ROOT, "packages/contracts/test/released", release, path);
+}
+
+/** Each host has its own copy of the programs on its disk, so that hosts can be upgraded one by one. */
+const PROGRAMS = "program";
+const QUORATE = `/etc/quorate/${PROGRAMS}/packages/cli/bin/quorate`;
+
+export function withRelease(plan: LabPlan, release: Release): LabPlan {
+  const replaced = (argv: string[]) => argv.map((word) => (word === plan.quorate[0] ? QUORATE : word));
+  const hosts = plan.hosts.map((host) => {
+    const directory = join(plan.dataDir, String(host.id), "etc", PROGRAMS);
+    mkdirSync(join(directory, "node_modules/.bin"), { recursive: true });
+    symlinkSync(process.execPath, join(directory, "node_modules/.bin/node"));
+    unpack(release, directory);
+    const { prepare, run } = host.program;
+    return { ...host, program: { ...host.program, prepare: prepare.map(replaced), run: replaced(run) } };
+  });
+  return { ...plan, hosts, quorate: [QUORATE] };
+}
+
+/**
+ * Replaces the programs of a host that `withRelease` planned, file by file as dpkg does. The next supervisor adopts the
+ * running services and restarts them one by one.
+ */
+export async function install(lab: Lab, id: number, version: Release | "checkout"): Promise<void> {
+  const disk = join(hostDir(lab.record(), id), "etc");
+  const staging = mkdtempSync(join(disk, "staging-"));
+  const source = join(staging, PROGRAMS);
+  if (version === "checkout") {
+    execFileSync(join(ROOT, "deploy/package/programs.sh"), [source, process.execPath]);
+    // With a Node of its own, the launcher would write its cache outside the lab.
+    rmSync(join(source, "node"));
+  } else {
+    mkdirSync(source);
+    unpack(version, source);
+  }
+  for (const entry of readdirSync(source, { recursive: true, withFileTypes: true })) {
+    if (!entry.isFile()) continue;
+    const file = join(entry.parentPath, entry.name);
+    const target = join(disk, relative(staging, file));
+    mkdirSync(dirname(target), { recursive: true });
+    renameSync(file, target);
+  }
+  rmSync(staging, { recursive: true });
+  await lab.signalNamed(id, "supervisor", "SIGKILL");
+}
+
+function unpack(release: Release, directory: string): void {
+  execFileSync("tar", ["-xJf", releaseFile(release, "program.tar.xz"), "-C", directory]);
+}
