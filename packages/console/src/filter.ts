@@ -33,9 +33,9 @@ function kindOf({ service, facts }: JournalRow): string {
   return KINDS.some(({ kind }) => kind === service) ? service : "others";
 }
 
-/** An order has the name as a word of its command. */
+/** An order has the name as a word of its command, in quotes if it has blanks. */
 function isAbout({ facts, message }: JournalRow, vm: string): boolean {
-  return facts["vm"] === vm || message.split(" ").includes(vm);
+  return facts["vm"] === vm || ` ${message} `.includes(vm.includes(" ") ? ` '${vm}' ` : ` ${vm} `);
 }
 
 function has({ message, code, service }: JournalRow, text: string): boolean {

@@ -21,3 +21,4 @@ export * from "./timing.ts";
 export * from "./vm-features.ts";
 export * from "./voters.ts";
 export * from "./vm-migration.ts";
+export * from "./vm-names.ts";

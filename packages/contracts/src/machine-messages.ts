@@ -8,8 +8,8 @@ import { TermSchema } from "./ballot.ts";
 import { NodeIdSchema, WatchdogConfigSchema } from "./cluster-config.ts";
 import { MigrationBandwidthSchema, MigrationProgressSchema, ProcessorSchema } from "./vm-migration.ts";
 
-/** A machine's name, as libvirt has it. */
-export const VmIdSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9_.+-]{0,62}$/);
+/** A VM's name, as libvirt has it. Older versions reject blanks: see the feature `names-with-blanks`. */
+export const VmIdSchema = z.string().regex(/^[A-Za-z0-9](?:[A-Za-z0-9_.+ -]{0,61}[A-Za-z0-9_.+-])?$/);
 export type VmId = z.infer<typeof VmIdSchema>;
 
 /**
@@ -136,6 +136,8 @@ export type UnprotectedMark = z.infer<typeof UnprotectedMarkSchema>;
 export const VmInventoryFileSchema = z.object({
   records: z.array(VmRecordSchema),
   marks: z.array(UnprotectedMarkSchema).optional(),
+  /** In the file only: records of forgotten VMs with blanks in their names, for which an older version would refuse it. */
+  forgotten: z.array(VmRecordSchema).optional(),
 });
 export type VmInventory = z.infer<typeof VmInventoryFileSchema>;
 /** The number of the newest life of the process that keeps it. */

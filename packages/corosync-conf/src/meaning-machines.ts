@@ -1,4 +1,4 @@
-import type { MachinesConfig } from "@quorate/contracts";
+import { type MachinesConfig, splitVmNames } from "@quorate/contracts";
 import { parseAddress } from "@quorate/contracts/addresses";
 import type { ConfSection } from "./document.ts";
 import { sectionsNamed } from "./document.ts";
@@ -81,7 +81,7 @@ function readGroups(machines: ConfSection, findings: Findings): Group[] {
     const placement = typed.string("placement");
     const members = typed.string("members");
     if (placement === undefined || members === undefined) return [];
-    const names = [...new Set(members.value.split(" ").filter((name) => name !== ""))].sort();
+    const names = [...new Set(splitVmNames(members.value))].sort();
     if (names.length < 2) {
       findings.warning(members.place ?? section, "a group with one VM has no effect", "name at least two");
     }

@@ -292,7 +292,7 @@ export const OWN_KEYS: readonly ReferenceKey[] = [
     type: { kind: "machines" },
     use: "honoured",
     defaultMeaning: "none: needed in each section",
-    meaning: "The group's VMs.",
+    meaning: 'The group\'s VMs. A name with blanks is quoted: `"Home Server 1" web1`.',
   },
   {
     section: "bus",

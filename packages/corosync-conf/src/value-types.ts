@@ -1,4 +1,4 @@
-import { assertNever, VmIdSchema } from "@quorate/contracts";
+import { assertNever, joinVmNames, splitVmNames, VmIdSchema } from "@quorate/contracts";
 import { isMulticast, parseAddress, parseSubnet, unusableReason } from "@quorate/contracts/addresses";
 import { type CheckedValue, clipped, quoted, refused } from "./checked-value.ts";
 import { checkDuration, durationExpectation, type DurationType } from "./durations.ts";
@@ -245,14 +245,17 @@ function checkPorts(type: ValueType, key: string, text: string): CheckedValue {
   return { ok: true, value: parts.join(",") };
 }
 
-/** Reads as the names with one blank between. Whatever cannot be in a name stands between them. */
+/** Reads as the names with one blank between, those with blanks in quotes. */
 function checkMachines(key: string, text: string): CheckedValue {
-  const names = text.split(/[\s,;"']+/).filter((name) => name !== "");
+  const listed = splitVmNames(text);
+  // A group of one VM has no effect, so one pair of quotes around everything encloses the list.
+  const names = listed.length === 1 ? splitVmNames(listed.join()) : listed;
   const [impossible] = names.filter((name) => !VmIdSchema.safeParse(name).success);
-  const value = names.join(" ");
+  const value = joinVmNames(names);
   if (impossible === undefined) return { ok: true, value };
   const what = `"${key}" has "${clipped(impossible)}", which no machine can be called: the rule does not hold it`;
-  const remedy = "write names as `quorate vm list` shows them: letters, digits, and _ . + - only";
+  const remedy =
+    "write names as `quorate vm list` shows them: letters, digits, and _ . + - only; in quotes if they have blanks";
   return { ok: true, value, doubt: { what, remedy } };
 }
 

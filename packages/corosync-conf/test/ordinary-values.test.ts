@@ -82,6 +82,14 @@ describe("a group's members", () => {
     expect(warnings(group(members))).toEqual([]);
   });
 
+  test.each(['"Home Server 1" db1 "b 2"', "db1, 'b 2', 'Home Server 1'"])(
+    "with blanks are quoted: %s",
+    (members) => {
+      expect(read(group(members)).config.machines?.apart).toEqual([["Home Server 1", "b 2", "db1"]]);
+      expect(warnings(group(members))).toEqual([]);
+    },
+  );
+
   test("a name that no machine can have is said: the rule would not hold it", () => {
     expect(warnings(group("db1 db/2"))).toEqual([
       expect.stringContaining('f:18:11: warning: "members" has "db/2", which no machine can be called'),

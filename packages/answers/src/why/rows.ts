@@ -1,4 +1,4 @@
-import type { NodeId, Role } from "@quorate/contracts";
+import { type NodeId, type Role, splitVmNames } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 
 /** Decisions closer to each other than this belong to one story, at a token of a second. */
@@ -23,7 +23,7 @@ export function peerOf(row: JournalRow): NodeId | null {
 export function machinesOf(row: JournalRow): string[] {
   const one = textFact(row, "vm");
   const many = textFact(row, "vms");
-  return [...(one === null ? [] : [one]), ...(many === null ? [] : many.split(" "))];
+  return [...(one === null ? [] : [one]), ...(many === null ? [] : splitVmNames(many))];
 }
 
 export function roleAfter(row: JournalRow): Role | null {

@@ -1,6 +1,7 @@
 import type { Reason } from "@quorate/contracts";
 import { silentHosts, vmsDownWithHost } from "@quorate/core-failover";
 import { monotonicUs } from "@quorate/runtime";
+import { blanksInUse } from "./blank-names.ts";
 import type { MachineParts } from "./machine-parts.ts";
 
 /** What is asked for most: machines, who has them, and what is wrong with them here. */
@@ -51,6 +52,7 @@ export function describe(room: MachineParts) {
       why,
     })),
     watchdog: watchdogOf(room),
+    featuresInUse: blanksInUse(room.inventory),
     problems: [
       ...problemsOf(room),
       ...watchdogProblems(room),

@@ -13,6 +13,7 @@ import type { MachineGate } from "@quorate/host";
 import type { Bus, Logger, ServiceContext } from "@quorate/runtime";
 import { BoottimeJumpDetector, monotonicUs } from "@quorate/runtime";
 import type { MachineDrivers } from "../drivers.ts";
+import { reportForAllHosts } from "./blank-names.ts";
 import { carryOutVmStep, type MachineDoors } from "./carry-out.ts";
 import { ConfiguredWatchdog } from "./configured-watchdog.ts";
 import { Definitions } from "./definitions.ts";
@@ -118,7 +119,8 @@ export function assembleParts(
   const world = new RealMachinesWorld(nodeId, {
     suspendedUs: () => options.kernelPauseUs?.() ?? boottime.check(),
     carryOut: (step) => carryOutVmStep(step, doors),
-    publishReport: (report) => {
+    publishReport: (whole) => {
+      const report = reportForAllHosts(whole, machines.relocator, inventory);
       // `sequence` stays last: receivers then read a repeated report only once.
       const said = lost ? { recordsLost: true, ...report } : report;
       bus.publish(machineSubject(clusterName, nodeId, "report"), compiled(VmReportSchema), said);

@@ -18,6 +18,7 @@ import {
   writeFileDurably,
   writeStateFile,
 } from "@quorate/runtime";
+import { isForgottenWithBlanks } from "./blank-names.ts";
 
 const DIGEST = /^[0-9a-f]{64}$/;
 
@@ -53,7 +54,11 @@ export class RecordStore {
   readRecords(logger: Logger): { inventory: VmInventory; lost: boolean } {
     const { state, refused } = takeStateFile(join(this.#folder, "records.state"), VmInventoryFileSchema);
     if (refused !== null) logger.error({ code: refused.code, hint: refused.hint }, refused.message);
-    return { inventory: state ?? { records: [] }, lost: refused !== null };
+    const { records = [], forgotten = [], marks } = state ?? {};
+    return {
+      inventory: { records: [...records, ...forgotten], ...(marks && { marks }) },
+      lost: refused !== null,
+    };
   }
 
   /** The same for who only looks: nothing is moved, for the owner may be writing. */
@@ -69,7 +74,12 @@ export class RecordStore {
 
   /** Durable when it resolves. Throws QuorateError DISK_FULL. */
   async writeRecords({ records, marks }: VmInventory): Promise<void> {
-    await writeStateFile(join(this.#folder, "records.state"), { records, ...(marks && { marks }) });
+    const forgotten = records.filter(isForgottenWithBlanks);
+    await writeStateFile(join(this.#folder, "records.state"), {
+      records: records.filter((record) => !isForgottenWithBlanks(record)),
+      ...(marks && { marks }),
+      ...(forgotten.length === 0 ? {} : { forgotten }),
+    });
   }
 
   /** The watchdog that was armed last and not taken down, by this life or an earlier one; null: none, or nobody knows. */

@@ -1,0 +1,17 @@
+/** Lists of VM names as text, in which a name with blanks is quoted. */
+
+export function hasBlanks(name: string): boolean {
+  return name.includes(" ");
+}
+
+export function joinVmNames(names: readonly string[]): string {
+  return names.map((name) => (hasBlanks(name) ? `"${name}"` : name)).join(" ");
+}
+
+/** Blanks, commas and semicolons separate names, except between a pair of quotes. A quote without a partner is ignored. */
+export function splitVmNames(text: string): string[] {
+  return [...text.matchAll(/"([^"]*)"|'([^']*)'|[^\s,;"']+/g)]
+    .flatMap(([word, double, single]) => (double ?? single ?? word).split(/[,;]/))
+    .map((name) => name.trim())
+    .filter((name) => name !== "");
+}

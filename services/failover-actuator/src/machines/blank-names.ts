@@ -1,0 +1,75 @@
+/** A host of an older version rejects a whole report, or its whole file of records, for one VM name with blanks. */
+import {
+  type FeatureInUse,
+  hasBlanks,
+  hostsWithout,
+  type NodeId,
+  QuorateError,
+  quotedForShell,
+  type VmRecord,
+  type VmReport,
+} from "@quorate/contracts";
+import { isGivenUp, type RelocatorState } from "@quorate/core-failover";
+import type { Inventory } from "./inventory.ts";
+
+type Cluster = Pick<RelocatorState, "config" | "reports">;
+type Records = Pick<Inventory, "all">;
+
+function olderHosts({ config, reports }: Cluster): NodeId[] {
+  const others = config.nodes.filter((node) => node !== config.node);
+  return hostsWithout("names-with-blanks", others, reports);
+}
+
+function managedWithBlanks(inventory: Records): string[] {
+  return inventory
+    .all()
+    .flatMap(({ record }) => (hasBlanks(record.vm) && !isGivenUp(record) ? record.vm : []));
+}
+
+/** Throws QuorateError unless all hosts accept that name. One managed VM with such a name proves that they do. */
+export function refuseBlanksTooEarly(vm: string, cluster: Cluster, inventory: Records): void {
+  const older = hasBlanks(vm) ? olderHosts(cluster) : [];
+  const isProven = () =>
+    older.every((node) => cluster.reports[node] === undefined) && managedWithBlanks(inventory).length > 0;
+  if (older.length === 0 || isProven()) return;
+  throw new QuorateError(
+    "DEFINITION_BROKEN",
+    `"${vm}" has blanks, which node ${older.join(", node ")} is not known to accept in a VM's name.`,
+    "Start all hosts and upgrade them (quorate upgrade), or choose a name without blanks.",
+  );
+}
+
+/** While there are older hosts, unmanaged domains and forgotten VMs with such names are left out of this host's report. */
+export function reportForAllHosts(report: VmReport, cluster: Cluster, inventory: Records): VmReport {
+  const lists = [report.copies, report.records, report.failures];
+  if (!lists.some((list) => list.some(({ vm }) => hasBlanks(vm))) || olderHosts(cluster).length === 0)
+    return report;
+  const managed = new Set(managedWithBlanks(inventory));
+  // A host that is merely not heard yet must learn that a VM was forgotten.
+  const isOlderHeard = olderHosts(cluster).some((node) => cluster.reports[node] !== undefined);
+  const isReported = ({ vm }: { vm: string }) => !hasBlanks(vm) || managed.has(vm);
+  return {
+    ...report,
+    copies: report.copies.filter((copy) => isReported(copy) || (copy.placement !== null && !isOlderHeard)),
+    records: isOlderHeard ? report.records.filter(isReported) : report.records,
+    failures: report.failures.filter(isReported),
+  };
+}
+
+/** Such a record stays for ever, and must not keep a host from going back to an older version. */
+export function isForgottenWithBlanks(record: VmRecord): boolean {
+  return hasBlanks(record.vm) && isGivenUp(record);
+}
+
+export function blanksInUse(inventory: Records): FeatureInUse[] {
+  const names = managedWithBlanks(inventory);
+  const [first] = names;
+  if (first === undefined) return [];
+  return [
+    {
+      feature: "names-with-blanks",
+      message: `VMs have names with blanks: ${names.join(", ")}.`,
+      remedy: `Stop and rename each of them: quorate vm rename ${quotedForShell(first)} ${first.replaceAll(" ", "-")}`,
+    },
+  ];
+}

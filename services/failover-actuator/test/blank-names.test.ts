@@ -1,0 +1,46 @@
+import { machineSubject, VmReportSchema } from "@quorate/contracts";
+import { afterEach, beforeEach, expect, it } from "vitest";
+import { configFor, definitionOf, type MachineHost, MachineSite, until, uuidOf } from "./machine-site.ts";
+
+const NAME = "Home Server 1";
+let site: MachineSite;
+beforeEach(async () => {
+  site = new MachineSite();
+  await site.start();
+});
+afterEach(() => site.remove());
+
+let sequence = 0;
+
+/** Node 8 reports as a host of this version does, or of an older one. Resolves with node 4's next report. */
+async function reportAfter(host: MachineHost, features: string[]) {
+  const zero = { term: 0, number: 0 };
+  const report = {
+    node: 8,
+    incarnation: 1,
+    adopted: zero,
+    view: zero,
+    copies: [],
+    records: [],
+    failures: [],
+  };
+  const rest = { memoryMib: 0, vcpus: 0, storageGone: [], features, sequence: (sequence += 1) };
+  host.bus.publish(machineSubject(host.bus.clusterName, 8, "report"), VmReportSchema, { ...report, ...rest });
+  const reports = () => host.room.machines.relocator.reports;
+  await until("node 8 is heard", () => reports()[8]?.sequence === sequence);
+  const last = host.room.machines.host.sequence;
+  await until("node 4 reports again", () => (reports()[4]?.sequence ?? 0) > last);
+  return JSON.stringify(reports()[4]);
+}
+
+it("an unmanaged domain with blanks in its name is reported only while all hosts accept that", async () => {
+  const host = await site.host(4, configFor([4, 8]));
+  host.speak({ members: [4], fenced: [8] });
+  const guest = { name: NAME, uuid: uuidOf(1), xml: definitionOf(NAME, 1), answersShutdown: true };
+  host.machines.guests.set(NAME, { ...guest, state: "running" });
+  host.machines.changed();
+  await until("it is seen", () => host.room.machines.host.vms[NAME] !== undefined);
+  expect(await reportAfter(host, [])).not.toContain(NAME);
+  expect(await reportAfter(host, ["names-with-blanks"])).toContain(NAME);
+  expect(await reportAfter(host, [])).not.toContain(NAME);
+});
