@@ -94,6 +94,12 @@ export const MACHINE_DECISIONS = {
     rule: "After all hosts were off, a node that has not appeared yet gets some time (`boot_grace`) before its VMs are started elsewhere.",
     otherwise: "If that node had appeared, or `boot_grace` were over, the VM would have been started.",
   },
+  VM_WAITS_FOR_HOST: {
+    weight: "important",
+    rule: "A VM of a lost host is not started elsewhere until `relocate_after` has passed since that host's last heartbeat. If the host returns in time, the VM resumes with its memory.",
+    otherwise:
+      "If the host were known to be gone (it left, rebooted or is off), or `relocate_after` were 0, the VM would not have waited for it.",
+  },
   VM_WAITS_FOR_RETURN: {
     weight: "notable",
     rule: "A VM that was left running on a host whose node is away for a moment is not started elsewhere for 90 seconds: that would end the running one.",

@@ -47,6 +47,7 @@ export class Desk {
       nodes: [1, 2, 3],
       tokenUs: TOKEN_US,
       storageSettleUs: SETTLE_US,
+      relocateAfterUs: 0,
       bootGraceUs: 0,
       bootedAtUs: 0,
       devices: [],

@@ -236,6 +236,7 @@ export function relocatorConfig(node: NodeId, bootedAtUs: number) {
     nodes: NODES,
     tokenUs: TOKEN_US,
     storageSettleUs: SETTLE_US,
+    relocateAfterUs: 0,
     bootGraceUs: 5_000_000,
     bootedAtUs,
     devices: [],

@@ -14,6 +14,7 @@ import { absentNodes } from "./fencing.ts";
 import { DRAINED } from "./health.ts";
 import { runningPromise } from "./promise.ts";
 import { countVotes } from "./quorum.ts";
+import { absenceOf } from "./removals.ts";
 import { setBackReason } from "./set-back.ts";
 import { costOfDisks, unwellHosts } from "./spare-hosts.ts";
 import { leaseElectoratesOf, listedNodes, promiseTiming, type QuorumState } from "./state.ts";
@@ -250,6 +251,7 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
         node,
         verdict: fencing?.fencedAtUs == null ? ("pending" as const) : ("yes" as const),
         atUs: fencing?.fencedAtUs ?? null,
+        ...absenceOf(state, node),
       };
     }),
     stored: durable.stored,

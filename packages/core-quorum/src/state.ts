@@ -116,6 +116,8 @@ export type QuorumState = {
   /** At the master: each absent node, when every adopter's last grant to it was, and the verdict. */
   fencing: ReadonlyMap<NodeId, Fencing>;
   flaps: ReadonlyMap<NodeId, { count: number; lastUs: number }>;
+  /** Nodes whose removal this process saw: their boot and last heartbeat then, and the term if this node removed them. */
+  removals: ReadonlyMap<NodeId, { bootId: string | null; heardAtUs: number | null; ownTerm: number | null }>;
   committed: ConfigRef | null;
   /** When the change in flight was seen committed. */
   jointCommittedAtUs: number | null;
@@ -301,6 +303,7 @@ export function startQuorum(
     hasMachines: true,
     fencing: new Map(),
     flaps: new Map(),
+    removals: new Map(),
     committed: null,
     // A change in flight waits its full time again after a restart.
     jointCommittedAtUs: null,

@@ -17,6 +17,7 @@ import {
   tryStand,
   tryWin,
 } from "./election.ts";
+import { absencesKey } from "./removals.ts";
 import { collectFenceReports, judgeFences, nextFenceUs } from "./fencing.ts";
 import { silencesEndUs } from "./inbox.ts";
 import { changeOfHealth, mayPromise, takeBack } from "./health.ts";
@@ -398,6 +399,7 @@ function quorumKey(state: QuorumState, nowUs: number): (string | number | boolea
     committed?.version ?? null,
     forkedWith,
     disarmedUntil,
+    absencesKey(state),
   ];
 }
 

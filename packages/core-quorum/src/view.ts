@@ -8,6 +8,7 @@ import {
   type ViewMember,
 } from "@quorate/contracts";
 import { mayPromise } from "./health.ts";
+import { noteRemovals } from "./removals.ts";
 import { listedNodes, promiseTiming, type QuorumState, remember, withEntry } from "./state.ts";
 import { removalWithoutActuator } from "./without-actuator.ts";
 
@@ -30,6 +31,7 @@ function takeView(state: QuorumState, view: View): Reason | null {
   const entry = view.members.find((member) => member.node === durable.node);
   // A member not yet seen under any boot is not out: nothing was ever granted to it.
   const out = entry === undefined || (entry.bootId !== null && entry.bootId !== state.bootId);
+  noteRemovals(state, view);
   // A new generation, so that the actuator's next report is known to have been made without a lease.
   remember(state, { view, out, generation: out ? durable.generation + 1 : durable.generation });
   if (out) {

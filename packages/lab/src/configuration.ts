@@ -14,8 +14,11 @@ export type LabTopology = {
   ipv6: boolean;
   /** How many virtual machines; 0: none. */
   guests: number;
+  /** `machines.relocate_after`. Missing: the product's default. */
+  relocateAfterMs?: number | undefined;
 };
 
+/** Tests, benchmarks and chaos runs measure the failover itself, so their VMs do not wait for a lost host. */
 export const DEFAULT_TOPOLOGY: LabTopology = {
   nodes: 3,
   tokenMs: 1000,
@@ -23,6 +26,7 @@ export const DEFAULT_TOPOLOGY: LabTopology = {
   rings: 1,
   ipv6: false,
   guests: 0,
+  relocateAfterMs: 0,
 };
 
 export const SERVICE_PORT = 1500;
@@ -73,7 +77,7 @@ export function clusterConf(topology: LabTopology, service: string): string {
     lines.push("cluster_ip {", `\taddress: ${VIP_V6}`, "\tCloudIpDev: vmbr0", "\tCloudMask: 64", "}");
   }
   lines.push("managed_service {", `\tcommand: ${service}`, "}");
-  lines.push(...machinesSection(topology.guests));
+  lines.push(...machinesSection(topology.guests, topology.relocateAfterMs));
   lines.push("nodelist {");
   for (const node of labNodes(topology.nodes)) {
     lines.push("\tnode {", `\t\tring0_addr: ${node.address}`);

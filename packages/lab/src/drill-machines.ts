@@ -4,13 +4,17 @@
  * libvirt's, and that it answers is seen from outside.
  */
 import { QuorateError } from "@quorate/contracts";
+import { z } from "zod";
 import { type CaredMachine, defineGuests, guestsOn, guestsServe } from "./guest/care.ts";
 import type { Relocation } from "./guest/relocation.ts";
 import { isRunningEvent } from "./watch/libvirt-watch.ts";
 import type { MachineWatchers } from "./guest/watchers.ts";
 import type { Lab } from "./lab.ts";
+import { ask } from "./question.ts";
 
 export type MachineFigures = ReturnType<Relocation["figures"]> & { double_starts: number };
+
+const EffectiveSchema = z.object({ config: z.object({ machines: z.object({ relocateAfterMs: z.int() }) }) });
 
 export type Tell = (atMs: number, text: string) => void;
 
@@ -19,7 +23,7 @@ const SERVE_MS = 120_000;
 const ANSWER_MS = 60_000;
 
 /** The nodes' events, which the drill tells anyway, have the view and the fence. */
-const TOLD = new Set(["VM_PLACED", "VM_STARTED"]);
+const TOLD = new Set(["VM_WAITS_FOR_HOST", "VM_PLACED", "VM_STARTED"]);
 
 /** Hands the guests over to the product, the first one on the master's host, and waits until all of them answer. */
 export async function placeGuests(lab: Lab, watchers: MachineWatchers, master: number, others: number[]) {
@@ -28,6 +32,14 @@ export async function placeGuests(lab: Lab, watchers: MachineWatchers, master: n
   watchers.check();
   if (machines === null) throw stuck("the guests do not all come to run and answer");
   return machines;
+}
+
+/** The wait is part of every VM figure, so the result names it. It is read from a node, whose file may be the user's own. */
+export async function readRelocateAfter(lab: Lab, node: number): Promise<{ relocate_after_ms: number }> {
+  const command = [...lab.record().quorate, "config", "show", "--effective", "--json"];
+  const shown = await ask(lab, node, command, EffectiveSchema);
+  if (shown === null) throw stuck(`node-${node} does not show its configuration`);
+  return { relocate_after_ms: shown.config.machines.relocateAfterMs };
 }
 
 /** From before the death on: what is decided about the host's guests, and what becomes of them. */

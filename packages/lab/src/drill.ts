@@ -4,7 +4,13 @@
  */
 import { EventEnvelopeSchema, QuorateError } from "@quorate/contracts";
 import { killGroup } from "./command.ts";
-import { type MachineFigures, placeGuests, type Tell, watchLostGuests } from "./drill-machines.ts";
+import {
+  type MachineFigures,
+  placeGuests,
+  readRelocateAfter,
+  type Tell,
+  watchLostGuests,
+} from "./drill-machines.ts";
 import { MachineWatchers } from "./guest/watchers.ts";
 import { InOrder } from "./in-order.ts";
 import type { Lab } from "./lab.ts";
@@ -24,6 +30,8 @@ export type DrillResult = {
   config_version_before: number;
   config_version_after: number;
   all_nodes_on_new_config: boolean;
+  /** With VMs only. */
+  relocate_after_ms?: number;
 } & Partial<MachineFigures>;
 
 /** Generous: they end a drill that hangs. Whether it was fast enough is read from the figures. */
@@ -53,6 +61,7 @@ export async function runDrill(lab: Lab, say: (line: string) => void, limits = L
   for (const { vm, node } of placed) say(`${vm} runs on node-${node} and answers.`);
   const versionBefore = await settle(lab, ids, limits.configurationMs);
   if (versionBefore === null) throw stuck("the nodes do not agree on a configuration", "see below", observer);
+  const wait = machines === null ? {} : await readRelocateAfter(lab, oldMaster);
   oldMaster = observer.lastHttp?.host ?? oldMaster;
   say(`All nodes run on configuration ${versionBefore}. Now node-${oldMaster} loses its power.`);
 
@@ -95,6 +104,7 @@ export async function runDrill(lab: Lab, say: (line: string) => void, limits = L
     config_version_before: versionBefore,
     config_version_after: versionAfter ?? changed ?? versionBefore,
     all_nodes_on_new_config: versionAfter !== null,
+    ...wait,
     ...lostGuests?.end(),
   };
 }

@@ -10,6 +10,7 @@ export type TopologyOptions = {
   rings: "1" | "2";
   ipv6?: boolean;
   vms?: number | true;
+  relocateAfter?: number;
 };
 
 export function addTopologyOptions(command: Command, defaults: LabTopology): Command {
@@ -27,7 +28,8 @@ export function addTopologyOptions(command: Command, defaults: LabTopology): Com
         .default(String(defaults.rings)),
     )
     .option("--ipv6", "a second cluster address, IPv6")
-    .option("--vms [count]", `virtual machines, ${DEFAULT_GUESTS} unless told`, upTo(1, MOST_GUESTS));
+    .option("--vms [count]", `virtual machines, ${DEFAULT_GUESTS} unless told`, upTo(1, MOST_GUESTS))
+    .option("--relocate-after <ms>", "machines.relocate_after (default: the product's)", wholeNumber);
 }
 
 export function topologyOf(options: TopologyOptions): LabTopology {
@@ -38,6 +40,7 @@ export function topologyOf(options: TopologyOptions): LabTopology {
     rings: options.rings === "2" ? 2 : 1,
     ipv6: options.ipv6 === true,
     guests: options.vms === true ? DEFAULT_GUESTS : (options.vms ?? 0),
+    relocateAfterMs: options.relocateAfter,
   };
 }
 

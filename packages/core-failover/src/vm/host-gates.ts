@@ -32,6 +32,8 @@ export function noteLapses(turn: VmTurn): void {
           : "this host has lost its quorum";
       if (!isUnprotected(facts)) turn.say("VM_LEASE_LAPSED", `${vm}: ${why}.`, { vm });
     }
+    if (facts.copy === null) facts.outInTerm = null;
+    else if (!facts.wasOut) facts.outInTerm = state.grant?.outInTerm ?? null;
     if (state.grant?.out === true && facts.copy !== null) facts.wasOut = true;
     if (isGateShut(facts, nowUs)) {
       facts.open = { network: false, storage: false };

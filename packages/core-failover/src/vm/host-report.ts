@@ -75,6 +75,7 @@ function copyReportOf(turn: VmTurn, facts: VmFacts): CopyReport | null {
   const confirmed = samePlacement(facts.confirmed, copy.placement) && isReceptive(facts);
   const report: CopyReport = { vm, state: copy.state, placement: copy.placement, confirmed, wasOut };
   const cutOff = state.network.cutOff[vm] ?? [];
+  if (wasOut && facts.outInTerm !== null) report.outInTerm = facts.outInTerm;
   if (isUnguarded(turn, facts)) report.unguarded = true;
   if (copy.held === true) report.held = true;
   if (cutOff.length > 0) report.cutOff = [...cutOff];

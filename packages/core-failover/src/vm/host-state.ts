@@ -90,6 +90,8 @@ export interface VmGrant {
   nodeLeaseEndUs: number;
   /** This host was removed from the view and is not back, or lost its state. Every such time must be handed in. */
   out: boolean;
+  /** With `out`: the evaluator's term when it said so. `term` comes by another message and may be older. */
+  outInTerm?: number;
 }
 
 export interface VmHostConfig {
@@ -135,6 +137,8 @@ export interface VmFacts {
   /** The placement on which a master gave its word while the lease ran; null as soon as the lease lapses. */
   confirmed: PlacementName | null;
   wasOut: boolean;
+  /** The term in which `wasOut` became true. Null: it is false, or that is not known. */
+  outInTerm: number | null;
   /** Its gate may be open until then at the latest: 0 when it was read back as shut. */
   openUntilUs: number;
   /** Until then an endless opening that was ordered may still be carried out. */
@@ -284,6 +288,7 @@ export function factsFor(state: VmHostState, vm: VmId): VmFacts {
     copy: null,
     confirmed: null,
     wasOut: false,
+    outInTerm: null,
     // A predecessor may have opened it; no lease is longer than a token.
     openUntilUs: state.startedAtUs + state.config.tokenUs,
     endlessDueUs: state.startedAtUs + state.config.tokenUs,

@@ -27,6 +27,7 @@ import { isOffWanted } from "./power-device.ts";
 import { type RelocatorInput, stepRelocator } from "./relocator.ts";
 import {
   createRelocatorState,
+  type Fence,
   type Kept,
   type RelocatorConfig,
   type RelocatorState,
@@ -259,7 +260,8 @@ export class MachinesLoop {
       return;
     }
     const out = quorum.out || quorum.amnesic;
-    this.toHost({ kind: "grant", grant: { stampUs, term, view, nodeLeaseEndUs, out } });
+    const outInTerm = out ? { outInTerm: quorum.term } : {};
+    this.toHost({ kind: "grant", grant: { stampUs, term, view, nodeLeaseEndUs, out, ...outInTerm } });
     const master = grant.role === "master" && !grant.close && quorum.term === term;
     const longestUs = grant.stampUs + this.#settings.tokenUs;
     const isHost = ({ node }: { node: NodeId }) => node !== quorum.witness;
@@ -272,7 +274,7 @@ export class MachinesLoop {
         masterLeaseEndUs: master ? Math.min(grant.masterLeaseEndUs, longestUs) : 0,
         view: { term: quorum.view.term, number: quorum.view.number },
         members: quorum.view.members.filter(isHost).map(({ node }) => node),
-        fences: quorum.fences.filter(isHost),
+        fences: quorum.fences.filter(isHost).map((fence) => withReturn(fence, quorum)),
         disarmed: grant.disarmed,
         ...(quorum.unwell === undefined ? {} : { unwell: quorum.unwell }),
       },
@@ -306,6 +308,7 @@ export class MachinesLoop {
       nodes: [...nodes],
       tokenUs,
       storageSettleUs: machines.storageSettleMs * 1000,
+      relocateAfterUs: (machines.relocateAfterMs ?? 0) * 1000,
       bootGraceUs: machines.bootGraceMs * 1000,
       bootedAtUs: this.#bootedAtUs,
       devices,
@@ -321,4 +324,11 @@ export class MachinesLoop {
       },
     };
   }
+}
+
+function withReturn(fence: Fence, { quarantines = [] }: QuorumMessage): Fence {
+  const { untilUs = null, waitUs = 0 } = quarantines.find(({ node }) => node === fence.node) ?? {};
+  return untilUs === null
+    ? fence
+    : { ...fence, returning: { sinceUs: untilUs - waitUs, admissionUs: untilUs } };
 }

@@ -1,5 +1,6 @@
 import { CLOCK_RATE_ERROR, type NodeId, type VmId, type VmRecord } from "@quorate/contracts";
 import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "./planner.ts";
+import { waitForHost } from "./relocate-after.ts";
 import { block, type Entry, type Kept, type RelocatorTurn } from "./relocator-state.ts";
 import {
   caredFor,
@@ -77,6 +78,7 @@ function mayBePlaced(turn: RelocatorTurn, entry: Entry, newest: Kept): boolean {
     block(turn, vm, "VM_BOOT_GRACE", message, newest.node);
     return false;
   }
+  if (entry.owner !== null && waitForHost(turn, entry.owner, newest.record)) return false;
   return reign.replica !== "asked" && !waitsUntil(turn, entry.retryAtUs);
 }
 

@@ -1,14 +1,16 @@
 import type { NodeId, Reason, VmId } from "@quorate/contracts";
 import { placeAll } from "./place.ts";
+import { relocateAfterUs } from "./relocate-after.ts";
 import type { Judgement, RelocatorState } from "./relocator-state.ts";
-import { supposedTurn } from "./survey.ts";
+import { newestRecord, supposedTurn } from "./survey.ts";
 import { sortedKeys, sortedValues } from "../turn.ts";
 
 /** Tokens until a start is ordered after a host's death, at the most, `storage_settle` apart (protocol page, timing). */
 const ORDERED_WITHIN_TOKENS = 1.5;
 
 export interface PlanWithout {
-  placed: { vm: VmId; from: NodeId | null; to: NodeId }[];
+  /** `relocateAfterMs`: how long the VM would wait for its host first, if at all. */
+  placed: { vm: VmId; from: NodeId | null; to: NodeId; relocateAfterMs?: number }[];
   /** What would not run, and why. */
   left: { vm: VmId; reason: Reason }[];
   /** Storages that do not answer a host that would be left: nothing that needs them is placed there. */
@@ -24,8 +26,9 @@ export interface PlanWithout {
 export function planWithout(state: RelocatorState, down: readonly NodeId[], nowUs: number): PlanWithout {
   const { config, reign, judgement } = state;
   const settleMs = config.storageSettleUs / 1000;
-  const orderedWithinMs = Math.ceil((ORDERED_WITHIN_TOKENS * config.tokenUs) / 1000 + settleMs);
-  if (reign === null || judgement === null) return { placed: [], left: [], unreachable: [], orderedWithinMs };
+  const fencedWithinMs = Math.ceil((ORDERED_WITHIN_TOKENS * config.tokenUs) / 1000 + settleMs);
+  if (reign === null || judgement === null)
+    return { placed: [], left: [], unreachable: [], orderedWithinMs: fencedWithinMs };
   const supposed: Judgement = {
     ...judgement,
     disarmed: false,
@@ -33,15 +36,24 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
     fences: [
       ...judgement.fences.filter(({ node }) => !down.includes(node)),
       ...down.map((node) => ({ node, verdict: "yes" as const, atUs: nowUs })),
-    ],
+      // The plan shows where the VMs are once they have stopped waiting for their hosts.
+    ].map((fence) => ({ ...fence, gone: true })),
   };
   const turn = supposedTurn({ ...state, reign, judgement: supposed }, nowUs);
   placeAll(turn);
   const placed: PlanWithout["placed"] = [];
   for (const { vm, owner: to } of sortedValues(turn.reign.table)) {
     const from = reign.table[vm]?.owner ?? null;
-    if (to !== null && to !== from) placed.push({ vm, from, to });
+    if (to === null || to === from) continue;
+    const record = newestRecord(turn, vm)?.record;
+    const relocateAfterMs =
+      from === null || record === undefined ? 0 : relocateAfterUs(config, record) / 1000;
+    placed.push({ vm, from, to, ...(relocateAfterMs === 0 ? {} : { relocateAfterMs }) });
   }
+  const orderedWithinMs = Math.max(
+    fencedWithinMs,
+    ...placed.map(({ relocateAfterMs = 0 }) => relocateAfterMs),
+  );
   const left = sortedKeys(turn.state.blocked).flatMap((vm) => {
     const reason = turn.state.blocked[vm];
     return reason === undefined ? [] : [{ vm, reason }];

@@ -4,6 +4,7 @@ import { planFor, planVmOf } from "./place.ts";
 import type { PlanVm } from "./planner.ts";
 import { prove, whyNotOff } from "./power-off.ts";
 import { entryOf } from "./recognise.ts";
+import { awaitedHosts } from "./relocate-after.ts";
 import type { OffAttempt, RelocatorState, RelocatorTurn } from "./relocator-state.ts";
 import {
   answered,
@@ -79,7 +80,7 @@ function mayBeSwitchedOff(turn: RelocatorTurn, node: NodeId): boolean {
   if (judgement.disarmed || turn.reign.proofs[node] !== undefined) return false;
   // What is unprotected there would go with it, and that host may be silent on purpose.
   if (whyNotOff(state, node, nowUs) !== null || hasUnprotected(turn, node)) return false;
-  return !mayBeBooting(turn, node);
+  return !mayBeBooting(turn, node) && !awaitedHosts(turn).has(node);
 }
 
 /** Hosts whose being off would let a machine start, and which: those that only lack the proof, and fit elsewhere. */

@@ -5,7 +5,8 @@ import {
   type PlacementName,
   type VmId,
 } from "@quorate/contracts";
-import type { Entry, RelocatorTurn } from "./relocator-state.ts";
+import { isHostAwaited, waitForHost } from "./relocate-after.ts";
+import type { Entry, Kept, RelocatorTurn } from "./relocator-state.ts";
 import {
   answered,
   copyAt,
@@ -89,6 +90,9 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
   if (best !== undefined && newer && !best.copy.wasOut && hasAnsweredInView(turn, best.node)) {
     return foundAt(best, "it was not given to another node");
   }
+  if (best !== undefined && newer && wasOnlyRemovedInThisTerm(turn, best.node, best.copy)) {
+    return foundAt(best, "only this master could have given it to another node, and has not");
+  }
   if (best !== undefined && newer && recordAt(turn, best.node, vm)?.unprotected?.stage === "open") {
     return foundAt(best, "it has been running there unprotected");
   }
@@ -111,10 +115,33 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
   if (best !== undefined && newer && everybody) {
     return foundAt(best, "all nodes have answered, and none knows of a newer host");
   }
+  if (newest !== null && waitsForMemory(turn, newest, best !== undefined && newer)) return null;
   const placement = best !== undefined && newer ? best.placement : known;
   const why =
     best === undefined ? "it runs on no host" : "the host that runs it may have been replaced by another";
   return { owner: null, placement, why };
+}
+
+/**
+ * The host was a member when this term began, and had not been removed since its copy was last confirmed: a removed host
+ * learns of it before it is readmitted. So no earlier master can have given the VM away, whichever hosts are dead now.
+ */
+function wasOnlyRemovedInThisTerm(turn: RelocatorTurn, node: NodeId, copy: CopyReport): boolean {
+  const { judgement, reign } = turn;
+  if (!reign.isFirstOfTerm || copy.outInTerm !== reign.term) return false;
+  return judgement.fences.some((fence) => fence.node === node && fence.removedInTerm === true);
+}
+
+/**
+ * A VM that is entered without an owner loses its memory, because every copy of it is destroyed. So it stays out of the table
+ * while its host may return, or, if that host is back with a copy, while all the hosts may return that have to vouch for it.
+ */
+function waitsForMemory(turn: RelocatorTurn, { node, record }: Kept, hasCopy: boolean): boolean {
+  if (record.released !== null) return false;
+  const silent = (hasCopy ? turn.nodes : [node]).filter((each) => !answered(turn, each));
+  const [first] = silent;
+  if (first === undefined || !silent.every((each) => isHostAwaited(turn, each, record))) return false;
+  return waitForHost(turn, first, record);
 }
 
 function isWhole(turn: RelocatorTurn, node: NodeId, copy: CopyReport): boolean {

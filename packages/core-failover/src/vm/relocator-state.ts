@@ -3,6 +3,7 @@ import type {
   Issuer,
   NodeId,
   PlacementName,
+  QuorumMessage,
   Reason,
   UnprotectedMark,
   ViewName,
@@ -22,6 +23,8 @@ export interface RelocatorConfig {
   tokenUs: number;
   /** After a fence: for as long what the fenced host sent may still reach the storage. */
   storageSettleUs: number;
+  /** How long after its last heartbeat a lost host keeps the VMs that have no value of their own. */
+  relocateAfterUs: number;
   /** After a cold start: so long the hosts not yet seen are waited for. */
   bootGraceUs: number;
   /** When this host's kernel started, on its CLOCK_MONOTONIC. */
@@ -33,6 +36,11 @@ export interface RelocatorConfig {
   policy: PlanPolicy;
 }
 
+export type Fence = QuorumMessage["fences"][number] & {
+  /** Heartbeats pass both ways again: since when, and when it may be readmitted at the earliest. */
+  returning?: { sinceUs: number; admissionUs: number };
+};
+
 /** The evaluator's judgement, as far as it concerns machines. */
 export interface Judgement {
   stampUs: number;
@@ -42,7 +50,7 @@ export interface Judgement {
   view: ViewName;
   members: NodeId[];
   /** Hosts outside the view. `atUs` stays the same until the host is a member again. */
-  fences: { node: NodeId; verdict: "yes" | "pending"; atUs: number | null }[];
+  fences: Fence[];
   /** Automation is off: nothing is given to anybody anew. */
   disarmed: boolean;
   /** Hosts that are short of disk, memory or CPU time. */
@@ -134,6 +142,8 @@ export interface Reign {
   startNumber: number;
   counter: number;
   sinceUs: number;
+  /** Nothing was placed in this term before: neither by an earlier process, nor by this one before it dropped its table. */
+  isFirstOfTerm: boolean;
   table: Record<VmId, Entry>;
   told: Record<NodeId, Told>;
   /** Moves asked for and not begun. */
@@ -168,6 +178,8 @@ export interface RelocatorState {
   /** When each host was heard last, by heartbeat or by report, on this clock. */
   heardAtUs: Record<NodeId, number>;
   reign: Reign | null;
+  /** The newest term in which this host may have placed VMs. Null until the first judgement. */
+  usedTerm: number | null;
   /** Since when this node's own host is being stopped. */
   ownLeavingSinceUs: number | null;
   /** Why each machine that should run does not. */
@@ -236,6 +248,7 @@ export function createRelocatorState(config: RelocatorConfig): RelocatorState {
     storageLostAtUs: {},
     heardAtUs: {},
     reign: null,
+    usedTerm: null,
     ownLeavingSinceUs: null,
     blocked: {},
   };

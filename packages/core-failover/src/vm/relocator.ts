@@ -10,6 +10,7 @@ import {
 import { clearLeavers } from "./clear-leavers.ts";
 import { leaveStorages } from "./leave-storages.ts";
 import { recognise } from "./recognise.ts";
+import { WAITS_FOR_HOST } from "./relocate-after.ts";
 import { placeAll } from "./place.ts";
 import { askDevices, takeAttempt } from "./power-device.ts";
 import { confirmOff, reviewProofs } from "./power-off.ts";
@@ -74,7 +75,8 @@ export function stepRelocator(
   }
   const { term } = judgement;
   const goesOn = state.reign?.term === term ? state.reign : null;
-  const reign = goesOn === null ? newReign(term, nowUs) : copyReign(goesOn);
+  const reign = goesOn === null ? newReign(term, term > (state.usedTerm ?? term), nowUs) : copyReign(goesOn);
+  state.usedTerm = term;
   const known = knownOf(state);
   const reigning = Object.assign(state, { reign, judgement, blocked: { ...state.blocked } });
   const turn = new RelocatorTurn(reigning, known, nodesOf(state, judgement, known), nowUs);
@@ -142,6 +144,7 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
       const older =
         known !== null && (judgement.stampUs < known.stampUs || compareViews(judgement.view, known.view) < 0);
       if (!older) state.judgement = judgement;
+      state.usedTerm ??= judgement.term;
       return;
     }
     case "report": {
@@ -195,13 +198,14 @@ function hear(state: RelocatorState, node: NodeId, atUs: number): void {
   if (atUs > (state.heardAtUs[node] ?? 0)) state.heardAtUs = { ...state.heardAtUs, [node]: atUs };
 }
 
-function newReign(term: number, nowUs: number): Reign {
+function newReign(term: number, isFirstOfTerm: boolean, nowUs: number): Reign {
   return {
     term,
     // The clock never goes back in a boot, and a boot ends every mastership: no number is used twice in a term.
     startNumber: nowUs,
     counter: nowUs,
     sinceUs: nowUs,
+    isFirstOfTerm,
     table: {},
     told: {},
     moves: {},
@@ -220,9 +224,10 @@ function markRelocated(turn: RelocatorTurn): void {
   const { reign, state, effects } = turn;
   if (reign.relocated || reign.replica === "asked") return;
   // What runs on where its host's node is away for a moment is looked at, too.
-  const known = knownVms(turn).every(
-    (vm) => reign.table[vm] !== undefined || state.blocked[vm]?.code === WAITS_FOR_RETURN,
-  );
+  const known = knownVms(turn).every((vm) => {
+    const code = state.blocked[vm]?.code;
+    return reign.table[vm] !== undefined || code === WAITS_FOR_RETURN || code === WAITS_FOR_HOST;
+  });
   const asked = turn.nodes.every((node) => answered(turn, node) || isFenced(turn, node));
   if (!known || !asked) return;
   reign.relocated = true;

@@ -1,5 +1,6 @@
 /** The last report of a host is kept for ever, so that its records survive it. What it says about running VMs gets old. */
 import type { NodeId, VmId } from "@quorate/contracts";
+import { isHostAwaited } from "./relocate-after.ts";
 import type { RelocatorState } from "./relocator-state.ts";
 import { isFencedFor, supposedTurn } from "./survey.ts";
 import { isAwaited } from "./waiting.ts";
@@ -32,6 +33,6 @@ export function vmsDownWithHost(state: RelocatorState, nowUs: number): VmId[] {
     const node = reign.table[vm]?.owner ?? (record.released === null ? keeper : null);
     if (node === null || !isFencedFor(turn, node, record)) return [];
     const isOff = reign.proofs[node] !== undefined;
-    return isOff || !isAwaited(turn, { node, record }) ? vm : [];
+    return isOff || !(isAwaited(turn, { node, record }) || isHostAwaited(turn, node, record)) ? vm : [];
   });
 }

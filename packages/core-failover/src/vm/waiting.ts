@@ -1,5 +1,6 @@
 import type { NodeId, VmId } from "@quorate/contracts";
 import { hasUnprotected, unprotectedOn } from "./marks.ts";
+import { awaitedHosts, waitForHost } from "./relocate-after.ts";
 import { block, type Kept, type RelocatorTurn } from "./relocator-state.ts";
 import { isFenced, isRemoved, newestRecord, resetAtUs } from "./survey.ts";
 import { waitsUntil } from "../turn.ts";
@@ -72,6 +73,13 @@ export function waitForHolders(turn: RelocatorTurn, vm: VmId, holders: readonly 
   }
   if (!state.config.devices.includes(node) || hasUnprotected(turn, node))
     return wait("VM_NEEDS_HUMAN", what, trustOf(turn, node, vm) + switchOff);
+  const awaited = awaitedHosts(turn).get(node);
+  if (awaited !== undefined) {
+    const own = newestRecord(turn, vm)?.record;
+    if (own !== undefined && waitForHost(turn, node, own)) return;
+    const how = `Its power device is not used while ${awaited.vm} waits for that host to return (relocate_after). If you know that it is off: ${confirm}`;
+    return wait("VM_WAITS_FOR_DEVICE", what, how);
+  }
   const why = reign.attempts[node]?.why ?? null;
   const said = why === null ? "" : ` So far: ${why} If you know that it is off: ${confirm}`;
   wait("VM_WAITS_FOR_DEVICE", what, `It waits until the host's power device reports that it is off.${said}`);

@@ -47,7 +47,7 @@ export function guestsOf(count: number): Guest[] {
 }
 
 /** The cluster configuration's part for the guests; nothing without any. */
-export function machinesSection(count: number): string[] {
+export function machinesSection(count: number, relocateAfterMs: number | undefined): string[] {
   if (count === 0) return [];
   const storage = guestsOf(count).flatMap(({ diskPort }) => [
     "\tstorage {",
@@ -55,8 +55,9 @@ export function machinesSection(count: number): string[] {
     `\t\tport: ${diskPort}`,
     "\t}",
   ]);
+  const wait = relocateAfterMs === undefined ? [] : [`\trelocate_after: ${relocateAfterMs}`];
   // All hosts share this machine's few cores: they are not what says how many guests there may be.
-  return ["machines {", "\tvcpu_percent: 2000", ...storage, "}"];
+  return ["machines {", "\tvcpu_percent: 2000", ...wait, ...storage, "}"];
 }
 
 /** For the guests' kernel: who the guest is, and nothing that makes its boot longer. */

@@ -1,0 +1,78 @@
+/**
+ * `relocate_after`: a lost host keeps its VMs for a while, so that a short network outage does not cost their memory. The
+ * wait only delays starts. No safety rests on it. See ADR 48.
+ */
+import type { NodeId, VmRecord } from "@quorate/contracts";
+import { block, type Fence, type RelocatorConfig, type RelocatorTurn } from "./relocator-state.ts";
+import { copyAt, isSpent, resetAtUs } from "./survey.ts";
+import { isGated } from "./words.ts";
+import { waitsUntil } from "../turn.ts";
+
+export const WAITS_FOR_HOST = "VM_WAITS_FOR_HOST";
+
+/** A returning host needs the bus to be readmitted, and the bus reconnects within this time after the heartbeats. */
+const BUS_RECONNECT_US = 5_000_000;
+
+export function relocateAfterUs(config: RelocatorConfig, { relocateAfterMs }: VmRecord): number {
+  return typeof relocateAfterMs === "number" ? relocateAfterMs * 1000 : config.relocateAfterUs;
+}
+
+/** Whether this VM still waits for a host that is outside the view. */
+export function isHostAwaited(turn: RelocatorTurn, node: NodeId, record: VmRecord): boolean {
+  const waitUs = relocateAfterUs(turn.state.config, record);
+  if (waitUs === 0 || record.wanted !== "running") return false;
+  const fence = turn.judgement.fences.find((each) => each.node === node);
+  if (fence === undefined || isGone(turn, fence, record)) return false;
+  const endUs = lastHeartbeatUs(turn, fence) + waitUs;
+  if (waitsUntil(turn, endUs)) return true;
+  // A host that is back in time must not lose its VMs while it waits for its readmission.
+  const { returning } = fence;
+  if (returning === undefined || returning.sinceUs > endUs) return false;
+  return waitsUntil(turn, returning.admissionUs + turn.state.config.tokenUs + BUS_RECONNECT_US);
+}
+
+/** Like `isHostAwaited`, and records the reason. */
+export function waitForHost(turn: RelocatorTurn, node: NodeId, record: VmRecord): boolean {
+  if (!isHostAwaited(turn, node, record)) return false;
+  const { vm } = record;
+  const seconds = relocateAfterUs(turn.state.config, record) / 1_000_000;
+  const message = `${vm} waits for node ${node} to return, until ${seconds} s after its last heartbeat (relocate_after), so that it can resume with its memory.`;
+  block(turn, vm, WAITS_FOR_HOST, message, node);
+  return true;
+}
+
+/**
+ * For each lost host, a VM that still waits for it. Such a host is not switched off for any VM, because that would end the
+ * waiting one too.
+ */
+export function awaitedHosts(turn: RelocatorTurn): ReadonlyMap<NodeId, VmRecord> {
+  let hosts = awaitedByTurn.get(turn);
+  if (hosts !== undefined) return hosts;
+  hosts = new Map();
+  for (const [vm, { node: keeper, record }] of turn.known.newest) {
+    const entry = turn.reign.table[vm];
+    const node = entry === undefined && record.released === null ? keeper : (entry?.owner ?? null);
+    if (node !== null && !hosts.has(node) && isHostAwaited(turn, node, record)) hosts.set(node, record);
+  }
+  awaitedByTurn.set(turn, hosts);
+  return hosts;
+}
+
+/** Every blocked VM asks, and the answer takes a pass over all VMs. */
+const awaitedByTurn = new WeakMap<RelocatorTurn, Map<NodeId, VmRecord>>();
+
+/** Whether it is known that the VM's memory is no longer there. */
+function isGone(turn: RelocatorTurn, { node, gone }: Fence, record: VmRecord): boolean {
+  if (gone === true || turn.reign.proofs[node] !== undefined) return true;
+  const resetUs = isGated(record) ? null : resetAtUs(turn, node, record.vm);
+  if (resetUs !== null && !waitsUntil(turn, resetUs)) return true;
+  // The host itself says so. This also shows a reboot to a master that did not see the removal.
+  const { vm } = record;
+  const { placement } = turn.reign.table[vm] ?? record;
+  return isSpent(turn, node, vm, placement) || copyAt(turn, node, vm)?.state === "ended";
+}
+
+/** A host that is still heard, but only in one direction for example, counts from its removal: it must not hold its VMs for ever. */
+function lastHeartbeatUs({ state, nowUs }: RelocatorTurn, { node, heardAtUs, atUs }: Fence): number {
+  return heardAtUs ?? Math.min(state.heardAtUs[node] ?? nowUs, atUs ?? nowUs);
+}

@@ -1,0 +1,48 @@
+/** What a master's failover-actuator needs to know about removed nodes to decide how long their VMs wait for them. */
+import type { NodeId, QuorumMessage, View } from "@quorate/contracts";
+import type { QuorumState } from "./state.ts";
+
+type Absence = Pick<QuorumMessage["fences"][number], "heardAtUs" | "gone" | "removedInTerm">;
+
+/** Called before a view is adopted. Every node keeps this, because any of them may be the next master. */
+export function noteRemovals(state: QuorumState, view: View): void {
+  const isMember = (node: NodeId) => view.members.some((member) => member.node === node);
+  const removals = new Map([...state.removals].filter(([node]) => !isMember(node)));
+  // The first view of a term only repeats what earlier masters decided.
+  const ownTerm = state.wonTerm === view.term && view.number > 1 ? view.term : null;
+  for (const { node, bootId } of state.durable.view.members) {
+    if (isMember(node)) continue;
+    removals.set(node, { bootId, heardAtUs: state.peers.get(node)?.receivedAtUs ?? null, ownTerm });
+  }
+  state.removals = removals;
+}
+
+export function absenceOf(state: QuorumState, node: NodeId): Absence {
+  const removal = state.removals.get(node);
+  const absence: Absence = {};
+  if (removal?.heardAtUs != null) absence.heardAtUs = removal.heardAtUs;
+  if (removal?.ownTerm === state.durable.term) absence.removedInTerm = true;
+  if (isGone(state, node, removal?.bootId ?? null)) absence.gone = true;
+  return absence;
+}
+
+/** At the master: changes when a removed node is joined again or known to be gone, which VMs that wait for it must learn at once. */
+export function absencesKey(state: QuorumState): string {
+  let key = "";
+  if (state.wonTerm !== state.durable.term) return key;
+  for (const [node, { bootId }] of state.removals) {
+    if (isGone(state, node, bootId)) key += `${node} gone,`;
+    else if (state.peerStates.get(node)?.state === "joined") key += `${node} joined,`;
+  }
+  return key;
+}
+
+function isGone(state: QuorumState, node: NodeId, memberBootId: string | null): boolean {
+  const { durable } = state;
+  const ballot = state.peers.get(node)?.ballot;
+  const bootId = node === durable.node ? state.bootId : ballot?.name.bootId;
+  if (memberBootId !== null && bootId !== undefined && bootId !== memberBootId) return true;
+  if (ballot?.leaving === true || state.peerStates.get(node)?.state === "left") return true;
+  // Of two hosts, the other one also counts as off when it has only lost its stored votes.
+  return durable.other?.node === node && durable.other.is === "off" && ballot?.amnesic !== true;
+}
