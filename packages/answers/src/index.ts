@@ -103,3 +103,4 @@ export {
   versionText,
 } from "./versions.ts";
 export { type VersionLine, VersionLineSchema } from "./version-form.ts";
+export { migrationText } from "./migration-text.ts";

@@ -1,5 +1,5 @@
 /** The forms of `quorate vm list --json` and `quorate plan --json`. Only generators need them at run time. */
-import { NodeIdSchema, REQUESTS, VmRecordSchema } from "@quorate/contracts";
+import { MigrationProgressSchema, NodeIdSchema, REQUESTS, VmRecordSchema } from "@quorate/contracts";
 import { z } from "zod";
 
 const { wanted, storage } = VmRecordSchema.shape;
@@ -41,6 +41,9 @@ const MachineLineSchema = z
         "It is to run on without Quorate (`quorate vm unprotect`), so it is neither moved nor started elsewhere.",
       ),
     movingTo: NodeIdSchema.nullable(),
+    migration: MigrationProgressSchema.optional().describe(
+      "The progress of its live migration, while memory is being sent.",
+    ),
     ends: z
       .int()
       .optional()

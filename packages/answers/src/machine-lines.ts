@@ -8,6 +8,7 @@ import {
 import type { Answer } from "@quorate/runtime";
 import type { MachineLine } from "./machine-form.ts";
 import { VmStates } from "./vm-state.ts";
+import { migrationText } from "./migration-text.ts";
 
 /** Two ends in a minute may be an administrator's doing. */
 const REPEATED_ENDS = 3;
@@ -44,6 +45,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
     );
     const state = states.of(vm, node, kept.node, copy);
     const size = (state === "stopped" || state === "down" ? undefined : record.started?.size) ?? record;
+    const migration = state === "migrating" ? copy?.migration?.progress : undefined;
     const ends = record.wanted === "running" ? (entry?.ends ?? 0) : 0;
     return [
       {
@@ -65,6 +67,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
           record.watchdogUs === undefined || copy?.unguarded === true ? null : record.watchdogUs / 1_000_000,
         unprotected: record.unprotected !== undefined,
         movingTo: entry?.movingTo ?? null,
+        ...(migration === undefined ? {} : { migration }),
         ...(ends < REPEATED_ENDS ? {} : { ends }),
         troubles: [
           ...pastUs(strangers, record),
@@ -221,7 +224,8 @@ export function machineTable(lines: readonly MachineLine[]): string {
       .join("  ")
       .trimEnd(),
   );
-  const notes = lines.flatMap(({ vm, blocked, obstacles, elsewhere, troubles }) => [
+  const notes = lines.flatMap(({ vm, migration, blocked, obstacles, elsewhere, troubles }) => [
+    ...(migration === undefined ? [] : [`${vm}: migrating for ${migrationText(migration)}`]),
     ...(blocked === null ? [] : [`${vm}: ${blocked}`]),
     ...troubles.map((trouble) => `${vm}: ${trouble}`),
     ...obstacles.map((obstacle) => `${vm}: ${obstacle}`),

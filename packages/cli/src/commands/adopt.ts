@@ -1,12 +1,20 @@
 import { ASK_LIMIT_MS, lookAround, machineLines, parseConfiguration, type Places } from "@quorate/answers";
-import { EXIT_CODES, type NodeId, OUTSIDE_PROCESS, printable, QuorateError } from "@quorate/contracts";
+import {
+  EXIT_CODES,
+  type NodeId,
+  OUTSIDE_PROCESS,
+  printable,
+  processorDifference,
+  QuorateError,
+} from "@quorate/contracts";
 import type { Answer, Bus } from "@quorate/runtime";
 import { issuer } from "../issuer.ts";
 import type { Output, Shown } from "../output.ts";
 import { askOnTerminal } from "./confirm-off.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
 import { insist } from "./insist.ts";
-import { DISCOVER_LIMIT_MS, moveMachine, withMachines } from "./machines.ts";
+import { DISCOVER_LIMIT_MS, withMachines } from "./machines.ts";
+import { moveMachine } from "./move.ts";
 
 type Discovery = Extract<Answer<"failover-actuator", "machine-discover">, { ok: true }>;
 type Domain = Discovery["domains"][number];
@@ -126,10 +134,15 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
   for (const vm of begun.keys()) domains.set(vm, null);
   const wanted = names.length > 0 ? [...new Set(names)] : [...domains.keys()].sort();
   const steps: Step[] = [];
+  const { own } = await lookAround(bus, nodeId);
+  const processorOf = (node: NodeId) =>
+    own.reports.find((report) => report.node === node)?.processor ?? {
+      name: found.get(node)?.processor ?? "",
+    };
   const others = new Map(
     [...found].flatMap(([node, { domains: all, processor }]) =>
       // An older version there would cut off who is not under care, with the first machine that comes.
-      node === nodeId || processor === undefined ? [] : [[node, { processor, ...loadOf(all) }]],
+      node === nodeId || processor === undefined ? [] : [[node, loadOf(all)]],
     ),
   );
   for (const vm of wanted) {
@@ -140,10 +153,11 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
     if (stays !== null) steps.push({ vm, domain, kind: "stay", ...stays });
     else if (domain?.state === "off") steps.push({ vm, domain, kind: "take" });
     else if (machine !== undefined) {
-      const isAsked = domain?.leaving?.sameProcessor === true;
-      const isFit = (processor: string) => !isAsked || processor === here?.processor;
-      const hosts = [...others].flatMap(([node, { processor, memoryMib, vcpus }]) =>
-        isFit(processor) ? { node, memoryMib, vcpus } : [],
+      const isAsked = domain?.leaving?.sameProcessor ?? own.report?.hostCpuVms?.includes(vm) === true;
+      const isFit = (node: NodeId) =>
+        !isAsked || processorDifference(processorOf(nodeId), processorOf(node)) === null;
+      const hosts = [...others].flatMap(([node, { memoryMib, vcpus }]) =>
+        isFit(node) ? { node, memoryMib, vcpus } : [],
       );
       const why = `it uses this host's CPU model (${here?.processor}), which no other host has`;
       const plan =

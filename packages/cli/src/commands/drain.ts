@@ -8,8 +8,9 @@ import {
   parseConfiguration,
   type Places,
 } from "@quorate/answers";
-import { type ClusterConfig, type NodeId, QuorateError, votersOf } from "@quorate/contracts";
+import { type ClusterConfig, type NodeId, QuorateError, quotedForShell, votersOf } from "@quorate/contracts";
 import { setMaintenanceUntil } from "@quorate/corosync-conf";
+import { MoveLog } from "../move-log.ts";
 import type { Shown } from "../output.ts";
 import { moveMaster, propose, withBus } from "./change.ts";
 
@@ -31,6 +32,7 @@ export async function drain(
   forMs: number,
   { wait, progress }: DrainOptions,
 ): Promise<Shown> {
+  const log = new MoveLog(performance.now());
   const heir = await heirAt(places, wanted);
   if (heir !== null) progress((await moveMaster(places, String(heir))).text);
   const untilMs = Date.now() + forMs;
@@ -42,15 +44,37 @@ export async function drain(
   });
   if (!wait) return committed;
   progress(committed.text);
-  return emptied(places, wanted, until, { untilMs, progress });
+  return emptied(places, wanted, until, { untilMs, progress, log });
 }
 
 export async function undrain(places: Places, wanted: string): Promise<Shown> {
   const message = `Node ${wanted} gets VMs again.`;
-  return propose(places, { code: "operator_undrain", message }, ({ document, text }) => {
+  let node: NodeId | undefined;
+  const committed = await propose(places, { code: "operator_undrain", message }, ({ document, text }) => {
     const { config } = parseConfiguration(text, "running.conf");
-    return setMaintenanceUntil(document, findNode(config, wanted).id, null);
+    const { id } = findNode(config, wanted);
+    if (config.machines !== undefined) node = id;
+    return setMaintenanceUntil(document, id, null);
   });
+  return node === undefined
+    ? committed
+    : { ...committed, text: committed.text + (await movesGoingOn(places, node)) };
+}
+
+/** The moves that have begun are not ended with the drain: one may be nearly complete, or be an operator's own. */
+async function movesGoingOn(places: Places, node: NodeId): Promise<string> {
+  try {
+    const { own, master } = await withBus(places, (bus, { nodeId }) => lookAround(bus, nodeId));
+    const moving = machineLines(own, master).filter((line) => line.node === node && line.movingTo !== null);
+    const sentences = moving.map(({ vm, movingTo, state }) => {
+      const cancel = state === "migrating" ? ` To cancel it: quorate vm cancel ${quotedForShell(vm)}` : "";
+      return `The move of ${vm} to node ${movingTo} goes on.${cancel}\n`;
+    });
+    return sentences.join("");
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    return "Moves that have begun go on. See: quorate vm list\n";
+  }
 }
 
 /** Who is to lead instead of the node, if it leads: the highest of the others that are members. Null: nobody need. */
@@ -76,7 +100,7 @@ async function emptied(
   places: Places,
   wanted: string,
   until: string,
-  { untilMs, progress }: { untilMs: number; progress: (text: string) => void },
+  { untilMs, progress, log }: { untilMs: number; progress: (text: string) => void; log: MoveLog },
 ): Promise<Shown> {
   return withBus(places, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
@@ -91,12 +115,16 @@ async function emptied(
     };
     // Nobody answers for machines where none is under care.
     if (config.machines === undefined) return empty();
-    const told = new Map<string, string>();
     let isToldToWait = false;
     while (Date.now() < untilMs) {
       const { own, master } = await lookAround(bus, nodeId);
       const lines = machineLines(own, master);
-      for (const [vm, now] of changesOf(lines, node, told)) progress(`${vm}: ${now}\n`);
+      const failures = new Map(master?.table.map(({ vm, moveFailure }) => [vm, moveFailure]));
+      for (const line of lines.filter((each) => log.has(each.vm) || isHere(each, node))) {
+        const where = line.node === null ? "between two nodes" : `${line.state} on node ${line.node}`;
+        const news = log.lines(line, where, failures.get(line.vm), performance.now());
+        if (news !== "") progress(news);
+      }
       const here = lines.filter((line) => isHere(line, node));
       if (!isToldToWait && here.some(({ blocked, movingTo }) => blocked !== null && movingTo === null)) {
         isToldToWait = true;
@@ -146,22 +174,4 @@ export function lackWithout(config: ClusterConfig, members: readonly NodeId[], n
 /** It runs there, or might. */
 function isHere({ node, state }: MachineLine, here: NodeId): boolean {
   return node === here && state !== "stopped";
-}
-
-/** What has changed since `told` for machines that are, or were, on the node; `told` is brought up to date. */
-function changesOf(
-  lines: readonly MachineLine[],
-  node: NodeId,
-  told: Map<string, string>,
-): [string, string][] {
-  return lines.flatMap((line): [string, string][] => {
-    if (!told.has(line.vm) && !isHere(line, node)) return [];
-    const where = line.node === null ? "between two nodes" : `${line.state} on node ${line.node}`;
-    const moving = line.movingTo === null ? "" : `, moving to node ${line.movingTo}`;
-    const waits = line.blocked === null ? "" : `; ${line.blocked}`;
-    const now = `${where}${moving}${waits}`;
-    if (told.get(line.vm) === now) return [];
-    told.set(line.vm, now);
-    return [[line.vm, now]];
-  });
 }

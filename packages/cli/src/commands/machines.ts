@@ -8,6 +8,7 @@ import {
   machineList,
   type MachinePlan,
   machineTable,
+  migrationText,
   nameAsTyped,
   parseConfiguration,
   type Places,
@@ -34,11 +35,6 @@ import { withBus } from "./change.ts";
 
 /** Libvirt is asked for every definition that it has. */
 export const DISCOVER_LIMIT_MS = 15_000;
-/** A live move copies the machine's memory over the network. */
-const MOVE_LIMIT_MS = 600_000;
-/** The master drops what it could not begin in two tokens. */
-const MOVE_BEGINS_MS = 15_000;
-const LOOK_AGAIN_MS = 250;
 
 /** As `withBus`, for what the failover-actuator answers where machines are under care. */
 export async function withMachines<Result>(
@@ -75,6 +71,9 @@ export async function showMachine(places: Places, wanted: string): Promise<Shown
       ...[...line.obstacles, proofNeeded(line) ?? []].flat().map((text): [string, string] => ["", text]),
       ...line.elsewhere.map((note): [string, string] => ["elsewhere", note]),
       ...(line.movingTo === null ? [] : [["moving to", String(line.movingTo)] as [string, string]]),
+      ...(line.migration === undefined
+        ? []
+        : [["progress", migrationText(line.migration)] as [string, string]]),
       ...(line.blocked === null ? [] : [["waits", line.blocked] as [string, string]]),
       ...line.troubles.map((trouble): [string, string] => ["trouble", trouble]),
       ...copies.map(({ node, state, placement }): [string, string] => [
@@ -151,71 +150,6 @@ export async function wishMachine(
       ...(relocateAfterMs === undefined ? [] : [relocateAfterText(relocateAfterMs)]),
     ];
     return { json: { vm, node, ...wish }, text: `${vm} on node ${node} ${said.join(", ")}.\n` };
-  });
-}
-
-/** Moves a machine as its policy says, and waits until it is there or the move is broken off. */
-export async function moveMachine(
-  places: Places,
-  name: string,
-  wanted: string,
-  progress: (text: string) => void,
-): Promise<Shown> {
-  return withMachines(places, async (bus, { nodeId }) => {
-    const to = await nodeNamed(bus, nodeId, wanted);
-    const known = await lookAround(bus, nodeId);
-    const { vm } = lineOf(machineLines(known.own, known.master), name);
-    const began = performance.now();
-    const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
-    if (quorum.leader === null)
-      throw new QuorateError(
-        "NOT_MASTER",
-        "There is no master at present, so no VM can be moved.",
-        "See: quorate status",
-      );
-    const order = { vm, to, by: issuer() };
-    await bus.request("failover-actuator", "machine-move", quorum.leader, order, ASK_LIMIT_MS);
-    let told = "";
-    let begun = false;
-    while (performance.now() - began < MOVE_LIMIT_MS) {
-      const { own, master } = await lookAround(bus, nodeId);
-      const line = lineOf(machineLines(own, master), vm);
-      const tookMs = Math.round(performance.now() - began);
-      const refused = master?.refusedMoves?.find((each) => each.vm === vm && each.to === to);
-      if (refused !== undefined && line.movingTo === null) {
-        throw new QuorateError(
-          "MIGRATION_REFUSED",
-          `${vm} stays on node ${line.node ?? "?"} and is not moved to node ${to}: ${refused.why}.`,
-          `See: quorate vm show ${vm}`,
-        );
-      }
-      if (line.node === to && line.movingTo === null && line.state === "running")
-        return { json: { vm, node: to, tookMs }, text: `${vm} runs on node ${to}; it took ${tookMs} ms.\n` };
-      const waits = line.blocked === null ? "" : `; ${line.blocked}`;
-      if (line.movingTo !== null) begun = true;
-      else if (waits === "" && !begun && tookMs > MOVE_BEGINS_MS) {
-        throw new QuorateError(
-          "MIGRATION_REFUSED",
-          `${vm} stays on node ${line.node ?? "?"}: the move did not start.`,
-          `The reason: quorate log, on the master (node ${quorum.leader}); quorate vm show ${vm}`,
-        );
-      } else if (begun && line.node !== null && line.node !== to && line.state === "running") {
-        throw new QuorateError(
-          "MIGRATION_REFUSED",
-          `${vm} stays on node ${line.node}: the move failed.`,
-          `The reason: quorate why ${vm}`,
-        );
-      }
-      const now = `${line.state}${line.movingTo === null ? "" : `, moving to node ${line.movingTo}`}${waits}`;
-      if (now !== told) progress(`${vm}: ${now}\n`);
-      told = now;
-      await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
-    }
-    throw new QuorateError(
-      "REQUEST_TIMEOUT",
-      `${vm} is not on node ${to} yet.`,
-      `See: quorate vm show ${vm}`,
-    );
   });
 }
 

@@ -8,11 +8,11 @@ import { dumpDefinition } from "../commands/dumpxml.ts";
 import {
   discoverMachines,
   listMachines,
-  moveMachine,
   planMachines,
   showMachine,
   wishMachine,
 } from "../commands/machines.ts";
+import { moveMachine } from "../commands/move.ts";
 import { protectMachines } from "../commands/protection.ts";
 import type { Output } from "../output.ts";
 import { located, type Shows } from "./registration.ts";

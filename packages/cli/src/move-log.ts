@@ -1,0 +1,54 @@
+import { type KnownMachines, type MachineLine, migrationText } from "@quorate/answers";
+import { printable } from "@quorate/contracts";
+
+const PROGRESS_EVERY_MS = 5000;
+/** A failure's time is computed from its age at each poll, so it varies by the duration of a request. */
+const SAME_FAILURE_MS = 2000;
+
+type MoveFailure = NonNullable<KnownMachines["table"][number]["moveFailure"]>;
+
+/** Turns the polls of a command that waits for VMs to move into lines: changes, progress now and then, and each failure. */
+export class MoveLog {
+  readonly #beganMs: number;
+  readonly #printed = new Map<
+    string,
+    { state?: string; progressAtMs?: number; failedAtMs?: number; hint?: string | undefined }
+  >();
+
+  constructor(beganMs: number) {
+    this.#beganMs = beganMs;
+  }
+
+  has(vm: string): boolean {
+    return this.#printed.has(vm);
+  }
+
+  /** What is new about this VM. `state` describes it in the command's own words. */
+  lines(line: MachineLine, state: string, failure: MoveFailure | undefined, nowMs: number): string {
+    const { vm, movingTo, blocked, migration } = line;
+    const printed = this.#printed.get(vm) ?? {};
+    this.#printed.set(vm, printed);
+    const lines = [];
+    const failedAtMs = nowMs - (failure?.agoMs ?? 0);
+    // A failure from before this command matters only while the VM waits.
+    const matters = failedAtMs >= this.#beganMs || blocked !== null;
+    if (
+      failure !== undefined &&
+      matters &&
+      failedAtMs > (printed.failedAtMs ?? -Infinity) + SAME_FAILURE_MS
+    ) {
+      lines.push(`${vm}: the live migration to node ${failure.to} failed: ${failure.why}.`);
+      if (failure.hint !== undefined && failure.hint !== printed.hint)
+        lines.push(`  what to do: ${failure.hint}`);
+      Object.assign(printed, { failedAtMs, hint: failure.hint });
+    }
+    const now = `${state}${movingTo === null ? "" : `, moving to node ${movingTo}`}${blocked === null ? "" : `; ${blocked}`}`;
+    if (now !== printed.state) lines.push(`${vm}: ${now}`);
+    printed.state = now;
+    if (migration !== undefined && nowMs >= (printed.progressAtMs ?? -Infinity) + PROGRESS_EVERY_MS) {
+      lines.push(`${vm}: ${migrationText(migration)}`);
+      printed.progressAtMs = nowMs;
+    }
+    return printable(lines.map((text) => `${text}\n`).join(""));
+  }
+}
