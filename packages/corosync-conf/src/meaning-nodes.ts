@@ -51,6 +51,7 @@ export function readNodes(root: ConfSection, defaults: NodeDefaults, findings: F
   checkNames(nodes, findings);
   if (isNodelistRead(root, nodes)) checkSomeoneMayLead(nodes, findings);
   checkPrios(nodes, findings);
+  checkSize(nodes, findings);
   return nodes.sort((a, b) => a.config.id - b.config.id);
 }
 
@@ -274,7 +275,20 @@ function checkSomeoneMayLead(nodes: readonly PlacedNode[], findings: Findings): 
   findings.error(
     first.place,
     "every node has prio: 0, so none can become master",
-    "give at least one node, better two, a higher priorityrity",
+    "give at least one node, better two, a higher priority",
+  );
+}
+
+/** The largest cluster that has been run (docs/evidence/figures.md). */
+const NODES_TESTED = 32;
+
+function checkSize(nodes: readonly PlacedNode[], findings: Findings): void {
+  const beyond = nodes[NODES_TESTED];
+  if (beyond === undefined) return;
+  findings.warning(
+    beyond.place,
+    `${nodes.length} nodes are more than Quorate has been run with: 12 with the default token, ${NODES_TESTED} with a token of 30 s`,
+    "split the hosts into several clusters, or raise the token and test failovers first: each node's load grows with their number",
   );
 }
 

@@ -20,13 +20,31 @@ const COROSYNC_LINE_BYTES_MAX = 510;
  * first fifty of them. Never throws.
  */
 export function parseDocument(text: string, fileName: string): ParseResult {
-  const parser = new Parser(text, fileName);
-  return parser.parse();
+  const expanded = expandEmptySections(text);
+  return new Parser(expanded.text, fileName, expanded.addedLines).parse();
 }
 
-/** Byte for byte what was read, unless it was edited. */
+/** Byte for byte what was read, unless it was edited or has an empty section on one line. */
 export function printDocument(document: ConfDocument): string {
   return document.text;
+}
+
+const EMPTY_SECTION = /(?<=^|\n)([ \t]*)(\w+[ \t]*\{)[ \t]*\}(?=[ \t]*(\r?\n|$))/g;
+
+/**
+ * Puts the } of `name { }` on a line of its own, because corosync and released nodes refuse the short form and must be able to
+ * read what is stored. `addedLines` has the offsets at which the new lines start.
+ */
+function expandEmptySections(text: string): { text: string; addedLines: Set<number> } {
+  const addedLines = new Set<number>();
+  let growth = 0;
+  const expand = (whole: string, indent: string, opening: string, ending: string, at: number) => {
+    const first = `${indent}${opening}${ending === "" ? "\n" : ending}`;
+    addedLines.add(at + growth + first.length);
+    growth += first.length + indent.length + 1 - whole.length;
+    return `${first}${indent}}`;
+  };
+  return { text: text.replaceAll(EMPTY_SECTION, expand), addedLines };
 }
 
 /** A section whose closing brace hasn't been seen yet. */
@@ -53,9 +71,12 @@ class Parser {
   readonly #errors: Diagnostic[] = [];
   readonly #warnings: Diagnostic[] = [];
   readonly #open: OpenSection[] = [];
+  /** These lines are not counted, so that diagnostics have the line numbers of the user's file. */
+  readonly #addedLines: ReadonlySet<number>;
 
-  constructor(text: string, fileName: string) {
+  constructor(text: string, fileName: string, addedLines: ReadonlySet<number>) {
     this.#text = text;
+    this.#addedLines = addedLines;
     this.#fileName = fileName;
   }
 
@@ -86,6 +107,7 @@ class Parser {
     }
     this.#open.push({ name: "", entries: [], start: 0, insideStart: start, line: 1, column: 1 });
     for (let number = 1; start < this.#text.length && this.#errors.length < FINDINGS_MAX; number += 1) {
+      if (this.#addedLines.has(start)) number -= 1;
       const newline = this.#text.indexOf("\n", start);
       const end = newline === -1 ? this.#text.length : newline + 1;
       let contentEnd = newline === -1 ? end : newline;
