@@ -19,7 +19,8 @@ export async function unlessMachinesOff<Result>(
     throw new QuorateError(
       "MACHINES_OFF",
       "The configuration has no section `machines`, so Quorate manages no VMs.",
-      "Add the section `machines { }` and apply the file: quorate config apply FILE",
+      "On each host run `systemctl enable quorate-gates`. Then add the section, once: " +
+        "{ quorate config show; echo 'machines { }'; } > /tmp/new.conf && quorate config apply /tmp/new.conf",
     );
   }
 }

@@ -14,8 +14,8 @@ while [ "$count" -gt 0 ]; do
   name=${1%:*} port=${1#*:}
   shift
   truncate -s "$LAB_STORAGE_BYTES" "$LAB_STORAGE_DIR/$name.raw"
-  # Any number of clients, as shared storage has it: what keeps two hosts apart is not the storage.
-  set -- "$@" --keep qemu-nbd --persistent --shared=0 --format=raw --cache=writeback \
+  # These are the options of docs/manual/nbd.md; a test compares them.
+  set -- "$@" --keep qemu-nbd --persistent --shared=0 --format=raw --cache=writethrough \
     "--bind=$LAB_STORAGE_ADDRESS" "--port=$port" "--export-name=$name" "$LAB_STORAGE_DIR/$name.raw"
   count=$((count - 1))
 done

@@ -1,3 +1,5 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { forNode, readManual, readSteps } from "../src/debian/manual.ts";
 import { ROOT } from "./stand-in-plan.ts";
@@ -54,6 +56,14 @@ describe("the manual's steps", () => {
     expect(forNode(text, 8)).toBe(
       "quorate init --node-id 8\necho QUORATE_NODE_ID=8 > /etc/quorate/node.env\n",
     );
+  });
+
+  it("give the NBD server the options that the lab's storage host has", () => {
+    const optionsOf = (text: string) => /qemu-nbd((?: --(?!port|bind|export)\S+)+)/.exec(text)?.[1]?.trim().split(" ").sort();
+    const unit = readManual(ROOT).find(({ procedure }) => procedure === "nbd-server")?.text ?? "";
+    const script = readFileSync(join(ROOT, "packages/lab/assets/storage-host.sh"), "utf8");
+    expect(optionsOf(unit)).toContain("--shared=0");
+    expect(optionsOf(script)).toEqual(optionsOf(unit));
   });
 
   it("can be read on each page", () => {

@@ -61,6 +61,10 @@ const MEANINGS: readonly (readonly [RegExp, QuorateError["code"], string])[] = [
   ],
 ];
 
+/** QEMU waits for such a server without a timeout, and libvirt waits for QEMU. */
+const STORAGE_HANGS =
+  "The VM's storage may accept the connection without serving it: qemu-nbd serves only one client unless it runs with --shared=0 --persistent (nbd.md in the manual).";
+
 export const SYSTEM_URI = "qemu:///system";
 
 export interface VirshOptions {
@@ -99,7 +103,7 @@ export function unanswered(what: string, timeoutMs: number, cause?: unknown): Qu
   return new QuorateError(
     "HYPERVISOR_DOWN",
     `Libvirt did not answer "${what}" within ${timeoutMs} ms.`,
-    "libvirtd may hang: try `virsh list` on this host. It is tried again automatically.",
+    `${what === "create" ? `${STORAGE_HANGS} Or ` : ""}libvirtd may hang: try \`virsh list\` on this host. It is tried again automatically.`,
     { cause },
   );
 }
