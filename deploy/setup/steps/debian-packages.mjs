@@ -5,6 +5,7 @@
 export const debianPackages = [
   { name: "corosync", why: "`corosync -t` judges the configuration files that we write (never started)" },
   { name: "iproute2", why: "addresses, bridges and namespaces (ip), sockets of a dead route (ss)" },
+  { name: "iptables", why: "a test writes the rules by which Docker and others drop bridged traffic" },
   {
     name: "iputils-arping",
     why: "finds the machine that has taken the cluster address, as a remedy of ours says",

@@ -229,4 +229,9 @@ export const FAILOVER_DECISIONS = {
     rule: "A host never opens the cluster address for an earlier election than the last one it knows.",
     otherwise: "If the stored state of quorum-evaluator had been kept, this would not have happened.",
   },
+  BRIDGE_FILTERED: {
+    weight: "important",
+    rule: "A host whose packet filter drops IPv4 traffic between the ports of a bridge reports that, because VMs on that bridge have no network there.",
+    otherwise: "It would not if bridged traffic bypassed the filter, or if a rule accepted it.",
+  },
 } as const satisfies DecisionTable;

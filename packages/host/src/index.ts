@@ -34,6 +34,7 @@ export { createRealHypervisor } from "./hypervisor/real-hypervisor.ts";
 export type { GatedMachine, MachineGate, MachineGateInspection } from "./machine-gate/machine-gate.ts";
 export { checkMachines } from "./machine-gate/machine-ruleset.ts";
 export { createRealMachineGate } from "./machine-gate/real-machine-gate.ts";
+export { type BridgeFilter, type BridgeDrop, createBridgeFilter } from "./bridge-filter/bridge-filter.ts";
 export type { StorageProbe } from "./storage-probe/storage-probe.ts";
 export { createRealStorageProbe } from "./storage-probe/real-storage-probe.ts";
 export { isWithin } from "./tools/subnets.ts";

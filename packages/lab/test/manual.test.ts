@@ -59,7 +59,8 @@ describe("the manual's steps", () => {
   });
 
   it("give the NBD server the options that the lab's storage host has", () => {
-    const optionsOf = (text: string) => /qemu-nbd((?: --(?!port|bind|export)\S+)+)/.exec(text)?.[1]?.trim().split(" ").sort();
+    const optionsOf = (text: string) =>
+      /qemu-nbd((?: --(?!port|bind|export)\S+)+)/.exec(text)?.[1]?.trim().split(" ").sort();
     const unit = readManual(ROOT).find(({ procedure }) => procedure === "nbd-server")?.text ?? "";
     const script = readFileSync(join(ROOT, "packages/lab/assets/storage-host.sh"), "utf8");
     expect(optionsOf(unit)).toContain("--shared=0");

@@ -105,6 +105,7 @@ export async function startFailoverActuator(
       reportChanged: () => actuator.loop.repeatReport(),
     },
     config,
+    drivers.bridgeFilter,
   );
   // As long as the gates stay open a successor has time to begin: most of it right after they were renewed.
   lifecycle.onSuccession(() => untilRenewed(actuator, machines));

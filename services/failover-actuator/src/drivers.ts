@@ -8,6 +8,7 @@ import {
 import type {
   Address,
   Announcer,
+  BridgeFilter,
   Carrier,
   Gate,
   Hypervisor,
@@ -45,6 +46,7 @@ export interface Drivers {
   carrier: Carrier;
   announcer: Announcer;
   linkMonitor: LinkMonitor;
+  bridgeFilter: BridgeFilter;
   readiness: ReadinessProbe;
   machines: MachineDrivers;
   placesOf(config: ClusterConfig): Places;

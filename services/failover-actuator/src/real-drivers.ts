@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { assertNever, type ClusterConfig } from "@quorate/contracts";
 import {
+  createBridgeFilter,
   createCommandService,
   createFenceAgent,
   createIpTool,
@@ -40,6 +41,7 @@ export function createRealDrivers(options: RealDriversOptions, machineGate?: Mac
     carrier: createRealCarrier(ipTool),
     announcer: createRealAnnouncer(context),
     linkMonitor: createRealLinkMonitor(context),
+    bridgeFilter: createBridgeFilter(context),
     readiness: createReadinessProbe(),
     machines: {
       hypervisor: ({ hypervisor }) => createRealHypervisor(context, { uri: hypervisor }),

@@ -74,6 +74,7 @@ export class FakeHost {
       carrier: createFakeCarrier(this.kernel),
       announcer: createFakeAnnouncer(this.kernel, this.tables),
       linkMonitor: createFakeLinkMonitor(this.kernel),
+      bridgeFilter: async () => [],
       machines: {
         hypervisor: () => createFakeHypervisor(this.machines),
         gate: () => createFakeMachineGate(context, { kernel: this.machineKernel }),

@@ -216,6 +216,7 @@ export class MachineHost {
     this.part = new MachinesPart(
       { ...options, publishEvent: ({ name, reason }) => void this.logged.push(`${name} ${reason.code}`) },
       this.config,
+      async () => [],
     );
     await this.part.configure(this.config);
   }

@@ -6,7 +6,9 @@ import {
   type ReportMessage,
 } from "@quorate/contracts";
 import type { Departure } from "@quorate/core-failover";
+import type { BridgeFilter } from "@quorate/host";
 import type { BusSubscription } from "@quorate/runtime";
+import { BridgeFilterWatch } from "./bridge-filter-watch.ts";
 import type { MachineRoomOptions } from "./machine-parts.ts";
 import { MachineRoom } from "./machine-room.ts";
 
@@ -19,6 +21,7 @@ const RELOCATE_TOKENS = 2;
 /** Machines while the configuration asks for them; opens, follows and closes the room with it. */
 export class MachinesPart {
   readonly #options: MachineRoomOptions;
+  readonly #filterWatch: BridgeFilterWatch;
   #config: ClusterConfig;
   #room: MachineRoom | null = null;
   /** Given up, and not out of the way yet. */
@@ -32,9 +35,30 @@ export class MachinesPart {
   /** One after the other. */
   #last: Promise<void> = Promise.resolve();
 
-  constructor(options: MachineRoomOptions, config: ClusterConfig) {
+  constructor(options: MachineRoomOptions, config: ClusterConfig, filter: BridgeFilter) {
     this.#options = options;
     this.#config = config;
+    const { logger } = options;
+    this.#filterWatch = new BridgeFilterWatch({
+      filter,
+      devices: () => this.#vmDevices(),
+      changed: (problems) => {
+        for (const reason of problems) {
+          logger.warn({ code: reason.code, ...reason.facts }, reason.message);
+          options.context.decisions?.record({ reason });
+        }
+        options.reportChanged();
+      },
+      failed: ({ code, message }) =>
+        logger.warn({ code }, `The packet filter could not be checked: ${message}`),
+    });
+  }
+
+  /** The bridges of all hosts' VMs, since a failover may bring any of them here. */
+  #vmDevices(): string[] {
+    if (this.#room === null) return [];
+    const used = Object.values(this.#room.machines.relocator.reports).flatMap(({ bridges = [] }) => bridges);
+    return [...new Set(used)].sort();
   }
 
   get room(): MachineRoom | null {
@@ -58,7 +82,10 @@ export class MachinesPart {
 
   /** What the actuator says of this host; a host that has not looked at its machines yet is not clean. */
   withMachines(report: ReportMessage): ReportMessage {
-    if (this.#room !== null) return this.#room.machines.withMachines(report);
+    if (this.#room !== null) {
+      const problems = [...report.problems, ...this.#filterWatch.problems];
+      return this.#room.machines.withMachines({ ...report, problems });
+    }
     return this.#config.machines === undefined ? report : { ...report, cleanUnderTerm: null };
   }
 
@@ -80,6 +107,7 @@ export class MachinesPart {
 
   async close(): Promise<void> {
     this.#closed = true;
+    this.#filterWatch.close();
     clearTimeout(this.#retry);
     this.#unhear();
     await this.#last;
