@@ -13,6 +13,8 @@ it.each([
     "f",
   );
   expect(read.ok).toBe(true);
-  const about = read.diagnostics.filter((each) => JSON.stringify(each).includes(`${count} nodes`));
+  const about = (read.ok ? read.warnings : []).filter((each) =>
+    JSON.stringify(each).includes(`${count} nodes`),
+  );
   expect(about.map(({ severity }) => severity)).toEqual(Array.from({ length: warnings }, () => "warning"));
 });
