@@ -14,6 +14,7 @@ const commands = {
   package: { file: "deploy/package/main.ts", needsRoot: false, packaging: true },
   test: { file: "deploy/checks/main.ts", needsRoot: false, machines: true },
   chaos: { file: "packages/lab/src/chaos.ts", needsRoot: true },
+  soak: { file: "packages/lab/src/soak.ts", needsRoot: true, machines: true },
   "sim:mutations": { file: "packages/sim/src/mutations/main.ts", needsRoot: false },
   "sim:scenarios": { file: "packages/sim/src/scenario/main.ts", needsRoot: false },
   "sim:adaptive": { file: "packages/sim/src/adaptive/main.ts", needsRoot: false },

@@ -1,0 +1,118 @@
+/**
+ * `npm run soak`: a seeded, random administrator on real libvirt hosts, round after round, each on a new lab. A round that
+ * fails is shrunk and printed as commands. Exit code 1 when any has failed. Needs root.
+ */
+import { randomInt } from "node:crypto";
+import { cpSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { EXIT_CODES } from "@quorate/contracts";
+import { Command, Option } from "commander";
+import { reportUnlessInterrupted, takeDownOnSignal } from "./bench/bench-lab.ts";
+import { hostDir } from "./host.ts";
+import type { Lab } from "./lab.ts";
+import { wholeNumber } from "./options.ts";
+import { ROOT } from "./paths.ts";
+import { type Release, RELEASES } from "./releases.ts";
+import { type Round, type RoundOptions, runRound } from "./soak/round.ts";
+import { shrink } from "./soak/shrink.ts";
+import { drawSteps, HEAL, type Step, STEP_KINDS, type StepKind } from "./soak/steps.ts";
+
+const options = new Command("soak")
+  .description("a random administrator on real libvirt hosts, checked from outside after every step")
+  .option(
+    "--seed <number>",
+    "of the first round; each further round takes the next (default: random)",
+    wholeNumber,
+  )
+  .option("--minutes <number>", "for how long steps are begun", wholeNumber, 30)
+  .option("--steps <number>", "in a round", wholeNumber, 60)
+  .option("--settle <seconds>", "how long the cluster may take to settle after a step", wholeNumber, 90)
+  .option("--shrink-minutes <number>", "for how long a failed round is shrunk", wholeNumber, 10)
+  .addOption(new Option("--without <kinds...>", "leave out these kinds of steps").choices(STEP_KINDS))
+  .addOption(
+    new Option("--release <commit>", "run a released version instead of this checkout").choices(
+      RELEASES.slice(1),
+    ),
+  )
+  .option("--lab <name>", "the lab's name", "soak")
+  .parse()
+  .opts<{
+    seed?: number;
+    minutes: number;
+    steps: number;
+    settle: number;
+    shrinkMinutes: number;
+    without?: StepKind[];
+    release?: Release;
+    lab: string;
+  }>();
+
+function timer(minutes: number): () => boolean {
+  const endMs = performance.now() + minutes * 60_000;
+  return () => performance.now() < endMs;
+}
+
+async function main(): Promise<number> {
+  takeDownOnSignal(options.lab);
+  const kinds = STEP_KINDS.filter((kind) => options.without?.includes(kind) !== true);
+  const hasTime = timer(options.minutes);
+  const common = {
+    lab: options.lab,
+    release: options.release ?? null,
+    settleMs: options.settle * 1000,
+    log: (line: string) => void process.stderr.write(`${line}\n`),
+  };
+  const totals = { rounds: 0, failed: 0, actions: 0 };
+  for (let seed = options.seed ?? randomInt(1e9); hasTime(); seed += 1) {
+    common.log(`# seed ${seed}`);
+    const logs = join(ROOT, ".lab", "soak-evidence", String(seed));
+    const steps = [...drawSteps(seed, options.steps, kinds), HEAL];
+    const round = await runRound(steps, { ...common, hasTime, onFailure: (lab) => keepLogs(lab, logs) });
+    totals.rounds += 1;
+    totals.actions += round.commands.length;
+    if (round.violations.length === 0) continue;
+    totals.failed += 1;
+    const { commands, violations } = await shortest(round, { ...common, hasTime: () => true });
+    const found = violations.map(({ check, message }) => `# ${check}: ${message}`);
+    const lines = [
+      `# FAILED: seed ${seed}; the hosts' logs are in ${logs}`,
+      "npx quorate-lab up --vms",
+      ...commands,
+      ...found,
+    ];
+    process.stdout.write(`${lines.join("\n")}\n\n`);
+  }
+  process.stdout.write(`${totals.actions} actions in ${totals.rounds} rounds, ${totals.failed} failed\n`);
+  return totals.failed === 0 ? EXIT_CODES.ok : EXIT_CODES.error;
+}
+
+/** The shortest round found that fails the same check. */
+async function shortest(failed: Round, roundOptions: RoundOptions): Promise<Round> {
+  let best = failed;
+  const fails = async (steps: readonly Step[]) => {
+    roundOptions.log(`# shrinking: ${steps.length} steps`);
+    const round = await runRound(steps, roundOptions);
+    if (!round.violations.some(({ check }) => check === failed.violations[0]?.check)) return null;
+    best = round;
+    return round.steps;
+  };
+  await shrink(failed.steps, fails, timer(options.shrinkMinutes));
+  return best;
+}
+
+async function keepLogs(lab: Lab, directory: string): Promise<void> {
+  rmSync(directory, { recursive: true, force: true });
+  const record = lab.record();
+  for (const { id, init } of record.hosts) {
+    for (const part of ["log", "state/log"])
+      cpSync(join(hostDir(record, id), part), join(directory, String(id), part), { recursive: true });
+    if (init === null) continue;
+    const said = await Promise.all([["status"], ["vm", "list"]].map((args) => lab.quorate(id, args)));
+    writeFileSync(
+      join(directory, String(id), "status.txt"),
+      said.map(({ stdout, stderr }) => stdout + stderr).join("\n"),
+    );
+  }
+}
+
+process.exitCode = await main().catch(reportUnlessInterrupted);

@@ -1,0 +1,209 @@
+/** What a step means in the present state: command lines and faults. Pure. */
+import { DEFINITION_FOLDER } from "../guest/guests.ts";
+import { pick, type Step, type StepKind } from "./steps.ts";
+import {
+  connectedHosts,
+  type Fault,
+  guestOf,
+  type Hold,
+  listedVms,
+  type Model,
+  type View,
+  type Wanted,
+} from "./world.ts";
+
+export type CommandAction = {
+  kind: "command";
+  host: number;
+  line: string;
+  /** The guests that it may restart or stall, if it succeeds. */
+  affects?: string[];
+  /** What is wanted of these VMs once it has succeeded; null: no longer managed. */
+  sets?: Record<string, Wanted | null>;
+  begins?: Hold;
+  ends?: Hold;
+};
+
+export type Action = CommandAction | Fault | { kind: "blip"; host: number } | { kind: "heal"; fault: Fault };
+
+/** No command names it, so nothing but its own host's failure may restart or stall it. */
+export const BYSTANDER = "vm1";
+const GUESTS = ["vm2", "vm3"];
+export const GUEST_COUNT = 1 + GUESTS.length;
+export const BLIP_MS = 1500;
+
+const LIMIT = "maximum_per_node: 1";
+const applying = (edit: string) =>
+  `quorate config show | sed '${edit}' > /tmp/new.conf && quorate config apply /tmp/new.conf`;
+
+const NEED_A_VM: readonly StepKind[] = ["start", "stop", "forget", "rename", "move", "policy", "virsh"];
+
+const MISTAKES = [
+  "quorate vm start nosuch",
+  "quorate vm forget nosuch",
+  "quorate vm define /tmp/nosuch.xml",
+  "quorate vm define --domain nosuch",
+  "quorate node drain 99",
+  `head -c 400 ${DEFINITION_FOLDER}/vm2.xml > /tmp/cut.xml && quorate vm define /tmp/cut.xml`,
+  applying("s/^machines {/&\\n\\tshutdown_grace: soon/"),
+];
+
+const CRASHES = [
+  "kill -KILL $(cut -d' ' -f1 /run/quorate/pids/failover-actuator.pid)",
+  "kill -KILL $(cut -d' ' -f1 /run/quorate/pids/config-distributor.pid)",
+  "kill -KILL $(cat /run/libvirtd.pid)",
+];
+
+/** Each host begins with one VM; the bystander is on the last. */
+export function firstActions(hosts: readonly number[]): Action[] {
+  return [...GUESTS, BYSTANDER].map((vm, index) => {
+    const line = `quorate vm define ${DEFINITION_FOLDER}/${vm}.xml`;
+    return { kind: "command", host: pick(hosts, index), line, sets: { [vm]: "running" } };
+  });
+}
+
+/** None where the step makes no sense now, such as a second host failure. */
+export function actionsOf(step: Step, model: Model, view: View): Action[] {
+  const host = pick(connectedHosts(model), step.host);
+  const target = pick(model.hosts, step.target);
+  const guest = pick(GUESTS, step.guest);
+  const vms = listedVms(model, view);
+  const listed = vms.find(({ vm }) => guestOf(vm) === guest);
+  const vm = listed?.vm ?? guest;
+  const otherName = vm === guest ? guest.replace("vm", "web") : guest;
+  const command = (line: string, rest: Partial<CommandAction> = {}): Action[] => [
+    { kind: "command", host, line, ...rest },
+  ];
+  // A command for a VM that is not there is refused at once and shows little, so most of them define it instead.
+  const isForNoVm = listed === undefined && NEED_A_VM.includes(step.kind) && step.target % 5 !== 0;
+  if (isForNoVm) return [defining(step, host, guest, model)];
+  switch (step.kind) {
+    case "define":
+      return [defining(step, host, guest, model)];
+    case "start":
+      return command(`quorate vm start ${vm}`, { sets: { [vm]: "running" } });
+    case "stop":
+      return command(`quorate vm stop ${vm}`, { affects: [guest], sets: { [vm]: "stopped" } });
+    case "forget":
+      return command(`quorate vm forget ${vm}`, { affects: [guest], sets: { [vm]: null } });
+    case "rename":
+      return command(`quorate vm rename ${vm} ${otherName}`, {
+        sets: { [vm]: null, [otherName]: "stopped" },
+      });
+    case "move":
+      return command(`quorate vm move ${vm} ${target}`, { affects: [guest] });
+    case "policy":
+      return command(
+        `quorate vm policy ${vm} ${pick(["--prio 0", "--prio 9", "--move restart", "--move live"], step.variant)}`,
+      );
+    case "mistake":
+      return command(pick(MISTAKES, step.variant));
+    case "unmanaged":
+      return [unmanaged(step, pick(connectedHosts(model).slice(-2), step.host), model, view)];
+    case "virsh": {
+      const home = connectedHosts(model).find((id) => id === listed?.node);
+      if (home === undefined || listed?.state !== "running") return [];
+      const pause: Hold = { kind: "pause", undo: `virsh resume ${vm}`, vm };
+      return pick(
+        [
+          command(`virsh destroy ${vm}`, { host: home, affects: [guest] }),
+          command(`virsh shutdown ${vm}`, { host: home, affects: [guest] }),
+          command(`virsh suspend ${vm}`, { host: home, affects: [guest], begins: pause }),
+          command(`virsh create ${DEFINITION_FOLDER}/${guest}.xml`),
+        ],
+        step.variant,
+      );
+    }
+    case "limit": {
+      const begins: Hold = { kind: "limit", undo: applying(`/${LIMIT}/d`) };
+      return model.holds.length > 0 ? [] : command(applying(`s/^machines {/&\\n\\t${LIMIT}/`), { begins });
+    }
+    case "drain": {
+      // A drain waits for as long as a VM has nowhere to go.
+      if (model.holds.length > 0 || model.fault !== null) return [];
+      const begins: Hold = { kind: "drain", undo: `quorate node undrain ${target}` };
+      return command(`quorate node drain ${target}`, { affects: GUESTS, begins });
+    }
+    case "master-move":
+      return command(`quorate master move ${target}`);
+    case "crash":
+      return command(pick(CRASHES, step.variant));
+    case "power-cut":
+    case "partition":
+    case "blip":
+      return model.fault === null ? [{ kind: step.kind, host: target }] : [];
+    case "heal":
+      return [
+        ...(model.fault === null ? [] : [{ kind: "heal" as const, fault: model.fault }]),
+        ...model.holds.flatMap((hold) => {
+          const home = vms.find((each) => each.vm === hold.vm)?.node ?? host;
+          return command(hold.undo, { host: home, ends: hold });
+        }),
+      ];
+  }
+}
+
+/** The guest's own definition, or a copy under another name, with the same UUID or without any. */
+function defining(step: Step, host: number, guest: string, model: Model): Action {
+  const copy = guest.replace("vm", "web");
+  const renamed = `s|<name>${guest}|<name>${copy}|`;
+  const [vm, edit] = pick<[string, string]>(
+    [
+      [guest, ""],
+      [copy, renamed],
+      [copy, `${renamed};/<uuid>/d`],
+    ],
+    step.variant,
+  );
+  const isStopped = step.target % 4 === 0;
+  const original = `${DEFINITION_FOLDER}/${guest}.xml`;
+  const define = `quorate vm define ${isStopped ? "--stopped " : ""}`;
+  const line =
+    edit === "" ? define + original : `sed '${edit}' ${original} > /tmp/${vm}.xml && ${define}/tmp/${vm}.xml`;
+  const sets = { [vm]: isStopped ? "stopped" : (model.wanted[vm] ?? "running") } as const;
+  return { kind: "command", host, line, affects: isStopped ? [guest] : [], sets };
+}
+
+/** A host may have a VM of libvirt's own, without disks, which the administrator starts, ends and hands over. */
+function unmanaged(step: Step, host: number, model: Model, view: View): Action {
+  const vm = `plain${host}`;
+  const command = (line: string, sets = {}): Action => ({ kind: "command", host, line, sets });
+  if (vm in model.wanted) return command(`quorate vm forget ${vm}`, { [vm]: null });
+  const xml = `<domain type="qemu"><name>${vm}</name><memory unit="MiB">16</memory><os><type>hvm</type></os></domain>`;
+  const start = `echo '${xml}' > /tmp/${vm}.xml; virsh define /tmp/${vm}.xml; virsh start ${vm}`;
+  if (step.variant % 4 === 0) return command(`quorate vm define --domain ${vm}`, { [vm]: "running" });
+  const isRunning = view.hosts.some(({ id, domains }) => id === host && vm in domains);
+  return command(isRunning ? `virsh destroy ${vm}` : start);
+}
+
+/** `isDone`: a command ended with 0. */
+export function modelAfter(model: Model, action: Action, isDone: boolean): Model {
+  if (action.kind === "blip") return model;
+  if (action.kind === "heal") return { ...model, fault: null };
+  if (action.kind !== "command") return { ...model, fault: action };
+  const holds = model.holds.filter((hold) => hold !== action.ends);
+  if (!isDone) return { ...model, holds };
+  const entries = Object.entries({ ...model.wanted, ...action.sets });
+  const wanted = Object.fromEntries(entries.filter((entry): entry is [string, Wanted] => entry[1] !== null));
+  return { ...model, wanted, holds: action.begins === undefined ? holds : [...holds, action.begins] };
+}
+
+/** As it is typed in the checkout, with a lab from `quorate-lab up`. */
+export function commandLine(action: Action): string {
+  const lab = "npx quorate-lab";
+  switch (action.kind) {
+    case "command": {
+      const isPlain = /^[\w ./-]+$/.test(action.line);
+      const line = isPlain ? action.line : `sh -c '${action.line.replaceAll("'", "'\\''")}'`;
+      return `${lab} exec ${action.host} ${line}`;
+    }
+    case "power-cut":
+      return `${lab} kill ${action.host}`;
+    case "partition":
+      return `${lab} partition ${action.host}`;
+    case "blip":
+      return `${lab} partition ${action.host}; sleep ${BLIP_MS / 1000}; ${lab} heal`;
+    case "heal":
+      return action.fault.kind === "partition" ? `${lab} heal` : `${lab} start ${action.fault.host}`;
+  }
+}

@@ -1,0 +1,215 @@
+/** One sequence of steps on a new lab, checked from outside after every action. */
+import { dirname } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { z } from "zod";
+import type { CommandResult } from "../command.ts";
+import { clusterConf, DEFAULT_TOPOLOGY, serviceCommand } from "../configuration.ts";
+import { MachineWatchers } from "../guest/watchers.ts";
+import { Lab } from "../lab.ts";
+import { ROOT } from "../paths.ts";
+import { quoratePlan } from "../plan.ts";
+import { waitUntil } from "../processes.ts";
+import { ask } from "../question.ts";
+import { type Release, withRelease } from "../releases.ts";
+import {
+  type Action,
+  actionsOf,
+  BLIP_MS,
+  commandLine,
+  firstActions,
+  GUEST_COUNT,
+  modelAfter,
+} from "./actions.ts";
+import {
+  type Bystander,
+  bystanderViolations,
+  factsOf,
+  planViolations,
+  type Prediction,
+  refusalViolations,
+  stateViolations,
+  type Violation,
+} from "./checks.ts";
+import { observeHosts } from "./observe.ts";
+import type { Step } from "./steps.ts";
+import { connectedHosts, guestOf, listedVms, type Model, type View } from "./world.ts";
+
+export type RoundOptions = {
+  lab: string;
+  release: Release | null;
+  /** How long the cluster may take to settle after an action. */
+  settleMs: number;
+  /** No further step is begun once this is false. */
+  hasTime: () => boolean;
+  log: (line: string) => void;
+  /** Called while the lab of a failed round is still up. */
+  onFailure?: (lab: Lab) => Promise<void>;
+};
+
+export type Round = {
+  /** The steps that led to an action. */
+  steps: Step[];
+  commands: string[];
+  violations: Violation[];
+};
+
+const POLL_MS = 500;
+const COMMAND_LIMIT_MS = 90_000;
+/** The exit code of a command that the lab had to end. */
+const TIMED_OUT = 124;
+const ASK_GUESTS_EVERY_MS = 200;
+const ANSWER_IS_RECENT_MS = 1000;
+
+const PredictionSchema = z.object({
+  placed: z.array(z.object({ vm: z.string(), to: z.int() })),
+  left: z.array(z.object({ vm: z.string() })),
+});
+
+export async function runRound(steps: readonly Step[], options: RoundOptions): Promise<Round> {
+  const topology = { ...DEFAULT_TOPOLOGY, guests: GUEST_COUNT };
+  // Users have the default of relocate_after. A VM without a guest ignores the power button, hence the short grace.
+  const configuration = clusterConf(topology, serviceCommand(process.execPath))
+    .replace(/\trelocate_after: .*\n/, "")
+    .replace("machines {\n", "$&\tshutdown_grace: 8000\n");
+  const plan = quoratePlan(ROOT, options.lab, topology, configuration);
+  await Lab.clearAbandoned(options.lab);
+  const lab = await Lab.up(
+    options.lab,
+    options.release === null ? plan : withRelease(plan, options.release),
+    { own: true },
+  );
+  try {
+    await using watchers = await MachineWatchers.start(lab, { intervalMs: ASK_GUESTS_EVERY_MS });
+    const round = await new Administrator(lab, watchers, options).work(steps);
+    if (round.violations.length > 0) await options.onFailure?.(lab);
+    return round;
+  } finally {
+    await Lab.down(options.lab);
+  }
+}
+
+class Administrator {
+  readonly #lab: Lab;
+  readonly #watchers: MachineWatchers;
+  readonly #options: RoundOptions;
+  readonly #lastAnswers = new Map<string, { run: string; atMs: number }>();
+  readonly #round: Round = { steps: [], commands: [], violations: [] };
+  #model: Model;
+  #view: View = { hosts: [], answering: [] };
+
+  constructor(lab: Lab, watchers: MachineWatchers, options: RoundOptions) {
+    this.#lab = lab;
+    this.#watchers = watchers;
+    this.#options = options;
+    this.#model = { hosts: lab.record().hosts.map(({ id }) => id), fault: null, wanted: {}, holds: [] };
+    watchers.guests.listen(({ guest, run, atMs }) => this.#lastAnswers.set(guest, { run, atMs }));
+  }
+
+  async work(steps: readonly Step[]): Promise<Round> {
+    const round = this.#round;
+    const disks = this.#watchers.observe();
+    round.violations = await this.#settle(() => []);
+    await this.#carryOut(firstActions(this.#model.hosts));
+    for (const step of steps) {
+      if (round.violations.length > 0 || !this.#options.hasTime()) break;
+      const actions = actionsOf(step, this.#model, this.#view);
+      if (actions.length > 0) round.steps.push(step);
+      await this.#carryOut(actions);
+    }
+    const { doubleStarts, lostWrites } = disks.verdict();
+    for (const { guest, why } of doubleStarts)
+      round.violations.push({ check: "double-start", message: `${guest}: ${why}` });
+    if (lostWrites > 0)
+      round.violations.push({ check: "lost-write", message: `${lostWrites} acknowledged writes are lost` });
+    return round;
+  }
+
+  async #carryOut(actions: readonly Action[]): Promise<void> {
+    for (const action of actions) {
+      if (this.#round.violations.length > 0) return;
+      this.#round.commands.push(commandLine(action));
+      this.#round.violations = await this.#check(action);
+    }
+  }
+
+  async #check(action: Action): Promise<Violation[]> {
+    const [modelBefore, viewBefore, startMs] = [this.#model, this.#view, Date.now()];
+    const runsBefore = new Map(this.#lastAnswers);
+    const answers = this.#watchers.guests.observe();
+    const prediction =
+      action.kind === "power-cut" || action.kind === "partition" ? await this.#predict(action.host) : null;
+    const { code, stdout, stderr } = await this.#act(action);
+    const isRefused = code !== 0 && action.kind === "command" && action.line.includes("quorate ");
+    this.#model = modelAfter(modelBefore, action, code === 0);
+    const violations: Violation[] =
+      code === TIMED_OUT
+        ? [{ check: "hangs", message: `the command did not end: ${stdout}${stderr}` }]
+        : await this.#settle((view) =>
+            prediction === null ? [] : planViolations(prediction, this.#model, view),
+          );
+    if (isRefused)
+      violations.push(
+        ...refusalViolations(factsOf(modelBefore, viewBefore), factsOf(this.#model, this.#view)),
+      );
+    const bystanders = listedVms(modelBefore, viewBefore).flatMap(({ vm, node, state }): Bystander[] => {
+      const guest = guestOf(vm) ?? "";
+      const run = runsBefore.get(guest)?.run;
+      if (run === undefined || state !== "running") return [];
+      if (action.kind === "command" && code === 0 && action.affects?.includes(guest) === true) return [];
+      if (node === this.#model.fault?.host) return [];
+      return [{ guest, run, mayStall: action.kind === "blip" && node === action.host }];
+    });
+    violations.push(...bystanderViolations(bystanders, answers.report()));
+    answers.close();
+    const said = (code === 0 ? stdout : stderr).trim().split("\n")[0];
+    this.#options.log(
+      `${commandLine(action)}  # exit ${code}, ${Math.round((Date.now() - startMs) / 1000)} s. ${said}`,
+    );
+    return violations;
+  }
+
+  async #act(action: Action): Promise<CommandResult> {
+    const lab = this.#lab;
+    if (action.kind === "command") {
+      const programs = dirname(lab.record().quorate[0] ?? "");
+      return await lab.exec(
+        action.host,
+        ["sh", "-c", `PATH="$0:$PATH"; ${action.line}`, programs],
+        COMMAND_LIMIT_MS,
+      );
+    }
+    if (action.kind === "heal") {
+      await lab.heal();
+      await lab.start(action.fault.host);
+    } else if (action.kind === "power-cut") await lab.kill(action.host);
+    else await lab.partition([action.host]);
+    if (action.kind === "blip") {
+      await sleep(BLIP_MS);
+      await lab.heal();
+    }
+    return { code: 0, stdout: "", stderr: "" };
+  }
+
+  async #predict(host: number): Promise<Prediction | null> {
+    const [typist = host] = connectedHosts(this.#model);
+    const argv = [...this.#lab.record().quorate, "plan", "--if", `node ${host} down`, "--json"];
+    return await ask(this.#lab, typist, argv, PredictionSchema);
+  }
+
+  /** Polls until all is right and nothing has changed since the poll before. Answers with what is still wrong at the limit. */
+  async #settle(more: (view: View) => Violation[]): Promise<Violation[]> {
+    let violations: Violation[] = [];
+    let lastRight: string | null = null;
+    const isSettled = async () => {
+      const hosts = await observeHosts(this.#lab);
+      const recent = [...this.#lastAnswers].filter(([, { atMs }]) => Date.now() - atMs < ANSWER_IS_RECENT_MS);
+      this.#view = { hosts, answering: recent.map(([guest]) => guest) };
+      violations = [...stateViolations(this.#model, this.#view), ...more(this.#view)];
+      const before = lastRight;
+      lastRight = violations.length === 0 ? factsOf(this.#model, this.#view).join() : null;
+      return lastRight !== null && lastRight === before;
+    };
+    await waitUntil(isSettled, this.#options.settleMs, POLL_MS);
+    return violations;
+  }
+}

@@ -1,0 +1,57 @@
+/** What the soak test knows: what it did itself, and what it sees from outside. */
+
+export type Wanted = "running" | "stopped";
+
+export type ListedVm = {
+  vm: string;
+  node: number | null;
+  state: string;
+  wanted: string;
+  prio: number;
+  blocked: string | null;
+};
+
+export type HostView = {
+  id: number;
+  /** The domains that libvirt runs or has paused, with their states. */
+  domains: Record<string, string>;
+  vms: ListedVm[];
+  degraded: { code: string; message: string }[];
+  configVersion: number | null;
+};
+
+export type View = {
+  /** Of each host that has power; a host that does not answer is missing. */
+  hosts: HostView[];
+  /** The guests that have just answered on the network. */
+  answering: string[];
+};
+
+export type Fault = { kind: "power-cut" | "partition"; host: number };
+
+/** What follows from the actions so far. */
+export type Model = {
+  hosts: readonly number[];
+  /** At most one host fails at a time, so there is always a quorum. */
+  fault: Fault | null;
+  /** By the commands that reported success. */
+  wanted: Readonly<Record<string, Wanted>>;
+  /** What the administrator did on purpose that may keep a VM down, each with the command line that ends it. */
+  holds: readonly Hold[];
+};
+
+export type Hold = { kind: "limit" | "drain" | "pause"; undo: string; vm?: string };
+
+/** Every guest boots as vmN, also under the name webN. Null: a VM without a guest. */
+export function guestOf(vm: string): string | null {
+  return /^(vm|web)\d+$/.test(vm) ? vm.replace("web", "vm") : null;
+}
+
+export function connectedHosts({ hosts, fault }: Model): number[] {
+  return hosts.filter((id) => id !== fault?.host);
+}
+
+/** The VMs as the first connected host lists them. */
+export function listedVms(model: Model, view: View): ListedVm[] {
+  return view.hosts.find(({ id }) => id !== model.fault?.host)?.vms ?? [];
+}
