@@ -33,6 +33,11 @@ export const CONFIG_DECISIONS = {
     rule: "Nodes that lost their stored votes get them back with a new version of the configuration. Its content is unchanged.",
     otherwise: "If no node had lost its votes, there would be no new version.",
   },
+  VM_RECORDS_COMMITTED: {
+    weight: "notable",
+    rule: "When the hosts that are present have no quorum by themselves, a VM command is committed with a new version of the configuration. Its content is unchanged.",
+    otherwise: "If hosts with a majority of all votes had been present, there would be no new version.",
+  },
   STICKINESS_FAILED: {
     weight: "notable",
     rule: "A new master takes over the highest priority, so that the role stays where it is. It tries until that succeeds.",

@@ -1,3 +1,4 @@
+import { join } from "node:path";
 import {
   type ConfigRef,
   type NodeId,
@@ -35,8 +36,12 @@ import { Inventory } from "./inventory.ts";
 import { OperatorFile } from "./operator-file.ts";
 import { OperatorFileLoop } from "./operator-file-loop.ts";
 import { RegisterEvents } from "./publish-events.ts";
+import { commitBarrier, RecordsAndConfig } from "./records-and-config.ts";
+import { RecordsFile } from "./records-file.ts";
+import { Records } from "./records.ts";
 import { registerWorld } from "./register-world.ts";
 import { serveDecisions } from "./serve-decisions.ts";
+import { serveRecords } from "./serve-records.ts";
 
 const SERVICE = "config-distributor";
 /** The bus's routes, and the operator's file should its watch have failed, are compared at least so often. */
@@ -92,9 +97,14 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     { service: SERVICE, node: nodeId },
     limits,
   );
+  const recordsFile = new RecordsFile(join(context.stateDir, "inventory", "records.db"), logger);
+  const records = new Records(bus, recordsFile, () => commitBarrier(loop));
+  lifecycle.onStop("records", () => records.close());
+  const withRecords = new RecordsAndConfig(bus, records);
   const world = registerWorld({
     bus,
     store,
+    withRecords,
     tools,
     logger,
     clock,
@@ -103,7 +113,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     tell: (event, reason, stored) => events.publish(event, reason, stored),
     stepped: () => afterStep(),
   });
-  const loop = new RegisterLoop(nodeId, document, verdict.config, world);
+  const loop: RegisterLoop = new RegisterLoop(nodeId, document, verdict.config, world);
   const operatorFile = new OperatorFileLoop({
     file,
     store,
@@ -174,6 +184,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   let seen = "";
   /** What follows from a new document or a new commit is done at once, not by the clock. */
   function afterStep(): void {
+    withRecords.follow(loop.state);
     const { stored, quorum } = loop.state;
     const now = `${formatRef(stored.ref)} ${quorum?.committed === null || quorum === null ? "" : formatRef(quorum.committed)}`;
     if (now === seen) return;
@@ -188,7 +199,8 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     return natsProblem === null ? all : [...all, natsProblem];
   };
   serveRecording(bus, SERVICE, () => [recorder]);
-  serveRequests(bus, loop, store, operatorFile, problems, onOutcome);
+  serveRequests(bus, loop, { store, records }, operatorFile, problems, onOutcome);
+  serveRecords(bus, records, recordsFile, () => loop.state.quorum?.leader ?? null);
   serveDecisions(bus, context.stateDir);
   bus.subscribeLocal("quorum", (message) => loop.quorum(message));
   bus.subscribeLocal("peers", (message) => {
@@ -233,7 +245,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
 function serveRequests(
   bus: Bus,
   loop: RegisterLoop,
-  store: DocumentStore,
+  { store, records }: { store: DocumentStore; records: Records },
   operatorFile: OperatorFileLoop,
   problems: () => Reason[],
   onOutcome: (what: "proposal", outcome: string) => void,
@@ -262,7 +274,7 @@ function serveRequests(
         "Nothing to do: it is asked again automatically.",
       );
     }
-    return { ref: stored.ref, text: stored.text, reason: stored.reason };
+    return { ref: stored.ref, text: stored.text, reason: stored.reason, records: records.ref ?? undefined };
   });
   bus.serve(
     SERVICE,

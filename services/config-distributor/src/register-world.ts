@@ -12,12 +12,14 @@ import type {
 } from "@quorate/core-config";
 import { type Bus, type InputRecorder, type Logger, type LoopClock, monotonicUs } from "@quorate/runtime";
 import type { DocumentStore } from "./document-store.ts";
+import type { RecordsAndConfig } from "./records-and-config.ts";
 
 const SERVICE = "config-distributor";
 
 export interface RegisterWorldOptions {
   bus: Bus;
   store: DocumentStore;
+  withRecords: RecordsAndConfig;
   tools: DocumentTools;
   logger: Logger;
   clock: LoopClock;
@@ -30,9 +32,15 @@ export interface RegisterWorldOptions {
 
 /** The register's world: this node's disk and bus. */
 export function registerWorld(options: RegisterWorldOptions): RegisterWorld {
-  const { bus, store, tools, logger, clock, recorder, tell, stepped, onOutcome } = options;
+  const { bus, store, withRecords, tools, logger, clock, recorder, tell, stepped, onOutcome } = options;
 
   async function write(document: StoredDocument): Promise<WriteResult> {
+    try {
+      await withRecords.beforeStoring(document);
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      return { ok: false, surelyAbsent: true, reason: { code: error.code, message: error.message } };
+    }
     const result = await store.write(document);
     onOutcome("store", result.ok ? "ok" : "failed");
     if (result.ok) return result;
@@ -47,7 +55,7 @@ export function registerWorld(options: RegisterWorldOptions): RegisterWorld {
   async function fetch(effect: Parameters<RegisterWorld["fetch"]>[0], limitMs: number): Promise<FetchResult> {
     const { from, term, ref } = effect;
     try {
-      const answer = await bus.request(SERVICE, "get", from, { term, ref }, limitMs);
+      const answer = await withRecords.fetch(from, { term, ref }, limitMs);
       onOutcome("fetch", "answered");
       return { ok: true, ref: answer.ref, text: answer.text, reason: answer.reason };
     } catch (error) {

@@ -229,7 +229,8 @@ function ask(turn: MasterTurn, node: NodeId): void {
   const isCurrent = said?.isCommitted === isCommitted && sameRecordsRef(said.ref, ref);
   const isAwaited = leading.waiting.some(({ firstAsk }) => peer.answered < firstAsk);
   const retryUs = cluster.members.includes(node) && !leading.isUnused ? RETRY_US : SLOW_RETRY_US;
-  const pauseUs = peer.hasFailed ? retryUs : isCurrent && !isAwaited ? REFRESH_US : 0;
+  const refreshUs = isCommitted || leading.isUnused ? REFRESH_US : 5 * RETRY_US;
+  const pauseUs = peer.hasFailed ? retryUs : isCurrent && !isAwaited ? refreshUs : 0;
   if (isBefore(turn, peer.atUs + pauseUs)) return;
   const id = state.nextAsk;
   state.nextAsk += 1;
