@@ -30,6 +30,18 @@ it("what its definition has is nothing that it was given, whatever libvirt calls
   expect(given(xml, nic("direct", "macvtap1"))).toMatchObject({ passesBy: true });
 });
 
+it("a NIC on a libvirt network is not taken for one that was plugged in", () => {
+  const source = "<source network='lan' bridge='vmbr0'/>";
+  const xml = definitionOf("a", 1, nic("network", "", "<source network='lan'/>"));
+  const live = prepareDefinition(definitionOf("a", 1), { number: 7 }).replace(
+    "</devices>",
+    `${nic("bridge", "vnet0", source)}</devices>`,
+  );
+  expect(givenDevices(live, xml)).toEqual({ names: [], passesBy: false });
+  // Defining it afterwards does not put the tap that it runs with behind the gate.
+  expect(givenDevices(live, xml, definitionOf("a", 1))).toMatchObject({ passesBy: true });
+});
+
 it("the storage of a disk that it was given is known to the gates", () => {
   const xml = definitionOf("a", 1);
   const live = xml.replace("</devices>", `${disk}</devices>`);

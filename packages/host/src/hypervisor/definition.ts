@@ -277,7 +277,7 @@ function textOf(parent: Element, tag: string): string | null {
 }
 
 /** In one form, however it is written: by it machines are told apart, and their numbers made. */
-function readUuid(domain: Element, name: string, fileName: string): string {
+export function readUuid(domain: Element, name: string, fileName: string): string {
   const text = textOf(domain, "uuid") ?? "";
   const parts = UUID.exec(text)?.slice(1);
   if (parts !== undefined) return parts.join("-").toLowerCase();
@@ -398,7 +398,11 @@ function readNic(nic: Element): Omit<MachineNic, "mac"> {
     ["bridge", "network", "dev"].map((key) => source?.getAttribute(key) ?? null).find(Boolean) ?? "";
   const port = child(nic, "virtualport")?.getAttribute("type") ?? null;
   const isTap = kind === "bridge" && port === null;
-  return { kind: port === null ? kind : `${kind} (${port})`, source: name, gated: isTap };
+  const network = networkOfNic(nic)?.name;
+  return {
+    ...{ kind: port === null ? kind : `${kind} (${port})`, source: name, gated: isTap },
+    ...(network === undefined ? {} : { network }),
+  };
 }
 
 /** Whatever the prefix: many a program writes `ns0:` where libvirt has `qemu:`. */

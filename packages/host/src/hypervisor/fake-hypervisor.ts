@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/contracts";
 import { isStartedOutside, parseDomain, prepareDefinition, readDefinition } from "./definition.ts";
+import { FakeResources } from "./fake-resources.ts";
 import { machineNumber } from "./machine-number.ts";
 import type {
   HostCapacity,
@@ -26,6 +27,7 @@ interface Guest {
 export class FakeMachines {
   readonly guests = new Map<string, Guest>();
   readonly kept = new Map<string, { xml: string; autostart: boolean }>();
+  readonly resources = new FakeResources();
   readonly listeners = new Set<() => void>();
   /** Libvirtd does not answer. */
   isDown = false;
@@ -61,11 +63,13 @@ export function createFakeHypervisor(machines: FakeMachines): Hypervisor {
 }
 
 class FakeHypervisor implements Hypervisor {
+  readonly resources: FakeResources;
   readonly #machines: FakeMachines;
   readonly #own = new Set<() => void>();
 
   constructor(machines: FakeMachines) {
     this.#machines = machines;
+    this.resources = machines.resources;
   }
 
   async isAbsent(): Promise<boolean> {

@@ -1,3 +1,5 @@
+import type { Requirement } from "../offers/requirements.ts";
+import type { Verdict } from "../offers/verdicts.ts";
 import type { HostResources } from "./host-resources.ts";
 
 /** The libvirt objects of a host that does not exist. */
@@ -5,6 +7,9 @@ export class FakeResources implements HostResources {
   /** Their XML, by name. */
   readonly networks = new Map<string, string>();
   readonly pools = new Map<string, string>();
+  /** The names of what it lacks, and of what it cannot check. It has everything else. */
+  readonly missing = new Set<string>();
+  readonly unknown = new Set<string>();
 
   async network(name: string): Promise<string | null> {
     return this.networks.get(name) ?? null;
@@ -16,5 +21,21 @@ export class FakeResources implements HostResources {
 
   async volumePath(): Promise<string | null> {
     return null;
+  }
+
+  async check(requirements: ReadonlyMap<string, Requirement>): Promise<Map<string, Verdict>> {
+    const known = [...requirements].filter(([, { name }]) => !this.unknown.has(name));
+    return new Map(
+      known.map(([key, { kind, name }]) => [
+        key,
+        this.missing.has(name)
+          ? { has: false, what: `the ${kind} ${name}`, remedy: "Create it." }
+          : { has: true },
+      ]),
+    );
+  }
+
+  async mark(): Promise<string> {
+    return [...this.missing, "", ...this.unknown].join();
   }
 }

@@ -1,8 +1,8 @@
 import { OUTSIDE_PROCESS } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
-import { isStartedOutside, parseDomain } from "./definition.ts";
+import { isStartedOutside, parseDomain, readUuid } from "./definition.ts";
 import { child, children, layersOf, nameOfLayer } from "./disk-layers.ts";
-import { TAP_PREFIX } from "./machine-number.ts";
+import { machineMac, machineNumber, TAP_PREFIX } from "./machine-number.ts";
 import { disksOf } from "./running-disks.ts";
 
 export interface GivenDevices {
@@ -12,16 +12,24 @@ export interface GivenDevices {
   readonly passesBy: boolean;
 }
 
-/** What a running machine has and its definition has not: it was plugged in while it ran. */
-export function givenDevices(live: string, definition: string): GivenDevices {
+/**
+ * What a running machine has and its definition has not: it was plugged in while it ran. `ran`: the definition that it was
+ * started by.
+ */
+export function givenDevices(live: string, definition: string, ran = definition): GivenDevices {
   const running = parseDomain(live, "the running VM");
   const defined = parseDomain(definition, "the definition");
   const known = disksOf(defined);
   const disks = [...disksOf(running)].filter(([target]) => !known.has(target));
   const isOutside = isStartedOutside(running);
-  const nics = tagged(running, "interface").filter((nic) => !isOutside && !tapOf(nic).startsWith(TAP_PREFIX));
+  const unresolved = macsOnUnresolvedNetworks(
+    ran === definition ? defined : parseDomain(ran, "the definition"),
+  );
+  const nics = tagged(running, "interface").filter(
+    (nic) => !isOutside && !tapOf(nic).startsWith(TAP_PREFIX) && !unresolved.includes(macOf(nic)),
+  );
   // Those that are no taps of ours have no name that is known beforehand.
-  const others = tagged(defined, "interface").filter((nic) => !isTap(nic)).length;
+  const others = tagged(defined, "interface").filter((nic) => !isTap(nic) && !isOnNetwork(nic)).length;
   const givenNics = nics.filter(isTap).concat(nics.filter((nic) => !isTap(nic)).slice(others));
   const devices = ["hostdev", "filesystem", "shmem"].filter(
     (tag) => tagged(running, tag).length > tagged(defined, tag).length,
@@ -37,6 +45,19 @@ export function givenDevices(live: string, definition: string): GivenDevices {
     ],
     passesBy: isOutside || givenNics.length + devices.length > 0,
   };
+}
+
+/** A running domain shows such a NIC as whatever its network made of it, so only its address tells that it was defined. */
+function macsOnUnresolvedNetworks(domain: Element): string[] {
+  return tagged(domain, "interface").flatMap((nic, index) => {
+    if (!isOnNetwork(nic)) return [];
+    const named = child(nic, "mac")?.getAttribute("address")?.toLowerCase();
+    return named || machineMac(machineNumber(readUuid(domain, "the VM", "the definition")), index);
+  });
+}
+
+function isOnNetwork(nic: Element): boolean {
+  return nic.getAttribute("type") === "network";
 }
 
 function tagged(domain: Element, tag: string): Element[] {

@@ -1,3 +1,5 @@
+import type { HostResources } from "./host-resources.ts";
+
 /** One image, of those that lie on one another. */
 export interface DiskImage {
   /**
@@ -45,6 +47,8 @@ export interface MachineNic {
   readonly kind: string;
   readonly source: string;
   readonly gated: boolean;
+  /** The libvirt network that it is on. `source` is then that network's bridge on the host where the VM was defined. */
+  readonly network?: string;
   /** Where the definition names none, one that follows from the machine's number. */
   readonly mac: string;
 }
@@ -106,6 +110,7 @@ export interface HostCapacity {
  * NO_MEMORY, MIGRATION_REFUSED, TOOL_FAILED with the tool's own words.
  */
 export interface Hypervisor {
+  readonly resources: HostResources;
   /** No libvirt has been here since the boot, so it has started nothing. One that has died, or hangs, is not absent. Never throws. */
   isAbsent(): Promise<boolean>;
   /** All domains that run, are paused, or hold resources; ended ones are not there. */

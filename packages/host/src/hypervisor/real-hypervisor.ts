@@ -3,8 +3,10 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
+import { completeDefinition } from "./complete-definition.ts";
 import { DomainEvents } from "./domain-events.ts";
 import { domainJobsCommand, type DomainJobs, type DomainProcess, parseDomainJobs } from "./domain-states.ts";
+import type { HostResources } from "./host-resources.ts";
 import type {
   HostCapacity,
   Hypervisor,
@@ -20,6 +22,8 @@ import { markOf, STATUS_FOLDER, StatusFolder } from "./live-machines.ts";
 import { hasLooseTap, type HostLink, lostPorts, parsePorts } from "./lost-ports.ts";
 import { machineNumber } from "./machine-number.ts";
 import { Moves } from "./moves.ts";
+import { createRealResources } from "./real-resources.ts";
+import { resolveDefinition } from "./resolve-definition.ts";
 import { StateQuery } from "./state-query.ts";
 import { runTool, runToolOrThrow } from "../tools/run-tool.ts";
 import {
@@ -60,6 +64,7 @@ export function createRealHypervisor(context: HostContext, options: RealHypervis
 }
 
 class RealHypervisor implements Hypervisor {
+  readonly resources: HostResources;
   readonly #context: HostContext;
   readonly #uri: string;
   readonly #timeoutMs: number;
@@ -75,6 +80,7 @@ class RealHypervisor implements Hypervisor {
     this.#uri = uri;
     this.#timeoutMs = timeoutMs ?? DEFAULT_TIMEOUT_MS;
     this.#events = new DomainEvents(context, uri);
+    this.resources = createRealResources(context, this.#options());
     this.#states = new StateQuery(context, this.#options());
   }
 
@@ -250,7 +256,11 @@ class RealHypervisor implements Hypervisor {
     // Its process's user is left out of this one, where libvirt chose that itself.
     const command = (domain: string) => ["dumpxml", domain, "--migratable", "--security-info"];
     const xml = (await this.#ofActive(name, command)) ?? "";
-    return prepareDefinition(xml, { number: machineNumber(uuidOf(xml) ?? "") });
+    const uuid = uuidOf(xml) ?? "";
+    // The target's gates know its NICs and storages as its stored definition has them.
+    const resolved = await resolveDefinition(xml, name, this.resources);
+    const complete = await completeDefinition(resolved, name, () => Promise.resolve(uuid));
+    return prepareDefinition(complete, { number: machineNumber(uuid) });
   }
 
   async cancelMigration(name: string): Promise<void> {

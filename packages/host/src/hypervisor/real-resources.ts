@@ -1,7 +1,23 @@
+import { stat } from "node:fs/promises";
 import { QuorateError } from "@quorate/contracts";
+import { readEmulatorFacts, readLibvirtFacts } from "../offers/libvirt-facts.ts";
+import type { Requirement } from "../offers/requirements.ts";
+import { FileProbe, readKernelFacts, readLinkFacts } from "../offers/system-facts.ts";
+import { type HostFacts, verdictOn } from "../offers/verdicts.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import type { HostResources } from "./host-resources.ts";
 import { virsh, type VirshOptions } from "./virsh.ts";
+
+/** libvirt rewrites a file in these whenever such an object changes. Its events would cost a resident virsh for each kind. */
+const OBJECT_DIRECTORIES = [
+  "/run/libvirt/network",
+  "/run/libvirt/storage",
+  "/etc/libvirt/secrets",
+  "/etc/libvirt/nwfilter",
+];
+/** libvirt's first question to a QEMU takes up to 40 s on a busy host. */
+const CHECK_TIMEOUT_MS = 60_000;
+const CHECK_LIMIT_BYTES = 8_388_608;
 
 export function createRealResources(context: HostContext, options: VirshOptions): HostResources {
   /** Null if libvirt answers that it has no such object, or no driver for that kind. */
@@ -14,10 +30,51 @@ export function createRealResources(context: HostContext, options: VirshOptions)
     });
   /** virsh also says "failed to get network" when libvirtd has just died, so its absence needs a second answer. */
   const find = async (...command: string[]) => (await ask(...command)) ?? (await ask(...command));
+  const files = new FileProbe(context);
   return {
+    async check(requirements) {
+      const facts = await readFacts(context, options, files, [...requirements.values()]);
+      return new Map(
+        [...requirements].flatMap(([key, requirement]) => {
+          const verdict = verdictOn(requirement, facts);
+          return verdict === null ? [] : [[key, verdict]];
+        }),
+      );
+    },
+    async mark() {
+      const changed = (path: string) =>
+        stat(path).then(
+          ({ mtimeMs }) => mtimeMs,
+          () => 0,
+        );
+      return (await Promise.all(OBJECT_DIRECTORIES.map(changed))).join();
+    },
     network: (name) => find("net-dumpxml", "--network", name),
     pool: (name) => find("pool-dumpxml", "--pool", name),
     volumePath: async (pool, volume) =>
       (await find("vol-path", "--pool", pool, "--vol", volume))?.trim() ?? null,
+  };
+}
+
+/** Reads only the facts that are needed, one process at a time. */
+async function readFacts(
+  context: HostContext,
+  { uri }: VirshOptions,
+  files: FileProbe,
+  requirements: readonly Requirement[],
+): Promise<HostFacts> {
+  const run = (line: string) =>
+    virsh(context, { uri, timeoutMs: CHECK_TIMEOUT_MS }, [line], CHECK_LIMIT_BYTES);
+  const readIf = async <Facts>(kinds: readonly Requirement["kind"][], read: () => Promise<Facts>) =>
+    requirements.some(({ kind }) => kinds.includes(kind)) ? await read().catch(() => null) : null;
+  // A container does not see the files of its host.
+  const isContainer = process.env["QUORATE_IN_CONTAINER"] !== undefined;
+  const paths = requirements.flatMap(({ kind, name }) => (kind === "file" && !isContainer ? name : []));
+  return {
+    links: await readIf(["bridge", "interface", "address", "network"], () => readLinkFacts(context)),
+    kernel: await readIf(["address", "secret", "hugepages", "pinned CPU"], () => readKernelFacts(context)),
+    libvirt: await readLibvirtFacts(run, requirements).catch(() => null),
+    emulators: await readEmulatorFacts(run, requirements).catch(() => null),
+    files: await files.check(paths),
   };
 }

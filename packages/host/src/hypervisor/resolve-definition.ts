@@ -1,7 +1,7 @@
 import { printable, QuorateError } from "@quorate/contracts";
 import { XMLSerializer } from "@xmldom/xmldom";
 import { parseDomain } from "./definition.ts";
-import type { HostResources } from "./host-resources.ts";
+import type { LibvirtObjects } from "./host-resources.ts";
 import { hasBridge, networkOfNic, readNetwork, resolveNic, restoreNics } from "./libvirt-networks.ts";
 import { resolveVolume, resolveVolumeByPath, volumeLayers } from "./libvirt-volumes.ts";
 import { devicesOf } from "./xml-elements.ts";
@@ -16,7 +16,7 @@ const RESOLVED_NIC = /\sforward=/;
 export async function resolveDefinition(
   xml: string,
   fileName: string,
-  resources: HostResources,
+  resources: LibvirtObjects,
 ): Promise<string> {
   if (!/\s(network|pool)\s*=/.test(xml)) return xml;
   const domain = parseDomain(xml, fileName);
@@ -50,7 +50,7 @@ export function withLibvirtNetworks(xml: string): string {
  * Throws QuorateError if a NIC that counts as gated would not be a tap on this host, where a network of the same name may use
  * macvtap. The VM could then not be cut off, and other hosts would start it while it still answers.
  */
-export async function refuseUngatedNetworks(xml: string, resources: HostResources): Promise<void> {
+export async function refuseUngatedNetworks(xml: string, resources: LibvirtObjects): Promise<void> {
   if (!RESOLVED_NIC.test(xml)) return;
   for (const network of devicesOf(parseDomain(xml, "the definition"), "interface").map(networkOfNic)) {
     if (network === null || !hasBridge(network.kind)) continue;

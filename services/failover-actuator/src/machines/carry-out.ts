@@ -1,6 +1,7 @@
 import { assertNever, type NodeId, QuorateError, VmIdSchema, type VmRecord } from "@quorate/contracts";
 import { isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-failover";
 import { type Hypervisor, type MachineGate, machineNumber, prepareDefinition } from "@quorate/host";
+import { refuseUngatedNetworks } from "@quorate/host/resources";
 import { type Definitions, holdRecord } from "./definitions.ts";
 import type { ConfiguredWatchdog } from "./configured-watchdog.ts";
 import type { GateHolder } from "./gate-holder.ts";
@@ -190,11 +191,15 @@ async function start(
   // A live move brings the target into being by itself; it is only to be known to the gate before.
   await hold(step.record, doors);
   await doors.holder.load();
+  const { resources } = doors.hypervisor;
   if (step.kind === "receive-copy") {
+    const runs = doors.definitions.peek(step.record.started?.definition ?? step.record.definition);
+    if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);
     await doors.hypervisor.receive();
     return DONE;
   }
   const { xml, meaning } = await doors.definitions.get(step.record.definition, doors.likelyHolders());
+  await refuseUngatedNetworks(xml, resources);
   const number = machineNumber(meaning.uuid);
   doors.pauses.delete(step.vm);
   await doors.hypervisor.start(step.vm, prepareDefinition(xml, { number }));

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promises";
 import { type Issuer, QuorateError, type VmRecord } from "@quorate/contracts";
 import { completeDefinition, givenDevices, keepSnapshots, type MachineDefinition } from "@quorate/host";
+import { resolveDefinition } from "@quorate/host/resources";
 import { type KnownDefinition, relocatabilityOf, type StagedDefinition, storagesOf } from "./definitions.ts";
 import type { KeptRecord } from "./inventory.ts";
 import type { MachineParts } from "./machine-parts.ts";
@@ -85,7 +86,10 @@ export class Definer {
     const { xml, meaning } = await this.#reading(async () => {
       // Every reading takes this process's time, and leases are kept by it.
       await nextTurn();
-      const complete = await completeDefinition(asked, "the definition", (name) => uuidOf(this.#room, name));
+      const resolved = await resolveDefinition(asked, "the definition", this.#room.hypervisor.resources);
+      const complete = await completeDefinition(resolved, "the definition", (name) =>
+        uuidOf(this.#room, name),
+      );
       const whole = definitions.fit(complete);
       const read = definitions.read(whole, "the definition");
       const followed = await withSnapshots(this.#room, read.name, whole);

@@ -1,5 +1,12 @@
 import { QuorateError } from "@quorate/contracts";
-import { hostProcessor, type KnownDomain, liveObstacles, needsSameProcessor } from "@quorate/host";
+import {
+  completeDefinition,
+  hostProcessor,
+  type KnownDomain,
+  liveObstacles,
+  needsSameProcessor,
+} from "@quorate/host";
+import { type LibvirtObjects, resolveDefinition } from "@quorate/host/resources";
 import { storagesOf } from "./definitions.ts";
 import type { MachineParts } from "./machine-parts.ts";
 
@@ -16,9 +23,12 @@ export async function discover(room: MachineParts) {
   const running = seen.flatMap(({ name, state }) =>
     state === "running" && outside.includes(name) ? name : [],
   );
+  const resolve = resolver(room.hypervisor.resources);
+  const resolved = new Map<string, string>();
+  for (const { name, xml } of known) if (!cared.has(name)) resolved.set(name, await resolve(xml, name));
   const leaving = new Map<string, Awaited<ReturnType<typeof leavingOf>>>();
   for (const { name, xml } of await room.hypervisor.live(running)) {
-    const found = await leavingOf(room, name, xml);
+    const found = await leavingOf(room, name, await resolve(xml, name));
     leaving.set(name, found);
   }
   const domains = known
@@ -27,10 +37,38 @@ export async function discover(room: MachineParts) {
     .map((domain) => ({
       ...domain,
       state: seen.find(({ name }) => name === domain.name)?.state ?? "off",
-      ...meaningOf(room, domain),
+      ...meaningOf(room, { ...domain, xml: resolved.get(domain.name) ?? domain.xml }),
       ...(leaving.has(domain.name) ? { leaving: leaving.get(domain.name) } : {}),
     }));
   return { domains, processor: await hostProcessor() };
+}
+
+/** Reads a domain's XML as `vm define` would, and asks libvirt for each network and pool once. */
+function resolver(resources: LibvirtObjects): (xml: string, name: string) => Promise<string> {
+  const once = (ask: (name: string) => Promise<string | null>) => {
+    const answers = new Map<string, Promise<string | null>>();
+    return (name: string) => {
+      const answer = answers.get(name) ?? ask(name);
+      answers.set(name, answer);
+      return answer;
+    };
+  };
+  const objects = {
+    network: once((name) => resources.network(name)),
+    pool: once((name) => resources.pool(name)),
+    volumePath: (pool: string, volume: string) => resources.volumePath(pool, volume),
+  };
+  return async (xml, name) => {
+    try {
+      return await completeDefinition(await resolveDefinition(xml, name, objects), name, () =>
+        Promise.resolve(""),
+      );
+    } catch (error) {
+      // Whatever is wrong with one domain's XML is reported for that domain, when it is read.
+      if (error instanceof QuorateError && error.code === "DEFINITION_BROKEN") return xml;
+      throw error;
+    }
+  };
 }
 
 /** What it takes to move it live from here, by what it runs with. */

@@ -166,7 +166,7 @@ export class RunningWatch {
     // What cannot be read is no operator's word, but what ran: it follows on.
     const before = next.meaning === null ? next.xml : ran.xml;
     const [runs, starts] = [runningDisks(ran.xml, live), followDisks(next.xml, live, before)];
-    const given = givenDevices(live, next.xml);
+    const given = givenDevices(live, next.xml, ran.xml);
     const isGiven = given.names.join() === (record.started?.given ?? []).join();
     const isBound = record.started?.gated === false;
     if (runs === null && starts === null && isGiven) return next.meaning === null ? next.problem : null;

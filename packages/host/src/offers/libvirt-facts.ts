@@ -1,0 +1,145 @@
+/** Asks libvirt what the requirements need to know, with one virsh for many questions. */
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { readNetwork } from "../hypervisor/libvirt-networks.ts";
+import { linesOf } from "../hypervisor/virsh.ts";
+import type { Platform, Requirement } from "./requirements.ts";
+import { type Capabilities, cpuKey, type EmulatorFacts, type LibvirtFacts, platformKey } from "./verdicts.ts";
+
+/** Runs a line of virsh commands, and returns what they print. Throws QuorateError. */
+export type RunVirsh = (line: string) => Promise<string>;
+
+const ASKED_AT_ONCE = 32;
+const SEPARATOR = "@@quorate@@";
+
+/** The output of each command; empty for one that failed. */
+async function answersTo(run: RunVirsh, commands: readonly string[]): Promise<Map<string, string>> {
+  const answers = new Map<string, string>();
+  const unique = [...new Set(commands)];
+  for (let at = 0; at < unique.length; at += ASKED_AT_ONCE) {
+    const asked = unique.slice(at, at + ASKED_AT_ONCE);
+    // virsh takes its exit code from the last command, which fails only if libvirtd does not answer.
+    const parts = (
+      await run(`${asked.map((each) => `${each}; echo ${SEPARATOR}; `).join("")}hostname`)
+    ).split(SEPARATOR);
+    for (const [index, command] of asked.entries()) answers.set(command, parts[index]?.trim() ?? "");
+  }
+  return answers;
+}
+
+/** virsh splits its line as a shell does. */
+function quoted(word: string): string {
+  return `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+export async function readLibvirtFacts(
+  run: RunVirsh,
+  requirements: readonly Requirement[],
+): Promise<LibvirtFacts> {
+  const lists = {
+    network: "net-list --name",
+    pool: "pool-list --name",
+    nwfilter: "nwfilter-list",
+    secret: "secret-list",
+  };
+  const dump = (name: string) => `net-dumpxml --network ${quoted(name)}`;
+  const networks = [...new Set(requirements.flatMap(({ kind, name }) => (kind === "network" ? name : [])))];
+  const needed = Object.entries(lists).filter(([listed]) => requirements.some(({ kind }) => kind === listed));
+  const answers = await answersTo(run, [...needed.map(([, command]) => command), ...networks.map(dump)]);
+  const lines = (command: string) => linesOf(answers.get(command) ?? "");
+  const secrets = new Map<string, string>();
+  for (const line of lines(lists.secret)) {
+    const [, uuid = "", usage] = /^(\S+)\s+\S+(?: (.*))?$/.exec(line) ?? [];
+    secrets.set(uuid.replaceAll("-", ""), uuid);
+    if (usage !== undefined) secrets.set(`usage ${usage}`, uuid);
+  }
+  const networkOf = (xml = "") => (xml === "" ? null : readNetwork(xml));
+  return {
+    networks: new Map(networks.map((name) => [name, networkOf(answers.get(dump(name)))])),
+    activeNetworks: lines(lists.network),
+    activePools: lines(lists.pool),
+    nwfilters: lines(lists.nwfilter).map((line) => line.replace(/^\S+\s+/, "")),
+    secrets,
+  };
+}
+
+export async function readEmulatorFacts(
+  run: RunVirsh,
+  requirements: readonly Requirement[],
+): Promise<EmulatorFacts> {
+  const named = requirements.flatMap((each) => ("platform" in each ? each.platform : []));
+  const stages = named.flatMap((each) => [
+    { ...each, virtType: "", machine: "" },
+    { ...each, machine: "" },
+    each,
+  ]);
+  const commands = new Map(
+    stages.map((each) => [platformKey(each), `domcapabilities ${flagsOf(each, "emulatorbin")}`]),
+  );
+  const answers = await answersTo(run, [...commands.values()]);
+  const platforms = new Map<string, Capabilities | null>();
+  for (const [key, command] of commands) {
+    platforms.set(key, capabilitiesOf(answers.get(command) ?? ""));
+    // This process renews the gates, and must not be kept from that.
+    await nextTurn();
+  }
+  return { platforms, incompatibleCpus: await incompatibleCpus(run, requirements) };
+}
+
+function flagsOf({ emulator, arch, virtType, machine }: Platform, emulatorFlag: string): string {
+  const flags = { [emulatorFlag]: emulator, arch, virttype: virtType, machine };
+  return Object.entries(flags)
+    .flatMap(([flag, value]) => (value === "" ? [] : `--${flag} ${quoted(value)}`))
+    .join(" ");
+}
+
+/** libvirt prints these in one fixed form, and patterns take a hundredth of a parser's time. */
+function capabilitiesOf(xml: string): Capabilities | null {
+  if (!xml.startsWith("<domainCapabilities")) return null;
+  const lists = {
+    firmware: /<enum name='firmware'(?:\/>|>([^]*?)<\/enum>)/,
+    display: /<graphics supported='yes'>\s*<enum name='type'>([^]*?)<\/enum>/,
+    TPM: /<tpm supported='yes'>[^]*?<enum name='backendModel'(?:\/>|>([^]*?)<\/enum>)/,
+    "CPU model": /<mode name='custom' supported='yes'>([^]*?)<\/mode>/,
+  };
+  return Object.fromEntries(
+    Object.entries(lists).flatMap(([kind, pattern]) => {
+      const found = pattern.exec(xml);
+      const values = [...(found?.[1] ?? "").matchAll(/>([^<>]+)<\/(?:value|model)>/g)].map(
+        ([, value = ""]) => value,
+      );
+      return found === null ? [] : [[kind, values]];
+    }),
+  );
+}
+
+async function incompatibleCpus(run: RunVirsh, requirements: readonly Requirement[]): Promise<Set<string>> {
+  const cpus = requirements.flatMap((each) =>
+    each.kind === "CPU model" && each.compared !== "" ? each : [],
+  );
+  if (cpus.length === 0) return new Set();
+  // virsh reads a CPU's description from a file only.
+  const directory = await mkdtemp(join(tmpdir(), "quorate-cpu-"));
+  try {
+    const commands = new Map<string, string>();
+    for (const [index, cpu] of cpus.entries()) {
+      const path = join(directory, `${index}.xml`);
+      await writeFile(path, cpu.compared);
+      commands.set(
+        cpuKey(cpu),
+        `hypervisor-cpu-compare ${quoted(path)} ${flagsOf(cpu.platform, "emulator")}`,
+      );
+    }
+    const answers = await answersTo(run, [...commands.values()]);
+    // These are virsh's own words, which are English here.
+    return new Set(
+      [...commands].flatMap(([key, command]) =>
+        answers.get(command)?.includes(" is incompatible ") ? key : [],
+      ),
+    );
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+}

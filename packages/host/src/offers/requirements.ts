@@ -1,0 +1,223 @@
+/** What a host must have to start a VM. See docs/adr/0050-hosts-report-what-they-offer.md. */
+import { createHash } from "node:crypto";
+import { isIP } from "node:net";
+import { posix } from "node:path";
+import { type Element, XMLSerializer } from "@xmldom/xmldom";
+import { parseDomain } from "../hypervisor/definition.ts";
+import { child, children, layersOf } from "../hypervisor/disk-layers.ts";
+import { networkOfNic } from "../hypervisor/libvirt-networks.ts";
+import { volumeOf } from "../hypervisor/libvirt-volumes.ts";
+import { attribute, descendant, devicesOf, textAt } from "../hypervisor/xml-elements.ts";
+
+/** What libvirt's `domcapabilities` is asked for. An empty field leaves the choice to libvirt. */
+export interface Platform {
+  readonly emulator: string;
+  readonly arch: string;
+  readonly virtType: string;
+  readonly machine: string;
+}
+
+export type Requirement = { readonly name: string } & (
+  | { readonly kind: "bridge"; readonly isOpenVswitch: boolean }
+  | { readonly kind: "interface" | "address" | "pool" | "nwfilter" | "pinned CPU" }
+  /** `resolvedAs`: the kind of network that the VM's gate was set up for. */
+  | { readonly kind: "network"; readonly resolvedAs: string | null; readonly portgroup: string }
+  | { readonly kind: "secret"; readonly by: "uuid" | "usage" }
+  /** `role`: what the file is to the VM, such as `kernel`. `pool`: the storage pool that provides it, or empty. */
+  | { readonly kind: "file"; readonly role: string; readonly pool: string }
+  /** `sizeKib` null: the host's default size. */
+  | { readonly kind: "hugepages"; readonly sizeKib: number | null; readonly totalKib: number }
+  | { readonly kind: "emulator" | "KVM" | "machine type"; readonly platform: Platform }
+  /** `name` is one of the values that libvirt lists for that kind. */
+  | { readonly kind: "firmware" | "display" | "TPM"; readonly platform: Platform }
+  /** `compared`: the `<cpu>` that libvirt compares with the host's at a start; empty if it does not. */
+  | { readonly kind: "CPU model"; readonly platform: Platform; readonly compared: string }
+);
+
+/** Addresses that every host can listen on. */
+const ON_EVERY_HOST = /^(127\.|0\.0\.0\.0$|::1?$)/;
+const CHARACTER_DEVICES = ["serial", "parallel", "console", "channel", "redirdev"];
+const KIB_OF_UNIT: Readonly<Record<string, number>> = { k: 1, m: 1024, g: 1024 ** 2, t: 1024 ** 3 };
+
+/** Names a requirement in messages between hosts. A host that does not know a key has not checked it. */
+export function requirementKey(requirement: Requirement): string {
+  return createHash("sha256").update(JSON.stringify(requirement)).digest("base64url").slice(0, 10);
+}
+
+/** The requirements of a stored definition, each once, by their keys. Throws QuorateError DEFINITION_BROKEN. */
+export function requirementsOf(xml: string): Map<string, Requirement> {
+  const domain = parseDomain(xml, "the definition");
+  const all = [platform, nics, disks, secrets, files, hugepages, pinnedCpus, listeners].flatMap((of) =>
+    of(domain),
+  );
+  return new Map(all.filter(({ name }) => name !== "").map((each) => [requirementKey(each), each]));
+}
+
+function platform(domain: Element): Requirement[] {
+  const virtType = attribute(domain, "type");
+  if (virtType !== "kvm" && virtType !== "qemu") return [];
+  const [os, emulator] = [child(domain, "os"), textAt(domain, "devices", "emulator")];
+  const [arch, machine] = [
+    attribute(descendant(os, "type"), "arch"),
+    attribute(descendant(os, "type"), "machine"),
+  ];
+  // Each stage adds one argument, so that a refusal names its cause without reading libvirt's translated message.
+  const binary = { emulator, arch, virtType: "", machine: "" };
+  const whole = { ...binary, virtType, machine };
+  const isEfi = attribute(os, "firmware") === "efi" && textAt(os, "loader") === "";
+  const found: Requirement[] = [
+    { kind: "emulator", name: emulator || `for ${arch || "this architecture"}`, platform: binary },
+    { kind: "KVM", name: virtType === "kvm" ? "KVM" : "", platform: { ...binary, virtType } },
+    { kind: "machine type", name: machine, platform: whole },
+    { kind: "firmware", name: isEfi ? "efi" : "", platform: whole },
+  ];
+  if (devicesOf(domain, "graphics").some((each) => attribute(each, "type") === "spice"))
+    found.push({ kind: "display", name: "spice", platform: whole });
+  if (devicesOf(domain, "tpm").some((each) => attribute(child(each, "backend"), "type") === "emulator"))
+    found.push({ kind: "TPM", name: "emulator", platform: whole });
+  const cpu = child(domain, "cpu");
+  if (cpu !== null && ["", "custom"].includes(attribute(cpu, "mode")))
+    found.push({
+      kind: "CPU model",
+      name: textAt(cpu, "model"),
+      platform: whole,
+      compared: comparedCpu(cpu),
+    });
+  return found;
+}
+
+function comparedCpu(cpu: Element): string {
+  if (attribute(cpu, "check") === "none") return "";
+  const parts = ["model", "feature"].flatMap((tag) => children(cpu, tag));
+  return `<cpu mode='custom' match='exact'>${parts.map((each) => new XMLSerializer().serializeToString(each)).join("")}</cpu>`;
+}
+
+function nics(domain: Element): Requirement[] {
+  return devicesOf(domain, "interface").flatMap((nic): Requirement[] => {
+    const filter: Requirement = { kind: "nwfilter", name: attribute(child(nic, "filterref"), "filter") };
+    const [network, type, source] = [networkOfNic(nic), attribute(nic, "type"), child(nic, "source")];
+    if (network !== null)
+      return [
+        filter,
+        { kind: "network", name: network.name, resolvedAs: network.kind, portgroup: network.portgroup },
+      ];
+    if (type === "direct") return [filter, { kind: "interface", name: attribute(source, "dev") }];
+    if (type !== "bridge") return [filter];
+    const isOpenVswitch = child(nic, "virtualport") !== null;
+    return [filter, { kind: "bridge", name: attribute(source, "bridge"), isOpenVswitch }];
+  });
+}
+
+function disks(domain: Element): Requirement[] {
+  return devicesOf(domain, "disk").flatMap((disk) => {
+    const isMedium =
+      ["cdrom", "floppy"].includes(attribute(disk, "device")) || child(disk, "readonly") !== null;
+    return layersOf(disk).flatMap(({ type, source }): Requirement[] => {
+      // Quorate starts a VM without a medium whose file is missing, unless the definition forbids that.
+      const policy = attribute(source, "startupPolicy") || (isMedium && type !== "volume" ? "optional" : "");
+      if (type === "network" || policy === "optional") return [];
+      const pool = volumeOf(source)?.pool ?? "";
+      if (type === "volume") return [{ kind: "pool", name: pool }];
+      const path = attribute(source, "file") || attribute(source, "dev") || attribute(source, "dir");
+      return file(isMedium ? "medium" : "disk", path, pool);
+    });
+  });
+}
+
+function secrets(domain: Element): Requirement[] {
+  const devices = child(domain, "devices");
+  const below = (tag: string) => [...(devices?.getElementsByTagName(tag) ?? [])];
+  const byUuid = (uuid: string): Requirement => ({ kind: "secret", by: "uuid", name: uuid.toLowerCase() });
+  return [
+    ...below("secret").map((secret): Requirement => {
+      const uuid = attribute(secret, "uuid");
+      return uuid === "" ? { kind: "secret", by: "usage", name: attribute(secret, "usage") } : byUuid(uuid);
+    }),
+    ...below("encryption").map((each) => byUuid(attribute(each, "secret"))),
+  ];
+}
+
+function files(domain: Element): Requirement[] {
+  const os = child(domain, "os");
+  const characterDevices = CHARACTER_DEVICES.flatMap((tag) => devicesOf(domain, tag));
+  const pathsOf = (type: string) =>
+    characterDevices.flatMap((each) =>
+      attribute(each, "type") === type ? attribute(child(each, "source"), "path") : [],
+    );
+  const shared = devicesOf(domain, "filesystem").map((each) => attribute(child(each, "source"), "dir"));
+  return [
+    ...["kernel", "initrd", "dtb"].flatMap((tag) => file(tag, textAt(os, tag))),
+    ...file("firmware", textAt(os, "loader")),
+    ...file("firmware", attribute(descendant(os, "nvram"), "template")),
+    ...file("ACPI table", textAt(os, "acpi", "table")),
+    ...[...devicesOf(domain, "rng").map((rng) => textAt(rng, "backend")), ...pathsOf("dev")].flatMap((path) =>
+      file("device", path),
+    ),
+    ...[...shared, ...pathsOf("file").map((path) => posix.dirname(path))].flatMap((path) =>
+      file("directory", path),
+    ),
+  ];
+}
+
+function file(role: string, path: string, pool = ""): Requirement[] {
+  return path.startsWith("/") ? [{ kind: "file", name: path, role, pool }] : [];
+}
+
+function hugepages(domain: Element): Requirement[] {
+  const element = descendant(domain, "memoryBacking", "hugepages");
+  if (element === null) return [];
+  const memory = child(domain, "memory");
+  const memoryKib = kibOf(textAt(memory), attribute(memory, "unit")) ?? 1;
+  const pages = children(element, "page");
+  if (pages.length === 0) return [{ kind: "hugepages", name: "default", sizeKib: null, totalKib: memoryKib }];
+  return pages.flatMap((page): Requirement[] => {
+    const sizeKib = kibOf(attribute(page, "size"), attribute(page, "unit"));
+    // Ordinary pages may be named too. Of memory that is split among NUMA nodes, one page of each size is certain.
+    if (sizeKib === null || sizeKib <= 64) return [];
+    const isAll = pages.length === 1 && attribute(page, "nodeset") === "";
+    return [{ kind: "hugepages", name: String(sizeKib), sizeKib, totalKib: isAll ? memoryKib : sizeKib }];
+  });
+}
+
+/** Null for a unit that is no power of 1024 KiB. */
+function kibOf(amount: string, unit: string): number | null {
+  const factor = KIB_OF_UNIT[/^([kmgt])(ib)?$/i.exec(unit || "k")?.[1]?.toLowerCase() ?? ""];
+  return factor === undefined || !/^\d+$/.test(amount) ? null : Number(amount) * factor;
+}
+
+function pinnedCpus(domain: Element): Requirement[] {
+  const tuning = child(domain, "cputune");
+  const pins = ["vcpupin", "emulatorpin", "iothreadpin"].flatMap((tag) =>
+    tuning === null ? [] : children(tuning, tag),
+  );
+  return [child(domain, "vcpu"), ...pins].map((each) => ({
+    kind: "pinned CPU",
+    name: attribute(each, "cpuset"),
+  }));
+}
+
+function listeners(domain: Element): Requirement[] {
+  const displays = devicesOf(domain, "graphics");
+  const listens = displays.flatMap((each) => children(each, "listen"));
+  const bound = CHARACTER_DEVICES.flatMap((tag) => devicesOf(domain, tag))
+    .flatMap((device) => children(device, "source"))
+    .filter((source) => attribute(source, "mode") === "bind");
+  const addresses = [
+    ...displays.map((each) => attribute(each, "listen")),
+    ...listens.map((each) => (attribute(each, "type") === "address" ? attribute(each, "address") : "")),
+    ...bound.map((source) => attribute(source, "host")),
+  ];
+  return [
+    ...addresses.flatMap((name): Requirement[] =>
+      isIP(name) === 0 || ON_EVERY_HOST.test(name) ? [] : [{ kind: "address", name }],
+    ),
+    ...listens.map(
+      (each): Requirement => ({
+        kind: "network",
+        name: attribute(each, "network"),
+        resolvedAs: null,
+        portgroup: "",
+      }),
+    ),
+  ];
+}

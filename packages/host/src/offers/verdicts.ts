@@ -1,0 +1,307 @@
+/** Decides from a host's facts whether it meets a requirement. A fact that is missing gives no verdict, never a lack. */
+import { isIPv6, SocketAddress } from "node:net";
+import { assertNever, printable, quotedForShell } from "@quorate/contracts";
+import { hasBridge, type NetworkKind } from "../hypervisor/libvirt-networks.ts";
+import { isGatedAlike } from "../hypervisor/resolve-definition.ts";
+import type { Platform, Requirement } from "./requirements.ts";
+
+/** `bridge`: the one that a libvirt network uses on this host. */
+export type Verdict =
+  | { readonly has: true; readonly bridge?: string }
+  | { readonly has: false; readonly what: string; readonly remedy: string };
+
+/** What libvirt's `domcapabilities` lists for a platform. A list that this libvirt does not print is missing. */
+export type Capabilities = Partial<Record<"firmware" | "display" | "TPM" | "CPU model", readonly string[]>>;
+
+export interface LibvirtFacts {
+  /** Null: libvirt has no such network. */
+  readonly networks: ReadonlyMap<string, { kind: NetworkKind; bridge: string; portgroups: string[] } | null>;
+  readonly activeNetworks: readonly string[];
+  readonly activePools: readonly string[];
+  readonly nwfilters: readonly string[];
+  /** Their UUIDs, by UUID and by usage. */
+  readonly secrets: ReadonlyMap<string, string>;
+}
+
+export interface EmulatorFacts {
+  /** By `platformKey`. Null: libvirt refuses that platform. */
+  readonly platforms: ReadonlyMap<string, Capabilities | null>;
+  /** By `cpuKey`: those that the host's CPU cannot provide. */
+  readonly incompatibleCpus: ReadonlySet<string>;
+}
+
+export interface LinkFacts {
+  /** The kind of each network interface, such as `bridge`. */
+  readonly kinds: ReadonlyMap<string, string>;
+  readonly addresses: readonly string[];
+}
+
+export interface KernelFacts {
+  /** Free pages, by their size in KiB. */
+  readonly freeHugepages: ReadonlyMap<number, number>;
+  readonly defaultHugepageKib: number;
+  readonly onlineCpus: string;
+  readonly possibleCpus: string;
+  /** The families, 4 or 6, in which any address can be bound. */
+  readonly nonlocalBind: readonly number[];
+  /** UUIDs of the secrets that libvirt has stored without a value. */
+  readonly emptySecrets: ReadonlySet<string>;
+}
+
+/** Each part is null if it could not be read. */
+export interface HostFacts {
+  readonly libvirt: LibvirtFacts | null;
+  readonly emulators: EmulatorFacts | null;
+  readonly links: LinkFacts | null;
+  readonly kernel: KernelFacts | null;
+  /** Whether each path exists. One on a mount that does not answer is not listed. */
+  readonly files: ReadonlyMap<string, boolean>;
+}
+
+const HAS: Verdict = { has: true };
+/** libvirt's own limit for a set of CPUs. */
+const MOST_CPUS = 16_384;
+
+export function platformKey({ emulator, arch, virtType, machine }: Platform): string {
+  return JSON.stringify([emulator, arch, virtType, machine]);
+}
+
+export function cpuKey({ platform, compared }: Requirement & { kind: "CPU model" }): string {
+  return `${platformKey(platform)} ${compared}`;
+}
+
+function lacks(what: string, remedy: string): Verdict {
+  return { has: false, what: printable(what), remedy: printable(remedy) };
+}
+
+/** Null: the facts do not tell. */
+export function verdictOn(requirement: Requirement, facts: HostFacts): Verdict | null {
+  const { libvirt, emulators, links, kernel } = facts;
+  const { name } = requirement;
+  switch (requirement.kind) {
+    case "bridge":
+      return links && onBridge(name, requirement.isOpenVswitch, links);
+    case "interface":
+      return (
+        links &&
+        (links.kinds.has(name)
+          ? HAS
+          : lacks(
+              `the network interface ${name}`,
+              "Give the host's interface that name, or use a libvirt network that maps to each host's own.",
+            ))
+      );
+    case "address":
+      return links && kernel && onAddress(name, links, kernel);
+    case "network":
+      return libvirt && links && onNetwork(requirement, libvirt, links);
+    case "pool":
+      return (
+        libvirt &&
+        (libvirt.activePools.includes(name) ? HAS : lacks(`the active storage pool ${name}`, startPool(name)))
+      );
+    case "nwfilter":
+      return (
+        libvirt &&
+        (libvirt.nwfilters.includes(name)
+          ? HAS
+          : lacks(
+              `the nwfilter ${name}`,
+              `Copy it from a host that has it: virsh nwfilter-dumpxml ${quotedForShell(name)}, then virsh nwfilter-define FILE`,
+            ))
+      );
+    case "secret":
+      return libvirt && kernel && onSecret(requirement, libvirt, kernel);
+    case "file":
+      return onFile(requirement, facts.files.get(name));
+    case "hugepages":
+      return kernel && onHugepages(requirement, kernel);
+    case "pinned CPU":
+      return kernel && onCpus(name, kernel);
+    case "emulator":
+    case "KVM":
+    case "machine type":
+    case "firmware":
+    case "display":
+    case "TPM":
+    case "CPU model":
+      return emulators && onPlatform(requirement, emulators);
+    default:
+      return assertNever(requirement);
+  }
+}
+
+function onBridge(name: string, isOpenVswitch: boolean, { kinds }: LinkFacts): Verdict {
+  const kind = kinds.get(name);
+  if (kind === "bridge" || (isOpenVswitch && kind !== undefined)) return HAS;
+  return lacks(
+    `the bridge ${name}`,
+    "Create it in the host's network configuration, as on the hosts that have it.",
+  );
+}
+
+function onAddress(name: string, { addresses }: LinkFacts, { nonlocalBind }: KernelFacts): Verdict {
+  const isSix = isIPv6(name);
+  const address = isSix
+    ? new SocketAddress({ address: name.replace(/%.*/, ""), family: "ipv6" }).address
+    : name;
+  if (addresses.includes(address) || nonlocalBind.includes(isSix ? 6 : 4)) return HAS;
+  return lacks(
+    `the listen address ${name}`,
+    "Let the VM's display or serial port listen on 127.0.0.1 or 0.0.0.0, and define it again.",
+  );
+}
+
+function onNetwork(
+  { name, resolvedAs, portgroup }: Requirement & { kind: "network" },
+  libvirt: LibvirtFacts,
+  links: LinkFacts,
+): Verdict {
+  const [network, quoted] = [libvirt.networks.get(name) ?? null, quotedForShell(name)];
+  const start = `virsh net-start ${quoted}; virsh net-autostart ${quoted}`;
+  const what = `the libvirt network ${name}`;
+  if (network === null) return lacks(what, `Define it (virsh net-define FILE), then: ${start}`);
+  if (!libvirt.activeNetworks.includes(name))
+    return lacks(`${what} (it is not active)`, `Start it: ${start}`);
+  if (hasBridge(resolvedAs) && !isGatedAlike(network.kind, resolvedAs))
+    return lacks(
+      `${what} of the kind ${resolvedAs} (its own is ${network.kind})`,
+      `Make it like the other hosts': virsh net-edit ${quoted}`,
+    );
+  if (portgroup !== "" && !network.portgroups.includes(portgroup))
+    return lacks(
+      `the portgroup ${portgroup} of ${what}`,
+      `Add it: virsh net-update ${quoted} add portgroup FILE --live --config`,
+    );
+  if (!hasBridge(network.kind)) return HAS;
+  const verdict = onBridge(network.bridge, network.kind === "openvswitch", links);
+  return verdict.has
+    ? { has: true, bridge: network.bridge }
+    : lacks(`${verdict.what} of ${what}`, verdict.remedy);
+}
+
+function startPool(name: string): string {
+  const quoted = quotedForShell(name);
+  return `Define the pool if it is missing (virsh pool-define FILE), then: virsh pool-start ${quoted}; virsh pool-autostart ${quoted}`;
+}
+
+function onSecret(
+  { name, by }: Requirement & { kind: "secret" },
+  { secrets }: LibvirtFacts,
+  { emptySecrets }: KernelFacts,
+): Verdict {
+  const uuid = secrets.get(by === "uuid" ? name.replaceAll("-", "") : `usage ${name}`);
+  const what = by === "uuid" ? `the libvirt secret ${name}` : `the libvirt secret for ${name}`;
+  const setValue = (id: string) => `virsh secret-set-value ${quotedForShell(id)} --interactive`;
+  if (uuid === undefined)
+    return lacks(
+      what,
+      `Define it with the same ${by === "uuid" ? "UUID" : "usage"} (virsh secret-define FILE), then: ${setValue(by === "uuid" ? name : "UUID")}`,
+    );
+  return emptySecrets.has(uuid) ? lacks(`a value for ${what}`, `Set it: ${setValue(uuid)}`) : HAS;
+}
+
+function onFile(
+  { name, role, pool }: Requirement & { kind: "file" },
+  exists: boolean | undefined,
+): Verdict | null {
+  if (exists !== false) return exists === undefined ? null : HAS;
+  if (pool !== "") return lacks(`the ${role} ${name} of the pool ${pool}`, startPool(pool));
+  const remedies: Readonly<Record<string, string>> = {
+    disk: "Mount or attach its storage at the same path.",
+    firmware: "Install the package that has it (on Debian: apt-get install ovmf).",
+    directory: "Create or mount it.",
+    device: "Attach it, or take it out of the VM's definition.",
+  };
+  return lacks(`the ${role} ${name}`, remedies[role] ?? "Copy it to the same path.");
+}
+
+function onHugepages(
+  { sizeKib, totalKib }: Requirement & { kind: "hugepages" },
+  kernel: KernelFacts,
+): Verdict {
+  const size = sizeKib ?? kernel.defaultHugepageKib;
+  const pages = Math.ceil(totalKib / size);
+  if ((kernel.freeHugepages.get(size) ?? 0) >= pages) return HAS;
+  return lacks(
+    `${pages} free hugepages of ${size} KiB`,
+    `Reserve more in /sys/kernel/mm/hugepages/hugepages-${size}kB/nr_hugepages, and at boot.`,
+  );
+}
+
+/** The kernel refuses a set that has no online CPU, or one that the host can never have. */
+function onCpus(name: string, { onlineCpus, possibleCpus }: KernelFacts): Verdict {
+  const wanted = cpusOf(name);
+  if (wanted.isSubsetOf(cpusOf(possibleCpus)) && !wanted.isDisjointFrom(cpusOf(onlineCpus))) return HAS;
+  return lacks(
+    `the pinned CPUs ${name}`,
+    "Pin the VM to CPUs that every host has, or not at all, and define it again.",
+  );
+}
+
+/** From `0-3,^2,8`. */
+function cpusOf(list: string): Set<number> {
+  const cpus = new Set<number>();
+  for (const [, excluded, first, last] of list.matchAll(/(\^?)(\d+)(?:\s*-\s*(\d+))?/g)) {
+    const end = Math.min(Number(last ?? first), MOST_CPUS);
+    for (let cpu = Math.min(Number(first), MOST_CPUS); cpu <= end; cpu += 1) {
+      if (excluded === "") cpus.add(cpu);
+      else cpus.delete(cpu);
+    }
+  }
+  return cpus;
+}
+
+const PLATFORM_LACKS = {
+  emulator: (name: string) =>
+    lacks(
+      `the emulator ${name}`,
+      "Install that QEMU, or name one that every host has and define the VM again.",
+    ),
+  KVM: () =>
+    lacks(
+      "KVM",
+      "Enable virtualisation in its firmware, and load kvm_intel or kvm_amd: virt-host-validate qemu",
+    ),
+  "machine type": (name: string) =>
+    lacks(
+      `the machine type ${name}`,
+      "Upgrade its QEMU, or give the VM an older machine type and define it again.",
+    ),
+  firmware: () => lacks("UEFI firmware", "Install it (on Debian: apt-get install ovmf)."),
+  display: () =>
+    lacks(
+      "a QEMU with SPICE",
+      "Install it (on Debian 13: apt-get install qemu-system-modules-spice), or give the VM a VNC display.",
+    ),
+  TPM: () => lacks("a TPM emulator", "Install it (on Debian: apt-get install swtpm swtpm-tools)."),
+  "CPU model": (name: string) =>
+    lacks(
+      `the CPU model ${name}`,
+      "Give the VM a CPU model and features that every host has (virsh hypervisor-cpu-baseline), and define it again.",
+    ),
+};
+
+function onPlatform(
+  requirement: Extract<Requirement, { platform: Platform }>,
+  { platforms, incompatibleCpus }: EmulatorFacts,
+): Verdict | null {
+  const { kind, name, platform } = requirement;
+  const at = (change: Partial<Platform>) => platforms.get(platformKey({ ...platform, ...change }));
+  const capabilities = at({});
+  if (capabilities === undefined) return null;
+  if (capabilities === null) {
+    const earlier = {
+      emulator: undefined,
+      KVM: at({ virtType: "", machine: "" }),
+      "machine type": at({ machine: "" }),
+    };
+    // The requirement of the first stage that libvirt refuses names the cause; of the later ones nothing is known.
+    const isCause = kind in earlier && earlier[kind as keyof typeof earlier] !== null;
+    return isCause ? PLATFORM_LACKS[kind](name) : null;
+  }
+  if (kind === "emulator" || kind === "KVM" || kind === "machine type") return HAS;
+  const isListed = capabilities[kind]?.includes(name) ?? true;
+  const isUsable = requirement.kind !== "CPU model" || !incompatibleCpus.has(cpuKey(requirement));
+  return isListed && isUsable ? HAS : PLATFORM_LACKS[kind](name);
+}
