@@ -83,6 +83,8 @@ said=$(quorate init --force --node-id "$node" 2>&1) || fail "quorate init: $said
 /** What would let it speak or vote as a node of the cluster, should it ever start again. */
 export const CLEAR_SCRIPT = `${SHELL_START}${LOCK}
 systemctl --quiet is-active quorate && fail "Quorate runs there again"
+# Without a configuration this unit would fail at every boot.
+systemctl --quiet disable quorate-gates 2> /dev/null
 rm -rf /var/lib/quorate /etc/quorate || fail "cannot remove /var/lib/quorate and /etc/quorate"
 `;
 

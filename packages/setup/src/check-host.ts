@@ -2,6 +2,7 @@
 import type { ErrorCode, NodeConfig } from "@quorate/contracts";
 import type { HostFacts } from "./facts.ts";
 import type { RunningCluster } from "./members.ts";
+import { hasLibvirt } from "./vm-management.ts";
 
 export interface LookedAt {
   node: NodeConfig;
@@ -30,6 +31,14 @@ export function findHost(cluster: RunningCluster, member: LookedAt, fault: Add, 
   if (quorate?.isEnabled !== true) {
     const remedy = "systemctl enable quorate";
     fault("STATE_MISSING", host, "would not start Quorate after a reboot", remedy);
+  }
+  if (
+    cluster.config.machines !== undefined &&
+    hasLibvirt(facts) &&
+    facts.units["quorate-gates"]?.isEnabled !== true
+  ) {
+    const what = "would start libvirt before the packet filter for VMs is loaded after a reboot";
+    note("STATE_MISSING", host, what, "systemctl enable quorate-gates");
   }
   for (const [folder, needed] of Object.entries(ROOM_KB)) {
     const room = facts.roomKb[folder] ?? Number.POSITIVE_INFINITY;

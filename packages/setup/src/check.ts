@@ -15,6 +15,14 @@ export interface Checked {
   /** By host. */
   calls: ReadonlyMap<string, Calls>;
   plans: readonly MachinePlan[];
+  unanswered?: readonly Unanswered[];
+}
+
+/** A part of the check that gave no result on a host whose node runs. */
+export interface Unanswered {
+  host: string;
+  node: number;
+  question: "plan" | "calls";
 }
 
 /** Those that are fatal cost something at the next failover, or do so now; they come first. */
@@ -29,7 +37,22 @@ export function checkCluster(checked: Checked): Finding[] {
   for (const { node, host, problem } of members) {
     if (problem === null) continue;
     const remedy = `Everything else was checked without it. Check that ssh reaches it, or give its name for ssh: quorate check HOST…`;
-    note("HOST_UNREACHABLE", host, `(node ${node.id}) could not be checked: ${problem}`, remedy);
+    fault(
+      "HOST_UNREACHABLE",
+      host,
+      `(node ${node.id}) could not be checked: ${problem.replace(/\.$/, "")}`,
+      remedy,
+    );
+  }
+  for (const { host, node, question } of checked.unanswered ?? []) {
+    const [what, remedy] =
+      question === "plan"
+        ? ["what would become of its VMs", `Run there: quorate plan --if "node ${node} down"`]
+        : [
+            "whether it reaches the other hosts",
+            "Run quorate check again. If this stays, run there: quorate links",
+          ];
+    fault("TOOL_FAILED", host, `(node ${node}) could not be checked for ${what}`, remedy);
   }
   for (const member of seen) {
     findHost(cluster, member, fault, note);

@@ -11,6 +11,7 @@ import { adoptFile } from "./adopt.ts";
 import type { HostFacts } from "./facts.ts";
 import { findingsOf } from "./findings.ts";
 import { placeOf } from "./network.ts";
+import { hasLibvirt, withMachinesSection } from "./vm-management.ts";
 import type { Cluster, Finding, Hosts, Wish } from "./wish.ts";
 
 const TOKEN_MS = 1000;
@@ -35,7 +36,13 @@ export function judge(wish: Wish, hosts: Hosts): Judgement {
   const made = wish.file === null ? newCluster(wish, hosts) : adoptFile(wish.file, wish, hosts);
   return Array.isArray(made)
     ? { cluster: null, findings: [...findings, ...made] }
-    : { cluster: withOwnKeys(made, hosts), findings };
+    : { cluster: withOwnKeys(withVmManagement(made, hosts), hosts), findings };
+}
+
+function withVmManagement(cluster: Cluster, hosts: Hosts): Cluster {
+  if (cluster.config.machines !== undefined || ![...hosts.values()].some(hasLibvirt)) return cluster;
+  const document = withMachinesSection(cluster.document);
+  return { ...cluster, document, config: configOf(document) };
 }
 
 /** As far as the hosts have made them; who has none yet makes it before anything is written. */

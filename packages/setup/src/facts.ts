@@ -98,6 +98,8 @@ export interface HostFacts {
   file: string | null;
   /** /etc/hosts: a node list may have names, and the hosts look them up there alone. */
   hostsFile: string;
+  /** The names by which ssh reached the nodes when they were set up, by address. */
+  sshNames: Record<string, string>;
   /** The MAC of who answers for the cluster address, the host itself aside. */
   claim: string | null;
   status: ClusterStatus | null;

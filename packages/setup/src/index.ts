@@ -13,7 +13,7 @@ export {
   START_SCRIPT,
   STOP_SCRIPT,
 } from "./change-scripts.ts";
-export { checkCluster } from "./check.ts";
+export { checkCluster, type Unanswered } from "./check.ts";
 export { cutScript, UNCUT_SCRIPT } from "./cut-script.ts";
 export { judge } from "./cluster.ts";
 export type { HostFacts, HostInterface } from "./facts.ts";
@@ -37,6 +37,7 @@ export {
   UNTIL_RENEWED_SCRIPT,
 } from "./package-scripts.ts";
 export { planRecovery, type Recovery, type RecoveryStep } from "./recovery.ts";
+export { hasAddressScript, sshNamesOf, storeSshNamesScript } from "./ssh-names.ts";
 export { isBeingStarted, type Step, stepsLeft } from "./steps.ts";
 export {
   FAILURE_MARK,

@@ -10,9 +10,11 @@ import {
   SHELL_START,
   shellVariables,
 } from "./shell-words.ts";
+import { SSH_NAMES_FILE } from "./ssh-names.ts";
+import { LIBVIRT_UNITS } from "./vm-management.ts";
 
 /** Units that take an address or a port of ours, and our own. */
-const UNITS = ["quorate", "corosync", "pacemaker", "corolistener", "keepalived"] as const;
+const UNITS = ["quorate", "quorate-gates", "corosync", "pacemaker", "corolistener", "keepalived"] as const;
 
 const SCRIPT = `${OLD_PROGRAMS}${FOLDER_OF_BEFORE}
 part() { printf '\\n%s %s\\n' "$mark" "$1"; }
@@ -64,6 +66,7 @@ grep -ohE 'nodeid:(\\\\t|[[:space:]])*[0-9]+' /var/lib/quorate/config/running.co
   grep -oE '[0-9]+$' | sort -un
 part file; base64 /etc/quorate/cluster.conf
 part hosts-file; base64 /etc/hosts
+part ssh-names; cat ${SSH_NAMES_FILE}
 part status; if [ -n "$asks" ] && systemctl --quiet is-active quorate; then timeout 30 quorate status --json; fi
 part claim
 if [ -n "$address" ]; then
@@ -89,7 +92,7 @@ export interface LookOptions {
 }
 
 export function lookScript(mark: string, { address, service, isQuick }: LookOptions): string {
-  const units = [...UNITS, ...(service === null ? [] : [service])].join(" ");
+  const units = [...UNITS, ...LIBVIRT_UNITS, ...(service === null ? [] : [service])].join(" ");
   const asks = isQuick === true ? "" : "yes";
   const variables = shellVariables({ mark, address: address ?? "", units, asks });
   // Much may be missing on a host without Quorate, and says so on stderr.

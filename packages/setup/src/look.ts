@@ -3,6 +3,7 @@ import { ConfigRefSchema, EvaluatorStateSchema, FeatureInUseSchema } from "@quor
 import { decodeText } from "@quorate/corosync-conf";
 import { z } from "zod";
 import type { ClusterStatus, HostFacts, Listener, NodeMemory, Unit } from "./facts.ts";
+import { readSshNames } from "./ssh-names.ts";
 
 const InterfacesSchema = z.array(
   z.object({
@@ -105,6 +106,7 @@ export function readLook(output: string, mark: string, nowMs: number): HostFacts
     nodeIds: (part("node-ids").match(/\d+/g) ?? []).map(Number),
     file: decoded(part("file")),
     hostsFile: decoded(part("hosts-file")) ?? "",
+    sshNames: readSshNames(part("ssh-names")),
     claim: /\blladdr (\S+)/.exec(part("claim"))?.[1] ?? null,
     status: readStatus(part("status")),
   };

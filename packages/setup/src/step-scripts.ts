@@ -95,6 +95,10 @@ export function startScript(keys: string): string {
 cd /etc/quorate || fail "/etc/quorate is gone"
 [ "$(${KEYS_DIGEST})" = "$keys" ] ||
   fail "somebody else has changed the keys of this host meanwhile"
-said=$(systemctl daemon-reload && systemctl enable --now quorate 2>&1) || fail "$said"
+said=$(systemctl daemon-reload 2>&1) || fail "$said"
+if grep -Eq '^[[:space:]]*machines[[:space:]:]*[{]' cluster.conf; then
+  said=$(systemctl enable quorate-gates 2>&1) || fail "$said"
+fi
+said=$(systemctl enable --now quorate 2>&1) || fail "$said"
 `;
 }

@@ -121,9 +121,16 @@ describe("the check of a running cluster", () => {
       }
     });
     expect(checkCluster(checked).map(({ what }) => what)).toEqual([
-      "If one more host fails, everything stops: 2 of 3 votes are present and 2 are needed.",
       "(node 3) could not be checked: no route",
+      "If one more host fails, everything stops: 2 of 3 votes are present and 2 are needed.",
     ]);
+  });
+
+  it("counts what could not be checked as a fault", () => {
+    const unreached = checkCluster(checkedAfter((hosts) => hosts.delete("c")));
+    expect(unreached).toMatchObject([{ code: "HOST_UNREACHABLE", host: "10.0.0.3", isFatal: true }]);
+    const unanswered = [{ host: "b", node: 2, question: "plan" as const }];
+    expect(checkCluster({ ...checkedAfter(), unanswered })).toMatchObject([{ host: "b", isFatal: true }]);
   });
 
   it("tells a closed port by its direction, and a token that is too short", () => {

@@ -55,6 +55,7 @@ export function stockHost(number: number): HostFacts {
     nodeIds: [],
     file: null,
     hostsFile: "",
+    sshNames: {},
     claim: null,
     status: null,
   };

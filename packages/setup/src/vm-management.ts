@@ -1,0 +1,14 @@
+import type { HostFacts } from "./facts.ts";
+
+/** libvirt's one daemon, or the modular one for QEMU. */
+export const LIBVIRT_UNITS = ["libvirtd", "virtqemud"] as const;
+
+export function hasLibvirt({ units }: HostFacts): boolean {
+  return LIBVIRT_UNITS.some((name) => units[name]?.isThere === true);
+}
+
+/** Appends an empty section `machines`. It lets Quorate manage VMs, and changes none until it is defined or adopted. */
+export function withMachinesSection(document: string): string {
+  const ending = document.includes("\r\n") ? "\r\n" : "\n";
+  return `${document}${document.endsWith("\n") ? "" : ending}machines {${ending}}${ending}`;
+}
