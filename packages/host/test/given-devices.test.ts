@@ -49,3 +49,28 @@ it("the storage of a disk that it was given is known to the gates", () => {
   expect(readDefinition(running, "a").disks).toMatchObject([{ endpoints: [{ address: "10.0.0.1" }] }]);
   expect(runningDisks(running, live)).toBeNull();
 });
+
+it("memory and CPUs that were added to a running VM are named, and its size is that of the running one", () => {
+  const dimm = (size: string) => `<memory model='dimm'><target><size ${size}</size></target></memory>`;
+  const sized = (mib: number, vcpu: string, devices = "") =>
+    definitionOf("a", 1)
+      .replace(">32<", `>${mib}<`)
+      .replace("<vcpu>1", vcpu)
+      .replace("</devices>", `${devices}</devices>`);
+  const running = prepareDefinition(sized(288, "<vcpu>4", dimm("unit='KiB'>262144")), { number: 7 });
+  const size = { memoryMib: 288, vcpus: 4 };
+  expect(givenDevices(running, sized(32, "<vcpu current='1'>4"))).toEqual({
+    names: ["memory (256 MiB)", "a set of 3 CPUs"],
+    passesBy: false,
+    size,
+  });
+  expect(givenDevices(running, sized(288, "<vcpu>4", dimm("unit='MiB'>256")))).toEqual({
+    names: [],
+    passesBy: false,
+  });
+  // It was defined with fewer CPUs while it runs.
+  expect(givenDevices(running, sized(288, "<vcpu>2", dimm("unit='MiB'>256")))).toMatchObject({
+    names: [],
+    size,
+  });
+});

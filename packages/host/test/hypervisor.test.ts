@@ -102,7 +102,7 @@ describe("a definition", () => {
     expect(read("/srv/machines/a/disk.raw")).toEqual({
       kind: "shared-mount",
       obstacles: [
-        "disk vdb is reached through this host's kernel (/srv/machines/a/disk.raw), which cannot be cut off for one VM alone",
+        "disk vdb is reached through this host's kernel (/srv/machines/a/disk.raw), which cannot be cut off for one VM alone. A failover needs a power device or a watchdog (section fencing)",
       ],
     });
     for (const path of ["/srv/machines", "/srv/machines2/a.raw", "/srv/machines/../own/a.raw"])
@@ -121,9 +121,9 @@ describe("a definition", () => {
       "f",
     );
     expect(obstacles).toEqual([
-      "disk vdb is on this host only (/a.img)",
-      "the interface of type direct on eth0 cannot be cut off",
-      "the interface of type bridge (openvswitch) on ovs0 cannot be cut off",
+      expect.stringContaining("disk vdb counts as on this host only (/a.img)"),
+      expect.stringContaining("the interface of type direct on eth0 cannot be cut off"),
+      expect.stringContaining("the interface of type bridge (openvswitch) on ovs0 cannot be cut off"),
       "it has 1 <hostdev> of this host",
     ]);
   });
@@ -134,7 +134,7 @@ describe("a definition", () => {
     );
     expect(codeOf(() => readDefinition("no XML", "f.xml"))).toMatch(/^DEFINITION_BROKEN f\.xml:1:1: /);
     expect(codeOf(() => readDefinition("<network/>", "f.xml"))).toMatch(/not a <domain>/);
-    expect(codeOf(() => readDefinition(plain.replace("vm1", "v m"), "f"))).toMatch(/"v m" cannot be/);
+    expect(codeOf(() => readDefinition(plain.replace("vm1", "v:m"), "f"))).toMatch(/"v:m" cannot be/);
     expect(codeOf(() => readDefinition(plain.replace("00000000-", ""), "f"))).toMatch(/" is not a UUID/);
     expect(codeOf(() => readDefinition(plain.replace("MiB", "apples"), "f"))).toMatch(
       /memory size is missing/,
@@ -188,8 +188,8 @@ describe("a definition", () => {
       "<backingStore type='file'><source file='/base'/></backingStore><target",
     );
     expect(readDefinition(definitionOf("a", 1, ceph + nowhere + based), "f").obstacles).toEqual([
-      "disk vda (rbd:gone) uses connections that its definition does not name",
-      "disk vdb (rbd:p/i) uses connections that its definition does not name",
+      expect.stringMatching(/^disk vda .rbd:gone. .*storage_network/),
+      expect.stringMatching(/^disk vdb .rbd:p.i. .*storage_network/),
       "disk vdc (nbd:gone) is based on an image that is on this host only (/base)",
     ]);
   });
@@ -238,7 +238,7 @@ describe("what libvirt says", () => {
       ["d", { leaving: false, arriving: false, arrived: false }],
     ]);
     expect(domainJobsCommand([{ name: "c", process: "paused" }])).toBe(
-      "echo <machine>c<now>; echo <before>; domjobinfo 'c' --completed --keep-completed; hostname",
+      "echo '<machine>c<now>'; echo <before>; domjobinfo 'c' --completed --keep-completed; hostname",
     );
   });
 
@@ -383,7 +383,7 @@ describe("who is on the move", () => {
     expect(await stateIn(moves, "paused", asked({}))).toEqual(["incoming-complete"]);
     expect(await stateIn(new Moves(), "between", asked({}))).toEqual(["moved-out"]);
     expect(domainJobsCommand([{ name: "c", process: "between" }])).toBe(
-      "echo <machine>c<now>; domjobinfo 'c'; echo <before>; domjobinfo 'c' --completed --keep-completed; hostname",
+      "echo '<machine>c<now>'; domjobinfo 'c'; echo <before>; domjobinfo 'c' --completed --keep-completed; hostname",
     );
   });
 

@@ -17,7 +17,7 @@ it("a machine on a storage that every host reaches can go on elsewhere", () => {
 });
 
 it.each([
-  [file("/var/a.raw"), "disk vda is on this host only (/var/a.raw)", "virsh blockcopy"],
+  [file("/var/a.raw"), "disk vda counts as on this host only (/var/a.raw)", "virsh blockcopy"],
   [file("/srv/nfs/a.raw"), "disk vda is a file (/srv/nfs/a.raw)", "quorate vm define --domain a"],
   [
     file(

@@ -1,3 +1,5 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { machineSubject, VmReportSchema } from "@quorate/contracts";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { configFor, definitionOf, type MachineHost, MachineSite, until, uuidOf } from "./machine-site.ts";
@@ -43,4 +45,25 @@ it("an unmanaged domain with blanks in its name is reported only while all hosts
   expect(await reportAfter(host, [])).not.toContain(NAME);
   expect(await reportAfter(host, ["names-with-blanks"])).toContain(NAME);
   expect(await reportAfter(host, [])).not.toContain(NAME);
+});
+
+it("a VM with blanks in its name needs all hosts, and is no obstacle to an older version once it is forgotten", async () => {
+  const host = await site.host(4, configFor([4, 8]));
+  host.speak({ members: [4], fenced: [8] });
+  const define = () => host.define(NAME, 1);
+  await expect(define()).rejects.toMatchObject({ code: "DEFINITION_BROKEN" });
+  await reportAfter(host, []);
+  await expect(define()).rejects.toMatchObject({ code: "DEFINITION_BROKEN" });
+  await reportAfter(host, ["names-with-blanks"]);
+  await define();
+  await until("it runs", () => host.isOpen(1) && host.state(NAME) === "running");
+  expect((await host.ask()).featuresInUse).toMatchObject([{ feature: "names-with-blanks" }]);
+
+  await host.wish(NAME, "undefined");
+  await until("it is forgotten", () => host.room.machines.host.vms[NAME]?.saved?.released != null);
+  expect((await host.ask()).featuresInUse).toEqual([]);
+  expect(await reportAfter(host, [])).not.toContain(NAME);
+  expect(readFileSync(join(host.stateDir, "machines/records.state"), "utf8")).toContain('"records":[]');
+  await host.restart();
+  expect(host.room.machines.host.vms[NAME]?.record?.wanted).toBe("undefined");
 });

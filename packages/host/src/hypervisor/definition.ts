@@ -7,6 +7,7 @@ import {
   printable,
   QuorateError,
   quotedShort,
+  VmIdSchema,
 } from "@quorate/contracts";
 import { DOMParser, type Document, type Element, XMLSerializer } from "@xmldom/xmldom";
 import {
@@ -28,6 +29,12 @@ import { networkOfNic, obstacleOfNetwork, restoreNics } from "./libvirt-networks
 import { obstacleOfVolume } from "./libvirt-volumes.ts";
 import { isMachineUser, machineMac, machineNumber, machineUser, tapName } from "./machine-number.ts";
 import { dropNetworkHosts } from "./network-hosts.ts";
+import {
+  obstacleOfConnections,
+  obstacleOfNic,
+  obstacleOfPath,
+  obstacleOfSharedFile,
+} from "./obstacle-texts.ts";
 
 /** Those of which a definition names every connection. Ceph's names the monitors, which lead to others. */
 const WHOLE_PROTOCOLS: ReadonlySet<string> = new Set(["nbd", "iscsi"]);
@@ -35,7 +42,6 @@ const WORDS_LIMIT = 120;
 /** Where it makes them depends on its version, and so does which of them it knows for its own. */
 const LIBVIRTS_SOCKETS = /^\/(var\/)?(run|lib)\/libvirt\/qemu\/channel\//;
 const QEMU_NAMESPACE = "http://libvirt.org/schemas/domain/qemu/1.0";
-const NAME = /^[A-Za-z0-9][A-Za-z0-9_.+-]{0,62}$/;
 const UUID = /^([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{12})$/i;
 
 function broken(where: string, what: string, hint: string): QuorateError {
@@ -53,11 +59,11 @@ export function readDefinition(
 ): MachineDefinition {
   const domain = parseDomain(xml, fileName);
   const name = textOf(domain, "name") ?? "";
-  if (!NAME.test(name)) {
+  if (!VmIdSchema.safeParse(name).success) {
     throw broken(
       placeOf(domain, fileName),
       name === "" ? "the VM has no name" : `${quotedShort(name)} cannot be used as a VM's name`,
-      "Use a <name> of at most 63 letters, digits and _ . + - that begins with a letter or digit.",
+      "Use a <name> of at most 63 letters, digits, blanks and _ . + - that begins with a letter or digit.",
     );
   }
   const uuid = readUuid(domain, name, fileName);
@@ -288,7 +294,7 @@ export function readUuid(domain: Element, name: string, fileName: string): strin
   );
 }
 
-function readMemory(domain: Element, fileName: string): number {
+export function readMemory(domain: Element, fileName: string): number {
   const element = child(domain, "memory");
   const amount = Number(element?.textContent?.trim() ?? Number.NaN);
   const unit = bytesOf(element?.getAttribute("unit") || "KiB");
@@ -302,7 +308,7 @@ function readMemory(domain: Element, fileName: string): number {
 }
 
 /** As libvirt reads it, in whatever case: `k` and `KiB` are 1024 bytes, `KB` is 1000. */
-function bytesOf(unit: string): number | null {
+export function bytesOf(unit: string): number | null {
   const found = /^(?:(b|bytes?)|([kmgtpe])(|b|ib))$/i.exec(unit);
   if (found === null) return null;
   const [, one, letter = "", ending = ""] = found;
@@ -310,7 +316,7 @@ function bytesOf(unit: string): number | null {
   return (ending.toLowerCase() === "b" ? 1000 : 1024) ** ("kmgtpe".indexOf(letter.toLowerCase()) + 1);
 }
 
-function readVcpus(domain: Element, fileName: string): number {
+export function readVcpus(domain: Element, fileName: string): number {
   const element = child(domain, "vcpu");
   if (element === null) return 1;
   const vcpus = Number(element.textContent?.trim());
@@ -417,15 +423,16 @@ function obstaclesOf(
   devices: Element | null,
 ): string[] {
   const obstacles: string[] = [];
-  for (const { target, kind, source, endpoints, networks, snapshotOf, standsOn } of disks) {
+  const unnamed: MachineDisk[] = [];
+  for (const disk of disks) {
+    const { target, kind, source, endpoints, networks, snapshotOf, standsOn } = disk;
     const [protocol = ""] = source.split(":", 1);
     const isNamed =
       WHOLE_PROTOCOLS.has(protocol) ||
       (networks !== undefined && endpoints.every((endpoint) => isWithin(endpoint, networks)));
-    if (kind === "network" && (endpoints.length === 0 || !isNamed))
-      obstacles.push(`disk ${target} (${source}) uses connections that its definition does not name`);
+    if (kind === "network" && (endpoints.length === 0 || !isNamed)) unnamed.push(disk);
     if (kind === "local" && snapshotOf === undefined)
-      obstacles.push(obstacleOfVolume(devices, target) ?? `disk ${target} is on this host only (${source})`);
+      obstacles.push(obstacleOfVolume(devices, target) ?? obstacleOfPath(disk));
     if (standsOn !== undefined)
       obstacles.push(
         `disk ${target} (${source}) is based on an image that is on this host only (${standsOn})`,
@@ -434,17 +441,14 @@ function obstaclesOf(
       obstacles.push(
         `disk ${target} is written to a snapshot file on this host (${source}) until the snapshot is merged into ${snapshotOf}`,
       );
-    if (kind === "shared-mount")
-      obstacles.push(
-        `disk ${target} is reached through this host's kernel (${source}), which cannot be cut off for one VM alone`,
-      );
+    if (kind === "shared-mount") obstacles.push(obstacleOfSharedFile(disk));
   }
-  const interfaces = devices === null ? [] : children(devices, "interface").map(networkOfNic);
-  for (const [index, { kind, source, gated }] of nics.entries()) {
-    const network = kind === "network" ? (interfaces[index] ?? null) : null;
+  const interfaces = devices === null ? [] : children(devices, "interface");
+  for (const [index, nic] of nics.entries()) {
+    const element = interfaces[index];
+    const network = nic.kind === "network" && element !== undefined ? networkOfNic(element) : null;
     if (network !== null) obstacles.push(obstacleOfNetwork(network));
-    else if (!gated)
-      obstacles.push(`the interface of type ${kind} on ${source === "" ? "?" : source} cannot be cut off`);
+    else if (!nic.gated) obstacles.push(obstacleOfNic(nic, element));
   }
   if (devices === null) return obstacles;
   for (const tag of ["hostdev", "filesystem", "shmem"]) {
@@ -459,5 +463,6 @@ function obstaclesOf(
   }
   if (hasArguments(devices.parentNode as Element))
     obstacles.push("it has its own arguments for QEMU, which Quorate cannot check");
-  return obstacles.map(printable);
+  const connections = unnamed.map((disk) => obstacleOfConnections(disk, obstacles.length > 0));
+  return [...connections, ...obstacles].map(printable);
 }

@@ -77,7 +77,7 @@ export function domainJobsCommand(domains: readonly DomainProcess[]): string {
     const now = `domjobinfo '${name}'`;
     const before = `echo <before>; domjobinfo '${name}' --completed`;
     // A quiet virsh ends no line with it.
-    const head = `echo <machine>${name}<now>`;
+    const head = `echo '<machine>${name}<now>'`;
     // Reading it without keeping drops it: one that runs has been resumed, and its arrival is history.
     if (process === "running") return [head, now, before];
     // This takes no lock of the domain.

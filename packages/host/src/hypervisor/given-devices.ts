@@ -4,12 +4,15 @@ import { isStartedOutside, parseDomain, readUuid } from "./definition.ts";
 import { child, children, layersOf, nameOfLayer } from "./disk-layers.ts";
 import { machineMac, machineNumber, TAP_PREFIX } from "./machine-number.ts";
 import { disksOf } from "./running-disks.ts";
+import { addedResources, largerSize, type VmSize } from "./running-size.ts";
 
 export interface GivenDevices {
   /** In words: what a restart loses. */
   readonly names: readonly string[];
   /** Something of it passes by the gates. */
   readonly passesBy: boolean;
+  /** Its memory and CPUs, if it has more of either than its definition. */
+  readonly size?: VmSize;
 }
 
 /**
@@ -34,7 +37,9 @@ export function givenDevices(live: string, definition: string, ran = definition)
   const devices = ["hostdev", "filesystem", "shmem"].filter(
     (tag) => tagged(running, tag).length > tagged(defined, tag).length,
   );
+  const size = largerSize(running, defined);
   return {
+    ...(size === null ? {} : { size }),
     names: [
       ...(isOutside ? [OUTSIDE_PROCESS] : []),
       ...disks.map(
@@ -42,6 +47,7 @@ export function givenDevices(live: string, definition: string, ran = definition)
       ),
       ...givenNics.map((nic) => `interface ${tapOf(nic)} (${macOf(nic)})`),
       ...devices.map((tag) => `a <${tag}> of this host`),
+      ...addedResources(running, defined),
     ],
     passesBy: isOutside || givenNics.length + devices.length > 0,
   };

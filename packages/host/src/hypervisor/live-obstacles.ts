@@ -1,3 +1,4 @@
+import { quotedForShell } from "@quorate/contracts";
 import { type Element } from "@xmldom/xmldom";
 import { isOfThisHost, parseDomain } from "./definition.ts";
 import { child, children } from "./disk-layers.ts";
@@ -17,7 +18,7 @@ export function liveObstacles(live: string, meaning: MachineDefinition): LiveObs
   const { name } = meaning;
   const domain = parseDomain(live, name);
   const devices = child(domain, "devices");
-  const restart = `virsh shutdown ${name}, then: quorate vm define --domain ${name}`;
+  const restart = `virsh shutdown ${quotedForShell(name)}, then: quorate vm define --domain ${quotedForShell(name)}`;
   return [
     ...meaning.disks.flatMap((disk) => obstacleOfDisk(name, disk, restart)),
     ...(devices === null ? [] : givenDevicesOf(devices)).map((why) => ({
@@ -37,10 +38,12 @@ function obstacleOfDisk(name: string, disk: MachineDisk, restart: string): LiveO
   const { target, kind, source, snapshotOf, standsOn } = disk;
   if (snapshotOf !== undefined) {
     const why = `disk ${target} is written to a snapshot file on this host (${source})`;
-    return [{ why, hint: `Merge it first: virsh blockcommit ${name} ${target} --active --pivot` }];
+    return [
+      { why, hint: `Merge it first: virsh blockcommit ${quotedForShell(name)} ${target} --active --pivot` },
+    ];
   }
   if (isOfThisHost(disk)) {
-    const why = `disk ${target} is on this host only (${standsOn ?? source})`;
+    const why = `disk ${target} counts as on this host only (${standsOn ?? source})`;
     const hint = `Copy the disk to a storage that every host reaches (virsh blockcopy). To let Quorate manage the VM as it is: ${restart}`;
     return [{ why, hint }];
   }

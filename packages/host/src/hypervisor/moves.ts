@@ -2,7 +2,7 @@ import type { DomainJobs, DomainProcess } from "./domain-states.ts";
 import type { MachineState, SeenMachine } from "./hypervisor.ts";
 
 /** Others are foreign, and their names cannot be told to virsh without a doubt. */
-const PLAIN_NAME = /^[A-Za-z0-9_.+-]+$/;
+const PLAIN_NAME = /^[A-Za-z0-9_.+ -]+$/;
 
 type AskForJobs = (domains: readonly DomainProcess[]) => Promise<Map<string, DomainJobs>>;
 

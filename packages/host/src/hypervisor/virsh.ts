@@ -125,7 +125,7 @@ export async function domainHandle(
 ): Promise<string | null> {
   if (!AMBIGUOUS_NAME.test(name)) return name;
   const list = ["list", ...(active ? [] : ["--all"]), "--uuid", "--name"];
-  const known = linesOf(await virsh(context, options, list)).map((line) => line.split(/\s+/, 2));
+  const known = linesOf(await virsh(context, options, list)).map((line) => line.split(/\s+(.*)/, 2));
   return known.find(([, each]) => each === name)?.[0] ?? null;
 }
 

@@ -1,7 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { type NodeId, QuorateError, type VmRecord } from "@quorate/contracts";
+import { type NodeId, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
 import { compareRecords, isGivenUp } from "@quorate/core-failover";
 import { type MachineDefinition, machineNumber } from "@quorate/host";
+import { refuseBlanksTooEarly } from "./blank-names.ts";
 import type { MachineParts } from "./machine-parts.ts";
 import type { KeptRecord } from "./inventory.ts";
 import { diskOfBoth } from "./same-disk.ts";
@@ -24,6 +25,7 @@ export async function refuseClash(
   replica: readonly KeptRecord[],
 ): Promise<VmRecord | null> {
   const vm = meaning.name;
+  refuseBlanksTooEarly(vm, room.machines.relocator, room.inventory);
   const own = room.machines.host.config.node;
   for (const { node, copies } of room.inventory.reports) {
     if (node === own || !copies.some((copy) => copy.vm === vm && copy.placement === null)) continue;
@@ -98,7 +100,7 @@ function refuseDisk(
     const hint = `Try again in a moment; if node ${node} is away, when it is back.`;
     throw new QuorateError("MACHINE_BUSY", `${what}, which is being removed.`, hint);
   }
-  const ways = `Give it its own disk, remove ${record.vm} (quorate vm forget ${record.vm})`;
+  const ways = `Give it its own disk, remove ${record.vm} (quorate vm forget ${quotedForShell(record.vm)})`;
   throw above === null
     ? new QuorateError(
         "MACHINE_EXISTS",
@@ -159,7 +161,7 @@ export async function refuseRival(room: MachineParts, vm: string, definition: st
   throw new QuorateError(
     "MACHINE_EXISTS",
     `${vm} was defined on node ${rival.node} at the same time, with different content. That definition is used, not this one.`,
-    `See: quorate vm show ${vm}. A different VM needs its own name and UUID.`,
+    `See: quorate vm show ${quotedForShell(vm)}. A different VM needs its own name and UUID.`,
   );
 }
 

@@ -167,7 +167,9 @@ export class RunningWatch {
     const before = next.meaning === null ? next.xml : ran.xml;
     const [runs, starts] = [runningDisks(ran.xml, live), followDisks(next.xml, live, before)];
     const given = givenDevices(live, next.xml, ran.xml);
-    const isGiven = given.names.join() === (record.started?.given ?? []).join();
+    const isGiven =
+      given.names.join() === (record.started?.given ?? []).join() &&
+      JSON.stringify(given.size) === JSON.stringify(record.started?.size);
     const isBound = record.started?.gated === false;
     if (runs === null && starts === null && isGiven) return next.meaning === null ? next.problem : null;
     const [running, following] = [
@@ -195,6 +197,7 @@ export class RunningWatch {
         definition: held.digest,
         gated: running.meaning !== null && relocatabilityOf(running.meaning).gated && !given.passesBy,
         ...(given.names.length === 0 ? {} : { given: [...given.names] }),
+        ...(given.size === undefined ? {} : { size: given.size }),
       },
     });
     return problem;
