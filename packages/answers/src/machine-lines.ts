@@ -27,6 +27,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
   const table = byName(master?.table);
   const reasons = byName(master?.blocked);
   const copies = new Map(reports.map((report) => [report.node, byName(report.copies)]));
+  const fencingNotes = Map.groupBy(own.fencingNotes ?? [], ({ vm }) => vm);
   const said = [own, master].map((known) => ({
     obstacles: byName(known?.obstacles),
     elsewhere: byName(known?.elsewhere),
@@ -71,6 +72,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
         ...(ends < REPEATED_ENDS ? {} : { ends }),
         troubles: [
           ...pastUs(strangers, record),
+          ...(fencingNotes.get(vm) ?? []).map(({ message, remedy }) => `${message} ${remedy}`),
           ...(ends < REPEATED_ENDS ? [] : [`it ${endsText(ends)}`]),
           ...troublesOf(current, node, record, copy),
         ],

@@ -2,6 +2,7 @@
 import {
   ConfigRefSchema,
   FeatureInUseSchema,
+  FencingNoteSchema,
   NetworkSchema,
   NodeIdSchema,
   PeerStateSchema,
@@ -53,6 +54,13 @@ const MachinesStatusSchema = z
       .readonly()
       .optional()
       .describe("They run on without a quorum and without Quorate; missing: none."),
+    fencingNotes: z
+      .array(FencingNoteSchema)
+      .readonly()
+      .optional()
+      .describe(
+        "iSCSI portals that VMs use, or may use, and that the configuration does not name; missing: none.",
+      ),
     featuresInUse: z
       .array(FeatureInUseSchema)
       .readonly()

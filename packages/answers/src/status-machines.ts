@@ -14,9 +14,10 @@ export function machinesStatus(said: Said<KnownAround> | null): MachinesStatus |
   const wanted = lines.filter((line) => line.wanted === "running");
   const running = wanted.filter((line) => line.state === "running" || line.state === "migrating");
   const unprotected = unprotectedOf(around.master ?? around.own);
-  const { featuresInUse = [] } = around.own;
+  const { featuresInUse = [], fencingNotes = [] } = around.own;
   return {
     ...(unprotected.length === 0 ? {} : { unprotected }),
+    ...(fencingNotes.length === 0 ? {} : { fencingNotes }),
     ...(featuresInUse.length === 0 ? {} : { featuresInUse }),
     running: running.length,
     waiting: wanted

@@ -200,6 +200,11 @@ export const MACHINE_DECISIONS = {
     rule: "A host that gets no answer from a storage several times in a row gets no VMs that need it. Those that run there and are not served for `storage_patience` are started where the storage answers.",
     otherwise: "If the storage had answered once, the host would have gone on getting such VMs.",
   },
+  PORTAL_UNNAMED: {
+    weight: "notable",
+    rule: "An iSCSI target has redirected a VM to a portal that neither its definition nor the configuration names. The lease covers it, but no host probes it.",
+    otherwise: "It ends when `machines.storage` names the portal, or the VM no longer uses it.",
+  },
   STORAGE_BACK: {
     weight: "notable",
     rule: "As soon as a storage answers, its host gets VMs again, and those that wait for the storage are resumed.",

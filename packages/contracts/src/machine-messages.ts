@@ -6,6 +6,7 @@
 import { z } from "zod";
 import { TermSchema } from "./ballot.ts";
 import { NodeIdSchema, WatchdogConfigSchema } from "./cluster-config.ts";
+import { UnnamedPortalSchema } from "./vm-portals.ts";
 import { MigrationBandwidthSchema, MigrationProgressSchema, ProcessorSchema } from "./vm-migration.ts";
 
 /** A VM's name, as libvirt has it. Older versions reject blanks: see the feature `names-with-blanks`. */
@@ -252,6 +253,8 @@ export const VmReportSchema = z.object({
   processor: ProcessorSchema.optional(),
   /** The VMs here that were given that processor as it is, and so migrate only to a host with a like one. */
   hostCpuVms: z.array(VmIdSchema).optional(),
+  /** iSCSI portals that VMs here are connected to and that nothing names. */
+  portals: z.array(UnnamedPortalSchema).optional(),
   /** Those of VM_FEATURES that this host's version has. */
   features: z.array(z.string()).optional(),
 });

@@ -30,6 +30,7 @@ import {
   VmReportSchema,
 } from "./machine-messages.ts";
 import { FeatureInUseSchema } from "./vm-features.ts";
+import { FencingNoteSchema } from "./vm-portals.ts";
 import { MigrationBandwidthSchema } from "./vm-migration.ts";
 
 export const FailureSchema = z.object({
@@ -149,6 +150,8 @@ const machinesShape = () => ({
   obstacles: z.array(z.object({ vm: VmIdSchema, obstacles: z.array(z.string()) })),
   elsewhere: ELSEWHERE,
   problems: z.array(ReasonSchema),
+  /** Of the whole cluster: storage that a VM uses, or may use, without the configuration naming it. */
+  fencingNotes: z.array(FencingNoteSchema).optional(),
   featuresInUse: z.array(FeatureInUseSchema).optional(),
 });
 

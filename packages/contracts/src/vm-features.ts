@@ -5,7 +5,12 @@
 import { z } from "zod";
 import type { NodeId } from "./cluster-config.ts";
 
-export const VM_FEATURES = ["migration-control", "relocate-after", "names-with-blanks"] as const;
+export const VM_FEATURES = [
+  "migration-control",
+  "relocate-after",
+  "names-with-blanks",
+  "confinement",
+] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];
 
 export const FeatureInUseSchema = z.object({

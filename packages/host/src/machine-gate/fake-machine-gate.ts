@@ -7,6 +7,7 @@ import {
   confinedUsersOf,
   ENDLESS_DAYS,
   type HeldMachines,
+  leasedUsersOf,
   type MachineFilter,
   type MachineReading,
   NOTHING_HELD,
@@ -44,6 +45,7 @@ class FakeMachineFilter implements MachineFilter {
     this.#held = held;
     const isAsItWas = this.#kernel.storage?.join() === storageKeys(held.storage).join();
     this.#kernel.hold(held.storage, held.networks, confinedUsersOf(held.machines));
+    this.#kernel.lease(leasedUsersOf(held.machines));
     this.#kernel.letThrough(held.outsiders);
     this.found = isAsItWas ? this.#openings().open : null;
   }
@@ -122,6 +124,9 @@ export function createFakeMachineGate(
     },
     async outsiders(...target: Parameters<FakeMachineKernel["outsiders"]>): Promise<readonly number[]> {
       return kernel.outsiders(...target);
+    },
+    async unheld(...target: Parameters<FakeMachineKernel["unheld"]>) {
+      return kernel.unheld(...target);
     },
     async served(...target: Parameters<FakeMachineKernel["served"]>): Promise<readonly number[]> {
       return kernel.served(...target);

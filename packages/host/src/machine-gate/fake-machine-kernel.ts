@@ -6,6 +6,8 @@ import {
   TAP_PREFIX,
 } from "../hypervisor/machine-number.ts";
 import { isWithin } from "../tools/subnets.ts";
+import type { LeasedUsers } from "./lease-ruleset.ts";
+import type { UserPeer } from "./machine-sockets.ts";
 import { storageKeys } from "./machine-ruleset.ts";
 
 /** A connection of a fake host. */
@@ -27,6 +29,7 @@ export class FakeMachineKernel {
   #storage: readonly string[] | undefined;
   #networks: readonly StorageNetwork[] = [];
   #confined: readonly number[] = [];
+  readonly #leased = new Set<number>();
   readonly #permits = new Map<number, number>();
   readonly #open = new Map<string, number>();
   #connections: FakeConnection[] = [];
@@ -47,7 +50,8 @@ export class FakeMachineKernel {
   /** Whether packets of the user reach the endpoint; null is an orphan's. */
   passesStorage(user: number | null, endpoint: StorageEndpoint): boolean {
     if (this.#storage === undefined) return true;
-    if (!this.#isHeld(endpoint)) return true;
+    if (!this.#isHeld(endpoint))
+      return user === null || !this.#leased.has(user) || this.remainingUs(String(user)) > 0;
     const isStorage = this.#storage.includes(storageKeys([endpoint])[0] ?? "");
     if (user === null) return false;
     if (this.#letThrough.includes(user)) return true;
@@ -83,7 +87,8 @@ export class FakeMachineKernel {
       connection.state === "open" ? connection.user : null,
       connection.endpoint,
     );
-    if (passes) connection.arrivedBytes += connection.queuedBytes;
+    const isLeasedOrphan = connection.state === "orphan" && this.#leased.has(connection.user);
+    if (passes && !isLeasedOrphan) connection.arrivedBytes += connection.queuedBytes;
     else connection.state = "gone";
     connection.queuedBytes = 0;
   }
@@ -117,6 +122,7 @@ export class FakeMachineKernel {
     this.#storage = undefined;
     this.#networks = [];
     this.#confined = [];
+    this.#leased.clear();
     this.shut();
   }
 
@@ -128,6 +134,17 @@ export class FakeMachineKernel {
     this.#storage = storageKeys(storage);
     this.#networks = networks;
     this.#confined = confined;
+  }
+
+  lease({ leased, exempt }: LeasedUsers): void {
+    for (const user of leased) this.#leased.add(user);
+    for (const user of exempt) this.#leased.delete(user);
+  }
+
+  unheld(): readonly UserPeer[] {
+    return this.#connections.flatMap(({ user, endpoint, state }) =>
+      state === "open" && !this.#isHeld(endpoint) ? [{ user, ...endpoint }] : [],
+    );
   }
 
   letThrough(users: readonly number[]): void {

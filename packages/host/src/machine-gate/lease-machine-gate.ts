@@ -94,6 +94,17 @@ export class LeaseMachineGate implements MachineGate {
       .map(({ vm }) => vm);
   }
 
+  async unheldPeers(): Promise<ReadonlyMap<string, readonly StorageEndpoint[]>> {
+    const held = this.#held;
+    const byUser = Map.groupBy(await this.#sockets.unheld(held), ({ user }) => user);
+    return new Map(
+      held.machines.flatMap(({ vm, number }) => {
+        const peers = byUser.get(machineUser(number))?.map(({ address, port }) => ({ address, port }));
+        return peers === undefined ? [] : [[vm, peers] as const];
+      }),
+    );
+  }
+
   close(): Promise<void> {
     this.#lifetime += 1;
     return this.#rule.close();

@@ -1,6 +1,7 @@
 import type { LeaseFilter } from "../gate/kernel-filter.ts";
 import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
 import { machineUser, tapName } from "../hypervisor/machine-number.ts";
+import type { LeasedUsers } from "./lease-ruleset.ts";
 import type { GatedMachine, MachineOpening } from "./machine-gate.ts";
 
 export interface HeldMachines {
@@ -75,6 +76,12 @@ export function tapsOf({ number, nicCount }: GatedMachine): readonly string[] {
 
 export function confinedUsersOf(machines: readonly GatedMachine[]): number[] {
   return machines.flatMap(({ number, confined }) => (confined === true ? [machineUser(number)] : []));
+}
+
+export function leasedUsersOf(machines: readonly GatedMachine[]): LeasedUsers {
+  const usersWhere = (isLeased: boolean) =>
+    machines.filter(({ leased }) => (leased === true) === isLeased).map(({ number }) => machineUser(number));
+  return { leased: usersWhere(true), exempt: usersWhere(false) };
 }
 
 export function userOf({ number }: GatedMachine): string {

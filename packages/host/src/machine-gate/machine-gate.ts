@@ -10,6 +10,8 @@ export interface GatedMachine {
   readonly nicCount: number;
   /** Its process begins connections only to what the gate holds: storage and networks. */
   readonly confined?: true;
+  /** Its process sends to no address at all while its storage gate is closed, and neither does what it leaves queued. */
+  readonly leased?: true;
 }
 
 /** What passes for one machine; a part not named is shut. */
@@ -75,6 +77,8 @@ export interface MachineGate {
    * connection meets, they are served. Throws TOOL_FAILED.
    */
   served(storage: readonly StorageEndpoint[]): Promise<readonly string[]>;
+  /** For each VM that has any, the servers that its process is connected to and that are not held as storage. Throws TOOL_FAILED. */
+  unheldPeers(): Promise<ReadonlyMap<string, readonly StorageEndpoint[]>>;
   close(): Promise<void>;
   /** Takes the tables away: only for who gives machines up for good. */
   unload(): Promise<void>;

@@ -9,6 +9,7 @@ import {
 } from "../hypervisor/machine-number.ts";
 import { normaliseAddress } from "@quorate/contracts/addresses";
 import { isStorageNetwork } from "../tools/subnets.ts";
+import { LEASE_CHAINS, LEASE_OUTPUT, LEASE_SETS } from "./lease-ruleset.ts";
 import type { HeldMachines } from "./machine-filter.ts";
 import {
   NETWORK_CHAIN,
@@ -16,7 +17,6 @@ import {
   NETWORK_SETS,
   type NetworkElements,
   networkElements,
-  needsNetworks,
   renderNetworkChange,
 } from "./network-ruleset.ts";
 
@@ -38,8 +38,14 @@ export type MachineTable = (typeof MACHINE_TABLES)[number];
 const FROM_TAP = `iifname "${TAP_PREFIX}*" iifname != @tap drop`;
 const TO_TAP = `oifname "${TAP_PREFIX}*" oifname != @tap drop`;
 
-/** Released as they are without networks: so an upgrade finds its own, and need not shut anything to write them anew. */
-const BODIES: Readonly<Record<MachineTable, (hasNetworks: boolean) => readonly string[]>> = {
+/**
+ * Each form of the inet table contains the one before it. Released versions wrote the first two, so an upgrade recognises
+ * them, adds the rest, and need not close any gate.
+ */
+export const TableForm = { basic: 0, networks: 1, leases: 2 } as const;
+export type TableForm = (typeof TableForm)[keyof typeof TableForm];
+
+const BODIES: Readonly<Record<MachineTable, (form: TableForm) => readonly string[]>> = {
   bridge: () => [
     // One permit serves both tables, since a transaction spans them.
     ...["set permit {", "type mark", "flags timeout", "}"],
@@ -49,15 +55,17 @@ const BODIES: Readonly<Record<MachineTable, (hasNetworks: boolean) => readonly s
     ...baseChain("output", -350, [TO_TAP]),
     ...baseChain("postrouting", 350, [TO_TAP]),
   ],
-  inet: (hasNetworks) => [
+  inet: (form) => [
     ...["set storage4 {", "type ipv4_addr . inet_service", "}"],
     ...["set storage6 {", "type ipv6_addr . inet_service", "}"],
     ...["set user {", "type uid", "flags timeout", "}"],
-    ...(hasNetworks ? NETWORK_SETS : []),
+    ...(form >= TableForm.networks ? NETWORK_SETS : []),
+    ...(form >= TableForm.leases ? LEASE_SETS : []),
     ...baseChain("output", -350, [
       "ip daddr . tcp dport @storage4 jump storage",
       "ip6 daddr . tcp dport @storage6 jump storage",
-      ...(hasNetworks ? NETWORK_OUTPUT : []),
+      ...(form >= TableForm.networks ? NETWORK_OUTPUT : []),
+      ...(form >= TableForm.leases ? LEASE_OUTPUT : []),
     ]),
     "chain storage {",
     "meta skuid @user accept",
@@ -66,7 +74,8 @@ const BODIES: Readonly<Record<MachineTable, (hasNetworks: boolean) => readonly s
     `meta skuid ${STORAGE_PROBE_USER} drop`,
     "meta l4proto tcp reject with tcp reset",
     "}",
-    ...(hasNetworks ? NETWORK_CHAIN : []),
+    ...(form >= TableForm.networks ? NETWORK_CHAIN : []),
+    ...(form >= TableForm.leases ? LEASE_CHAINS : []),
   ],
 };
 
@@ -75,20 +84,23 @@ function baseChain(hook: string, priority: number, rules: readonly string[]): re
 }
 
 /** The listing that `list table` must give, elements aside, one trimmed line per element. */
-export function expectedMachineTable(table: MachineTable, hasNetworks = false): string {
-  return [`table ${table} quorate_machines {`, ...BODIES[table](hasNetworks), "}"].join("\n");
+export function expectedMachineTable(table: MachineTable, form: TableForm = TableForm.basic): string {
+  return [`table ${table} quorate_machines {`, ...BODIES[table](form), "}"].join("\n");
 }
 
 /** The script that makes the tables anew and shut, whatever was there; to be carried out as one transaction. */
-export function renderMachineTables(storage: readonly StorageEndpoint[], networks: NetworkElements): string {
-  const hasNetworks = needsNetworks(networks);
+export function renderMachineTables(
+  storage: readonly StorageEndpoint[],
+  networks: NetworkElements,
+  form: TableForm,
+): string {
   const lines = MACHINE_TABLES.flatMap((table) => [
     // Declared first, so that the deletion does not fail when it isn't there.
     ...removeTable(table),
-    expectedMachineTable(table, hasNetworks),
+    expectedMachineTable(table, form),
   ]);
   lines.push(...renderStorageChange([], storageKeys(storage)));
-  if (hasNetworks) lines.push(...renderNetworkChange(networkElements([], []), networks));
+  lines.push(...renderNetworkChange(networkElements([], []), networks));
   return `${lines.join("\n")}\n`;
 }
 

@@ -10,6 +10,11 @@ import { outsidersHere, usersWith } from "./outsiders.ts";
 
 export type HeldStorage = Pick<HeldMachines, "storage" | "networks">;
 
+/** The other end of a connection, and the user whose process has it. */
+export interface UserPeer extends StorageEndpoint {
+  readonly user: number;
+}
+
 /** The connections of this host. */
 export interface MachineSockets {
   /**
@@ -21,6 +26,8 @@ export interface MachineSockets {
   outsiders(held: HeldStorage): Promise<readonly number[]>;
   /** Users with connections to these storages of which none waits for an acknowledgement. Throws TOOL_FAILED. */
   served(storage: readonly StorageEndpoint[]): Promise<readonly number[]>;
+  /** The peers outside these storages that processes of managed VMs have connected to. Throws TOOL_FAILED. */
+  unheld(held: HeldStorage): Promise<readonly UserPeer[]>;
 }
 
 const TOOL_TIMEOUT_MS = 1_000;
@@ -82,6 +89,23 @@ export class RealMachineSockets implements MachineSockets {
     const theirs = (await this.#list()).filter(({ peer, inode }) => inode !== 0 && endpoints.has(peer));
     const waiting = new Set(theirs.flatMap((each) => (isWhole(each) ? [] : each.user)));
     return [...new Set(theirs.map(({ user }) => user))].filter((user) => !waiting.has(user));
+  }
+
+  async unheld({ storage, networks }: HeldStorage): Promise<readonly UserPeer[]> {
+    const endpoints = endpointKeys(storage);
+    const others = (await this.#list()).filter(
+      (each) =>
+        each.state === "ESTAB" &&
+        isMachineUser(each.user) &&
+        !endpoints.has(each.peer) &&
+        !isWithin(each, networks),
+    );
+    if (others.length === 0) return [];
+    // What a process has accepted (a display, a serial port) is not a server of its own choice.
+    const listening = new Set([...(await this.#ss(["-Htnl"])).matchAll(/:(\d+)\s/g)].map(([, port]) => port));
+    return others
+      .filter(({ localWords }) => !listening.has(localWords.slice(localWords.lastIndexOf(":") + 1)))
+      .map(({ user, address, port }) => ({ user, address, port }));
   }
 
   async #list(): Promise<readonly Connection[]> {

@@ -36,6 +36,8 @@ const BARE_FINS = [
   "ip6 length 20 tcp doff 5",
 ];
 
+export const BARE_FIN_RULES = BARE_FINS.map((bare) => `tcp flags fin / fin,syn,rst ${bare} accept`);
+
 export const NETWORK_CHAIN: readonly string[] = [
   "chain network {",
   "meta skuid @user accept",
@@ -47,7 +49,7 @@ export const NETWORK_CHAIN: readonly string[] = [
   `meta l4proto tcp meta skuid ${LIBVIRT_USER} reject with tcp reset`,
   // Whoever has an owner at all: the kernel's own sockets have none, nor have orphans.
   "meta skuid 0-4294967295 accept",
-  ...BARE_FINS.map((bare) => `tcp flags fin / fin,syn,rst ${bare} accept`),
+  ...BARE_FIN_RULES,
   "meta l4proto tcp reject with tcp reset",
   "}",
 ];

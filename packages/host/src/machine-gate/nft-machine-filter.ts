@@ -4,10 +4,12 @@ import { type ListedElement, splitListing } from "../gate/nft-listing.ts";
 import { NftTool } from "../gate/nft-tool.ts";
 import { TableForms } from "../gate/table-forms.ts";
 import type { HostContext } from "../tools/host-context.ts";
+import { type LeasedUsers, renderLeaseAddition, renderLeaseChange } from "./lease-ruleset.ts";
 import {
   confinedUsersOf,
   ENDLESS_DAYS,
   type HeldMachines,
+  leasedUsersOf,
   type MachineFilter,
   type MachineReading,
   NOTHING_HELD,
@@ -23,6 +25,7 @@ import {
   renderMachineTables,
   renderStorageChange,
   storageKeys,
+  TableForm,
 } from "./machine-ruleset.ts";
 import {
   needsNetworks,
@@ -47,16 +50,15 @@ export class NftMachineFilter implements MachineFilter {
   readonly #nft: NftTool;
   #held: HeldMachines = NOTHING_HELD;
   #found: MachineReading["open"] | null = null;
-  readonly #forms: TableForms<MachineTable>;
-  /** Of the inet table that holds networks too. */
-  readonly #networkForms: TableForms<"inet">;
+  readonly #forms: Readonly<Record<TableForm, TableForms<MachineTable>>>;
 
   constructor(context: HostContext, answerTimeoutMs: number) {
     this.#nft = new NftTool(context, answerTimeoutMs);
-    this.#forms = new TableForms(this.#nft, "quorate_machines", (table) => expectedMachineTable(table));
-    this.#networkForms = new TableForms(this.#nft, "quorate_machines", (table) =>
-      expectedMachineTable(table, true),
-    );
+    const formsOf = (form: TableForm) =>
+      new TableForms<MachineTable>(this.#nft, "quorate_machines", (table) =>
+        expectedMachineTable(table, form),
+      );
+    this.#forms = [formsOf(TableForm.basic), formsOf(TableForm.networks), formsOf(TableForm.leases)];
   }
 
   get toolStarts(): number {
@@ -76,18 +78,26 @@ export class NftMachineFilter implements MachineFilter {
     this.#held = held;
     this.#found = null;
     const networks = heldNetworks(held);
+    const leased = leasedUsersOf(held.machines);
+    const form = formFor(networks, leased);
     const bridge = await this.#list("bridge");
     const inet = await this.#list("inet");
     if (!(await this.#isOurs("bridge", bridge)) || !(await this.#isOurs("inet", inet))) {
       // Both, so that a machine is never open in one table by an older word than in the other.
-      const tables = renderMachineTables(held.storage, networks);
-      await this.#nft.run(`${[tables, ...this.#letThrough()].join("\n")}\n`);
+      const tables = renderMachineTables(held.storage, networks, form);
+      await this.#nft.run(
+        `${[tables, ...renderLeaseChange([], leased), ...this.#letThrough()].join("\n")}\n`,
+      );
       return;
     }
     const lines = [...renderStorageChange(storageIn(inet), storageKeys(held.storage))];
-    if (!hasNetworks(inet) && needsNetworks(networks)) lines.push(renderNetworkAddition());
-    if (hasNetworks(inet) || needsNetworks(networks))
-      lines.push(...renderNetworkChange(networksIn(inet), networks));
+    const found = formOf(inet);
+    if (found < TableForm.networks && form >= TableForm.networks) lines.push(renderNetworkAddition());
+    if (found < TableForm.leases && form >= TableForm.leases) lines.push(renderLeaseAddition());
+    lines.push(
+      ...renderNetworkChange(networksIn(inet), networks),
+      ...renderLeaseChange(leasedIn(inet), leased),
+    );
     // Not ours: we never open without an end.
     if ([...elements(bridge, "tap"), ...elements(inet, "user")].some(isEndless))
       lines.push(...FLUSH_ALL, ...this.#letThrough());
@@ -158,6 +168,12 @@ export class NftMachineFilter implements MachineFilter {
     if (inet !== undefined && renderNetworkChange(networksIn(inet), heldNetworks(this.#held)).length > 0) {
       differences.push("table inet quorate_machines does not hold exactly the networks");
     }
+    if (
+      inet !== undefined &&
+      renderLeaseChange(leasedIn(inet), leasedUsersOf(this.#held.machines)).length > 0
+    ) {
+      differences.push("table inet quorate_machines does not list exactly the VMs that need a lease");
+    }
     const { isEndless: endless, ...openings } = this.#openings(bridge, inet);
     if (endless) differences.push("the gate of a VM is open without an end");
     return { differences, ...openings };
@@ -192,9 +208,7 @@ export class NftMachineFilter implements MachineFilter {
 
   async #isOurs(table: MachineTable, listing: Listing | undefined): Promise<boolean> {
     if (listing === undefined) return false;
-    return table === "inet" && hasNetworks(listing)
-      ? await this.#networkForms.isOurs(table, listing.skeleton)
-      : await this.#forms.isOurs(table, listing.skeleton);
+    return await this.#forms[formOf(listing)].isOurs(table, listing.skeleton);
   }
 
   async #list(table: MachineTable): Promise<Listing | undefined> {
@@ -230,9 +244,19 @@ function storageIn(inet: Listing | undefined): readonly string[] {
   return [...elements(inet, "storage4"), ...elements(inet, "storage6")].map(({ key }) => key).sort();
 }
 
-/** Once it has them, it keeps them, empty. */
-function hasNetworks(inet: Listing | undefined): boolean {
-  return inet?.skeleton.includes("set confined {") === true;
+/** A table never goes back to an earlier form; its sets are emptied instead. */
+function formOf(listing: Listing | undefined): TableForm {
+  if (listing?.skeleton.includes("set leased {") === true) return TableForm.leases;
+  return listing?.skeleton.includes("set confined {") === true ? TableForm.networks : TableForm.basic;
+}
+
+function formFor(networks: NetworkElements, { leased }: LeasedUsers): TableForm {
+  if (leased.length > 0) return TableForm.leases;
+  return needsNetworks(networks) ? TableForm.networks : TableForm.basic;
+}
+
+function leasedIn(inet: Listing | undefined): number[] {
+  return elements(inet, "leased").map(({ key }) => Number(key));
 }
 
 function heldNetworks({ machines, networks }: HeldMachines): NetworkElements {

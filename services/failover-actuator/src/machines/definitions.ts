@@ -203,7 +203,7 @@ export async function holdRecord(
   { vm, definition, started }: VmRecord,
   holder: {
     hold(vm: string, meaning: MachineDefinition): void;
-    confine(meaning: MachineDefinition): void;
+    runsBy(meaning: MachineDefinition): void;
   },
   find: (digest: string) => Promise<KnownDefinition | UnreadableDefinition>,
 ): Promise<void> {
@@ -214,7 +214,7 @@ export async function holdRecord(
       const found = await find(digest);
       if (found.meaning === null) throw found.problem;
       holder.hold(vm, found.meaning);
-      if (!isHeld && networksOf(found.meaning).length > 0) holder.confine(found.meaning);
+      if (!isHeld) holder.runsBy(found.meaning);
       isHeld = true;
     } catch (error) {
       problem = error;

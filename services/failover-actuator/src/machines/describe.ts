@@ -52,11 +52,13 @@ export function describe(room: MachineParts) {
       why,
     })),
     watchdog: watchdogOf(room),
+    fencingNotes: room.portals.notes,
     featuresInUse: blanksInUse(room.inventory),
     problems: [
       ...problemsOf(room),
       ...watchdogProblems(room),
       ...room.storages.problems,
+      ...room.portals.problems(),
       ...runningProblems(room),
       ...deviceProblems(room),
     ],

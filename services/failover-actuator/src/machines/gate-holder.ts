@@ -29,6 +29,8 @@ export class GateHolder {
   readonly #networks = new Map<string, StorageNetwork>();
   /** Machines that reach nothing but what is held, by their numbers. */
   readonly #confined = new Set<number>();
+  /** The numbers of VMs whose running process has a NIC that no gate holds; all others send only under the lease. */
+  readonly #exempt = new Set<number>();
   #configured: readonly StorageEndpoint[] = [];
   #loaded = "";
   /** The VMs of the last successful load; null when the tables may be gone. */
@@ -87,10 +89,15 @@ export class GateHolder {
     this.#holdNetworks(networks);
   }
 
-  /** From before its process is started by this definition. */
-  confine(meaning: MachineDefinition): void {
-    this.#confined.add(machineNumber(meaning.uuid));
-    this.#holdNetworks(networksOf(meaning));
+  /** Says by which definition the VM's process runs, or is about to be started. */
+  runsBy(meaning: MachineDefinition): void {
+    const number = machineNumber(meaning.uuid);
+    const networks = networksOf(meaning);
+    if (networks.length > 0) this.#confined.add(number);
+    this.#holdNetworks(networks);
+    // With user-mode networking the guest's own connections are those of the process, and would lose data when closed.
+    if (meaning.nics.every(({ gated }) => gated)) this.#exempt.delete(number);
+    else this.#exempt.add(number);
   }
 
   configure(storage: readonly StorageEndpoint[], networks: readonly StorageNetwork[] = []): void {
@@ -136,9 +143,11 @@ export class GateHolder {
 
   async #loadNow(): Promise<void> {
     const machines = [...this.#machines.values()]
-      .map((machine) =>
-        this.#confined.has(machine.number) ? { ...machine, confined: true as const } : machine,
-      )
+      .map((machine) => ({
+        ...machine,
+        ...(this.#confined.has(machine.number) ? { confined: true as const } : {}),
+        ...(this.#exempt.has(machine.number) ? {} : { leased: true as const }),
+      }))
       .sort((left, right) => left.number - right.number);
     const storage = new Map(this.#storage);
     for (const each of this.#configured) storage.set(`${each.address} ${each.port}`, each);

@@ -23,6 +23,7 @@ import { RealMachinesWorld } from "./machines-world.ts";
 import { MoveTunnels } from "./move-tunnel.ts";
 import { Networks } from "./networks.ts";
 import { OwnPauses } from "./own-pauses.ts";
+import { PortalWatch } from "./portal-watch.ts";
 import { PowerDevices } from "./power-devices.ts";
 import type { RecordStore } from "./record-store.ts";
 import { isActive, RecordUpkeep } from "./record-upkeep.ts";
@@ -122,7 +123,7 @@ export function assembleParts(
     publishReport: (whole) => {
       const report = reportForAllHosts(whole, machines.relocator, inventory);
       // `sequence` stays last: receivers then read a repeated report only once.
-      const said = lost ? { recordsLost: true, ...report } : report;
+      const said = { ...(lost ? { recordsLost: true } : {}), ...portals.reported, ...report };
       bus.publish(machineSubject(clusterName, nodeId, "report"), compiled(VmReportSchema), said);
     },
     publishStatement: (statement) =>
@@ -160,6 +161,10 @@ export function assembleParts(
     found: (found) => machines.toHost({ kind: "runs", running: found }),
     complain: (error) => complain(error, "what runs here could not be compared with its records"),
   });
+  const portals: PortalWatch = new PortalWatch({
+    ...{ machines, inventory, definitions, gate },
+    complain: (error) => complain(error, "the iSCSI portals of the VMs here are not known"),
+  });
   const served = new ServedWatch({
     machines,
     gate,
@@ -193,7 +198,7 @@ export function assembleParts(
 
   return {
     ...{ machines, world, inventory, replicas, definitions, hypervisor, gate, holder, networks, upkeep },
-    ...{ running, served, storages, devices, watchdog, tunnels, inForce, otherNodes, complain },
+    ...{ running, served, portals, storages, devices, watchdog, tunnels, inForce, otherNodes, complain },
   };
 }
 

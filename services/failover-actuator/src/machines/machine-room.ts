@@ -85,6 +85,7 @@ export class MachineRoom {
     const { machines, storages, running, devices, hypervisor, complain } = this.parts;
     storages.start();
     running.start();
+    this.parts.portals.start();
     devices.start();
     void learnCapacity(
       hypervisor,
@@ -127,6 +128,7 @@ export class MachineRoom {
     for (const each of this.#subscriptions.splice(0)) each.unsubscribe();
     devices.close();
     served.close();
+    this.parts.portals.close();
     await this.#stopMachines();
     tunnels.close();
     await Promise.all([storages.close(), running.close()]);

@@ -1,0 +1,13 @@
+/** What hosts report and show about storage portals that nothing names. */
+import { z } from "zod";
+
+/** An iSCSI portal that a target has redirected a VM to. The address goes into a command that is typed, so it is checked. */
+export const UnnamedPortalSchema = z.object({
+  vm: z.string(),
+  address: z.string().regex(/^[\da-f.:]+$/i),
+  port: z.int().min(1).max(65_535),
+});
+export type UnnamedPortal = z.infer<typeof UnnamedPortalSchema>;
+
+export const FencingNoteSchema = z.object({ vm: z.string(), message: z.string(), remedy: z.string() });
+export type FencingNote = z.infer<typeof FencingNoteSchema>;

@@ -1,0 +1,18 @@
+/** These run at every poll, so they search the text and do not parse it. */
+const ISCSI = /\bprotocol\s*=\s*["']iscsi["']/;
+const WEB_MEDIUM = /\bprotocol\s*=\s*["'](?:https?|ftps?)["']/;
+const CHARACTER_DEVICE_PORT = /\bservice\s*=\s*["'](\d+)["']/g;
+const ISCSI_PORT = 3260;
+const DNS_PORT = 53;
+
+export function usesIscsi(xml: string): boolean {
+  return ISCSI.test(xml);
+}
+
+/** Whether a connection of this VM's process to that port is not explained by anything else in its definition. */
+export function couldBePortal(xml: string, port: number): boolean {
+  if (port === ISCSI_PORT) return true;
+  // A web server may redirect to any port as well.
+  if (port === DNS_PORT || WEB_MEDIUM.test(xml)) return false;
+  return ![...xml.matchAll(CHARACTER_DEVICE_PORT)].some(([, each]) => Number(each) === port);
+}

@@ -1,0 +1,200 @@
+import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { machineUser } from "../src/hypervisor/machine-number.ts";
+import type { MachineGate } from "../src/machine-gate/machine-gate.ts";
+import {
+  ALPHA,
+  BETA,
+  fakeMachineWorld,
+  type MachineWorld,
+  RealMachineWorld,
+  STORAGE,
+} from "./machine-gate-world.ts";
+
+const LEASED = { ...ALPHA, leased: true as const };
+const [ALPHA_USER, BETA_USER, OTHER] = [machineUser(ALPHA.number), machineUser(BETA.number), 65_534];
+const WAIT = { timeout: 10_000, interval: 20 };
+
+function open(world: MachineWorld, gate: MachineGate) {
+  const openings = [{ vm: "alpha", network: false, storage: true }];
+  return gate.renew({ open: openings, leaseEndUs: world.nowUs() + 60_000_000, permitUs: 200_000 });
+}
+
+describe.each([
+  ["fake", fakeMachineWorld],
+  ["real", (): MachineWorld => new RealMachineWorld()],
+] as const)("the %s gate, towards a server that nothing names", (_name, makeWorld) => {
+  let world: MachineWorld;
+  let gate: MachineGate;
+  beforeEach(async () => {
+    world = makeWorld();
+    gate = world.gate();
+    if (world instanceof RealMachineWorld) await world.server();
+  });
+  afterEach(() => world.end());
+
+  describe.each(STORAGE)("at $address", (server) => {
+    const connecting = async () => {
+      const found = [];
+      for (const user of [ALPHA_USER, BETA_USER, OTHER]) found.push(await world.connects(user, server));
+      return found;
+    };
+
+    test("lets a VM connect only under its lease, and others always", async () => {
+      await gate.load([LEASED, BETA], []);
+      expect(await connecting()).toEqual([false, true, true]);
+      await open(world, gate);
+      expect(await connecting()).toEqual([true, true, true]);
+      expect(await gate.shut(["alpha"])).toEqual({ outcome: "confirmed" });
+      expect(await connecting()).toEqual([false, true, true]);
+    });
+
+    test.each([
+      ["after its gate was closed", true],
+      ["with its gate open", false],
+    ])("never delivers what a process had queued when it was killed %s", async (_when, isClosed) => {
+      await gate.load([LEASED], []);
+      await open(world, gate);
+      const wire = await world.wire(ALPHA, server);
+      await wire.writeMuch();
+      if (isClosed) await gate.shut(["alpha"]);
+      const arrived = wire.arrived();
+      await wire.killProcess();
+      await open(world, gate);
+      expect(await wire.arrivedAtTheEnd()).toBeLessThanOrEqual(arrived);
+    });
+  });
+
+  test("takes over the tables of a released version, and closes nothing", async () => {
+    const [server = { address: "", port: 0 }] = STORAGE;
+    for (const networks of [[], [{ network: "10.8.0.0/24", ports: "6789" }]]) {
+      await gate.unload();
+      await gate.load([ALPHA], [], networks);
+      await open(world, gate);
+      const wire = await world.wire(ALPHA, server);
+      const next = world.gate();
+      await next.load([LEASED], [], networks);
+      expect(await next.inspect()).toMatchObject({ intact: true, open: [{ vm: "alpha" }] });
+      expect([...(await next.unheldPeers())]).toEqual([["alpha", [server]]]);
+      await next.load([LEASED], [server], networks);
+      expect([...(await next.unheldPeers())]).toEqual([]);
+      await next.shut();
+      await next.resetStorage("alpha");
+      await wire.killProcess();
+    }
+  });
+
+  test("keeps a VM cut off that the next process has no definition of, and frees one that is exempt", async () => {
+    const [server = { address: "", port: 0 }] = STORAGE;
+    await gate.load([LEASED], []);
+    await world.gate().load([BETA], []);
+    expect(await world.connects(ALPHA_USER, server)).toBe(false);
+    await gate.load([ALPHA], []);
+    expect(await world.connects(ALPHA_USER, server)).toBe(true);
+  });
+});
+
+describe("the gate on this kernel", () => {
+  let world: RealMachineWorld;
+  let gate: MachineGate;
+  beforeEach(async () => {
+    world = new RealMachineWorld();
+    gate = world.gate();
+    await gate.load([LEASED], []);
+  });
+  afterEach(() => world.end());
+
+  const inPeer = () => ["nsenter", `--net=/run/netns/${world.cable.peer}`];
+  const node = (script: string) => [process.execPath, "-e", script];
+
+  test.each(["10.9.0.2", "fd00:9::2"])("passes UDP to %s only under the lease", async (address) => {
+    const server = world.talk([
+      ...inPeer(),
+      ...node(`require("dgram").createSocket("udp6").on("message", (text) => console.log(String(text).trim()))
+        .bind(53, () => console.log("listening"))`),
+    ]);
+    await server.hear("listening");
+    const send = (user: number, text: string) =>
+      world
+        .talk([...world.asUser(user), "bash", "-c", `exec 2>&-; echo ${text} >/dev/udp/${address}/53`])
+        .closed();
+    await send(ALPHA_USER, "without");
+    await open(world, gate);
+    await send(ALPHA_USER, "with");
+    await send(OTHER, "last");
+    await server.hear("last");
+    expect(server.said).toEqual(["listening", "with", "last"]);
+  });
+
+  test("lets people connect to a VM's display or serial port under the lease, and takes none of them for a server", async () => {
+    const display = world.talk([
+      ...world.asUser(ALPHA_USER),
+      ...node(`require("net").createServer((socket) => socket.on("error", () => {}).write("hello\\n"))
+        .listen(5900, () => console.log("listening"))`),
+    ]);
+    await display.hear("listening");
+    const viewer = "exec 3<>/dev/tcp/10.9.0.1/5900 && head -1 <&3";
+    expect(world.cable.peerSucceeds("timeout", "0.5", "bash", "-c", viewer)).toBe(false);
+    await open(world, gate);
+    await world.talk([...inPeer(), "bash", "-c", `${viewer} && exec cat`]).hear("hello");
+    expect([...(await gate.unheldPeers())]).toEqual([]);
+  });
+
+  test("notices a changed set or chain, and repairs it", async () => {
+    for (const part of ["set inet quorate_machines leased", "chain inet quorate_machines orphan"]) {
+      world.cable.inHost("nft", `flush ${part}`);
+      expect((await gate.inspect()).intact, part).toBe(false);
+      await gate.load([LEASED], []);
+      expect(await gate.inspect(), part).toEqual({ intact: true, differences: [], open: [] });
+    }
+  });
+
+  test("stops QEMU's writes to an iSCSI portal that it was redirected to", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-iscsi-"));
+    const disk = join(folder, "disk.raw");
+    const name = "iqn.2026-01.test.quorate:alpha";
+    /** Starts one tgtd, and returns its tgtadm. */
+    const target = async (address: string) => {
+      const tgt = [...inPeer(), "env", `TGT_IPC_SOCKET=${join(folder, address)}`];
+      const admin = (words: string) =>
+        world.cable.inHost(...tgt, "tgtadm", "--lld", "iscsi", ...words.split(" "));
+      world.talk([...tgt, "sh", "-c", `exec tgtd -f --iscsi portal=${address}:3260 2>/dev/null`]);
+      await vi.waitFor(() => admin(`--mode target --op new --tid 1 --targetname ${name}`), WAIT);
+      admin("--mode target --op bind --tid 1 --initiator-address ALL");
+      return admin;
+    };
+    try {
+      writeFileSync(disk, "");
+      truncateSync(disk, 1024 * 1024);
+      world.cable.inPeer("ip", "addr", "add", "10.9.0.3/24", "dev", "net0");
+      const [group, portal] = [await target("10.9.0.2"), await target("10.9.0.3")];
+      portal(`--mode logicalunit --op new --tid 1 --lun 1 --backing-store ${disk}`);
+      for (const [key, value] of Object.entries({ Address: "10.9.0.3", Port: 3260, Reason: "Temporary" }))
+        group(`--mode target --op update --tid 1 --name Redirect${key} --value ${value}`);
+      await gate.load([LEASED], [{ address: "10.9.0.2", port: 3260 }]);
+      await open(world, gate);
+      const qemu = world.talk([
+        ...world.asUser(ALPHA_USER),
+        "sh",
+        "-c",
+        `exec qemu-io -f raw iscsi://10.9.0.2/${name}/1 2>/dev/null`,
+      ]);
+      qemu.order("write -P 1 0 512");
+      await vi.waitFor(() => expect(readFileSync(disk)[0]).toBe(1), WAIT);
+      expect([...(await gate.unheldPeers())]).toEqual([["alpha", [{ address: "10.9.0.3", port: 3260 }]]]);
+
+      await gate.shut();
+      qemu.order("write -P 2 0 512");
+      const isConnected = () => world.cable.inHost("ss", "-Htn", "state", "established") !== "";
+      await vi.waitFor(() => expect(!isConnected() || readFileSync(disk)[0] === 2).toBe(true), WAIT);
+      expect(readFileSync(disk)[0]).toBe(1);
+      // If the VM stays on this host, the write is repeated once the lease is back.
+      await open(world, gate);
+      await vi.waitFor(() => expect(readFileSync(disk)[0]).toBe(2), WAIT);
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
+  }, 30_000);
+});

@@ -1,0 +1,108 @@
+import { machineSubject, VmReportSchema } from "@quorate/contracts";
+import { machineNumber, machineUser } from "@quorate/host";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import {
+  configFor,
+  definitionOf,
+  MACHINES,
+  type MachineHost,
+  MachineSite,
+  until,
+  uuidOf,
+} from "./machine-site.ts";
+
+let site: MachineSite;
+beforeEach(async () => {
+  site = new MachineSite();
+  await site.start();
+});
+afterEach(() => site.remove());
+
+const USER = machineUser(machineNumber(uuidOf(1)));
+const PORTAL = { address: "10.99.0.2", port: 3260 };
+const ON_ISCSI = definitionOf("vm1", 1).replace("protocol='nbd'", "protocol='iscsi'");
+const WITH_SLIRP = ON_ISCSI.replace("</devices>", "<interface type='user'/></devices>");
+
+async function running(xml: string): Promise<MachineHost> {
+  const host = await site.host(4, configFor([4]));
+  host.speak({});
+  await host.define("vm1", 1, xml);
+  await until("vm1 is reachable", () => host.isOpen(1) && host.state("vm1") === "running");
+  return host;
+}
+
+async function loseLease(host: MachineHost): Promise<void> {
+  host.speak(null);
+  await until("its lease has ended", () => !host.passes(1).storage);
+}
+
+describe("a VM without a lease", () => {
+  it("reaches no address that its definition does not name, whatever its next definition is", async () => {
+    const host = await running(ON_ISCSI);
+    expect(host.kernel.passesStorage(USER, PORTAL)).toBe(true);
+    await host.define("vm1", 1, WITH_SLIRP);
+    await host.restart();
+    await loseLease(host);
+    expect(host.kernel.passesStorage(USER, PORTAL)).toBe(false);
+  });
+
+  it("is left alone if it has user-mode networking, and so does not count as held, until it is started without", async () => {
+    const host = await running(WITH_SLIRP);
+    const record = () => host.room.machines.host.vms["vm1"]?.record;
+    await host.define("vm1", 1, ON_ISCSI);
+    await loseLease(host);
+    expect([host.kernel.passesStorage(USER, PORTAL), record()?.started?.gated]).toEqual([true, false]);
+    host.speak({});
+    await until("it runs again", () => host.isOpen(1) && host.state("vm1") === "running");
+    host.machines.end("vm1");
+    await until("it is started again", () => record()?.started?.gated === true && host.isOpen(1));
+    await loseLease(host);
+    expect(host.kernel.passesStorage(USER, PORTAL)).toBe(false);
+  });
+});
+
+describe("an iSCSI portal that nothing names", () => {
+  it("is reported, degrades the cluster once an upgrade must be over, and is gone when it is named", async () => {
+    const serial = "<serial type='tcp'><source mode='connect' host='10.99.0.5' service='7000'/></serial>";
+    const host = await running(ON_ISCSI.replace("</devices>", `${serial}</devices>`));
+    const { portals } = host.room;
+    for (const peer of [PORTAL, PORTAL, { address: "10.99.0.5", port: 7000 }])
+      host.kernel.connect(USER, peer);
+    await portals.poll();
+    expect(portals.reported).toEqual({ portals: [{ vm: "vm1", ...PORTAL }] });
+    await until("it is in the report", () => portals.notes.length > 0);
+    expect(await host.ask()).toMatchObject({ fencingNotes: [{ vm: "vm1" }], problems: [] });
+    expect(portals.problems(performance.now() + 60_000)).toMatchObject([{ code: "PORTAL_UNNAMED" }]);
+
+    await host.part.configure(configFor([4], { machines: { ...MACHINES, storage: [PORTAL] } }));
+    await until("it is held", () => host.kernel.storage?.includes("10.99.0.2 . 3260") === true);
+    await portals.poll();
+    await until("it is not reported any more", () => portals.notes.length === 0);
+  });
+
+  it("is warned of for each VM on iSCSI whose host has an older version", async () => {
+    const host = await running(ON_ISCSI);
+    await host.define("vm2", 2);
+    await until("both are reported", () => host.room.inventory.reports[0]?.records.length === 2);
+    await until("both run", () => host.isOpen(2));
+    const [own] = host.room.inventory.reports;
+    if (own === undefined) throw new Error("no report");
+    await host.part.configure(configFor([2, 4]));
+    host.speak({ members: [2, 4], leader: 2 });
+    host.bus.publish(machineSubject("VMmanager", 2, "report"), VmReportSchema, {
+      ...own,
+      node: 2,
+      features: [],
+    });
+    await until(
+      "node 2 is heard",
+      () =>
+        host.room.inventory.reports.length === 2 &&
+        host.room.machines.relocator.judgement?.members.length === 2,
+    );
+    await host.room.portals.poll();
+    expect(host.room.portals.notes).toMatchObject([
+      { vm: "vm1", message: expect.stringContaining("node 2") },
+    ]);
+  });
+});
