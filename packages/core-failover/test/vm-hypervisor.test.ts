@@ -87,7 +87,7 @@ describe("a move that was asked for and comes to nothing", () => {
     const failure = { vm: "a", placement: target, code: "MIGRATION_FAILED", message: "No room." };
     desk.hosts.set(3, { copies: [], records: [], change: { failures: [failure] } });
     desk.go([1, 2, 3], 300_000);
-    expect(refusal(desk)).toEqual({ to: 3, why: "it failed: No room." });
+    expect(refusal(desk)).toEqual({ to: 3, why: "it failed: No room" });
     expect(desk.orderTo(2)).toMatchObject({ kind: "run" });
   });
 });

@@ -166,6 +166,8 @@ export function execute(
       if (migration !== undefined) migration.cancelled = true;
       return { kind: "done" };
     }
+    case "announce-copy":
+      return { kind: "done" };
     case "migrate-copy":
       return failed("NOT_HERE");
     case "adopt-watchdog": {

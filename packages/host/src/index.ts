@@ -47,6 +47,7 @@ export { givenDevices } from "./hypervisor/given-devices.ts";
 export { liveObstacles, needsSameProcessor } from "./hypervisor/live-obstacles.ts";
 export { machineNumber, machineUser, tapName } from "./hypervisor/machine-number.ts";
 export { hostProcessor } from "./hypervisor/processor.ts";
+export { snapshotObstacle } from "./hypervisor/migration-job.ts";
 export { followDisks, keepSnapshots, runningDisks } from "./hypervisor/running-disks.ts";
 export { withStorageNetworks } from "./hypervisor/storage-networks.ts";
 

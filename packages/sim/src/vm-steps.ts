@@ -91,6 +91,9 @@ export function carryOutVm(
         if (migration !== null && migration !== undefined) migration.cancelled = true;
         return DONE;
       });
+    case "announce-copy":
+      // The simulated network has no switches that learn.
+      return host.world.after(0, () => actuator.life === life && answer(DONE));
     case "adopt-watchdog":
       return command(() => DONE);
     case "arm-watchdog":

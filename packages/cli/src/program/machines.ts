@@ -1,5 +1,11 @@
 import type { Wish } from "@quorate/answers";
-import { PRIO_MAXIMUM, QuorateError, type VmMove, VmMoveSchema } from "@quorate/contracts";
+import {
+  MIGRATION_BANDWIDTH_MAXIMUM,
+  PRIO_MAXIMUM,
+  QuorateError,
+  type VmMove,
+  VmMoveSchema,
+} from "@quorate/contracts";
 import type { Command } from "commander";
 import { choiceOption, relocateAfter, wholeNumber } from "../argument-types.ts";
 import { adoptMachines } from "../commands/adopt.ts";
@@ -12,7 +18,7 @@ import {
   showMachine,
   wishMachine,
 } from "../commands/machines.ts";
-import { moveMachine } from "../commands/move.ts";
+import { cancelMove, moveMachine, type MoveOptions } from "../commands/move.ts";
 import { protectMachines } from "../commands/protection.ts";
 import type { Output } from "../output.ts";
 import { located, type Shows } from "./registration.ts";
@@ -84,12 +90,29 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
     .summary("move a VM to another node")
     .description("move a VM to another node, live or by a restart (see policy), and wait until it runs there")
     .argument("<name>")
-    .argument("<node>", "id, name or address");
-  shows(moving, (options) =>
-    moveMachine(options, moving.args[0] ?? "", moving.args[1] ?? "", (text) => {
+    .argument("<node>", "id, name or address")
+    .option(
+      "--bandwidth <MiB/s>",
+      "limit for this live migration; 0 for none (default: migration_bandwidth)",
+      wholeNumber(0, MIGRATION_BANDWIDTH_MAXIMUM),
+    );
+  shows(moving, (options) => {
+    const progress = (text: string) => {
       if (options.json !== true) output.write(text);
-    }),
-  );
+    };
+    return moveMachine(
+      options,
+      moving.args[0] ?? "",
+      moving.args[1] ?? "",
+      progress,
+      moving.opts<MoveOptions>(),
+    );
+  });
+  const cancelling = located(vm.command("cancel"), "act")
+    .summary("cancel a VM's live migration")
+    .description("cancel a VM's live migration; the VM runs on where it is")
+    .argument("<name>");
+  shows(cancelling, (options) => cancelMove(options, cancelling.args[0] ?? ""));
   const policy = located(vm.command("policy"), "act")
     .description("set how a VM is started and moved")
     .argument("<name>")

@@ -19,6 +19,7 @@ import {
 } from "./host-state.ts";
 import type { StepError } from "../step.ts";
 import { clearTrouble, count, land, noteTrouble } from "../turn.ts";
+import { cancellationOf } from "./host-migration.ts";
 
 type Outcome<Kind> = VmOutcome & { kind: Kind };
 
@@ -29,6 +30,9 @@ export function takeVmOutcome(turn: VmTurn, id: number, outcome: VmOutcome): voi
   if (landed === null) return;
   const { key, flight } = landed;
   if (outcome.kind === "failed") {
+    // A migration that this host cancelled is no fault of the host.
+    const cancellation = cancellationOf(state, flight);
+    if (cancellation !== null) return applyFailed(turn, flight, cancellation);
     // A shut voids the renewal under way. The gates of other machines must not wait for that as for a fault.
     if (!flight.overtaken) noteTrouble(turn, key, flight.step.kind, outcome.error);
     return applyFailed(turn, flight, outcome.error);
@@ -63,6 +67,7 @@ function applyDone(turn: VmTurn, flight: VmFlight): void {
     case "renew-gates":
     case "receive-copy":
     case "cancel-migration":
+    case "announce-copy":
     case "arm-watchdog":
       // These answer with what they saw; a migration says itself how it ended.
       return;
@@ -89,8 +94,10 @@ function applyDone(turn: VmTurn, flight: VmFlight): void {
       return;
     }
     case "start-copy":
+      factsFor(turn.state, step.vm).unannounced = true;
       return setCopy(turn, step.vm, "running");
     case "resume-copy":
+      factsFor(turn.state, step.vm).unannounced = true;
       setSuspended(factsFor(turn.state, step.vm), false);
       // Its disk may have paused it again before this answer, while no look at it counted.
       turn.state.copiesStale = true;
@@ -109,6 +116,7 @@ function applyDone(turn: VmTurn, flight: VmFlight): void {
     case "migrate-copy": {
       const facts = factsFor(turn.state, step.vm);
       facts.movedTo = facts.migrationTried;
+      facts.migration = null;
       setCopy(turn, step.vm, "moved-out");
       return;
     }
@@ -200,7 +208,11 @@ function applyFailed(turn: VmTurn, flight: VmFlight, error: StepError): void {
       // Whatever came of it is taken away; the placement is over, the master decides on the next one.
       return fail(turn, step.vm, error, "ended");
     case "migrate-copy":
+      factsFor(turn.state, step.vm).migration = null;
       return fail(turn, step.vm, error, "running");
+    case "announce-copy":
+      factsFor(turn.state, step.vm).unannounced = true;
+      return;
     case "pause-copy":
     case "resume-copy":
     case "shutdown-copy":
@@ -238,7 +250,10 @@ function fail(turn: VmTurn, vm: VmId, error: StepError, state: "ended" | "runnin
   const { placement } = facts.copy;
   // Only the source of a live move runs on after its failure.
   const move = state === "running" ? facts.migrationTried : null;
-  if (placement !== null) facts.failure = { vm, placement, move, code: error.code, message: error.message };
+  const isMove = move !== null || facts.copy.state === "incoming";
+  const hint = isMove ? { hint: error.hint } : {};
+  if (placement !== null)
+    facts.failure = { vm, placement, move, code: error.code, message: error.message, ...hint };
   setCopy(turn, vm, state);
   if (state === "running") turn.state.copiesStale = true;
 }

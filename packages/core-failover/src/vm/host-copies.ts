@@ -28,6 +28,7 @@ import {
 } from "./words.ts";
 import { hasFailed, orderStep, sortedValues, wakeAt } from "../turn.ts";
 import { backOffUs } from "../config.ts";
+import { beginMigration, cancelMigration, giveUpStalled, planAnnouncement } from "./host-migration.ts";
 
 const RESUME_FIRST_US = 200_000;
 const RESUME_MOST_US = 10_000_000;
@@ -67,6 +68,8 @@ export function planCopies(turn: VmTurn): void {
   }
   for (const facts of all) {
     planProtection(turn, facts);
+    giveUpStalled(turn, facts);
+    planAnnouncement(turn, facts);
     suspendUnconfirmed(turn, facts);
     endUnguarded(turn, facts);
     if (facts.copy?.state === "ended" && isUnmanaged(state, facts)) dropUnmanaged(turn, facts);
@@ -131,7 +134,7 @@ function planRun(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "run" },
     if (copy === null) facts.begun = { placement: order.placement, started: false };
   }
   if (copy !== null) {
-    if (copy.state === "migrating") cancel(turn, facts);
+    if (copy.state === "migrating") cancelMigration(turn, facts);
     // Its gate ran out under it; what it had sent by then must not come later than what it sends now.
     if ((copy.state === "running" || copy.held === true) && facts.storage === "dirty")
       resetStorage(turn, facts);
@@ -229,7 +232,7 @@ function resumeAtUs({ relapses }: VmFacts): number {
 function planStop(turn: VmTurn, facts: VmFacts): void {
   const { vm } = facts;
   const state = facts.copy?.state;
-  if (state === "migrating") cancel(turn, facts);
+  if (state === "migrating") cancelMigration(turn, facts);
   if (state === "paused") resume(turn, facts);
   if (state === "incoming" || state === "incoming-complete") retire(turn, facts);
   if (state !== "running") return;
@@ -262,14 +265,13 @@ function planMigrate(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "mig
   if (state === "paused") return facts.copy.held === true ? undefined : resume(turn, facts);
   if (state !== "running" || samePlacement(facts.migrationTried, order.target)) return;
   if (facts.record?.unprotected !== undefined) return;
-  if (!orderStep(turn, key(facts), { kind: "migrate-copy", vm: facts.vm, to: order.to })) return;
+  const { to, bandwidthMibPerS } = order;
+  const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
+  if (!orderStep(turn, key(facts), { kind: "migrate-copy", vm: facts.vm, to, ...limit })) return;
+  beginMigration(turn, facts, order);
   facts.migrationTried = order.target;
   facts.copy = { ...facts.copy, state: "migrating", sinceUs: turn.nowUs };
   facts.failure = null;
-}
-
-function cancel(turn: VmTurn, facts: VmFacts): void {
-  orderStep(turn, `cancel:${facts.vm}`, { kind: "cancel-migration", vm: facts.vm });
 }
 
 function resetStorage(turn: VmTurn, facts: VmFacts): void {
@@ -293,7 +295,7 @@ function retire(turn: VmTurn, facts: VmFacts): void {
   if (samePlacement(facts.confirmed, facts.copy.placement)) facts.confirmed = null;
   if (!isGateShut(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
   if (facts.copy.state === "migrating") {
-    cancel(turn, facts);
+    cancelMigration(turn, facts);
     // A move that waits for a silent storage heeds nothing until that connection has ended.
     if (facts.storage === "dirty" && turn.state.unserved[facts.vm] !== undefined) resetStorage(turn, facts);
   }
@@ -328,7 +330,7 @@ function suspendUnconfirmed(turn: VmTurn, facts: VmFacts): void {
   if (leaseVerdict(state, nowUs) === "pending" || !isGateShut(facts, nowUs)) return;
   if (record === null || !samePlacement(copy.placement, record.placement)) return;
   if (isJustTaken(turn, facts)) return;
-  if (copy.state === "migrating") cancel(turn, facts);
+  if (copy.state === "migrating") cancelMigration(turn, facts);
   if (copy.state === "running") suspend(turn, facts);
   if (copy.state === "paused" && facts.storage === "dirty") resetStorage(turn, facts);
 }

@@ -15,6 +15,7 @@ import { isUnguarded } from "./host-watchdog.ts";
 import { isGated, samePlacement } from "./words.ts";
 import { repeatUs } from "../config.ts";
 import { hasFailed, sortedValues, waitsUntil, wakeAt } from "../turn.ts";
+import { migrationReport } from "./host-migration.ts";
 
 const SILENT_AFTER_US = 3_000_000;
 
@@ -84,7 +85,7 @@ function copyReportOf(turn: VmTurn, facts: VmFacts): CopyReport | null {
   if (runsUnprotected(facts)) report.unprotected = true;
   if (relapses !== null && relapses.times >= 2 && nowUs < relapses.atUs + RELAPSE_FORGIVEN_US)
     report.relapses = relapses.times;
-  return report;
+  return Object.assign(report, migrationReport(facts));
 }
 
 /** It fails to say what is here, or takes long for it. What is ordered of it would wait as long. */

@@ -21,6 +21,7 @@ import {
   type OrderBook,
   type OrderedStep,
 } from "../turn.ts";
+import type { ProgressHistory } from "./migration-progress.ts";
 
 /** What passes for one machine; a part not named is shut. */
 export interface GateOpening {
@@ -54,8 +55,10 @@ export type VmStep =
   /** Done: a paused target waits for the migration. */
   | { kind: "receive-copy"; vm: VmId; record: VmRecord; from: NodeId }
   /** Done: the source has stopped for good and the target is complete. Failed: the source runs on. */
-  | { kind: "migrate-copy"; vm: VmId; to: NodeId }
+  | { kind: "migrate-copy"; vm: VmId; to: NodeId; bandwidthMibPerS?: number | undefined }
   | { kind: "cancel-migration"; vm: VmId }
+  /** Sends a frame from each of the VM's MAC addresses, so that the switches learn its port. */
+  | { kind: "announce-copy"; vm: VmId }
   /** Takes over what an earlier life left armed, and feeds it; done: nothing was. */
   | { kind: "adopt-watchdog" }
   /** Answered with what it really takes, never more than asked for. It is fed by that. */
@@ -159,6 +162,15 @@ export interface VmFacts {
   /** The live migrations that were tried in this life, by the target's name: each once. */
   migrationTried: PlacementName | null;
   receiveTried: PlacementName | null;
+  /** The outgoing live migration in progress. `cancelled` says why this host is cancelling it. */
+  migration: {
+    to: NodeId;
+    target: PlacementName;
+    history: ProgressHistory;
+    cancelled: StepError | null;
+  } | null;
+  /** It was started or resumed, and the switches have not been told its port since. */
+  unannounced: boolean;
   failure: CopyFailure | null;
   /** How often in a row it was found paused though nobody here had paused it, and when last. */
   relapses: { times: number; atUs: number } | null;
@@ -301,6 +313,8 @@ export function factsFor(state: VmHostState, vm: VmId): VmFacts {
     begun: null,
     migrationTried: null,
     receiveTried: null,
+    migration: null,
+    unannounced: false,
     failure: null,
     relapses: null,
     destroyed: false,

@@ -2,6 +2,7 @@ import {
   assertNever,
   compareViews,
   type Issuer,
+  type MigrationProgress,
   type Stepped,
   type VmId,
   type VmRecord,
@@ -38,6 +39,7 @@ import {
   samePlacement,
 } from "./words.ts";
 import { CoreTurn, count, wakeAt } from "../turn.ts";
+import { keptIncomingOrders, takeProgress } from "./host-migration.ts";
 
 /** An operator's act, or a machine found on its host: a new record, or other wishes for a known one. */
 interface Definition {
@@ -63,6 +65,8 @@ export type VmHostInput =
   | ({ kind: "protection" } & ProtectionWish)
   /** What a machine was seen to run with is not what its record says. */
   | { kind: "runs"; running: RunningMachine }
+  /** A sample of libvirt's statistics for an outgoing live migration. */
+  | { kind: "migration"; vm: VmId; progress: MigrationProgress }
   | { kind: "storage"; gone: readonly string[] }
   /** Machines whose own connections show that a storage which is gone does not serve them. */
   | { kind: "unserved"; vms: readonly VmId[] }
@@ -129,6 +133,8 @@ function take(turn: VmTurn, input: VmHostInput): void {
       return takeProtectionWish(turn, input);
     case "runs":
       return followRunning(turn, input.running);
+    case "migration":
+      return takeProgress(turn, input.vm, input.progress);
     case "storage":
       state.storageGone = [...input.gone].sort();
       // What stood in their way may be over.
@@ -187,7 +193,7 @@ function takeStatement(turn: VmTurn, statement: VmStatement): void {
   takeMarks(state, statement);
   // An answer is due even when nothing changes.
   if (statement.orders.length === 0) state.lastReport = null;
-  const orders: VmHostState["orders"] = {};
+  const orders = keptIncomingOrders(state);
   for (const order of statement.orders) {
     const known = state.orders[order.vm];
     let notBeforeUs = nowUs;

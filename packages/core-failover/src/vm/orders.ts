@@ -95,7 +95,7 @@ function orderFor(turn: RelocatorTurn, node: NodeId, vm: VmId): VmOrder | null {
   const { moving } = entry;
   if (moving?.to === node) {
     const record = newestRecord(turn, vm)?.record;
-    if (record === undefined || entry.owner === null) return null;
+    if (record === undefined || entry.owner === null || moving.awaitsTarget === true) return null;
     return { kind: "incoming", vm, placement: moving.target, from: entry.owner, record };
   }
   const { owner } = entry;
@@ -126,8 +126,10 @@ function ownerOrder(turn: RelocatorTurn, node: NodeId, entry: Entry): VmOrder | 
   if (entry.isStranded) return { kind: "destroy", vm, owner: entry.leavingFor, forget: false };
   const target = moving === null ? null : copyAt(turn, moving.to, vm);
   const isReady = isSameCopy(target, moving?.target ?? null) && (target.confirmed || hasArrived(target));
-  if (moving !== null && isReady && !moving.calledOff) {
-    return { kind: "migrate", vm, placement, to: moving.to, target: moving.target };
+  if (moving !== null && (isReady || moving.awaitsTarget === true) && !moving.calledOff) {
+    const { to, bandwidthMibPerS } = moving;
+    const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
+    return { kind: "migrate", vm, placement, to, target: moving.target, ...limit };
   }
   const copy = copyAt(turn, node, vm);
   // What a live move has just brought must run before its guest can shut down; until then it could only be ended hard.

@@ -19,6 +19,7 @@ import {
 } from "./survey.ts";
 import { waitForHolders, waitForHome, waitForReturn } from "./waiting.ts";
 import { comparePlacements, FIRST_PLACEMENT, nameOf, samePlacement } from "./words.ts";
+import { sourceOfEndingMove, takeOverMove } from "./move-takeover.ts";
 
 /** Finds out, for every machine not yet in the table, whose it is. The existing placement wins. */
 export function recognise(turn: RelocatorTurn): void {
@@ -27,10 +28,12 @@ export function recognise(turn: RelocatorTurn): void {
     if (reign.table[vm] !== undefined) continue;
     const found = findOwner(turn, vm);
     if (found === null) continue;
-    reign.table[vm] = entryOf(vm, found.owner, found.placement);
+    const entry = entryOf(vm, found.owner, found.placement);
+    reign.table[vm] = entry;
     const where = found.owner === null ? "has no host" : `belongs to node ${found.owner}`;
     const message = `${vm} ${where}: ${found.why}.`;
     turn.say("VM_RECOGNISED", message, { vm, owner: found.owner, placement: nameOf(found.placement) });
+    takeOverMove(turn, entry);
   }
 }
 
@@ -45,6 +48,8 @@ export function entryOf(vm: VmId, owner: NodeId | null, placement: PlacementName
     isStranded: false,
     moveBroken: false,
     refusedBy: [],
+    moveFailure: null,
+    drainPausedUntilUs: 0,
     givenAtUs: 0,
     notBeforeUs: 0,
     tries: [],
@@ -110,6 +115,8 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
   }
   const moved = movedCopy(turn, vm);
   if (moved !== null) return moved;
+  const source = sourceOfEndingMove(turn, vm);
+  if (source !== null) return foundAt(source, "its live migration from there is just ending");
   // A copy whose host was out may have been overtaken by one that only a dead host knows of.
   const everybody = nodes.every((node) => answered(turn, node));
   if (best !== undefined && newer && everybody) {

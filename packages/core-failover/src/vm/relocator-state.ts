@@ -65,6 +65,14 @@ export interface Moving {
   leftAtUs: number | null;
   /** Its source is told to keep it: the target is being stopped. Over when the source says that it does, or that it is late. */
   calledOff: boolean;
+  /** An operator called it off. */
+  byOperator?: boolean;
+  /** It was taken over from an earlier master, and its target has not answered this one yet. */
+  awaitsTarget?: boolean;
+  /** An operator's limit for this migration. */
+  bandwidthMibPerS?: number | undefined;
+  /** The elapsed time in the source's latest progress report. `sinceUs` is when that came in. */
+  reportedMs?: number;
 }
 
 /** What this reign knows and wants of one machine. Absent until it is sure whose it is. */
@@ -82,8 +90,12 @@ export interface Entry {
   isStranded: boolean;
   /** Its last live move was broken off: one that may is moved by a restart. */
   moveBroken: boolean;
-  /** Hosts that did not take it live when its own was being stopped. */
+  /** Hosts that did not take it live when its own was being drained or stopped. */
   refusedBy: NodeId[];
+  /** Why its last live migration did not take place. */
+  moveFailure: { to: NodeId; why: string; hint?: string | undefined; atUs: number } | null;
+  /** A drain does not migrate it before this time. */
+  drainPausedUntilUs: number;
   givenAtUs: number;
   /** The owner's start waits until then, on this clock. */
   notBeforeUs: number;
@@ -147,7 +159,10 @@ export interface Reign {
   table: Record<VmId, Entry>;
   told: Record<NodeId, Told>;
   /** Moves asked for and not begun. */
-  moves: Record<VmId, { to: NodeId; askedAtUs: number; by?: Issuer | undefined }>;
+  moves: Record<
+    VmId,
+    { to: NodeId; askedAtUs: number; bandwidthMibPerS?: number | undefined; by?: Issuer | undefined }
+  >;
   /** Why the newest move that was asked for came to nothing. */
   refusals: Record<VmId, { to: NodeId; why: string }>;
   /** Hosts that are off: what no gate holds is over there too. */

@@ -30,6 +30,7 @@ import {
 import { answered, isFenced, knownOf, knownVms, ungatedKeepers } from "./survey.ts";
 import { WAITS_FOR_RETURN } from "./waiting.ts";
 import { wakeAt } from "../turn.ts";
+import { cancelMove, sayCancelled } from "./move-cancel.ts";
 
 export type RelocatorInput =
   | { kind: "tick" }
@@ -45,7 +46,8 @@ export type RelocatorInput =
   | { kind: "confirm-off"; node: NodeId; by?: Issuer | undefined }
   /** What a power device came to; `failure` null: it says that the host is off. */
   | { kind: "power-off"; node: NodeId; attempt: number; failure: string | null }
-  | { kind: "move"; vm: VmId; to: NodeId; by?: Issuer | undefined }
+  | { kind: "move"; vm: VmId; to: NodeId; bandwidthMibPerS?: number | undefined; by?: Issuer | undefined }
+  | { kind: "cancel-move"; vm: VmId; by?: Issuer | undefined }
   | { kind: "config"; config: RelocatorConfig };
 
 /**
@@ -90,6 +92,10 @@ export function stepRelocator(
   if (input.kind === "confirm-off") confirmOff(turn, input);
   if (input.kind === "power-off") takeAttempt(turn, input);
   recognise(turn);
+  if (input.kind === "cancel-move") {
+    cancelMove(reign, input.vm, nowUs);
+    sayCancelled(turn, input.vm, input.by);
+  }
   reviewAll(turn);
   if (input.kind === "move") askToMove(reign, input, nowUs);
   placeAll(turn);
@@ -103,14 +109,21 @@ export function stepRelocator(
   return turn.result();
 }
 
-function askToMove(reign: Reign, { vm, to, by }: RelocatorInput & { kind: "move" }, nowUs: number): void {
-  reign.moves[vm] = { to, askedAtUs: nowUs, by };
+function askToMove(
+  reign: Reign,
+  { vm, to, bandwidthMibPerS, by }: RelocatorInput & { kind: "move" },
+  nowUs: number,
+): void {
+  reign.moves[vm] = { to, askedAtUs: nowUs, bandwidthMibPerS, by };
   delete reign.refusals[vm];
+  const entry = reign.table[vm];
+  if (entry !== undefined) entry.moveFailure = null;
 }
 
 /** While the lease has lapsed nothing is decided, and what cannot be said again is not lost. */
 function keepForLater(before: Reign, input: RelocatorInput, nowUs: number): Reign {
   const reign = copyReign(before);
+  if (input.kind === "cancel-move") cancelMove(reign, input.vm, nowUs);
   if (input.kind === "move") askToMove(reign, input, nowUs);
   // What a device said then proves nothing: it is asked again.
   if (input.kind === "power-off" && reign.attempts[input.node]?.id === input.attempt)
@@ -132,6 +145,7 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
   switch (input.kind) {
     case "tick":
     case "move":
+    case "cancel-move":
     case "confirm-off":
     case "power-off":
       return;

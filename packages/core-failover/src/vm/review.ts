@@ -1,4 +1,4 @@
-import type { Issuer, NodeId, VmId, VmRecord } from "@quorate/contracts";
+import type { CopyFailure, Issuer, NodeId, VmId, VmRecord } from "@quorate/contracts";
 import { lookEveryUs } from "./host-state.ts";
 import type { PlanVm } from "./planner.ts";
 import {
@@ -21,6 +21,7 @@ import {
   type RelocatorTurn,
 } from "./relocator-state.ts";
 import {
+  answered,
   caredFor,
   copyAt,
   holdsNone,
@@ -37,11 +38,15 @@ import {
 import { samePlacement } from "./words.ts";
 import { sortedValues, waitsUntil, wakeAt } from "../turn.ts";
 import { backOffUs } from "../config.ts";
+import { MOVE_STALLED } from "./host-migration.ts";
+import { DRAIN_PAUSE_US, endDrainPause, isDrainPaused } from "./move-cancel.ts";
+import { forLiveMigration, restartHint, unlikeHosts, whyUnlike, withProcessors } from "./move-processors.ts";
 
 const RETRY_FIRST_US = 500_000;
 const RETRY_MOST_US = 10_000_000;
 /** A host that neither starts a machine nor says why for so long loses it again. */
 const START_LIMIT_US = 60_000_000;
+/** A source that reports progress gives up by itself. This limit is for one that reports none, as released versions do. */
 const MOVE_LIMIT_US = 600_000_000;
 const MOVE_PATIENCE_TOKENS = 2;
 /**
@@ -57,6 +62,7 @@ const FORGIVEN_AFTER_US = 60_000_000;
 export function reviewAll(turn: RelocatorTurn): void {
   for (const entry of sortedValues(turn.reign.table)) {
     if (!isOwned(entry)) continue;
+    if (entry.moving !== null) followMove(turn, entry, entry.moving);
     if (entry.moving !== null) reviewMove(turn, entry, entry.moving);
     if (!isHandedOver(turn, entry)) reviewOwner(turn, entry);
   }
@@ -127,6 +133,19 @@ function comeToNothing(turn: RelocatorTurn, entry: Entry, why: string, hasRun = 
   block(turn, vm, "VM_FAILED", message, owner);
 }
 
+/** Notes the source's progress, and the first answer of the target of a migration that was taken over. */
+function followMove(turn: RelocatorTurn, entry: Owned, known: Moving): void {
+  const { vm, owner } = entry;
+  const reportedMs = copyAt(turn, owner, vm)?.migration?.progress?.elapsedMs;
+  const isNews = reportedMs !== undefined && reportedMs !== known.reportedMs;
+  const moving = isNews ? { ...known, reportedMs, sinceUs: turn.nowUs } : known;
+  entry.moving = moving;
+  if (moving.awaitsTarget !== true || !answered(turn, moving.to)) return;
+  entry.moving = { ...moving, awaitsTarget: false };
+  if (!isSameCopy(copyAt(turn, moving.to, vm), moving.target))
+    breakOff(turn, entry, "the target host lost it");
+}
+
 /** A live migration: ownership passes when the source says, from its disk, that it is over and where it went. */
 function reviewMove(turn: RelocatorTurn, entry: Owned, moving: Moving): void {
   const { vm, owner, placement } = entry;
@@ -149,6 +168,8 @@ function reviewMove(turn: RelocatorTurn, entry: Owned, moving: Moving): void {
       entry.moving = null;
       entry.moveBroken = false;
       entry.refusedBy = [];
+      entry.moveFailure = null;
+      entry.drainPausedUntilUs = 0;
       return;
     }
     const lost = isFenced(turn, moving.to) || (holdsNone(turn, moving.to, vm) && copy === null);
@@ -173,17 +194,25 @@ function reviewMove(turn: RelocatorTurn, entry: Owned, moving: Moving): void {
   if (isLeaving(turn, moving.to) && !moving.calledOff) entry.moving = { ...moving, calledOff: true };
   if (entry.moving?.calledOff === true && isKept(turn, entry)) {
     entry.retryAtUs = turn.nowUs;
-    return breakOff(turn, entry, "the target host is being stopped");
+    return breakOff(turn, entry, whyCalledOff(turn, moving));
   }
   for (const node of [owner, moving.to]) {
     const failure = reportOf(turn, node)?.failures.find((each) => each.vm === vm);
     // The source tells of earlier moves too.
     const about = node === owner ? failure?.move : failure?.placement;
-    if (failure !== undefined && samePlacement(about, moving.target))
-      return refuseMove(turn, entry, failure.message);
+    if (failure !== undefined && samePlacement(about, moving.target)) return refuseMove(turn, entry, failure);
   }
-  if (turn.nowUs - moving.sinceUs > MOVE_LIMIT_US) return refuseMove(turn, entry, "it took too long");
+  if (turn.nowUs - moving.sinceUs > MOVE_LIMIT_US)
+    return refuseMove(turn, entry, {
+      code: MOVE_STALLED,
+      message: "no progress was reported for ten minutes",
+    });
   wakeAt(turn, moving.sinceUs + MOVE_LIMIT_US);
+}
+
+function whyCalledOff(turn: RelocatorTurn, { to, byOperator }: Moving): string {
+  if (byOperator === true) return "an operator cancelled it";
+  return isLeaving(turn, to) ? "the target host is being stopped" : "it was cancelled";
 }
 
 /** The source has heard that it is to keep the machine, and none of it is on its way. */
@@ -197,9 +226,10 @@ function isKept({ reign, state }: RelocatorTurn, { vm, owner }: Owned): boolean 
   );
 }
 
-export function breakOff(turn: RelocatorTurn, entry: Entry, why: string): void {
+export function breakOff(turn: RelocatorTurn, entry: Entry, why: string, hint?: string): void {
   const { vm, owner, moving } = entry;
   entry.moving = null;
+  if (moving !== null) entry.moveFailure = { to: moving.to, why, hint, atUs: turn.nowUs };
   // There is no time to wait for.
   if (owner !== null && isLeaving(turn, owner)) entry.retryAtUs = turn.nowUs;
   if (moving !== null) turn.reign.refusals[vm] = { to: moving.to, why: `it failed: ${why}` };
@@ -208,15 +238,23 @@ export function breakOff(turn: RelocatorTurn, entry: Entry, why: string): void {
 }
 
 /** Both hosts are there, and it does not go live: where its policy says so it goes by a restart, at once. */
-function refuseMove(turn: RelocatorTurn, entry: Owned, why: string): void {
+function refuseMove(
+  turn: RelocatorTurn,
+  entry: Owned,
+  failure: Pick<CopyFailure, "code" | "message" | "hint">,
+): void {
   const { vm, owner, moving } = entry;
-  breakOff(turn, entry, why);
   if (moving === null) return;
-  if (moving.calledOff) {
+  const isStalled = failure.code === MOVE_STALLED && moving.byOperator !== true;
+  if (moving.calledOff && !isStalled) {
+    breakOff(turn, entry, whyCalledOff(turn, moving));
     entry.retryAtUs = turn.nowUs;
     return;
   }
+  breakOff(turn, entry, failure.message.replace(/\.$/, ""), failure.hint);
   if (isLeaving(turn, owner)) {
+    // The guest would be as busy on its way to any other host.
+    if (isStalled) entry.moveBroken = true;
     // Elsewhere first, where there is an elsewhere; a host that refuses to the end means it.
     const sinceUs = turn.reign.leavers[owner] ?? turn.nowUs;
     if (!entry.refusedBy.includes(moving.to)) entry.refusedBy = [...entry.refusedBy, moving.to];
@@ -227,7 +265,13 @@ function refuseMove(turn: RelocatorTurn, entry: Owned, why: string): void {
     }
     return;
   }
-  if (newestRecord(turn, vm)?.record.move !== "live-or-restart") return;
+  if (newestRecord(turn, vm)?.record.move !== "live-or-restart") {
+    if (!turn.state.config.policy.blocked.includes(owner)) return;
+    if (isStalled) entry.drainPausedUntilUs = turn.nowUs + DRAIN_PAUSE_US;
+    else
+      entry.refusedBy = entry.refusedBy.includes(moving.to) ? [moving.to] : [...entry.refusedBy, moving.to];
+    return;
+  }
   entry.moveBroken = true;
   entry.retryAtUs = turn.nowUs;
   delete turn.reign.refusals[vm];
@@ -251,12 +295,13 @@ export function beginMoves(turn: RelocatorTurn): void {
     if (leaves && (entry.moveBroken || isHandingOver(turn))) continue;
     const lost = unreachedAt(turn, entry, newest.record);
     const isLeftAlone = newest.record.move === "restart" && isBackSoon(turn, entry.owner);
-    const wanted =
-      asked !== undefined || (leaves && !isLeftAlone) || blocked.includes(entry.owner) || lost !== null;
+    endDrainPause(turn, entry);
+    const isUrgent = asked !== undefined || (leaves && !isLeftAlone) || lost !== null;
+    const wanted = isUrgent || (blocked.includes(entry.owner) && !isDrainPaused(turn, entry));
     if (!wanted || turn.nowUs < entry.retryAtUs || !isMovable(turn, entry, newest.record)) continue;
-    const isLive = newest.record.move !== "restart" && !entry.moveBroken;
+    const isLive = goesLive(entry, newest.record) && !restartsForProcessor(turn, entry, newest, asked?.to);
     if (isLive && waitsForTurn(turn, entry, entry.owner)) continue;
-    const target = asked?.to ?? targetOf(turn, entry, newest);
+    const target = asked?.to ?? targetOf(turn, entry, newest, isLive);
     if (target === null || target === entry.owner) continue;
     if (!canReceive(turn, entry, newest.record, target)) continue;
     if (!isLive) {
@@ -271,6 +316,7 @@ export function beginMoves(turn: RelocatorTurn): void {
       sinceUs: turn.nowUs,
       leftAtUs: null,
       calledOff: false,
+      bandwidthMibPerS: asked?.bandwidthMibPerS,
     };
     delete reign.moves[vm];
     // One that breaks off is not begun again at once.
@@ -279,6 +325,26 @@ export function beginMoves(turn: RelocatorTurn): void {
     const message = `${vm} is moved live from node ${entry.owner} to node ${target}${why}.`;
     turn.say("VM_MOVING", message, { vm, from: entry.owner, to: target }, asked?.by);
   }
+}
+
+function goesLive(entry: Entry, record: VmRecord): boolean {
+  return record.move !== "restart" && !entry.moveBroken;
+}
+
+/**
+ * Whether a VM that may be restarted has to be, because the host that was asked for, or every host that could take it, has
+ * an unlike processor. `clearLeavers` decides that for a host that is being stopped.
+ */
+function restartsForProcessor(
+  turn: RelocatorTurn,
+  entry: Owned,
+  newest: Kept,
+  to: NodeId | undefined,
+): boolean {
+  if (newest.record.move !== "live-or-restart" || isLeaving(turn, entry.owner)) return false;
+  const unlike = unlikeHosts(turn, entry);
+  if (to !== undefined) return unlike.has(to);
+  return unlike.size > 0 && targetOf(turn, entry, newest, true) === null;
 }
 
 /**
@@ -326,6 +392,9 @@ function whyNotMoved(turn: RelocatorTurn, entry: Owned, newest: Kept, to: NodeId
   if (nodes.length === 0) return "that node takes no VMs at present";
   if (lacksStorage(turn, to, record)) return "that node does not reach its storage";
   if (lacksWatchdog(turn, to, record)) return "that node lacks the watchdog that it needs";
+  const difference = goesLive(entry, record) ? unlikeHosts(turn, entry).get(to) : undefined;
+  if (difference !== undefined && !restartsForProcessor(turn, entry, newest, to))
+    return `${whyUnlike([[to, difference]])}. ${restartHint(entry)}`;
   const { policy } = turn.state.config;
   const vm = planVmOf(turn, { ...entry, tries: [], leavingFor: null }, newest);
   // The operator may part what belongs together: room is what counts.
@@ -355,12 +424,19 @@ function isMovable(turn: RelocatorTurn, { owner, vm, placement }: Owned, record:
 }
 
 /** The best other host for it; null: none, and `blocked` says why. */
-export function targetOf(turn: RelocatorTurn, entry: Entry, newest: Kept): NodeId | null {
-  const leaving = [planVmOf(turn, entry, newest), ...companionsOf(turn, entry)];
+export function targetOf(
+  turn: RelocatorTurn,
+  entry: Entry,
+  newest: Kept,
+  isLive = goesLive(entry, newest.record),
+): NodeId | null {
+  const own = planVmOf(turn, entry, newest);
+  const leaving = [isLive ? forLiveMigration(turn, entry, own) : own, ...companionsOf(turn, entry)];
   const nodes = candidateNodes(turn).filter(({ node }) => node !== entry.owner);
   const result = planFor(turn, leaving, nodes);
   const reason = result.left.get(entry.vm);
-  if (reason !== undefined) turn.state.blocked[entry.vm] = reason;
+  if (reason !== undefined)
+    turn.state.blocked[entry.vm] = isLive ? withProcessors(turn, entry, reason) : reason;
   return result.placed.get(entry.vm) ?? null;
 }
 
@@ -374,9 +450,11 @@ function companionsOf(turn: RelocatorTurn, { vm, owner }: Entry): PlanVm[] {
     const entry = turn.reign.table[other];
     const newest = newestRecord(turn, other);
     if (other === vm || entry === undefined || newest === null) return [];
-    const { wanted, storage, unprotected } = newest.record;
+    const { wanted, storage, unprotected, move } = newest.record;
     const leaves = entry.owner === owner && entry.moving === null && wanted === "running";
-    return leaves && storage !== "local" && unprotected === undefined ? [planVmOf(turn, entry, newest)] : [];
+    if (!leaves || storage === "local" || unprotected !== undefined) return [];
+    const companion = planVmOf(turn, entry, newest);
+    return [(move ?? "live") === "live" ? forLiveMigration(turn, entry, companion) : companion];
   });
 }
 

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/contracts";
+import { type MigrationProgress, QuorateError } from "@quorate/contracts";
 import { isStartedOutside, parseDomain, prepareDefinition, readDefinition } from "./definition.ts";
 import { FakeResources } from "./fake-resources.ts";
 import { machineNumber } from "./machine-number.ts";
@@ -41,7 +41,7 @@ export class FakeMachines {
 
   readonly ends = new Map<string, MachineEnd>();
   /** Those that libvirt keeps. */
-  readonly snapshots = new Map<string, number>();
+  readonly snapshots = new Map<string, string[]>();
   /** Their bridge was made anew. */
   readonly unplugged = new Set<string>();
 
@@ -108,9 +108,9 @@ class FakeHypervisor implements Hypervisor {
     ];
   }
 
-  async snapshots(name: string): Promise<number> {
+  async snapshots(name: string): Promise<string[]> {
     this.#mustAnswer();
-    return this.#machines.snapshots.get(name) ?? 0;
+    return this.#machines.snapshots.get(name) ?? [];
   }
 
   async autostarting(): Promise<string[]> {
@@ -202,6 +202,15 @@ class FakeHypervisor implements Hypervisor {
   }
 
   async cancelMigration(): Promise<void> {
+    this.#mustAnswer();
+  }
+
+  async migrationProgress(): Promise<MigrationProgress | null> {
+    this.#mustAnswer();
+    return null;
+  }
+
+  async announce(): Promise<void> {
     this.#mustAnswer();
   }
 

@@ -1,4 +1,5 @@
 import type { HostResources } from "./host-resources.ts";
+import type { MigrationProgress } from "@quorate/contracts";
 
 /** One image, of those that lie on one another. */
 export interface DiskImage {
@@ -124,8 +125,8 @@ export interface Hypervisor {
   liveMark(name: string): Promise<string | null>;
   /** Everything that libvirt knows, running or not: what an operator can take under care. */
   definitions(): Promise<KnownDomain[]>;
-  /** How many snapshots libvirt keeps of a machine that runs: with one it moves nothing. */
-  snapshots(name: string): Promise<number>;
+  /** The names of the snapshots that libvirt keeps metadata of for a running VM. With any, it refuses to migrate the VM. */
+  snapshots(name: string): Promise<string[]>;
   /** Which of them libvirt starts with its host. */
   autostarting(): Promise<string[]>;
   /** Whether libvirt starts this domain with its host, which it must not do with a managed VM. */
@@ -154,6 +155,10 @@ export interface Hypervisor {
    */
   migrate(name: string, target: MigrationTarget): Promise<void>;
   cancelMigration(name: string): Promise<void>;
+  /** Null: the VM's memory is not being sent. */
+  migrationProgress(name: string): Promise<MigrationProgress | null>;
+  /** Sends frames from each of the VM's MAC addresses, so that switches learn its port. Done also if there is no such VM. */
+  announce(name: string): Promise<void>;
   /** How the last run of a machine ended, as far as it was told; null: nobody knows. */
   endOf(name: string): MachineEnd | null;
   /**
@@ -171,4 +176,6 @@ export interface MigrationTarget {
   readonly port: number;
   /** A way to its libvirtd, as a socket of this host. */
   readonly socket: string | null;
+  /** In MiB/s. 0 or missing: only a limit that was set with `virsh migrate-setspeed` applies. */
+  readonly bandwidthMibPerS?: number | undefined;
 }

@@ -1,11 +1,17 @@
 import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
+import type { Processor } from "@quorate/contracts";
 
-/** This host's processor, in the same words wherever a guest that was given it as it is can go on. */
-export async function hostProcessor(file = "/proc/cpuinfo"): Promise<string> {
+/** The fields of /proc/cpuinfo that name a processor's design, on x86 and on ARM. */
+const MODEL_FIELDS = ["vendor_id", "cpu family", "model", "CPU implementer", "CPU architecture", "CPU part"];
+
+/** This host's processor. Its `name` is compared with that of released versions, so its form must stay. */
+export async function hostProcessor(file = "/proc/cpuinfo"): Promise<Processor> {
   const text = await readFile(file, "utf8").catch(() => "");
   const valueOf = (name: string) => new RegExp(`^${name}\\s*: (.*)$`, "m").exec(text)?.[1]?.trim();
-  const model = valueOf("model name") ?? valueOf("CPU part") ?? "unknown";
-  const features = (valueOf("flags") ?? valueOf("Features") ?? "").split(" ").sort().join(" ");
-  return `${model}, features ${createHash("sha256").update(features).digest("hex").slice(0, 8)}`;
+  const title = valueOf("model name") ?? valueOf("CPU part") ?? "unknown";
+  const flags = (valueOf("flags") ?? valueOf("Features") ?? "").split(" ").sort().join(" ");
+  const name = `${title}, features ${createHash("sha256").update(flags).digest("hex").slice(0, 8)}`;
+  const model = MODEL_FIELDS.flatMap((field) => valueOf(field) ?? []).join(" ");
+  return model === "" || flags === "" ? { name } : { name, model, flags };
 }

@@ -1,7 +1,7 @@
 import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { QuorateError } from "@quorate/contracts";
+import { type MigrationProgress, QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { completeDefinition } from "./complete-definition.ts";
 import { DomainEvents } from "./domain-events.ts";
@@ -35,6 +35,7 @@ import {
   type VirshOptions,
   virshOfDomain,
 } from "./virsh.ts";
+import { ANNOUNCE_SELF, migrationFlags, migrationRefused, parseMigrationProgress } from "./migration-job.ts";
 
 export interface RealHypervisorOptions {
   readonly uri: string;
@@ -51,7 +52,8 @@ const START_TIMEOUT_MS = 60_000;
 /** Libvirt itself gives up on a process that does not die after 15 s (SIGTERM, then SIGKILL). */
 const DESTROY_TIMEOUT_MS = 40_000;
 const WARM_UP_TIMEOUT_MS = 120_000;
-const MIGRATE_TIMEOUT_MS = 3_600_000;
+/** The longest timer that Node has. The caller cancels a migration that makes no progress. */
+const MIGRATE_TIMEOUT_MS = 2 ** 31 - 1;
 /** A guest that is booting misses the power button. */
 const PRESS_AGAIN_MS = 5000;
 const UUID_LENGTH = 36;
@@ -134,9 +136,9 @@ class RealHypervisor implements Hypervisor {
     });
   }
 
-  async snapshots(name: string): Promise<number> {
+  async snapshots(name: string): Promise<string[]> {
     const list = (domain: string) => ["snapshot-list", domain, "--name"];
-    return linesOf((await this.#ofActive(name, list)) ?? "").length;
+    return linesOf((await this.#ofActive(name, list)) ?? "");
   }
 
   async autostarting(): Promise<string[]> {
@@ -222,11 +224,9 @@ class RealHypervisor implements Hypervisor {
     return false;
   }
 
-  async migrate(name: string, { address, port, socket }: MigrationTarget): Promise<void> {
+  async migrate(name: string, { address, port, socket, bandwidthMibPerS }: MigrationTarget): Promise<void> {
     const host = address.includes(":") ? `[${address}]` : address;
-    // --suspend: the target waits for its word. --unsafe: of few kinds of storage libvirt knows that they are shared;
-    // that they are is for the caller to know.
-    const flags = ["--live", "--p2p", "--suspend", "--abort-on-error", "--unsafe"];
+    const flags = migrationFlags(bandwidthMibPerS);
     const there =
       socket === null ? `qemu+tcp://${host}:${port}/system` : `qemu+unix:///system?socket=${socket}`;
     const way = [there, `tcp://${host}`];
@@ -242,10 +242,8 @@ class RealHypervisor implements Hypervisor {
       else await withFile(gated, (path) => move(["--undefinesource", "--xml", path]));
     } catch (error) {
       if (!(error instanceof QuorateError) || error.code === "HYPERVISOR_DOWN") throw error;
-      const older =
-        "That node has an older version of Quorate, or cannot be reached. Upgrade it, or move the VM by a restart.";
-      const hint = socket === null ? older : "The VM runs on where it was. Try again.";
-      throw new QuorateError("MIGRATION_REFUSED", error.message, hint, { cause: error });
+      const snapshots = await this.snapshots(name).catch(() => []);
+      throw migrationRefused(name, error, { snapshots, hasTunnel: socket !== null });
     }
   }
 
@@ -271,6 +269,15 @@ class RealHypervisor implements Hypervisor {
       const isIdle = job === null || /^Job type:\s+None/m.test(job);
       if (!isIdle) throw error;
     }
+  }
+
+  async migrationProgress(name: string): Promise<MigrationProgress | null> {
+    const stats = await this.#ofActive(name, (domain) => ["domjobinfo", domain, "--rawstats"]);
+    return parseMigrationProgress(stats ?? "");
+  }
+
+  async announce(name: string): Promise<void> {
+    await this.#ofActive(name, (domain) => ["qemu-monitor-command", domain, ANNOUNCE_SELF]);
   }
 
   endOf(name: string): MachineEnd | null {

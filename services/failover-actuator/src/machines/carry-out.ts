@@ -6,7 +6,7 @@ import { type Definitions, holdRecord } from "./definitions.ts";
 import type { ConfiguredWatchdog } from "./configured-watchdog.ts";
 import type { GateHolder } from "./gate-holder.ts";
 import type { OwnPauses } from "./own-pauses.ts";
-import type { MoveTunnels } from "./move-tunnel.ts";
+import type { Migrations } from "./migrations.ts";
 import type { RecordStore } from "./record-store.ts";
 
 export interface MachineDoors {
@@ -17,9 +17,7 @@ export interface MachineDoors {
   readonly definitions: Definitions;
   readonly watchdog: ConfiguredWatchdog;
   readonly pauses: OwnPauses;
-  /** Where the QEMU of another node takes live moves, and its libvirtd where that is of an older version. */
-  migrationTarget(node: NodeId): { address: string; port: number } | null;
-  readonly tunnels: Pick<MoveTunnels, "open" | "callOff">;
+  readonly migrations: Pick<Migrations, "send" | "checkArrival" | "cancel">;
   /** Nodes that may have what a record names, the likeliest first. */
   likelyHolders(): readonly NodeId[];
   /** A machine's record, wherever it is known from. */
@@ -134,10 +132,13 @@ async function perform(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
       return isInTime ? DONE : { kind: "done", forced: true };
     }
     case "migrate-copy":
-      return await migrate(step, doors);
+      await doors.migrations.send(step);
+      return DONE;
     case "cancel-migration":
-      doors.tunnels.callOff(step.vm);
-      await hypervisor.cancelMigration(step.vm);
+      await doors.migrations.cancel(step.vm);
+      return DONE;
+    case "announce-copy":
+      await hypervisor.announce(step.vm);
       return DONE;
     case "adopt-watchdog": {
       const timeoutMs = await doors.watchdog.adopt();
@@ -195,6 +196,7 @@ async function start(
   if (step.kind === "receive-copy") {
     const runs = doors.definitions.peek(step.record.started?.definition ?? step.record.definition);
     if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);
+    await doors.migrations.checkArrival(step.record, step.from);
     await doors.hypervisor.receive();
     return DONE;
   }
@@ -203,20 +205,6 @@ async function start(
   const number = machineNumber(meaning.uuid);
   doors.pauses.delete(step.vm);
   await doors.hypervisor.start(step.vm, prepareDefinition(xml, { number }));
-  return DONE;
-}
-
-async function migrate(step: VmStep & { kind: "migrate-copy" }, doors: MachineDoors): Promise<VmOutcome> {
-  const target = doors.migrationTarget(step.to);
-  if (target === null) {
-    return failed("NODE_UNKNOWN", `Node ${step.to} is not in the node list.`, "Name another node.");
-  }
-  const tunnel = await doors.tunnels.open(step.vm, step.to);
-  try {
-    await doors.hypervisor.migrate(step.vm, { ...target, socket: tunnel?.path ?? null });
-  } finally {
-    await tunnel?.close();
-  }
   return DONE;
 }
 

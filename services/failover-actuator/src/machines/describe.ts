@@ -17,13 +17,14 @@ export function describe(room: MachineParts) {
     report: host.copiesSeenAtUs === null ? null : own,
     reports: room.inventory.reports,
     table: Object.values(relocator.reign?.table ?? {}).map(
-      ({ vm, owner, placement, moving, leavingFor, ends }) => ({
+      ({ vm, owner, placement, moving, leavingFor, moveFailure, ends }) => ({
         vm,
         owner,
         placement,
         ...(ends === undefined ? {} : { ends }),
         // Shut down with its host, it goes wherever there is room.
         movingTo: moving?.to ?? (leavingFor === owner ? null : leavingFor),
+        ...(moveFailure === null ? {} : { moveFailure: { ...moveFailure, agoMs: agoMs(moveFailure.atUs) } }),
       }),
     ),
     blocked: Object.entries(relocator.blocked).map(([vm, reason]) => ({ vm, reason })),
@@ -44,7 +45,7 @@ export function describe(room: MachineParts) {
     offProofs: Object.entries(relocator.reign?.proofs ?? {}).map(([node, { witness, atUs }]) => ({
       node: Number(node),
       witness,
-      agoMs: Math.max(0, Math.round((monotonicUs() - atUs) / 1000)),
+      agoMs: agoMs(atUs),
     })),
     offAttempts: Object.entries(relocator.reign?.attempts ?? {}).map(([node, { failures, why }]) => ({
       node: Number(node),
@@ -63,6 +64,10 @@ export function describe(room: MachineParts) {
       ...deviceProblems(room),
     ],
   };
+}
+
+function agoMs(atUs: number): number {
+  return Math.max(0, Math.round((monotonicUs() - atUs) / 1000));
 }
 
 function watchdogOf({ machines: { host }, watchdog }: MachineParts) {

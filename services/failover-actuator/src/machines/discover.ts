@@ -5,6 +5,7 @@ import {
   type KnownDomain,
   liveObstacles,
   needsSameProcessor,
+  snapshotObstacle,
 } from "@quorate/host";
 import { type LibvirtObjects, resolveDefinition } from "@quorate/host/resources";
 import { storagesOf } from "./definitions.ts";
@@ -40,7 +41,7 @@ export async function discover(room: MachineParts) {
       ...meaningOf(room, { ...domain, xml: resolved.get(domain.name) ?? domain.xml }),
       ...(leaving.has(domain.name) ? { leaving: leaving.get(domain.name) } : {}),
     }));
-  return { domains, processor: await hostProcessor() };
+  return { domains, processor: (await hostProcessor()).name };
 }
 
 /** Reads a domain's XML as `vm define` would, and asks libvirt for each network and pool once. */
@@ -77,11 +78,7 @@ async function leavingOf(room: MachineParts, name: string, live: string) {
     const meaning = room.definitions.read(live, name);
     const snapshots = await room.hypervisor.snapshots(name);
     const obstacles = liveObstacles(live, meaning);
-    if (snapshots > 0) {
-      const why = `libvirt keeps ${snapshots} snapshot${snapshots === 1 ? "" : "s"} of it, and cannot move it live with them`;
-      const hint = `virsh snapshot-list ${name}; delete them: virsh snapshot-delete ${name} SNAPSHOT`;
-      obstacles.push({ why, hint });
-    }
+    if (snapshots.length > 0) obstacles.push(snapshotObstacle(name, snapshots));
     return { obstacles, sameProcessor: needsSameProcessor(live), storages: storagesOf(meaning) };
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;

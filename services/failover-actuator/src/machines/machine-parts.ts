@@ -32,6 +32,7 @@ import { RunningWatch } from "./running-watch.ts";
 import { ServedWatch } from "./served-watch.ts";
 import { SettingsInForce } from "./settings.ts";
 import { StorageWatcher } from "./storage-watcher.ts";
+import { Migrations } from "./migrations.ts";
 
 export interface MachineRoomOptions {
   readonly context: ServiceContext;
@@ -97,12 +98,18 @@ export function assembleParts(
     const order = machines.host.orders[vm]?.order;
     return order?.kind === "incoming" && order.from === from;
   });
+  const migrations: Migrations = new Migrations({
+    ...{ bus, hypervisor, definitions, tunnels },
+    targetOf: (node) => networks.migrationTarget(node),
+    reportOf: (node) => machines.relocator.reports[node],
+    bandwidthMibPerS: () => config().machines?.migrationBandwidthMibPerS,
+    progressed: (vm, progress) => machines.toHost({ kind: "migration", vm, progress }),
+  });
 
   const doors: MachineDoors = {
     ...{ hypervisor, gate, holder, store, definitions, watchdog },
     pauses: new OwnPauses(context.runDir),
-    migrationTarget: (node) => networks.migrationTarget(node),
-    tunnels,
+    migrations,
     likelyHolders: otherNodes,
     recordOf: (vm) => inventory.recordOf(vm),
     mayHaveMachines: () =>
@@ -123,7 +130,12 @@ export function assembleParts(
     publishReport: (whole) => {
       const report = reportForAllHosts(whole, machines.relocator, inventory);
       // `sequence` stays last: receivers then read a repeated report only once.
-      const said = { ...(lost ? { recordsLost: true } : {}), ...portals.reported, ...report };
+      const said = {
+        ...migrations.reported(report),
+        ...(lost ? { recordsLost: true } : {}),
+        ...portals.reported,
+        ...report,
+      };
       bus.publish(machineSubject(clusterName, nodeId, "report"), compiled(VmReportSchema), said);
     },
     publishStatement: (statement) =>

@@ -1,4 +1,4 @@
-import { type Issuer, type NodeId, QuorateError, type VmRecord } from "@quorate/contracts";
+import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
 import { planArrival, planCutOff, planWithout, refusalsToUnprotect } from "@quorate/core-failover";
 import { type Bus, type BusSubscription, monotonicUs } from "@quorate/runtime";
 import { confirmOff, masterTerm } from "./confirm-off.ts";
@@ -7,6 +7,7 @@ import { describe } from "./describe.ts";
 import { discover } from "./discover.ts";
 import { exportVm } from "./export-vm.ts";
 import type { MachineParts } from "./machine-parts.ts";
+import { cancelMove } from "./cancel-move.ts";
 
 /** What operators and other nodes can ask of a node's machines. */
 export function serveMachines(bus: Bus, room: MachineParts): BusSubscription[] {
@@ -20,6 +21,7 @@ export function serveMachines(bus: Bus, room: MachineParts): BusSubscription[] {
     bus.serve(service, "machine-protection", (asked) => protect(room, asked)),
     bus.serve(service, "machine-move", (asked) => move(room, asked)),
     bus.serve(service, "machine-export", ({ vm }) => exportVm(room, vm)),
+    bus.serve(service, "machine-cancel-move", (asked) => cancelMove(room, asked)),
     bus.serve(service, "machine-definition", async ({ digest }) => {
       const { xml } = await room.definitions.get(digest, []);
       return { xml };
@@ -86,23 +88,31 @@ function protect(room: MachineParts, asked: { vms: string[]; protected: boolean;
   return { refused: refused.map(([vm, why]) => ({ vm, why })) };
 }
 
-function move(room: MachineParts, { vm, to, by }: { vm: string; to: NodeId; by?: Issuer | undefined }) {
+function move(
+  room: MachineParts,
+  asked: { vm: string; to: NodeId; bandwidthMibPerS?: number | undefined; by?: Issuer | undefined },
+) {
+  const { vm, to } = asked;
   const term = masterTerm(room);
   const entry = room.machines.relocator.reign?.table[vm];
   if (entry === undefined) {
     throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
   }
-  if (entry.owner === to) {
+  if (entry.owner === to && entry.moving === null) {
     throw new QuorateError("MACHINE_BUSY", `${vm} is on node ${to} already.`, "There is nothing to do.");
   }
   if (entry.moving !== null) {
     const message = `${vm} is being moved to node ${entry.moving.to}.`;
-    throw new QuorateError("MACHINE_BUSY", message, "Wait until that is finished: quorate vm show NAME");
+    throw new QuorateError(
+      "MACHINE_BUSY",
+      message,
+      `Wait until that is finished, or cancel it: quorate vm cancel ${quotedForShell(vm)}`,
+    );
   }
   if (!room.inventory.reports.some(({ node }) => node === to)) {
     throw new QuorateError("NODE_UNKNOWN", `Node ${to} has not reported its VMs yet.`, "See: quorate nodes");
   }
-  room.machines.toMaster({ kind: "move", vm, to, by });
+  room.machines.toMaster({ kind: "move", ...asked });
   return { term };
 }
 

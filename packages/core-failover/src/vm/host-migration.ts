@@ -1,0 +1,92 @@
+/** A host's part in live migrations: it follows their progress, gives up those that stall, and announces a VM's new port. */
+import {
+  type CopyReport,
+  type MigrationProgress,
+  quotedForShell,
+  type VmId,
+  type VmOrder,
+} from "@quorate/contracts";
+import type { VmFacts, VmFlight, VmHostState, VmTurn } from "./host-state.ts";
+import { addSample, beginHistory, stallOf } from "./migration-progress.ts";
+import { samePlacement } from "./words.ts";
+import type { StepError } from "../step.ts";
+import { orderStep, waitsUntil } from "../turn.ts";
+
+export const MOVE_STALLED = "VM_MOVE_STALLED";
+
+export function beginMigration(
+  turn: VmTurn,
+  facts: VmFacts,
+  { to, target }: VmOrder & { kind: "migrate" },
+): void {
+  facts.migration = { to, target, history: beginHistory(turn.nowUs), cancelled: null };
+}
+
+export function takeProgress({ state, nowUs }: VmTurn, vm: VmId, sample: MigrationProgress): void {
+  const facts = state.vms[vm];
+  if (facts === undefined || facts.migration === null) return;
+  facts.migration = { ...facts.migration, history: addSample(facts.migration.history, sample, nowUs) };
+}
+
+/** The source decides this itself, so that a change of master neither resets nor loses the decision. */
+export function giveUpStalled(turn: VmTurn, facts: VmFacts): void {
+  const { vm, migration } = facts;
+  if (migration === null) return;
+  if (migration.cancelled === null) {
+    const { atUs, why } = stallOf(migration.history);
+    if (waitsUntil(turn, atUs)) return;
+    const hint = `Raise the limit (migration_bandwidth, or --bandwidth of quorate vm move), try again when the guest is less busy, or allow a restart: quorate vm policy ${quotedForShell(vm)} --move live-or-restart`;
+    facts.migration = { ...migration, cancelled: { code: MOVE_STALLED, message: why, hint } };
+    const message = `The live migration of ${vm} to node ${migration.to} is given up: ${why}.`;
+    turn.say("VM_MOVE_STALLED", message, { vm, to: migration.to });
+  }
+  cancelMigration(turn, facts);
+}
+
+export function cancelMigration(turn: VmTurn, facts: VmFacts): void {
+  const { vm, migration } = facts;
+  if (migration?.cancelled === null) {
+    const message = facts.confirmed === null ? "its host lost its lease" : "it was cancelled";
+    const cancelled = { code: "VM_MOVE_CANCELLED", message, hint: "The VM runs on where it was." };
+    facts.migration = { ...migration, cancelled };
+  }
+  orderStep(turn, `cancel:${vm}`, { kind: "cancel-migration", vm });
+}
+
+/** Why this host cancelled the migration that has now failed. libvirt only says "canceled by client". */
+export function cancellationOf({ vms }: VmHostState, { step }: VmFlight): StepError | null {
+  return step.kind === "migrate-copy" ? (vms[step.vm]?.migration?.cancelled ?? null) : null;
+}
+
+export function migrationReport({ migration }: VmFacts): Pick<CopyReport, "migration"> {
+  if (migration === null) return {};
+  const { to, target, history, cancelled } = migration;
+  const progress = history.latest === null ? {} : { progress: history.latest };
+  return { migration: { to, target, ...(cancelled === null ? {} : { cancelling: true }), ...progress } };
+}
+
+/**
+ * A new master first asks and gives no orders. The target of a migration keeps its `incoming` order meanwhile, or its gate
+ * would close and reset the connections that QEMU has opened. The order only lets a paused QEMU read, the host reports that
+ * QEMU, and a master that does not want it says `destroy`.
+ */
+export function keptIncomingOrders({ orders, vms }: VmHostState): VmHostState["orders"] {
+  const kept = Object.entries(orders).filter(([vm, { order }]) => {
+    const facts = vms[vm];
+    if (order.kind !== "incoming" || facts === undefined) return false;
+    return (
+      samePlacement(facts.copy?.placement, order.placement) && samePlacement(facts.confirmed, order.placement)
+    );
+  });
+  return Object.fromEntries(kept);
+}
+
+/**
+ * QEMU announces a VM's MAC addresses when it is resumed, but the network gate opens only afterwards. Without a second
+ * announcement the switches keep sending a quiet guest's frames to its old host.
+ */
+export function planAnnouncement(turn: VmTurn, facts: VmFacts): void {
+  if (!facts.unannounced || facts.copy?.state !== "running" || !facts.open.network) return;
+  if (orderStep(turn, `announce:${facts.vm}`, { kind: "announce-copy", vm: facts.vm }))
+    facts.unannounced = false;
+}

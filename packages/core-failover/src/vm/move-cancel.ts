@@ -1,0 +1,38 @@
+/** An operator's cancellation of a live migration, and the pause before a drain repeats a migration that did not end well. */
+import { type Issuer, quotedForShell, type VmId } from "@quorate/contracts";
+import type { Entry, Owned, Reign, RelocatorTurn } from "./relocator-state.ts";
+import { waitsUntil } from "../turn.ts";
+
+/** Each attempt slows the guest down and fills the network, so a drain does not repeat it at once. */
+export const DRAIN_PAUSE_US = 600_000_000;
+
+/** Only notes the cancellation, so that it also counts while the master's lease has lapsed for a moment. */
+export function cancelMove(reign: Reign, vm: VmId, nowUs: number): void {
+  const entry = reign.table[vm];
+  const asked = reign.moves[vm];
+  if (entry === undefined) return;
+  delete reign.moves[vm];
+  if (asked !== undefined) reign.refusals[vm] = { to: asked.to, why: "an operator cancelled the move" };
+  if (entry.moving !== null) entry.moving = { ...entry.moving, calledOff: true, byOperator: true };
+  entry.drainPausedUntilUs = nowUs + DRAIN_PAUSE_US;
+}
+
+export function sayCancelled(turn: RelocatorTurn, vm: VmId, by: Issuer | undefined): void {
+  turn.say("VM_MOVE_CANCELLED", `An operator cancelled the live migration of ${vm}.`, { vm }, by);
+}
+
+/** The end of a drain ends its pauses, so that a new drain tries at once. */
+export function endDrainPause({ state }: RelocatorTurn, entry: Owned): void {
+  if (!state.config.policy.blocked.includes(entry.owner)) entry.drainPausedUntilUs = 0;
+}
+
+export function isDrainPaused(turn: RelocatorTurn, entry: Entry): boolean {
+  const { vm, moveFailure, drainPausedUntilUs } = entry;
+  if (!waitsUntil(turn, drainPausedUntilUs)) return false;
+  const minutes = Math.ceil((drainPausedUntilUs - turn.nowUs) / 60_000_000);
+  const now =
+    moveFailure === null ? "" : ` To try now: quorate vm move ${quotedForShell(vm)} ${moveFailure.to}`;
+  const message = `${vm} stays for now, because its live migration was cancelled or made no progress. The drain tries again in ${minutes} min.${now}`;
+  turn.state.blocked[vm] = { code: "VM_MOVE_WAITS", message, facts: { vm } };
+  return true;
+}

@@ -1,0 +1,56 @@
+/** Keeps a VM that was given its host's processor as it is from migrating to a host on which the guest could crash. */
+import { type NodeId, processorDifference, quotedForShell, type Reason } from "@quorate/contracts";
+import type { PlanVm } from "./planner.ts";
+import type { Entry, RelocatorTurn } from "./relocator-state.ts";
+
+/** The processor that the running VM depends on; undefined if it depends on none, or its host is too old to say. */
+function neededProcessor({ state }: RelocatorTurn, { vm, owner }: Entry) {
+  const report = owner === null ? undefined : state.reports[owner];
+  return report?.hostCpuVms?.includes(vm) === true ? report.processor : undefined;
+}
+
+/** The hosts whose processor is known not to do, each with the difference. */
+export function unlikeHosts(turn: RelocatorTurn, entry: Entry): ReadonlyMap<NodeId, string> {
+  const needed = neededProcessor(turn, entry);
+  const unlike = new Map<NodeId, string>();
+  if (needed === undefined) return unlike;
+  for (const node of turn.nodes) {
+    const offered = turn.state.reports[node]?.processor;
+    const difference = offered === undefined ? null : processorDifference(needed, offered);
+    if (difference !== null) unlike.set(node, difference);
+  }
+  return unlike;
+}
+
+/**
+ * Restricts a VM's placement to the hosts that a live migration may go to. A host of a released version reports no
+ * processor and comes last: the source asks it before it sends anything, and refuses unless the answer is a like processor.
+ */
+export function forLiveMigration(turn: RelocatorTurn, entry: Entry, vm: PlanVm): PlanVm {
+  if (neededProcessor(turn, entry) === undefined) return vm;
+  const unlike = unlikeHosts(turn, entry);
+  const unknown = turn.nodes.filter((node) => turn.state.reports[node]?.processor === undefined);
+  const only = (vm.only ?? turn.nodes).filter((node) => !unlike.has(node));
+  return { ...vm, only, avoid: [...vm.avoid, ...unknown] };
+}
+
+export function whyUnlike(unlike: Iterable<readonly [NodeId, string]>): string {
+  const hosts = [...unlike].map(([node, difference]) => `node ${node} ${difference}`);
+  return `it uses its host's processor as it is (host-passthrough or maximum), and ${hosts.join(", ")}`;
+}
+
+export function restartHint({ vm }: Entry): string {
+  return `To move it by a restart: quorate vm policy ${quotedForShell(vm)} --move live-or-restart`;
+}
+
+/** Adds to the planner's reason which hosts were left out for their processor. */
+export function withProcessors(turn: RelocatorTurn, entry: Entry, reason: Reason): Reason {
+  const unlike = unlikeHosts(turn, entry);
+  if (unlike.size === 0) return reason;
+  const isStopping = entry.owner !== null && turn.state.reports[entry.owner]?.leaving === true;
+  const hint = isStopping ? "" : ` ${restartHint(entry)}`;
+  return {
+    ...reason,
+    message: `${reason.message} It cannot migrate live everywhere: ${whyUnlike(unlike)}.${hint}`,
+  };
+}

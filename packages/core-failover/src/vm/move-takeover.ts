@@ -1,0 +1,50 @@
+/** How a new master continues the live migrations that it finds in the hosts' reports. */
+import type { NodeId, PlacementName, VmId } from "@quorate/contracts";
+import type { Entry, Moving, RelocatorTurn } from "./relocator-state.ts";
+import { copyAt, isFenced, isSameCopy, newestRecord, recordAt } from "./survey.ts";
+import { comparePlacements, samePlacement } from "./words.ts";
+
+/**
+ * The owner of a VM whose migration has ended on the source, while its target does not report it complete or the source has
+ * not yet stored where it went. It is still the source: ownership passes by the same rule as under one master. Call this
+ * only when every host has answered or is fenced.
+ */
+export function sourceOfEndingMove(
+  turn: RelocatorTurn,
+  vm: VmId,
+): { node: NodeId; placement: PlacementName } | null {
+  const newest = newestRecord(turn, vm);
+  if (newest === null || endingMove(turn, vm, newest.node) === null) return null;
+  return { node: newest.node, placement: newest.record.placement };
+}
+
+function endingMove(turn: RelocatorTurn, vm: VmId, source: NodeId): Pick<Moving, "to" | "target"> | null {
+  const record = recordAt(turn, source, vm);
+  if (record === null || isFenced(turn, source)) return null;
+  const copy = copyAt(turn, source, vm);
+  const hasStopped =
+    isSameCopy(copy, record.placement) && (copy.state === "moved-out" || copy.state === "ended");
+  for (const to of turn.nodes) {
+    const arriving = copyAt(turn, to, vm);
+    const target = arriving?.state.startsWith("incoming") === true ? arriving.placement : null;
+    if (to === source || target === null || isFenced(turn, to)) continue;
+    if (comparePlacements(target, record.placement) <= 0) continue;
+    if (record.released === null ? hasStopped : samePlacement(record.released.to, target))
+      return { to, target };
+  }
+  return null;
+}
+
+/** Enters the migration that a newly recognised VM is in, if any. */
+export function takeOverMove(turn: RelocatorTurn, entry: Entry): void {
+  const { vm, owner } = entry;
+  if (owner === null) return;
+  const reported = copyAt(turn, owner, vm)?.migration;
+  const move = reported ?? endingMove(turn, vm, owner);
+  if (move === null) return;
+  const { to, target } = move;
+  const calledOff = reported?.cancelling === true;
+  entry.moving = { to, target, sinceUs: turn.nowUs, leftAtUs: null, calledOff, awaitsTarget: true };
+  const message = `The live migration of ${vm} from node ${owner} to node ${to} goes on under this master.`;
+  turn.say("VM_MOVE_TAKEN_OVER", message, { vm, from: owner, to });
+}

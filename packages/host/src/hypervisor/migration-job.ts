@@ -1,0 +1,76 @@
+/** What virsh is told for a live migration, and what it says about one. */
+import { type MigrationProgress, QuorateError, quotedForShell } from "@quorate/contracts";
+
+const MIB = 1024 * 1024;
+
+/**
+ * --suspend: the target waits for the master's order. --unsafe: libvirt knows of few kinds of storage that they are shared,
+ * and the caller knows. Auto-converge slows a guest down only while it changes memory faster than half the bandwidth. It
+ * reaches its last step after ten rounds with these values and after eighteen with QEMU's, and a round can take minutes.
+ */
+export function migrationFlags(bandwidthMibPerS: number | undefined): string[] {
+  const converge = ["--auto-converge", "--auto-converge-initial", "30", "--auto-converge-increment", "20"];
+  const limit =
+    bandwidthMibPerS === undefined || bandwidthMibPerS === 0 ? [] : ["--bandwidth", String(bandwidthMibPerS)];
+  return ["--live", "--p2p", "--suspend", "--abort-on-error", "--unsafe", ...converge, ...limit];
+}
+
+/** Reads `virsh domjobinfo --rawstats`. Null: no memory is being sent. */
+export function parseMigrationProgress(text: string): MigrationProgress | null {
+  const stats = new Map(
+    [...text.matchAll(/^(\w+): (\d+)$/gm)].map(([, name, value]) => [name, Number(value)]),
+  );
+  const stat = (name: string) => stats.get(name) ?? 0;
+  const mib = (bytes: number) => Math.round(bytes / MIB);
+  if (stat("memory_total") === 0 || stat("memory_iteration") === 0) return null;
+  return {
+    elapsedMs: stat("time_elapsed"),
+    totalMib: mib(stat("memory_total")),
+    remainingMib: mib(stat("memory_remaining")),
+    sentMib: mib(stat("memory_processed")),
+    round: stat("memory_iteration"),
+    sentMibPerS: mib(stat("memory_bps")),
+    dirtyMibPerS: mib(stat("memory_dirty_rate") * stat("memory_page_size")),
+    throttlePercent: stat("auto_converge_throttle"),
+  };
+}
+
+/** libvirt migrates no VM for which it keeps a snapshot's metadata, and `blockcommit` leaves that metadata behind. */
+export function snapshotObstacle(name: string, snapshots: readonly string[]): { why: string; hint: string } {
+  const commands = snapshots.map(
+    (snapshot) =>
+      `virsh snapshot-delete ${quotedForShell(name)} --metadata --snapshotname ${quotedForShell(snapshot)}`,
+  );
+  return {
+    why: `libvirt migrates no VM with snapshot metadata, and has that of ${snapshots.join(", ")}`,
+    hint: `Remove the metadata on the VM's host, which changes no disk: ${commands.join("; ")}`,
+  };
+}
+
+/** The error of a failed migration, with the best hint that is known. */
+export function migrationRefused(
+  name: string,
+  error: QuorateError,
+  { snapshots, hasTunnel }: { snapshots: readonly string[]; hasTunnel: boolean },
+): QuorateError {
+  const refused = (message: string, hint: string) =>
+    new QuorateError("MIGRATION_REFUSED", message, hint, { cause: error });
+  if (snapshots.length > 0) {
+    const { why, hint } = snapshotObstacle(name, snapshots);
+    return refused(`${why}.`, hint);
+  }
+  if (!hasTunnel) {
+    const hint =
+      "That node has an older version of Quorate, or cannot be reached. Upgrade it, or move the VM by a restart.";
+    return refused(error.message, hint);
+  }
+  // The other hints of virsh's errors are about starting a VM on this host.
+  const isSameHost = /migrate guest to the same host/i.test(error.message);
+  return refused(error.message, isSameHost ? error.hint : "The VM runs on where it was. Try again.");
+}
+
+/** QEMU sends five RARP frames from each NIC, of whatever model, and has a virtio guest announce its own addresses too. */
+export const ANNOUNCE_SELF = JSON.stringify({
+  execute: "announce-self",
+  arguments: { initial: 50, max: 550, rounds: 5, step: 100 },
+});
