@@ -5,6 +5,7 @@
 import { z } from "zod";
 import { TermSchema } from "./ballot.ts";
 import { NodeIdSchema } from "./cluster-config.ts";
+import { IssuerSchema } from "./issuer.ts";
 import { VmIdSchema, VmRecordSchema } from "./machine-messages.ts";
 
 /** Names one state of all records. The newer one has the higher (term, version). */
@@ -81,5 +82,9 @@ export const DesiredVmSchema = z.object({
   isConfirmed: z.boolean(),
   /** Forgotten VMs whose UUID or disks it took over before their hosts confirmed that. It never runs beside them. */
   replaces: z.array(VmIdSchema).optional(),
+  /** The name that it had before `vm rename`. */
+  renamedFrom: VmIdSchema.optional(),
+  /** Who gave the last command. */
+  by: IssuerSchema.optional(),
 });
 export type DesiredVm = z.infer<typeof DesiredVmSchema>;
