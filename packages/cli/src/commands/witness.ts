@@ -1,6 +1,18 @@
 /** A vote on a machine that is no host: both ends of its invitation, the process itself, and its end. */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, renameSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  lchownSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { findNode, parseConfiguration, takeSnapshot } from "@quorate/answers";
@@ -13,10 +25,10 @@ import {
   type WitnessConfig,
 } from "@quorate/contracts";
 import { setWitness, witnessText } from "@quorate/corosync-conf";
-import { makeHostKey, readHostKeys, writeStateFileSync } from "@quorate/runtime";
+import { makeHostKey, writeStateFileSync } from "@quorate/runtime";
 import { openDoor } from "../invitation/door.ts";
 import { HostLineSchema, linesFrom, send } from "../invitation/lines.ts";
-import { readTicket } from "../invitation/ticket.ts";
+import { readTicket, type Ticket } from "../invitation/ticket.ts";
 import { failureText, type Output, type Shown } from "../output.ts";
 import { SMALL_HEAPS, serviceFolder } from "../node-run/programs.ts";
 import { propose, withBus } from "./change.ts";
@@ -110,7 +122,7 @@ async function untilItVotes(witness: WitnessConfig, before: ClusterConfig): Prom
     }
     await setTimeout(LOOK_EVERY_MS);
   }
-  const text = `The witness is configured, but does not answer yet (${where}).\nCheck that it runs (quorate witness run) and that no firewall blocks that port. It votes as soon as it answers.\n`;
+  const text = `The witness is configured, but does not answer yet (${where}).\nCheck there that it runs and what it logs (systemctl status quorate-witness; without systemd: quorate witness run), and that no firewall blocks that port. It votes as soon as it answers.\n`;
   return { json: { witness, votes: false }, text, exit: EXIT_CODES.error };
 }
 
@@ -124,22 +136,37 @@ export interface JoinWitnessOptions {
 /** On the witness's machine. Needs no rights but to write its folder. */
 export async function joinAsWitness(
   text: string,
-  { stateDir, port, address }: JoinWitnessOptions,
+  options: JoinWitnessOptions,
   output: Output,
 ): Promise<Shown> {
   const ticket = readTicket(text);
-  const folder = join(stateDir, ticket.fingerprint.toString("hex"));
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  // Which number it gets the cluster says later.
-  const own = readHostKeys(folder, 1).at(-1) ?? makeHostKey(folder, 1);
+  mkdirSync(options.stateDir, { recursive: true, mode: 0o700 });
+  // A running witness ignores hidden directories, so it never reads one that is incomplete.
+  const staging = mkdtempSync(join(options.stateDir, ".joining-"));
+  try {
+    return await acceptInvitation(ticket, staging, options, output);
+  } finally {
+    rmSync(staging, { recursive: true, force: true });
+  }
+}
+
+async function acceptInvitation(
+  ticket: Ticket,
+  staging: string,
+  { stateDir, port, address }: JoinWitnessOptions,
+  output: Output,
+): Promise<Shown> {
+  // The cluster assigns the node id later.
+  const own = makeHostKey(staging, 1);
   const socket = await connected(ticket);
   const witness = { key: own.name, port, address: address ?? null };
   send(socket, { secret: ticket.secret.toString("base64url"), witness });
   for await (const line of linesFrom(socket, HostLineSchema)) {
     if ("say" in line) output.write(line.say);
     else if ("note" in line) {
-      renameSync(join(folder, "node-1.key"), join(folder, `node-${line.note.node}.key`));
-      writeStateFileSync(join(folder, "witness.state"), line.note);
+      renameSync(join(staging, "node-1.key"), join(staging, `node-${line.note.node}.key`));
+      writeStateFileSync(join(staging, "witness.state"), line.note);
+      publish(staging, stateDir, ticket.fingerprint.toString("hex"));
       startUnit(stateDir);
     } else if ("end" in line) {
       const exit = line.isWell ? EXIT_CODES.ok : EXIT_CODES.error;
@@ -153,12 +180,30 @@ export async function joinAsWitness(
   );
 }
 
-/** Where Debian's package has its unit, and nobody chose another folder. New files of root's are its own from its start on. */
+/**
+ * Gives a cluster's directory to the owner of the state directory, and moves it into place. systemd changes the owner of what
+ * is in a `StateDirectory` only while that directory itself has the wrong one, which is at the unit's first start.
+ */
+function publish(staging: string, stateDir: string, name: string): void {
+  if (process.getuid?.() === 0) {
+    const { uid, gid } = statSync(stateDir);
+    for (const file of readdirSync(staging)) lchownSync(join(staging, file), uid, gid);
+    lchownSync(staging, uid, gid);
+  }
+  renameSync(staging, join(stateDir, name));
+  const directory = openSync(stateDir, "r");
+  try {
+    fsyncSync(directory);
+  } finally {
+    closeSync(directory);
+  }
+}
+
+/** Starts the package's unit. One that runs is not restarted: it finds the directory, and other clusters may need its vote. */
 function startUnit(stateDir: string): void {
   const isService = process.getuid?.() === 0 && stateDir === WITNESS_DIR && existsSync("/run/systemd/system");
   if (!isService || !existsSync("/usr/lib/systemd/system/quorate-witness.service")) return;
-  execFileSync("systemctl", ["enable", "--quiet", "quorate-witness"]);
-  execFileSync("systemctl", ["restart", "quorate-witness"]);
+  execFileSync("systemctl", ["enable", "--quiet", "--now", "quorate-witness"]);
 }
 
 export interface RunWitnessOptions {

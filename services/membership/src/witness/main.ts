@@ -1,5 +1,5 @@
-import { existsSync, mkdirSync, readdirSync } from "node:fs";
-import { createSocket } from "node:dgram";
+import { mkdirSync, readdirSync, statSync } from "node:fs";
+import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -32,21 +32,54 @@ try {
   process.exit(1);
 }
 
+async function bind(address: string): Promise<Socket> {
+  const socket = createSocket({ type: address.includes(":") ? "udp6" : "udp4", ipv6Only: false });
+  socket.bind({ port, address, exclusive: true });
+  await once(socket, "listening");
+  return socket;
+}
+
+/** Listens on IPv6 and IPv4, or on IPv4 alone where the kernel has no IPv6 (`ipv6.disable=1`). */
+async function bindAll(): Promise<Socket> {
+  try {
+    return await bind("::");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EAFNOSUPPORT") throw error;
+    return await bind("0.0.0.0");
+  }
+}
+
+/** Whether a cluster's state can be read there. A directory that cannot be entered is logged once, and added to `reported`. */
+function hasState(folder: string, reported: Set<string>): boolean {
+  try {
+    return statSync(join(folder, "witness.state")).isFile();
+  } catch (error) {
+    const isDenied = (error as NodeJS.ErrnoException).code === "EACCES";
+    if (isDenied && !reported.has(folder) && !folder.endsWith("/lost+found")) {
+      reported.add(folder);
+      logger.error(
+        { folder, hint: `As root: chown -R --reference=${stateDir}/. ${folder}` },
+        "The witness may not enter this directory, so it does not vote in the cluster that is stored there.",
+      );
+    }
+    return false;
+  }
+}
+
 /** One socket for all clusters. */
 async function run(): Promise<void> {
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
   await holdFolder(stateDir);
-  const address = values.address ?? "::";
-  const socket = createSocket({ type: address.includes(":") ? "udp6" : "udp4", ipv6Only: false });
-  socket.bind({ port, address, exclusive: true });
-  await once(socket, "listening");
+  const socket = values.address === undefined ? await bindAll() : await bind(values.address);
   /** By what datagrams say of their cluster. Two may have one name: their keys tell them apart. */
   const clusters = new Map<string, WitnessOfCluster[]>();
   const folders = new Set<string>();
+  const reported = new Set<string>();
   const look = () => {
     for (const name of readdirSync(stateDir)) {
       const folder = join(stateDir, name);
-      if (folders.has(name) || !existsSync(join(folder, "witness.state"))) continue;
+      // A hidden directory is one that `quorate witness join` is still writing.
+      if (folders.has(name) || name.startsWith(".") || !hasState(folder, reported)) continue;
       folders.add(name);
       const store = new WitnessStore(folder);
       const known = store.open(logger);
@@ -58,7 +91,7 @@ async function run(): Promise<void> {
       const hash = clusterHashOf(known.config.clusterName).toString("hex");
       clusters.set(hash, [...(clusters.get(hash) ?? []), witness]);
       witness.start();
-      own.info("This witness has a vote in the cluster, or waits for it.");
+      own.info({ folder }, "This witness has a vote in the cluster, or waits for it.");
     }
   };
   socket.on("message", (datagram, from) => {
