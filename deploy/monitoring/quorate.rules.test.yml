@@ -113,3 +113,32 @@ tests:
             exp_annotations:
               summary: "2 VMs on node 2 have no failover."
               remedy: "Somebody ran `quorate vm unprotect`. When that work is done: `quorate vm protect --all`."
+  - name: a host with an old file is reported, and does not hide that the others have no quorum
+    interval: 1m
+    input_series:
+      - series: 'quorate_is_quorate{cluster="prod",node="2",instance="a"}'
+        values: "1x10"
+      - series: 'quorate_is_quorate{cluster="prod",node="4",instance="b"}'
+        values: "0x10"
+      - series: 'node_textfile_mtime_seconds{file="/var/lib/prometheus/node-exporter/quorate.prom",instance="a"}'
+        values: "0x10"
+      - series: 'node_textfile_mtime_seconds{file="/var/lib/prometheus/node-exporter/quorate.prom",instance="b"}'
+        values: "0+60x10"
+      - series: 'node_textfile_mtime_seconds{file="/var/lib/prometheus/node-exporter/apt.prom",instance="b"}'
+        values: "0x10"
+    alert_rule_test:
+      - { eval_time: 4m, alertname: QuorateMetricsStale }
+      - eval_time: 8m
+        alertname: QuorateMetricsStale
+        exp_alerts:
+          - exp_labels: { file: /var/lib/prometheus/node-exporter/quorate.prom, instance: a, severity: warning }
+            exp_annotations:
+              summary: "Quorate's metrics on a are more than five minutes old."
+              remedy: "Run `quorate metrics` on that host, and check its cron job and its clock."
+      - eval_time: 8m
+        alertname: QuorateNoQuorum
+        exp_alerts:
+          - exp_labels: { cluster: prod, severity: critical }
+            exp_annotations:
+              summary: "prod has no quorum: the cluster address, the service and all VMs are down."
+              remedy: "Bring hosts back: `quorate status` says who is away and how many votes are needed. If more than half is gone for good: `quorate recover`."

@@ -2,8 +2,9 @@
 groups:
   - name: quorate
     rules:
+      # node_exporter serves an old file for ever. The next three rules ignore such a host, which would hide what the others report.
       - alert: QuorateNoQuorum
-        expr: "max by (cluster) (quorate_is_quorate) == 0"
+        expr: 'max by (cluster) (quorate_is_quorate unless on (instance) (time() - node_textfile_mtime_seconds{file=~"(.*/)?quorate[.]prom"} > 300)) == 0'
         for: 1m
         labels:
           severity: critical
@@ -11,7 +12,7 @@ groups:
           summary: "{{ $labels.cluster }} has no quorum: the cluster address, the service and all VMs are down."
           remedy: "Bring hosts back: `quorate status` says who is away and how many votes are needed. If more than half is gone for good: `quorate recover`."
       - alert: QuorateNoMaster
-        expr: "sum by (cluster) (quorate_is_master) == 0"
+        expr: 'sum by (cluster) (quorate_is_master unless on (instance) (time() - node_textfile_mtime_seconds{file=~"(.*/)?quorate[.]prom"} > 300)) == 0'
         for: 1m
         labels:
           severity: critical
@@ -19,7 +20,7 @@ groups:
           summary: "{{ $labels.cluster }} has no master."
           remedy: "`quorate why` says what it waits for."
       - alert: QuorateTwoMasters
-        expr: "sum by (cluster) (quorate_is_master) > 1"
+        expr: 'sum by (cluster) (quorate_is_master unless on (instance) (time() - node_textfile_mtime_seconds{file=~"(.*/)?quorate[.]prom"} > 300)) > 1'
         for: 2m
         labels:
           severity: critical
@@ -66,6 +67,13 @@ groups:
         annotations:
           summary: "{{ $labels.service }} on node {{ $labels.node }} does not answer."
           remedy: "`quorate log {{ $labels.service }}` on that host; its supervisor starts it again."
+      - alert: QuorateMetricsStale
+        expr: 'time() - node_textfile_mtime_seconds{file=~"(.*/)?quorate[.]prom"} > 300'
+        labels:
+          severity: warning
+        annotations:
+          summary: "Quorate's metrics on {{ $labels.instance }} are more than five minutes old."
+          remedy: "Run `quorate metrics` on that host, and check its cron job and its clock."
       - alert: QuorateCannotTakeOver
         expr: "quorate_able == 0"
         for: 10m

@@ -2,7 +2,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Status } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
-import { mergedMetrics } from "../src/commands/metrics.ts";
+import { mergedMetrics, showMetrics } from "../src/commands/metrics.ts";
 import { judge } from "../src/commands/nagios.ts";
 
 const root = join(import.meta.dirname, "../../..");
@@ -26,6 +26,12 @@ describe("for who has a monitoring already", () => {
         "",
       ].join("\n"),
     );
+  });
+
+  it("a host where no node has run since the boot reports all services as down", async () => {
+    const missing = join(root, "no-such-directory");
+    const { text, exit } = await showMetrics({ runDir: missing, stateDir: missing });
+    expect([text.match(/^quorate_up\{.*\} 0$/gm)?.length, exit]).toEqual([5, undefined]);
   });
 
   it("a plug-in's line says how bad it is, in one line", () => {

@@ -92,13 +92,14 @@ export class Metrics {
 
   constructor(service: ServiceName | string, node: NodeId) {
     this.#own = labelText({ service, node: String(node) });
-    this.gauge("process_resident_memory_bytes", "Resident memory", [], (gauge) =>
-      gauge.set(process.memoryUsage.rss()),
-    );
-    this.total("process_cpu_seconds_total", "CPU time used", [], (say) => {
-      const usage = process.cpuUsage();
-      say({}, (usage.user + usage.system) / 1e6);
-    });
+    // node_exporter has the two names without a prefix itself, and drops ours unless the descriptions are exactly its own.
+    for (const name of ["quorate_process_resident_memory_bytes", "process_resident_memory_bytes"])
+      this.gauge(name, "Resident memory size in bytes.", [], (gauge) => gauge.set(process.memoryUsage.rss()));
+    for (const name of ["quorate_process_cpu_seconds_total", "process_cpu_seconds_total"])
+      this.total(name, "Total user and system CPU time spent in seconds.", [], (record) => {
+        const usage = process.cpuUsage();
+        record({}, (usage.user + usage.system) / 1e6);
+      });
     this.gauge("process_uptime_seconds", "Time since the process started", [], (gauge) =>
       gauge.set(process.uptime()),
     );

@@ -66,7 +66,7 @@ describe("metrics", () => {
     const text = metrics.text();
     expect(text).toContain('quorate_lost_total{what="frames",service="membership",node="2"} 5');
     const types = [...text.matchAll(/^# TYPE (\S+_total) (\S+)$/gm)].map(([, , type]) => type);
-    expect(types).toEqual(["counter", "counter"]);
+    expect(types).toEqual(["counter", "counter", "counter"]);
   });
 
   it("count what was observed in each limit that it is below", () => {

@@ -1,5 +1,5 @@
-import { type Places } from "@quorate/answers";
-import { HEALTH_PORTS, QuorateError } from "@quorate/contracts";
+import { locateNode, type Places } from "@quorate/answers";
+import { EXIT_CODES, HEALTH_PORTS, QuorateError } from "@quorate/contracts";
 import { DEFAULT_HEALTH_BASE, DEFAULT_RUN_DIR, readNodeFile } from "@quorate/runtime";
 import type { Shown } from "../output.ts";
 
@@ -9,8 +9,8 @@ const ANSWER_LIMIT_MS = 2000;
  * The metrics of all services of this node as one text, for what reads files: Prometheus' textfile collector takes each
  * metric's description once. A service that does not answer is missing, and `quorate_up` says so.
  */
-export async function showMetrics({ runDir = DEFAULT_RUN_DIR }: Places): Promise<Shown> {
-  const { healthBase, nodeId, clusterName } = readNodeFile(runDir);
+export async function showMetrics(places: Places): Promise<Shown> {
+  const { healthBase, nodeId, clusterName } = nodeOf(places);
   if (healthBase === 0) {
     const hint = "Start the node with --health-base PORT.";
     throw new QuorateError(
@@ -21,17 +21,42 @@ export async function showMetrics({ runDir = DEFAULT_RUN_DIR }: Places): Promise
   }
   const services = Object.entries(HEALTH_PORTS);
   const texts = await Promise.all(
-    services.map(([, port]) => metricsAt(port - DEFAULT_HEALTH_BASE + healthBase)),
+    services.map(async ([, port]) =>
+      healthBase === null ? null : metricsAt(port - DEFAULT_HEALTH_BASE + healthBase),
+    ),
   );
   const up = services.map(
     ([service], index) =>
-      `quorate_up{service="${service}",node="${nodeId}"} ${texts[index] === null ? 0 : 1}`,
+      `quorate_up{service="${service}",node="${nodeId ?? ""}"} ${texts[index] === null ? 0 : 1}`,
   );
   const own = ["# HELP quorate_up 1 while the service answers", "# TYPE quorate_up gauge", ...up, ""].join(
     "\n",
   );
   const text = mergedMetrics([own, ...texts.flatMap((each) => each ?? [])], clusterName);
   return { json: { text }, text };
+}
+
+/**
+ * `healthBase` is null where no node has run since the boot. That is a result and not an error: after an error, the cron job
+ * of the manual would leave the file from before the boot in place.
+ */
+function nodeOf(places: Places): { healthBase: number | null; nodeId: number | null; clusterName: string } {
+  const running = unlessMissing(() => readNodeFile(places.runDir ?? DEFAULT_RUN_DIR));
+  const stored = running ?? unlessMissing(() => locateNode(places));
+  return {
+    healthBase: running?.healthBase ?? null,
+    nodeId: stored?.nodeId ?? null,
+    clusterName: stored?.clusterName ?? "",
+  };
+}
+
+function unlessMissing<Value>(read: () => Value): Value | null {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof QuorateError && error.exitCode === EXIT_CODES.unreachable) return null;
+    throw error;
+  }
 }
 
 async function metricsAt(port: number): Promise<string | null> {
