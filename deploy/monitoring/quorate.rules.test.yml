@@ -131,7 +131,8 @@ tests:
       - eval_time: 8m
         alertname: QuorateMetricsStale
         exp_alerts:
-          - exp_labels: { file: /var/lib/prometheus/node-exporter/quorate.prom, instance: a, severity: warning }
+          - exp_labels:
+              { file: /var/lib/prometheus/node-exporter/quorate.prom, instance: a, severity: warning }
             exp_annotations:
               summary: "Quorate's metrics on a are more than five minutes old."
               remedy: "Run `quorate metrics` on that host, and check its cron job and its clock."

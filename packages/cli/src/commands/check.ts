@@ -9,6 +9,7 @@ import {
   type Member,
   readCalls,
   readMachinePlan,
+  type Unanswered,
 } from "@quorate/setup";
 import type { Output, Shown } from "../output.ts";
 import { findMembers, type Members } from "../remote/members.ts";
@@ -24,9 +25,10 @@ export async function check(
     say("Checking the hosts of the cluster; this takes some seconds…\n");
     const found = await findMembers(connections, named);
     const { cluster, members } = found;
-    const plans = cluster.config.machines === undefined ? [] : await askForPlans(found);
-    const calls = await callEachOther(found);
-    const findings = checkCluster({ cluster, members, calls, plans });
+    const unanswered: Unanswered[] = [];
+    const plans = cluster.config.machines === undefined ? [] : await askForPlans(found, unanswered);
+    const calls = await callEachOther(found, unanswered);
+    const findings = checkCluster({ cluster, members, calls, plans, unanswered });
     const isFaulty = findings.some(({ isFatal }) => isFatal);
     return {
       json: {
@@ -47,17 +49,19 @@ function running({ members }: Members): Member[] {
 }
 
 /** Each host by itself: what would become of its machines if it died. */
-async function askForPlans(found: Members): Promise<MachinePlan[]> {
+async function askForPlans(found: Members, unanswered: Unanswered[]): Promise<MachinePlan[]> {
   const plans = await Promise.all(
     running(found).map(async ({ node, host }) => {
       const said = await found.shells.get(host)?.run(`quorate plan --json --if 'node ${node.id} down'`);
-      return readMachinePlan(host, said?.stdout ?? "");
+      const plan = readMachinePlan(host, said?.stdout ?? "");
+      if (plan === null) unanswered.push({ host, node: node.id, question: "plan" });
+      return plan;
     }),
   );
   return plans.filter((plan) => plan !== null);
 }
 
-async function callEachOther(found: Members): Promise<Map<string, Calls>> {
+async function callEachOther(found: Members, unanswered: Unanswered[]): Promise<Map<string, Calls>> {
   const mark = randomUUID();
   const there = running(found);
   const port = found.cluster.config.routePort;
@@ -67,7 +71,9 @@ async function callEachOther(found: Members): Promise<Map<string, Calls>> {
       const peers = there.filter((other) => other !== member).map(addressOf);
       const script = callScript(mark, { address: addressOf(member), port }, peers);
       const said = await found.shells.get(member.host)?.run(script);
-      return [member.host, readCalls(said?.stdout ?? "", mark)];
+      const result = readCalls(said?.stdout ?? "", mark);
+      if (result === null) unanswered.push({ host: member.host, node: member.node.id, question: "calls" });
+      return [member.host, result];
     }),
   );
   return new Map(calls.flatMap(([host, said]) => (said === null ? [] : [[host, said]])));

@@ -37,6 +37,8 @@ import { choosePackages, sendPackage } from "../remote/install.ts";
 import type { PackageFile } from "../remote/package-file.ts";
 import { findMembers } from "../remote/members.ts";
 import { inSession, type SessionOptions } from "../remote/session.ts";
+import { connectToNewHosts } from "../remote/new-host-keys.ts";
+import { storeSshNames } from "../remote/ssh-names.ts";
 import type { HostShell, ShellResult } from "../remote/ssh.ts";
 import { CHANGE_WORDS, changePage } from "./node-change-page.ts";
 
@@ -63,7 +65,7 @@ export async function changeNodes(
     if (guest !== null) connections.adopt(guest);
     const found = await findMembers(connections, options.via ?? [], { isAlone: guest !== null });
     const joining = wanted.join === null ? [] : [wanted.join];
-    const newcomers = await connections.connect(joining, process.stdin.isTTY);
+    const newcomers = await connectToNewHosts(connections, joining, options, output);
     const shells = new Map([...found.shells, ...newcomers.map((shell) => [shell.name, shell] as const)]);
     const set = new HostSet([...shells.values()], found.look);
     const hosts = await set.lookAgain(joining, found.hosts);
@@ -87,13 +89,29 @@ export async function changeNodes(
       return part;
     };
     const look = async () => (last = await lookAfter(done, set, last));
-    const ended = planChange(change, await carryOut(hosts, { next, look, words: CHANGE_WORDS, tell }));
+    const after = await carryOut(hosts, { next, look, words: CHANGE_WORDS, tell });
+    const ended = planChange(change, after);
+    if (wanted.join !== null && guest === null && ended.cluster !== null)
+      await storeNameOf(wanted.join, ended.cluster, after, set, tell);
     const members = ended.actor?.view ?? [];
     const note = change.leave === null ? "" : await renewAfter(ended, set, tell);
     const took = seconds();
     const text = `\nDone after ${took} s. These nodes are joined: ${members.join(", ")}.${note}\n`;
     return { json: { ...planned, members, seconds: took }, text };
   });
+}
+
+/** Later commands reach the new node by the name that was typed for it. */
+async function storeNameOf(
+  host: string,
+  { config, mark }: RunningCluster,
+  hosts: Hosts,
+  set: HostSet,
+  tell: (text: string) => void,
+): Promise<void> {
+  const address = config.nodes.find(({ id }) => id === hosts.get(host)?.nodeEnv)?.addresses[0];
+  const members = new Map([...hosts].filter(([, { clusterMark }]) => clusterMark === mark));
+  if (address !== undefined) await storeSshNames(set, members, [{ host, address }], tell);
 }
 
 /** Nothing happens to the others meanwhile, and looking takes longer than most steps. */

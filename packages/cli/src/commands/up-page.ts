@@ -46,6 +46,9 @@ function planText(wish: Wish, cluster: Cluster, steps: readonly Step[][], worstM
       `${config.tokenMs} ms${worstMs === null ? "" : `; the longest delay on hosts and network was ${worstMs} ms`}`,
     ],
     ...(wish.service === null ? [] : [["Service", `${wish.service}, only on the master`]]),
+    ...(config.machines === undefined
+      ? []
+      : [["VMs", "management is on; a VM is left alone until you define or adopt it"]]),
   ];
   const done = steps.flatMap((part) => (part[0] === undefined ? [] : [phrase(part[0].kind, part, wish)]));
   const head = hasBegun ? "These hosts are a cluster already." : "";

@@ -19,8 +19,10 @@ import type { Output, Shown } from "../output.ts";
 import { carryOut, type Part, type StepWords } from "../remote/carry-out.ts";
 import { HostSet } from "../remote/host-set.ts";
 import { choosePackages, sendPackage } from "../remote/install.ts";
+import { connectToNewHosts } from "../remote/new-host-keys.ts";
 import type { PackageFile } from "../remote/package-file.ts";
 import { inSession } from "../remote/session.ts";
+import { storeSshNames } from "../remote/ssh-names.ts";
 import { untilWhole } from "../remote/until-whole.ts";
 import { upPage } from "./up-page.ts";
 import { type UpOptions, wishOf } from "./up-wish.ts";
@@ -41,9 +43,11 @@ export async function bringUp(names: readonly string[], options: UpOptions, outp
   const wish = wishOf(names, options);
   return inSession(options, output, async ({ connections, say, tell, seconds, consent }) => {
     say(`Checking ${wish.hosts.length} hosts…\n`);
-    const shells = await connections.connect(
+    const shells = await connectToNewHosts(
+      connections,
       wish.hosts.map(({ name }) => name),
-      process.stdin.isTTY,
+      options,
+      output,
     );
     const set = new HostSet(shells, { address: wish.address, service: wish.service });
     const hosts = await set.look();
@@ -58,7 +62,8 @@ export async function bringUp(names: readonly string[], options: UpOptions, outp
     if (options.dryRun === true) return { json: planned, text: "Nothing was done (--dry-run).\n" };
     await consent(steps.length > 0);
     const next = (seen: Hosts) => nextPart(plan.wish, seen, set, packages);
-    await carryOut(hosts, { next, look: () => set.lookQuickly(), words: WORDS, tell });
+    const done = await carryOut(hosts, { next, look: () => set.lookQuickly(), words: WORDS, tell });
+    await storeSshNames(set, done, cluster.members, tell);
     tell(`Waiting until ${wish.address} answers…`);
     const master = await untilWhole(
       cluster.members.map(({ host }) => host),
@@ -132,12 +137,14 @@ function clusterJson({ config, members, hasBegun }: Cluster) {
     name: config.clusterName,
     addresses: config.clusterIps.map(({ address }) => address),
     tokenMs: config.tokenMs,
+    managesVms: config.machines !== undefined,
     nodes: members.map(({ host, node, address }) => ({ id: node, host, address })),
     existed: hasBegun,
   };
 }
 
-function ending(wish: Wish, { members }: Cluster, master: string, seconds: number): string {
+function ending(wish: Wish, { members, config }: Cluster, master: string, seconds: number): string {
+  const discover = "  quorate vm discover            VMs that Quorate could manage\n";
   return `
 ${wish.address} answers after ${seconds} s. ${master} is master; ${members.length} of ${members.length} nodes joined.
 
@@ -145,6 +152,5 @@ Next, on any of the hosts:
   quorate status                 the state of the cluster, and what is degraded
   quorate check                  what would go wrong if a host failed
   quorate drill                  test a failover, and measure the interruption
-  quorate vm discover            virtual machines that Quorate could manage
-`;
+${config.machines === undefined ? "" : discover}`;
 }

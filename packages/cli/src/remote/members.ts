@@ -8,9 +8,11 @@ import {
   type LookOptions,
   type Member,
   type RunningCluster,
+  sshNamesOf,
 } from "@quorate/setup";
 import { refusal } from "../finding-text.ts";
 import { lookAt } from "./host-set.ts";
+import { chooseSshNames } from "./ssh-names.ts";
 import type { Connections, HostShell } from "./ssh.ts";
 
 export interface Members {
@@ -28,8 +30,8 @@ const HERE = "localhost";
 /**
  * `isAlone`: of the others only what this host knows of them.
  *
- * Connects to the hosts that were named, learns from them who else is in the cluster, and connects to those by the address
- * of the node list. Throws QuorateError when none of the named ones is a node.
+ * Connects to the hosts that were named, learns from them who else is in the cluster, and connects to those as
+ * `chooseSshNames` says. Throws QuorateError when none of the named ones is a node.
  */
 export async function findMembers(
   connections: Connections,
@@ -44,8 +46,11 @@ export async function findMembers(
   // As whoever is known to be let in.
   const [, user = ""] = /^([^@]+@)/.exec(named[0] ?? "") ?? [];
   const { nodes, clusterIps, managedService } = listed.config;
+  const namedAs = (id: number) => [...known.hosts].find(([, facts]) => facts.nodeEnv === id)?.[0];
+  const others = isAlone ? [] : nodes.filter(({ id }) => namedAs(id) === undefined);
+  const chosen = await chooseSshNames(connections, others, sshNamesOf(known.hosts), user);
   const nameOf = ({ id, addresses }: (typeof nodes)[number]) => {
-    const host = [...known.hosts].find(([, facts]) => facts.nodeEnv === id)?.[0];
+    const host = namedAs(id) ?? chosen.get(id);
     return host === undefined || host === HERE ? `${user}${addresses[0]}` : host;
   };
   const look: LookOptions = {

@@ -8,6 +8,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
+import { setTimeout } from "node:timers/promises";
 import { quotedForShell } from "@quorate/answers";
 import { ISSUER_VARIABLE, QuorateError } from "@quorate/contracts";
 import { hostAddresses } from "../host-addresses.ts";
@@ -35,6 +36,18 @@ const ALIVE_EVERY_S = 3;
 const ALIVE_MISSED_MAX = 4;
 /** A connection that nobody ended, for we were killed, ends by itself. */
 const IDLE_LIMIT_S = 60;
+/** With its defaults, a jump host's sshd drops some connections once ten have not authenticated yet (`MaxStartups`). */
+const OPENING_MAX = 8;
+const RETRY_PAUSES_MS = [300, 1000, 2000];
+const DROPPED = /kex_exchange_identification|Exceeded MaxStartups/;
+/** A jump host that cannot reach the target closes the connection too, and trying again would only take as long again. */
+const UNANSWERED =
+  /open failed|timed out|No route to host|resolve hostname|verification failed|Permission denied/i;
+const KEY_REFUSED = /verification failed/i;
+const KEY_CHANGED = /IDENTIFICATION HAS CHANGED|REVOKED HOST KEY/;
+const QUIET = ["-o", "BatchMode=yes"];
+/** These are for the user's own logins. With the first ssh refuses our commands, and a terminal would alter keys and packages. */
+const NO_SESSION_SETTINGS = ["-o", "RemoteCommand=none", "-o", "RequestTTY=no"];
 /** Of every command: the first one opens the connection, and so does the next after it has broken, or was idle for long. */
 const SHARED = Object.entries({
   ControlMaster: "auto",
@@ -42,11 +55,12 @@ const SHARED = Object.entries({
   ConnectTimeout: CONNECT_LIMIT_S,
   ServerAliveInterval: ALIVE_EVERY_S,
   ServerAliveCountMax: ALIVE_MISSED_MAX,
-}).flatMap(([key, value]) => ["-o", `${key}=${value}`]);
+})
+  .flatMap(([key, value]) => ["-o", `${key}=${value}`])
+  .concat(NO_SESSION_SETTINGS);
 
 /** Its exit code when ssh itself fails, and not the command. */
 export const SSH_FAILED = 255;
-const NOTHING: ShellResult = { code: 1, stdout: "", stderr: "" };
 
 const WHO = "echo uid=$(id -u); sudo -n true 2>/dev/null && echo sudo=yes";
 
@@ -54,6 +68,13 @@ interface HostPlace {
   name: string;
   /** Of the shared connection; null: it is this host. */
   socket: string | null;
+  /** For every ssh to this host. */
+  options: readonly string[];
+}
+
+interface Greeting {
+  place: HostPlace;
+  said: ShellResult;
 }
 
 /** Connections to some hosts, until `close`. */
@@ -62,6 +83,11 @@ export class Connections {
   readonly #places: HostPlace[] = [];
   /** By the name under which they were reached: nobody is asked for a password twice. */
   readonly #shells = new Map<string, HostShell>();
+  readonly #greetings = new Map<string, Promise<Greeting>>();
+  readonly #options = new Map<string, readonly string[]>();
+  readonly #waiting: (() => void)[] = [];
+  #opening = 0;
+  #files = 0;
 
   /** A host that has come by itself, and not over ssh. */
   adopt(shell: HostShell): void {
@@ -83,27 +109,77 @@ export class Connections {
    * Answers for each host its shell, or why there is none.
    */
   async reach(names: readonly string[], mayAsk: boolean): Promise<(HostShell | QuorateError)[]> {
-    const before = this.#places.length;
-    const places = await Promise.all(
-      names
-        .filter((name) => !this.#shells.has(name))
-        .map(async (name, index) => {
-          // Short: a socket's path has 104 characters at most, and a Mac's temporary folder half of them.
-          const socket = (await isThisHost(name)) ? null : join(this.#folder, String(before + index));
-          return { name, socket };
-        }),
+    const quiet = await Promise.all(
+      names.map(async (name) => this.#shells.get(name) ?? (await this.#greetQuietly(name))),
     );
-    this.#places.push(...places);
-    const quiet = await Promise.all(places.map((place) => greet(place, ["-o", "BatchMode=yes"])));
-    const failures = new Map<string, QuorateError>();
-    for (const [index, place] of places.entries()) {
-      let said = quiet[index] ?? NOTHING;
-      if (said.code === SSH_FAILED && mayAsk && isQuestion(said.stderr)) said = await greet(place, []);
-      const shell = shellOf(place, said);
-      if (shell instanceof QuorateError) failures.set(place.name, shell);
-      else this.#shells.set(place.name, shell);
+    const ends: (HostShell | QuorateError)[] = [];
+    for (const first of quiet) {
+      const end = "run" in first ? first : await this.#finish(first, mayAsk);
+      if (!(end instanceof QuorateError)) this.#shells.set(end.name, end);
+      ends.push(end);
     }
-    return names.flatMap((name) => this.#shells.get(name) ?? failures.get(name) ?? []);
+    return ends;
+  }
+
+  /** The hosts whose ssh key is unknown here, or has changed. */
+  async withRefusedKey(names: readonly string[]): Promise<string[]> {
+    const remote = [...new Set(names)].filter((name) => !this.#shells.has(name));
+    const greetings = await Promise.all(remote.map((name) => this.#greetQuietly(name)));
+    return greetings.flatMap(({ place, said }) => (KEY_REFUSED.test(said.stderr) ? [place.name] : []));
+  }
+
+  /** Exchanges keys with the host, and offers it no credentials. */
+  async handshake(name: string, options: readonly string[]): Promise<void> {
+    const anonymous = ["-o", "PreferredAuthentications=none", "-o", `ConnectTimeout=${CONNECT_LIMIT_S}`];
+    const place = { name, socket: null, options };
+    await this.#open(() => ssh(place, [...QUIET, ...NO_SESSION_SETTINGS, ...anonymous], "true"));
+  }
+
+  /** From now on the host is reached with these options, by which ssh knows its key. */
+  trust(name: string, options: readonly string[]): void {
+    this.#options.set(name, options);
+    this.#greetings.delete(name);
+  }
+
+  /** A path that is gone after `close`. It is short: a socket's has 104 characters at most, and a Mac's temporary directory half of them. */
+  temporaryFile(): string {
+    this.#files += 1;
+    return join(this.#folder, String(this.#files));
+  }
+
+  async #finish({ place, said }: Greeting, mayAsk: boolean): Promise<HostShell | QuorateError> {
+    if (said.code !== SSH_FAILED || !mayAsk || !isQuestion(said.stderr)) return shellOf(place, said);
+    return shellOf(place, await greet(place, []));
+  }
+
+  /** Tried once for each name, because a dead host takes the whole timeout each time. */
+  #greetQuietly(name: string): Promise<Greeting> {
+    const greeting = this.#greetings.get(name) ?? this.#greetAnew(name);
+    this.#greetings.set(name, greeting);
+    return greeting;
+  }
+
+  async #greetAnew(name: string): Promise<Greeting> {
+    const socket = (await isThisHost(name)) ? null : this.temporaryFile();
+    const place = { name, socket, options: this.#options.get(name) ?? [] };
+    this.#places.push(place);
+    return { place, said: await this.#open(() => greet(place, QUIET)) };
+  }
+
+  /** Opens a connection when fewer than `OPENING_MAX` are being opened, and again if an sshd drops it before the key exchange. */
+  async #open(attempt: () => Promise<ShellResult>): Promise<ShellResult> {
+    if (this.#opening < OPENING_MAX) this.#opening += 1;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    let said = await attempt();
+    for (const pauseMs of RETRY_PAUSES_MS) {
+      if (said.code !== SSH_FAILED || !DROPPED.test(said.stderr) || UNANSWERED.test(said.stderr)) break;
+      await setTimeout(pauseMs);
+      said = await attempt();
+    }
+    const next = this.#waiting.shift();
+    if (next === undefined) this.#opening -= 1;
+    else next();
+    return said;
   }
 
   /** At once: the connections end by themselves when nobody has used them for a while. */
@@ -119,11 +195,11 @@ export class Connections {
 }
 
 function ssh(
-  { name, socket }: HostPlace,
+  { name, socket, options: own }: HostPlace,
   options: readonly string[],
   command?: string,
 ): Promise<ShellResult> {
-  const args = ["-S", socket ?? "none", ...options, "--", name];
+  const args = ["-S", socket ?? "none", ...own, ...options, "--", name];
   return outputOf(spawn("ssh", command === undefined ? args : [...args, command]));
 }
 
@@ -134,7 +210,7 @@ async function greet(place: HostPlace, options: readonly string[]): Promise<Shel
 
 /** What a person can answer: a password, a passphrase, whether the host is the right one. */
 function isQuestion(stderr: string): boolean {
-  return /Permission denied|verification failed/i.test(stderr);
+  return /Permission denied|verification failed/i.test(stderr) && !KEY_CHANGED.test(stderr);
 }
 
 function shellOf(place: HostPlace, said: ShellResult): HostShell | QuorateError {
@@ -166,6 +242,7 @@ function runAs(root: string[], place: HostPlace, script: string, input?: Readabl
           "ssh",
           "-S",
           place.socket,
+          ...place.options,
           ...SHARED,
           "--",
           place.name,
@@ -183,7 +260,11 @@ function runAs(root: string[], place: HostPlace, script: string, input?: Readabl
 function unreachable(name: string, { code, stderr }: ShellResult): QuorateError {
   const words = stderr.trim().split("\n").at(-1) ?? "";
   const remedies: [RegExp, string][] = [
-    [/verification failed/i, "Its ssh key is unknown here, or has changed. To check it: ssh"],
+    [
+      KEY_CHANGED,
+      "Its ssh key has changed. If the host was reinstalled, this prints the command that removes the old key: ssh",
+    ],
+    [KEY_REFUSED, "Its ssh key is unknown here. To check and accept it: ssh"],
     [/Permission denied/i, "It accepts none of your ssh keys. To copy one there: ssh-copy-id"],
     [/resolve hostname/i, "Check the name: ssh"],
   ];
@@ -195,10 +276,16 @@ function unreachable(name: string, { code, stderr }: ShellResult): QuorateError 
   );
 }
 
+/** What the user's ssh configuration says for this host, by keyword in lower case. */
+export async function sshSettings(name: string): Promise<Map<string, string>> {
+  const { stdout } = await outputOf(spawn("ssh", ["-G", "--", name]));
+  return new Map([...stdout.matchAll(/^(\S+) (.*)$/gm)].map(([, key = "", value = ""]) => [key, value]));
+}
+
 /** Whoever types it on one of the hosts need not have a key to himself. */
 async function isThisHost(name: string): Promise<boolean> {
-  const said = await outputOf(spawn("ssh", ["-G", name]));
-  const value = (key: string) => new RegExp(`^${key} (.*)$`, "m").exec(said.stdout)?.[1];
+  const settings = await sshSettings(name);
+  const value = (key: string) => settings.get(key);
   if (value("port") !== "22" || value("proxyjump") !== undefined || value("proxycommand") !== undefined)
     return false;
   const own = hostAddresses();

@@ -1,0 +1,58 @@
+/** The names by which ssh reaches the nodes. They are often not the addresses of the node list. */
+import { type NodeConfig, QuorateError } from "@quorate/contracts";
+import { hasAddressScript, type Hosts, sshNamesOf, storeSshNamesScript } from "@quorate/setup";
+import { failedOn, type HostSet } from "./host-set.ts";
+import type { Connections } from "./ssh.ts";
+
+/**
+ * For each node the first name that leads to it: the one that `up` or `node add` was given, its address, or its name in the
+ * node list. Where none does, the name whose failure is worth reporting. `user` is empty or ends with `@`.
+ */
+export async function chooseSshNames(
+  connections: Connections,
+  nodes: readonly NodeConfig[],
+  stored: ReadonlyMap<string, string>,
+  user: string,
+): Promise<Map<number, string>> {
+  const choose = async ({ id, name, addresses: [address = ""] }: NodeConfig): Promise<[number, string]> => {
+    const byAddress = `${user}${address}`;
+    const given = stored.get(address);
+    const asUser = (each: string) => (user === "" ? each : `${user}${each.replace(/^.*@/, "")}`);
+    const [first = byAddress, ...others] = new Set(
+      [given, address, name].flatMap((each) => (each ? [asUser(each)] : [])),
+    );
+    const attempt = async (candidate: string) => {
+      const [end] = await connections.reach([candidate], false);
+      if (end instanceof QuorateError) return /resolve hostname/i.test(end.message) ? "elsewhere" : "failed";
+      // On this machine the name may mean another host, which must not be changed in the node's place.
+      if (candidate === byAddress || (await end?.run(hasAddressScript(address)))?.code === 0)
+        return "reached";
+      return "elsewhere";
+    };
+    const results = [await attempt(first)];
+    if (results[0] !== "reached") results.push(...(await Promise.all(others.map(attempt))));
+    const index = results.includes("reached") ? results.indexOf("reached") : results.indexOf("failed");
+    return [id, [first, ...others][index] ?? byAddress];
+  };
+  return new Map(await Promise.all(nodes.map(choose)));
+}
+
+/** Stores on these hosts the names that were typed, beside those that any of them has. A failure is reported, and costs nothing else. */
+export async function storeSshNames(
+  set: HostSet,
+  hosts: Hosts,
+  typed: readonly { host: string; address: string }[],
+  report: (text: string) => void,
+): Promise<void> {
+  const names = sshNamesOf(hosts, typed);
+  const script = storeSshNamesScript(names);
+  const outdated = [...hosts].filter(
+    ([, { sshNames }]) => storeSshNamesScript(new Map(Object.entries(sshNames))) !== script,
+  );
+  await Promise.all(
+    outdated.map(async ([host]) => {
+      const result = await set.shell(host).run(script);
+      if (result.code !== 0) report(failedOn(host, "store the hosts' names for ssh", result).message);
+    }),
+  );
+}
