@@ -69,6 +69,12 @@ export const MACHINE_DECISIONS = {
     rule: "A VM that somebody else paused stays paused until they resume it: a backup may be copying its disk.",
     otherwise: "If Quorate had paused it, or a disk error had, it would be resumed automatically.",
   },
+  VM_GUEST_FAILED: {
+    weight: "important",
+    rule: "A guest that has panicked, or that its watchdog has paused, is left as it is where its definition asks for that.",
+    otherwise:
+      "With `<on_crash>destroy</on_crash>` and `<watchdog action='reset'>` it would have been started again.",
+  },
   VM_ENDED: {
     weight: "notable",
     rule: "A VM that should run is started again whenever it ends, whoever ended it: after a crash on the same host, the next time on another.",

@@ -32,7 +32,12 @@ export class Bench {
   told: Reason[] = [];
   clean: number | null = null;
   /** What the hypervisor and the kernel say when they are asked. */
-  copies: { vm: string; state: "running" | "paused" | "incoming-complete"; held?: true }[] = [];
+  copies: {
+    vm: string;
+    state: "running" | "paused" | "incoming-complete";
+    held?: true;
+    pausedBy?: "panic" | "watchdog";
+  }[] = [];
   ends: Record<string, CopyEnd> = {};
   open: { vm: string; network: boolean; storage: boolean; remainingUs: number }[] = [];
   /** What an earlier life left armed. */

@@ -77,6 +77,7 @@ describe("the end of a machine", () => {
     ["shut-down", "VM_SHUT_DOWN", "quorate vm stop a"],
     ["destroyed", "VM_ENDED", "virsh destroy"],
     ["saved", "VM_SHUT_DOWN", "without the saved state"],
+    ["panicked", "VM_ENDED", "its guest panicked"],
     ["died", "VM_ENDED", "crashed or was killed"],
   ] as const)("that was %s is told so", (how, code, words) => {
     const bench = running();

@@ -1,4 +1,4 @@
-import { assertNever, type CopyState, type VmId } from "@quorate/contracts";
+import { assertNever, type CopyState, quotedForShell, type VmId } from "@quorate/contracts";
 import { renews } from "./host-gates.ts";
 import { forgetWatchdogTroubles } from "./host-watchdog.ts";
 import {
@@ -278,6 +278,7 @@ const END_WORDS = {
   destroyed: "was killed by somebody, as with virsh destroy",
   saved: "was saved to a file and ended; it is started from its disk, without the saved state",
   died: "ended unexpectedly: its QEMU process crashed or was killed",
+  panicked: "crashed: its guest panicked",
 } as const;
 
 /** What is wanted to run is started again, whoever ended it. */
@@ -287,7 +288,8 @@ function noteEnd(turn: VmTurn, facts: VmFacts, how: CopyEnd): void {
   // It comes into being when its source begins to send.
   if (copy.state === "incoming") return;
   if (isUnmanaged(turn.state, facts)) return setCopy(turn, vm, "ended");
-  const remedy = how === "died" ? "" : ` To keep it off: quorate vm stop ${vm}`;
+  const remedy =
+    how === "died" || how === "panicked" ? "" : ` To keep it off: quorate vm stop ${quotedForShell(vm)}`;
   const message = `${vm} ${END_WORDS[how]}.`;
   turn.say("VM_ENDED", message + remedy, { vm, how });
   // A host that is being shut down shuts its guests down first: only of others it is known that they can go on here.
@@ -297,7 +299,28 @@ function noteEnd(turn: VmTurn, facts: VmFacts, how: CopyEnd): void {
   setCopy(turn, vm, "ended");
 }
 
-function takeSeen(turn: VmTurn, facts: VmFacts, { state: seen, held: isHeld }: SeenCopy): void {
+function takeSeen(turn: VmTurn, facts: VmFacts, look: SeenCopy): void {
+  takeState(turn, facts, look);
+  takeGuestFault(turn, facts, look);
+}
+
+/** Resuming such a guest would not revive it, and would hide its state from other monitoring. */
+function takeGuestFault(turn: VmTurn, facts: VmFacts, { pausedBy }: SeenCopy): void {
+  const { vm, copy } = facts;
+  if (copy === null || copy.pausedBy === pausedBy) return;
+  const { pausedBy: _before, ...rest } = copy;
+  facts.copy = rest;
+  if (pausedBy === undefined || copy.state !== "paused" || copy.placement === null) return;
+  facts.copy = { ...rest, held: true, pausedBy };
+  const what =
+    pausedBy === "panic"
+      ? "crashed: its guest panicked, and is preserved as its definition says (on_crash)"
+      : "hung, and was paused by its guest's <watchdog>";
+  const message = `${vm} ${what}. To have it started again: virsh destroy ${quotedForShell(vm)}`;
+  turn.say("VM_GUEST_FAILED", message, { vm, pausedBy });
+}
+
+function takeState(turn: VmTurn, facts: VmFacts, { state: seen, held: isHeld, pausedBy }: SeenCopy): void {
   const { nowUs } = turn;
   const { vm, copy, record } = facts;
   if (copy === null) {
@@ -320,8 +343,8 @@ function takeSeen(turn: VmTurn, facts: VmFacts, { state: seen, held: isHeld }: S
   const stopped = copy.state === "running" && seen === "paused";
   // Libvirt may carry a pause of ours out long after we gave it up.
   const held = stopped && isHeld === true && record?.suspended !== true;
-  if (stopped && isHeld !== true) noteRelapse(turn, facts);
-  if (held || copy.held === true) notePause(turn, facts, held);
+  if (stopped && isHeld !== true && pausedBy === undefined) noteRelapse(turn, facts);
+  if (pausedBy === undefined && (held || copy.held === true)) notePause(turn, facts, held);
   facts.copy = { ...copy, state: seen, sinceUs: nowUs, held };
   distrust(facts);
 }

@@ -233,6 +233,8 @@ function planStop(turn: VmTurn, facts: VmFacts): void {
   const { vm } = facts;
   const state = facts.copy?.state;
   if (state === "migrating") cancelMigration(turn, facts);
+  // A guest that has panicked or hangs would not shut down.
+  if (facts.copy?.pausedBy !== undefined) return retire(turn, facts);
   if (state === "paused") resume(turn, facts);
   if (state === "incoming" || state === "incoming-complete") retire(turn, facts);
   if (state !== "running") return;

@@ -79,6 +79,7 @@ function copyReportOf(turn: VmTurn, facts: VmFacts): CopyReport | null {
   if (wasOut && facts.outInTerm !== null) report.outInTerm = facts.outInTerm;
   if (isUnguarded(turn, facts)) report.unguarded = true;
   if (copy.held === true) report.held = true;
+  if (copy.pausedBy !== undefined) report.pausedBy = copy.pausedBy;
   if (cutOff.length > 0) report.cutOff = [...cutOff];
   if (isStranded(turn, facts)) report.stranded = true;
   if (staysBehind(state, facts)) report.stays = true;

@@ -1,5 +1,6 @@
 import type {
   CopyFailure,
+  CopyReport,
   CopyState,
   NodeId,
   PlacementName,
@@ -76,14 +77,18 @@ export type VmOutcome =
   | { kind: "renewed"; leaseEndUs: number }
   | { kind: "armed"; timeoutUs: number };
 
-export type CopyEnd = "shut-down" | "destroyed" | "saved" | "died";
+export type CopyEnd = "shut-down" | "destroyed" | "saved" | "died" | "panicked";
 
 export interface SeenCopy {
   vm: VmId;
   state: "running" | "paused" | "incoming" | "incoming-complete" | "migrating" | "moved-out";
   /** Paused on purpose, and not by us as far as the shell knows. */
   held?: true;
+  /** The guest has panicked, or its watchdog has paused it. */
+  pausedBy?: GuestFault;
 }
+
+type GuestFault = NonNullable<CopyReport["pausedBy"]>;
 
 /** What the evaluator of this host says of its lease. */
 export interface VmGrant {
@@ -136,7 +141,13 @@ export interface VmFacts {
   record: VmRecord | null;
   /** As it is on disk. */
   saved: VmRecord | null;
-  copy: { state: CopyState; placement: PlacementName | null; sinceUs: number; held?: boolean } | null;
+  copy: {
+    state: CopyState;
+    placement: PlacementName | null;
+    sinceUs: number;
+    held?: boolean;
+    pausedBy?: GuestFault;
+  } | null;
   /** The placement on which a master gave its word while the lease ran; null as soon as the lease lapses. */
   confirmed: PlacementName | null;
   wasOut: boolean;

@@ -1,4 +1,11 @@
-import type { CopyFailure, Issuer, NodeId, VmId, VmRecord } from "@quorate/contracts";
+import {
+  type CopyFailure,
+  type Issuer,
+  type NodeId,
+  quotedForShell,
+  type VmId,
+  type VmRecord,
+} from "@quorate/contracts";
 import { lookEveryUs } from "./host-state.ts";
 import type { PlanVm } from "./planner.ts";
 import {
@@ -383,7 +390,8 @@ function isRefused(turn: RelocatorTurn, entry: Owned, newest: Kept, asked: Reign
 function whyNotMoved(turn: RelocatorTurn, entry: Owned, newest: Kept, to: NodeId): string | null {
   const { record } = newest;
   if (record.storage === "local") return "its disk is on its host only";
-  if (record.unprotected !== undefined) return `it is unprotected (quorate vm protect ${entry.vm})`;
+  if (record.unprotected !== undefined)
+    return `it is unprotected (quorate vm protect ${quotedForShell(entry.vm)})`;
   if (!isMovable(turn, entry, record)) return "it is not running, or Quorate did not start it";
   const diskless = [entry.owner, to].find((node) => lacksDisk(turn, node));
   if (diskless !== undefined) return `the disk of node ${diskless} takes no writes`;
