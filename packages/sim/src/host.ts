@@ -36,6 +36,7 @@ export type HostWorld = Timeline & {
   readonly cluster: ClusterSetup;
   /** Every virtual machine; none in most worlds. */
   readonly vmNames: readonly string[];
+  readonly relocateAfterUs: number;
   readonly routes: Routes;
   readonly storage: SharedStorage;
   readonly checker: { noteAnswering(host: Host): void; noteGone(host: Host): void };

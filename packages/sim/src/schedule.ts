@@ -155,6 +155,8 @@ export type Schedule = {
   noise: Noise;
   /** So many virtual machines, on shared storage; none when absent. */
   machines?: number;
+  /** `machines.relocate_after`; 0 when absent. */
+  relocateAfterUs?: number;
   /** Sorted by time. Those after the end of the safety phase do not happen. */
   actions: FaultAction[];
 };

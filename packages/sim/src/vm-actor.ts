@@ -159,6 +159,7 @@ export class VmActor {
       machines: {
         ...machines,
         storageSettleMs: STORAGE_SETTLE_MS,
+        relocateAfterMs: this.world.relocateAfterUs / 1000,
         bootGraceMs: BOOT_GRACE_MS,
         shutdownGraceMs: SHUTDOWN_GRACE_MS,
         storagePatienceMs: STORAGE_PATIENCE_US / 1000,

@@ -20,6 +20,7 @@ export type HypervisorWorld = Timeline & {
   readonly network: Network;
   readonly storage: SharedStorage;
   readonly vmChecker: VmChecker | null;
+  readonly relocateAfterUs: number;
 };
 
 /** What libvirt and QEMU do on one boot of a host, when they come to it. */

@@ -37,6 +37,7 @@ export class World extends Timeline {
   readonly powerDevices = new PowerDevices(this);
   /** Machines, their checker and their disks; none unless the schedule says so. */
   readonly vmNames: readonly string[];
+  readonly relocateAfterUs: number;
   readonly vmChecker: VmChecker | null;
   readonly storage: SharedStorage;
   /** Since when and until when another machine answers for the address. */
@@ -58,6 +59,7 @@ export class World extends Timeline {
     this.lastHolder = cluster.nodes[0]?.id ?? 1;
     this.checker = new Checker(this);
     this.vmNames = vmNames(schedule.machines ?? 0);
+    this.relocateAfterUs = schedule.relocateAfterUs ?? 0;
     this.vmChecker = this.vmNames.length > 0 ? new VmChecker(this) : null;
     this.storage = new SharedStorage((invariant, message) => this.checker.violate(invariant, message));
     const { hosts } = this;

@@ -34,6 +34,22 @@ describe("virtual machines in the simulated world", () => {
     120_000,
   );
 
+  it.each([
+    ["machines-blip", 3],
+    ["machines-blip", 5],
+    ["machines-lost-host", 3],
+  ])(
+    "%s with %d nodes: VMs wait for a lost host as long as relocate_after says",
+    async (generator, nodes) => {
+      for (let seed = 1; seed <= SEEDS; seed += 1) {
+        const { violations, faults } = await runSeed({ seed, generator, nodes });
+        expect(violations, `seed ${seed}`).toEqual([]);
+        expect(faults["expect-started"]).toBeGreaterThan(0);
+      }
+    },
+    120_000,
+  );
+
   it("a run that fails by its machines keeps them while it is shrunk", async () => {
     const wrong = { atUs: 4_000_000, kind: "expect-started", vm: "vm1", times: 9, withinUs: 1 } as const;
     const idle = { atUs: 3_000_000, kind: "vm-end", vm: "vm2" } as const;

@@ -4,6 +4,7 @@ import type { Generator } from "./generator.ts";
 import { machines } from "./machines.ts";
 import { mixed } from "./mixed.ts";
 import { narrow } from "./narrow.ts";
+import { relocateAfter } from "./relocate-after.ts";
 import { twoHosts } from "./two-hosts.ts";
 import { witness } from "./witness.ts";
 
@@ -15,6 +16,7 @@ export const GENERATORS: readonly Generator[] = [
   ...machines,
   ...witness,
   ...twoHosts,
+  ...relocateAfter,
 ];
 
 export function generatorNamed(name: string): Generator | undefined {

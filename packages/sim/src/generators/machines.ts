@@ -3,6 +3,7 @@ import { drawLengthUs, drawNode, sorted } from "./building.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
 import { directed } from "./directed.ts";
 import { mixed } from "./mixed.ts";
+import { withWait } from "./relocate-after.ts";
 import { VMS } from "./rounds.ts";
 
 const MOVE_TOKENS = 2;
@@ -87,5 +88,6 @@ const BASES = [
 export const machines: readonly Generator[] = [
   withMachines(mixed),
   withProtection(withMachines(mixed)),
+  withWait(withMachines(mixed), 4),
   ...directed.filter(({ name }) => BASES.includes(name)).map(withMachines),
 ];

@@ -3,7 +3,7 @@ import type { Generator } from "./generator.ts";
 import { inRounds, type Round, VMS } from "./rounds.ts";
 
 /** All machines are sent to one node, so that it is known whose they are. */
-function gather(round: Round, node: number): void {
+export function gather(round: Round, node: number): void {
   for (const vm of VMS) round.at(0.7, { kind: "vm-move", vm, to: node });
 }
 

@@ -1,6 +1,8 @@
 import { guards, seedsOf } from "./mutation.ts";
 
 const REPORT = "packages/core-failover/src/vm/host-report.ts";
+const RELOCATE_AFTER = "packages/core-failover/src/vm/relocate-after.ts";
+const RECOGNISE = "packages/core-failover/src/vm/recognise.ts";
 
 /** When a VM is better left where it is. */
 export const STAYING = guards({
@@ -27,6 +29,66 @@ export const STAYING = guards({
     ],
     breaks: "liveness",
     attempts: [seedsOf("machines-new-image", 40)],
+  },
+  "lost-host-keeps-its-vms": {
+    rule: "A VM is not started elsewhere within `relocate_after` of its host's last heartbeat.",
+    edits: [
+      {
+        file: RELOCATE_AFTER,
+        find: "if (waitsUntil(turn, endUs)) return true;",
+        replace: "if (waitsUntil(turn, 0)) return true;",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-lost-host", 20)],
+  },
+  "returning-host-keeps-its-vms": {
+    rule: "A host that is back in time keeps its VMs until it is readmitted.",
+    edits: [
+      {
+        file: RELOCATE_AFTER,
+        find: "if (returning === undefined || returning.sinceUs > endUs) return false;",
+        replace: "if (returning === undefined || returning.sinceUs > 0) return false;",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-blip", 150)],
+  },
+  "rebooted-host-is-not-awaited": {
+    rule: "Nobody waits for a host that has rebooted.",
+    edits: [
+      {
+        file: RELOCATE_AFTER,
+        find: "if (fence === undefined || isGone(turn, fence, record)) return false;",
+        replace: "if (fence === undefined) return false;",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-lost-host", 40)],
+  },
+  "new-master-waits-too": {
+    rule: "A new master does not take a VM for ownerless while its host may return.",
+    edits: [
+      {
+        file: RECOGNISE,
+        find: "if (newest !== null && waitsForMemory(turn, newest, best !== undefined && newer)) return null;",
+        replace: "",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-blip", 20)],
+  },
+  "dead-bystander-costs-no-memory": {
+    rule: "A VM whose host only this master has removed resumes, although another host is dead.",
+    edits: [
+      {
+        file: RECOGNISE,
+        find: "if (!reign.isFirstOfTerm || copy.outInTerm !== reign.term) return false;",
+        replace: "if (reign.term > 0) return false;",
+      },
+    ],
+    breaks: "liveness",
+    attempts: [seedsOf("machines-blip", 40, { nodes: 5 })],
   },
   "what-cannot-move-stays": {
     rule: "What could not be moved live in time is not shut down when its host's node comes back in a moment.",

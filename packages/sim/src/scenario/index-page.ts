@@ -42,6 +42,7 @@ files) is left out.
 | \`until\` | the end of the log; what is still broken then is mended, and the cluster has to settle |
 | \`show\` | codes that logs leave out and that are the point here |
 | \`machines\` | how many virtual machines there are, on shared storage |
+| \`relocateAfter\` | how long a lost host keeps its VMs (\`relocate_after\`); 0 unless given |
 | \`noise\` | fractions of messages that are always lost, doubled, late: \`loss\`, \`duplicate\`, \`late\`, \`replay\`, \`busLate\` |
 | \`hole\` | the invariant that a known hole breaks: the run must break exactly that one |
 

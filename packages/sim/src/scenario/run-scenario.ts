@@ -40,7 +40,12 @@ export async function runScenario(
   let listen: (line: string) => void = () => {};
   const simulation = new Simulation({
     cluster,
-    schedule: { noise: script.noise, actions: [], machines: script.machines },
+    schedule: {
+      noise: script.noise,
+      actions: [],
+      machines: script.machines,
+      relocateAfterUs: script.relocateAfter,
+    },
     noiseSeed: script.seed,
     faultUs: endUs,
     healUs: Math.max(SETTLE_LEAST_US, SETTLE_TOKENS * tokenUs),

@@ -122,6 +122,8 @@ const scriptSchema = z.strictObject({
   description: z.string().min(1),
   /** Virtual machines on shared storage, vm1 to vmN, dealt out to the nodes in turn. */
   machines: z.int().min(0).max(20).default(0),
+  /** `machines.relocate_after`. */
+  relocateAfter: duration.prefault("0s"),
   /** What goes wrong all the time: fractions of messages. */
   noise: z
     .strictObject({ loss: noise, duplicate: noise, late: noise, replay: noise, busLate: noise })

@@ -1,0 +1,87 @@
+import type { NodeId } from "@quorate/contracts";
+import type { Generator } from "./generator.ts";
+import { gather, narrowMachines } from "./narrow-machines.ts";
+import { inRounds, type Round, VMS } from "./rounds.ts";
+
+const WAIT_TOKENS = 10;
+/** By then the VMs have been gathered on one host. */
+const LOST_AT = 10;
+/** The bus may take 3 s to reconnect, and a start waits for `storage_settle`. */
+const RECOVERY_US = 5_000_000;
+
+/** `relocate_after` is so many tokens in the runs of this generator. */
+export function withWait(base: Generator, tokens: number, name = `${base.name}-waiting`): Generator {
+  return {
+    ...base,
+    name,
+    about: name === base.name ? base.about : `${base.about} (with relocate_after)`,
+    generate: (input) => ({ ...base.generate(input), relocateAfterUs: tokens * input.tokenUs }),
+  };
+}
+
+function story(name: string, about: string, play: (round: Round) => void): Generator {
+  return withWait(
+    inRounds({ name, about, tokens: 40, machines: VMS.length, once: true, play }),
+    WAIT_TOKENS,
+    name,
+  );
+}
+
+/** Puts all VMs on the master or on another host, and returns that host first. */
+function seatVms(round: Round): { host: NodeId; master: NodeId; others: NodeId[] } {
+  const { master, others } = round.seat();
+  const host = round.random.chance(0.5) ? master : others[0];
+  gather(round, host);
+  return { host, master, others: others.filter((node) => node !== host) };
+}
+
+/** The role moves while the VMs wait, so another master has to go on counting. */
+function mayMoveMaster(round: Round, { host, master, others }: ReturnType<typeof seatVms>): void {
+  const target = others.find((node) => round.canLead(node));
+  if (host !== master && target !== undefined && round.random.chance(0.5))
+    round.at(LOST_AT + round.between(2, 8), { kind: "move", target });
+}
+
+const blip = story(
+  "machines-blip",
+  "A host is cut off for less than relocate_after, perhaps while another one is dead or the master changes; its VMs keep their memory.",
+  (round) => {
+    const seated = seatVms(round);
+    const dead = seated.others.at(-1);
+    // The last heartbeat is up to a quarter of a token before the cut, and a host takes a few heartbeats to be joined.
+    const tokens = round.between(0.5, WAIT_TOKENS - 1);
+    if (round.ids.length >= 5 && dead !== undefined && round.random.chance(0.7))
+      round.powerCut(LOST_AT - 2, dead, 30);
+    else mayMoveMaster(round, seated);
+    round.isolate(LOST_AT, seated.host, tokens);
+    round.expectStarts(LOST_AT, LOST_AT + WAIT_TOKENS + 2 + round.tokensOf(RECOVERY_US), 0);
+  },
+);
+
+const loss = story(
+  "machines-lost-host",
+  "A host is lost for good, or is only heard; its VMs start elsewhere when relocate_after ends. If it reboots they start sooner.",
+  (round) => {
+    const seated = seatVms(round);
+    const kind = round.random.pick(["dead", "deaf", "reboots"] as const);
+    if (kind === "reboots") {
+      round.powerCut(LOST_AT, seated.host, 2);
+      // Without its failover-actuator it reports nothing and is not readmitted, so only its boot id shows the reboot.
+      if (round.random.chance(0.5)) round.crash(LOST_AT + 2.9, seated.host, "actuator", 20);
+      // With a short token the bus alone may take as long as the wait.
+      const dueAt = Math.max(WAIT_TOKENS - 1, 4 + round.tokensOf(RECOVERY_US));
+      return round.expectStarts(LOST_AT, LOST_AT + dueAt, 1);
+    }
+    if (kind === "dead") round.powerCut(LOST_AT, seated.host, 29);
+    else round.cut(LOST_AT, seated.host, "in", "all", 29);
+    mayMoveMaster(round, seated);
+    const dueAt = LOST_AT + WAIT_TOKENS + 3 + round.tokensOf(1_000_000);
+    round.expectStarts(LOST_AT, dueAt, 1);
+    round.expectStarts(LOST_AT + WAIT_TOKENS - 0.5, dueAt, 1);
+  },
+);
+
+/** The heir's story tries the rule by which a copy is trusted, so it is also played with a wait that ends within it. */
+const heir = narrowMachines.filter(({ name }) => name === "machines-heir").map((base) => withWait(base, 2));
+
+export const relocateAfter: readonly Generator[] = [blip, loss, ...heir];
