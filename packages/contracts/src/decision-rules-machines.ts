@@ -95,6 +95,18 @@ export const MACHINE_DECISIONS = {
     rule: "A node that has not answered the master yet may still run the VM. Silence does not mean no.",
     otherwise: "If that node had answered, or had been removed and fenced, the VM would have been started.",
   },
+  VM_WAITS_FOR_RECORDS: {
+    weight: "important",
+    rule: "A new master starts no VM before it has read the VM records from enough hosts to find every command that was acknowledged.",
+    otherwise:
+      "If enough hosts had answered, the VM would have been started, unless it was stopped meanwhile.",
+  },
+  VM_WAITS_FOR_PREDECESSOR: {
+    weight: "important",
+    rule: "A VM that took over the UUID or a disk of a forgotten or renamed VM starts only when that one runs on no host.",
+    otherwise:
+      "If the other VM's host had been fenced for it, or had confirmed its end, this VM would have been started.",
+  },
   VM_BOOT_GRACE: {
     weight: "notable",
     rule: "After all hosts were off, a node that has not appeared yet gets some time (`boot_grace`) before its VMs are started elsewhere.",

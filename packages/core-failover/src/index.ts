@@ -67,3 +67,15 @@ export type {
   VmReport,
   VmStatement,
 } from "@quorate/contracts";
+export {
+  afterCommand,
+  afterCreation,
+  desiredOf,
+  type DesiredVms,
+  followingRecord,
+  isDone,
+  isOfPredecessor,
+  recordChange,
+  settingsAfter,
+  withDesired,
+} from "./vm/desired.ts";

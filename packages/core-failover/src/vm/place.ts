@@ -1,4 +1,5 @@
 import { CLOCK_RATE_ERROR, type NodeId, type VmId, type VmRecord } from "@quorate/contracts";
+import { waitsForDesired } from "./desired-holds.ts";
 import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "./planner.ts";
 import { waitForHost } from "./relocate-after.ts";
 import { block, type Entry, type Kept, type RelocatorTurn } from "./relocator-state.ts";
@@ -79,6 +80,7 @@ function mayBePlaced(turn: RelocatorTurn, entry: Entry, newest: Kept): boolean {
     return false;
   }
   if (entry.owner !== null && waitForHost(turn, entry.owner, newest.record)) return false;
+  if (waitsForDesired(turn, vm)) return false;
   return reign.replica !== "asked" && !waitsUntil(turn, entry.retryAtUs);
 }
 

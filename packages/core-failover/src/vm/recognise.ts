@@ -5,6 +5,7 @@ import {
   type PlacementName,
   type VmId,
 } from "@quorate/contracts";
+import { isDesiredRead, waitsForDesired } from "./desired-holds.ts";
 import { isHostAwaited, waitForHost } from "./relocate-after.ts";
 import type { Entry, Kept, RelocatorTurn } from "./relocator-state.ts";
 import {
@@ -95,6 +96,8 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
   if (best !== undefined && newer && !best.copy.wasOut && hasAnsweredInView(turn, best.node)) {
     return foundAt(best, "it was not given to another node");
   }
+  // While its host was away, it may have been forgotten and its disks given to another VM.
+  if (best?.copy.wasOut === true && !isDesiredRead(turn) && waitsForDesired(turn, vm)) return null;
   if (best !== undefined && newer && wasOnlyRemovedInThisTerm(turn, best.node, best.copy)) {
     return foundAt(best, "only this master could have given it to another node, and has not");
   }

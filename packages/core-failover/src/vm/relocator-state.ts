@@ -13,6 +13,7 @@ import type {
   VmReport,
   VmStatement,
 } from "@quorate/contracts";
+import type { DesiredVms } from "./desired.ts";
 import type { PlanPolicy } from "./planner.ts";
 import { copyEach, CoreTurn } from "../turn.ts";
 
@@ -184,6 +185,8 @@ export interface RelocatorState {
   reports: Record<NodeId, VmReport>;
   /** Each host's inventory as the replica has it. */
   replica: Kept[];
+  /** The cluster's committed records, as the master of `term` gave them. Missing: nobody reads them for this core. */
+  desired?: { vms: DesiredVms; term: number };
   /** Heard since this host's kernel started. */
   seen: NodeId[];
   /** When the newest report of each came in, on this clock. */

@@ -1,6 +1,7 @@
 import {
   assertNever,
   compareViews,
+  type DesiredVm,
   type Issuer,
   type NodeId,
   type Stepped,
@@ -8,6 +9,7 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import { clearLeavers } from "./clear-leavers.ts";
+import { disownReplaced } from "./desired-holds.ts";
 import { leaveStorages } from "./leave-storages.ts";
 import { recognise } from "./recognise.ts";
 import { WAITS_FOR_HOST } from "./relocate-after.ts";
@@ -38,6 +40,8 @@ export type RelocatorInput =
   | { kind: "report"; report: VmReport }
   /** The answer to `load-replica`; null: no replicating node can be reached. */
   | { kind: "replica"; term: number; records: Kept[] | null }
+  /** Entries of the cluster's records, from the master of `term`. `isComplete`: there are no others. */
+  | { kind: "desired"; changed: readonly DesiredVm[]; isComplete: boolean; term: number }
   /** Hosts heard since this host's kernel started. */
   | { kind: "seen"; nodes: readonly NodeId[] }
   /** When other hosts were heard last. */
@@ -92,6 +96,7 @@ export function stepRelocator(
   if (input.kind === "confirm-off") confirmOff(turn, input);
   if (input.kind === "power-off") takeAttempt(turn, input);
   recognise(turn);
+  disownReplaced(turn);
   if (input.kind === "cancel-move") {
     cancelMove(reign, input.vm, nowUs);
     sayCancelled(turn, input.vm, input.by);
@@ -187,6 +192,14 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
       state.replica = input.records ?? state.replica;
       state.reign = { ...state.reign, replica: input.records === null ? "none" : "here" };
       return;
+    case "desired": {
+      const changed = Object.fromEntries(input.changed.map((each) => [each.record.vm, each]));
+      state.desired = {
+        vms: input.isComplete ? changed : { ...state.desired?.vms, ...changed },
+        term: input.term,
+      };
+      return;
+    }
     case "seen":
       state.seen = [...input.nodes].sort((left, right) => left - right);
       return;

@@ -7,6 +7,7 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
+import { withDesired } from "./desired.ts";
 import { marksOf, unprotectedOn } from "./marks.ts";
 import {
   copyReign,
@@ -132,7 +133,7 @@ export function hindrances(turn: RelocatorTurn, vm: VmId, record: VmRecord | nul
 }
 
 /** What is known by the reports and the replica, which stay as they are for the whole turn. */
-export function knownOf({ reports, replica }: RelocatorState): Known {
+export function knownOf({ reports, replica, desired }: RelocatorState): Known {
   const all = Object.values(reports);
   const newest = new Map<VmId, Kept>();
   const consider = (each: Kept) => {
@@ -146,6 +147,8 @@ export function knownOf({ reports, replica }: RelocatorState): Known {
     at.set(node, { records: byName(records), copies: byName(copies), marks: byName(marks) });
   }
   for (const each of replica) consider(each);
+  for (const [vm, each] of Object.entries(desired?.vms ?? {}))
+    newest.set(vm, withDesired(newest.get(vm), each));
   return { newest, names: [...newest.keys()].sort(), at, marks: marksOf(all, newest) };
 }
 

@@ -98,6 +98,17 @@ export class Definitions {
     }
   }
 
+  /** The text alone, which is neither parsed nor stored here. Null: nobody who can be reached has it. */
+  async text(digest: string, askFirst: readonly NodeId[]): Promise<string | null> {
+    const own = this.#known.get(digest)?.xml ?? (await this.#store.readDefinition(digest));
+    if (own !== null) return own;
+    for (const node of [null, ...askFirst]) {
+      const xml = await this.#ask(digest, node);
+      if (xml !== null && definitionDigest(xml) === digest) return xml;
+    }
+    return null;
+  }
+
   /** With the networks of its storage, as they are configured now. Throws QuorateError DEFINITION_BROKEN. */
   fit(xml: string): string {
     return withStorageNetworks(xml, this.#networks);
@@ -242,6 +253,18 @@ export function relocatabilityOf({ disks, obstacles }: MachineDefinition) {
     storage: disks.some(isOfThisHost) ? ("local" as const) : ("shared" as const),
     gated: obstacles.length === 0,
     snapshot: disks.find(({ snapshotOf }) => snapshotOf !== undefined)?.source ?? null,
+  };
+}
+
+/** The fields of a record that follow from its definition. */
+export function settingsOfDefinition({ digest, meaning }: KnownDefinition) {
+  const { memoryMib, vcpus } = meaning;
+  return {
+    definition: digest,
+    memoryMib,
+    vcpus,
+    ...relocatabilityOf(meaning),
+    storages: storagesOf(meaning),
   };
 }
 

@@ -1,5 +1,5 @@
 import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
-import { compareRecords, type MachinesLoop } from "@quorate/core-failover";
+import { compareRecords, type MachinesLoop, withDesired } from "@quorate/core-failover";
 
 export interface KeptRecord {
   readonly node: NodeId;
@@ -20,24 +20,44 @@ export class Inventory {
   }
 
   /**
-   * The newest record of each machine, stopped ones too, and the node that keeps it: its word counts. `replica`: what is
-   * known of nodes that this process has not heard.
+   * The newest record of each VM, stopped ones too, with the commands that it lacks applied, and the node that keeps it.
+   * `replica`: what is known of nodes that this process has not heard.
    */
   all(replica: readonly KeptRecord[] = []): KeptRecord[] {
-    const { node } = this.#machines.host.config;
-    const own = Object.values(this.#machines.host.vms).flatMap(({ record }) =>
-      record === null ? [] : [{ node, record }],
-    );
-    const reported = this.reports.flatMap((report) =>
-      report.records.map((record) => ({ node: report.node, record })),
-    );
-    const newest = new Map<string, KeptRecord>();
-    for (const each of [...own, ...[...reported, ...replica].filter((kept) => kept.node !== node)]) {
-      const known = newest.get(each.record.vm);
-      if (known === undefined || compareRecords(each.record, known.record) > 0)
-        newest.set(each.record.vm, each);
-    }
+    const newest = this.ofHosts("record", replica);
+    for (const [vm, desired] of Object.entries(this.#machines.relocator.desired?.vms ?? {}))
+      newest.set(vm, withDesired(newest.get(vm), desired));
     return [...newest.values()];
+  }
+
+  /** The hosts' newest record of each VM, as they wrote it. `own`: this host's as they are now, or as they are on disk. */
+  ofHosts(own: "record" | "saved", replica: readonly KeptRecord[] = []): Map<string, KeptRecord> {
+    return this.#newest(own, replica, null);
+  }
+
+  /** The same for one VM. */
+  ofVm(vm: string, own: "record" | "saved", replica: readonly KeptRecord[] = []): KeptRecord | undefined {
+    return this.#newest(own, replica, vm).get(vm);
+  }
+
+  #newest(
+    own: "record" | "saved",
+    replica: readonly KeptRecord[],
+    only: string | null,
+  ): Map<string, KeptRecord> {
+    const { config, vms } = this.#machines.host;
+    const newest = new Map<string, KeptRecord>();
+    const consider = (node: NodeId, record: VmRecord | null) => {
+      if (record === null || (only !== null && record.vm !== only)) return;
+      const known = newest.get(record.vm);
+      if (known === undefined || compareRecords(record, known.record) > 0)
+        newest.set(record.vm, { node, record });
+    };
+    for (const facts of Object.values(vms)) consider(config.node, facts[own]);
+    for (const { node, records } of this.reports)
+      if (node !== config.node) for (const record of records) consider(node, record);
+    for (const { node, record } of replica) if (node !== config.node) consider(node, record);
+    return newest;
   }
 
   /** What is known of a machine that is not, or not yet, in this host's own inventory too. */

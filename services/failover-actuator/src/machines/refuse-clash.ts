@@ -25,6 +25,24 @@ export async function refuseClash(
   replica: readonly KeptRecord[],
 ): Promise<VmRecord | null> {
   const vm = meaning.name;
+  refuseUnmanaged(room, vm);
+  const { node } = room.machines.host.config;
+  const kept = room.inventory.all(replica);
+  const same = kept.find(({ record }) => record.vm === vm);
+  const after = same === undefined || same.node === node ? null : succeeded(same);
+  const others = kept.filter(({ record }) => record.vm !== vm && !isGivenUp(record));
+  await refuseOthers(room, { node, meaning }, others);
+  return after;
+}
+
+/** A definition, and the host whose files its local disks are. */
+interface Candidate {
+  readonly node: NodeId;
+  readonly meaning: MachineDefinition;
+}
+
+/** Throws QuorateError if a host cannot accept the name, or another one runs an unmanaged VM under it. */
+export function refuseUnmanaged(room: MachineParts, vm: string): void {
   refuseBlanksTooEarly(vm, room.machines.relocator, room.inventory);
   const own = room.machines.host.config.node;
   for (const { node, copies } of room.inventory.reports) {
@@ -32,21 +50,21 @@ export async function refuseClash(
     const message = `A VM with the name ${vm} already runs on node ${node}, and Quorate does not manage it.`;
     throw new QuorateError("MACHINE_EXISTS", message, HINT);
   }
-  const kept = room.inventory.all(replica);
-  const same = kept.find(({ record }) => record.vm === vm);
-  const after = same === undefined || same.node === own ? null : succeeded(same);
-  const others = kept.filter(({ record }) => record.vm !== vm && !isGivenUp(record));
+}
+
+/** Throws QuorateError if one of these VMs has the UUID, a MAC address or a disk of the definition. */
+export async function refuseOthers(room: MachineParts, candidate: Candidate, others: readonly KeptRecord[]) {
   // Of those that are not known here yet a few at a time: each takes this process's time, and leases are kept by it.
   for (let at = 0; at < others.length; at += ASKED_AT_ONCE) {
     await Promise.all(
-      others.slice(at, at + ASKED_AT_ONCE).map((other) => refuseCommon(room, meaning, other)),
+      others.slice(at, at + ASKED_AT_ONCE).map((other) => refuseCommon(room, candidate, other)),
     );
   }
-  return after;
 }
 
 /** What the other machine is started from next, and what it runs with: a definition that nobody has says nothing. */
-async function refuseCommon(room: MachineParts, meaning: MachineDefinition, other: KeptRecord) {
+export async function refuseCommon(room: MachineParts, candidate: Candidate, other: KeptRecord) {
+  const { meaning } = candidate;
   const { node, record } = other;
   const digests = new Set([record.definition, record.started?.definition ?? record.definition]);
   for (const digest of digests) {
@@ -56,7 +74,7 @@ async function refuseCommon(room: MachineParts, meaning: MachineDefinition, othe
       refuseNumber(meaning, other, known.meaning);
       refuseMac(meaning, other, known.meaning);
     }
-    refuseDisk(room, meaning, other, known.meaning);
+    refuseDisk(room, candidate, other, known.meaning);
   }
 }
 
@@ -83,15 +101,15 @@ function refuseMac(meaning: MachineDefinition, { node, record }: KeptRecord, oth
 /** Most clones begin as a copy of the XML, with the original's disk in it. */
 function refuseDisk(
   room: MachineParts,
-  meaning: MachineDefinition,
+  candidate: Candidate,
   { node, record }: KeptRecord,
   other: MachineDefinition,
 ) {
-  const clash = diskOfBoth({ node: room.machines.host.config.node, meaning }, { node, meaning: other });
+  const clash = diskOfBoth(candidate, { node, meaning: other });
   // Whoever has lost a host with the file on top begins anew from the disk below.
   if (clash === null || (clash.above === "other" && isOut(room, node))) return;
   const { source, target, above } = clash;
-  const [name, whose] = [`${record.vm} of node ${node}`, `${meaning.name}'s ${target}`];
+  const [name, whose] = [`${record.vm} of node ${node}`, `${candidate.meaning.name}'s ${target}`];
   const what =
     above === "other"
       ? `${name} uses an image that is based on the disk ${source}, which is ${whose}`

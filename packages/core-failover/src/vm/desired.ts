@@ -1,0 +1,208 @@
+/**
+ * What the operator wants of a VM is stored by a quorum (`DesiredVm`); what runs is in its owner's record. These functions
+ * combine the two, and say what each of them has to take over from the other (ADR 51).
+ */
+import {
+  type DesiredVm,
+  type Issuer,
+  isSameJson,
+  type NodeId,
+  type VmId,
+  type VmRecord,
+} from "@quorate/contracts";
+import { comparePlacements, compareRecords, FIRST_PLACEMENT, isGated, isGivenUp } from "./words.ts";
+
+export type DesiredVms = Readonly<Record<VmId, DesiredVm>>;
+
+interface Kept {
+  node: NodeId;
+  record: VmRecord;
+}
+
+/** The fields of a record that commands set. An undefined value takes a policy back. */
+export type VmSettings = Omit<VmRecord, "placement" | "revision" | "released" | "started" | "applied">;
+
+/** What a command sets without a new definition. */
+const POLICIES: ReadonlySet<string> = new Set(["wanted", "prio", "move", "relocateAfterMs"]);
+
+/** The entry of that name. A VM may be called `constructor`. */
+export function desiredOf(desired: DesiredVms, vm: VmId): DesiredVm | undefined {
+  return Object.hasOwn(desired, vm) ? desired[vm] : undefined;
+}
+
+export function lacksCommands(record: VmRecord, desired: DesiredVm): boolean {
+  if ((record.applied ?? 0) >= desired.serial) return false;
+  return !desired.isConfirmed || compareRecords(record, desired.record) < 0;
+}
+
+/** Whether a host's own record, the newest that is known, shows every command. */
+export function isDone(kept: Kept | undefined, desired: DesiredVm): boolean {
+  return desired.isConfirmed || (kept !== undefined && !lacksCommands(kept.record, desired));
+}
+
+/** Whether the record is that of a VM which was forgotten, and whose name was then given to the desired one. */
+export function isOfPredecessor(record: VmRecord, desired: DesiredVm): boolean {
+  if (!lacksCommands(record, desired) || (record.applied ?? 0) >= desired.createdBy) return false;
+  return comparePlacements(record.placement, desired.record.placement) <= 0;
+}
+
+/** The fields that commands have set since the one with the serial `applied`. */
+export function settingsAfter(applied: number, { setBy, record }: DesiredVm): Partial<VmSettings> {
+  const fields = Object.keys(setBy).filter((field) => (setBy[field] ?? 0) > applied);
+  return Object.fromEntries(fields.map((field) => [field, record[field as keyof VmRecord]]));
+}
+
+/** The newest record of the hosts with all commands applied. The entry stands in when no such record is as new as it. */
+export function withDesired(kept: Kept | undefined, desired: DesiredVm): Kept {
+  if (kept === undefined || compareRecords(kept.record, desired.record) < 0)
+    return { node: desired.node, record: desired.record };
+  const { node, record } = kept;
+  if (!lacksCommands(record, desired)) return kept;
+  const settings = settingsAfter(record.applied ?? 0, desired);
+  const isNewVm = isOfPredecessor(record, desired);
+  const snapshot = record.snapshot ?? null;
+  // The guest has written to a snapshot that the new definition does not know. Only its host can merge the two.
+  if (!isNewVm && "definition" in settings && snapshot !== null && snapshot !== settings.snapshot) {
+    const policies = Object.entries(settings).filter(([field]) => POLICIES.has(field));
+    return { node, record: { ...record, ...Object.fromEntries(policies) } };
+  }
+  // What may still run is fenced by the definition that it was started from.
+  const started = record.started ?? { definition: record.definition, gated: record.gated };
+  const runs = record.released === null && "definition" in settings ? { started } : {};
+  const next = { ...record, ...settings, ...runs, applied: desired.serial };
+  // The old host is named for as long as only a proof about that host lets the VM start.
+  const isMoved = isNewVm && (record.released !== null || isGated(record) || next.storage === "local");
+  if (!isMoved || node === desired.node) return { node, record: next };
+  const { watchdogUs: _ofTheOldHost, ...moved } = next;
+  return { node: desired.node, record: moved };
+}
+
+export interface VmCommand {
+  readonly by: Issuer | null;
+  readonly settings: Partial<VmSettings>;
+}
+
+export interface VmCreation extends VmCommand {
+  readonly settings: VmSettings;
+  readonly node: NodeId;
+  readonly replaces: readonly VmId[];
+  readonly renamedFrom?: VmId;
+}
+
+/** The entry after a command for a VM that exists. `kept`: the newest record of the hosts. */
+export function afterCommand(
+  kept: Kept | undefined,
+  before: DesiredVm | undefined,
+  command: VmCommand,
+): DesiredVm {
+  const current = before === undefined ? kept : withDesired(kept, before);
+  if (current === undefined) throw new Error("a command for a VM that has no record");
+  const serial = Math.max(before?.serial ?? 0, current.record.applied ?? 0) + 1;
+  // Commands that the record in the entry contains already need no marks: an older record is replaced as a whole.
+  const open = before === undefined || isDone(kept, before) ? undefined : before;
+  const { returns: _returns, suspended: _suspended, ...record } = current.record;
+  const earlier = open === undefined ? {} : settingsAfter(kept?.record.applied ?? 0, open);
+  const marks = Object.fromEntries(Object.keys(command.settings).map((field) => [field, serial]));
+  return {
+    ...before,
+    record: { ...record, ...earlier, ...command.settings, applied: serial },
+    node: open !== undefined && open.createdBy > 0 ? open.node : current.node,
+    serial,
+    setBy: { ...open?.setBy, ...marks },
+    createdBy: open?.createdBy ?? 0,
+    isConfirmed: false,
+    by: command.by ?? undefined,
+  };
+}
+
+/** The entry of a new VM, whose name may have been that of a forgotten one. */
+export function afterCreation(
+  kept: Kept | undefined,
+  before: DesiredVm | undefined,
+  creation: VmCreation,
+): DesiredVm {
+  const { node, replaces, renamedFrom, by } = creation;
+  const settings = { move: undefined, relocateAfterMs: undefined, ...creation.settings };
+  const unplaced = { ...settings, placement: FIRST_PLACEMENT, revision: 0, released: { to: null } };
+  const start = kept ?? (before === undefined ? { node, record: unplaced } : undefined);
+  const entry = afterCommand(start, before, { by, settings });
+  return { ...entry, node, createdBy: entry.serial, replaces: [...replaces], renamedFrom };
+}
+
+/** What of a record is worth a commit when it changes. Placements are not. */
+function lasting(record: VmRecord) {
+  const {
+    placement: _p,
+    revision: _r,
+    released: _e,
+    suspended: _s,
+    returns: _t,
+    applied: _a,
+    started,
+    ...rest
+  } = record;
+  return { ...rest, isGated: started?.gated !== false && record.gated };
+}
+
+/**
+ * The entry that follows the hosts' newest record: for a VM from before the cluster's records, for a command that is done,
+ * and for a definition that followed the running VM. Null: the entry is as it should be. `mayRun`: of a replaced VM.
+ */
+export function followingRecord(
+  kept: Kept,
+  before: DesiredVm | undefined,
+  mayRun: (vm: VmId) => boolean,
+): DesiredVm | null {
+  const replaces = before?.replaces?.filter(mayRun);
+  const { returns: _returns, suspended: _suspended, ...record } = kept.record;
+  if (before === undefined) {
+    if (isGivenUp(record)) return null;
+  } else {
+    if (lacksCommands(record, before) || compareRecords(record, before.record) < 0) return null;
+    const isCurrent = before.isConfirmed && replaces?.length === before.replaces?.length;
+    if (isCurrent && isSameJson(lasting(record), lasting(before.record))) return null;
+  }
+  const serial = Math.max(before?.serial ?? 0, record.applied ?? 0);
+  const setBy = before?.setBy ?? {};
+  return { ...before, record, node: kept.node, serial, setBy, createdBy: 0, isConfirmed: true, replaces };
+}
+
+/** The host's place in the cluster, as far as it decides who writes a VM's record. */
+export interface Writer {
+  readonly node: NodeId;
+  readonly nodes: readonly NodeId[];
+  readonly isMaster: boolean;
+}
+
+/**
+ * How this host has to change its record. `after`: it becomes the keeper, as the successor of that record. Null: the
+ * commands are done, or are another host's to do. `kept`: the hosts' newest record, this host's own included.
+ */
+export function recordChange(
+  kept: Kept | undefined,
+  desired: DesiredVm,
+  writer: Writer,
+): { record: VmSettings & { applied: number }; after: VmRecord | null } | null {
+  const isBehind = kept === undefined || compareRecords(kept.record, desired.record) < 0;
+  if (!isBehind && !lacksCommands(kept.record, desired)) return null;
+  const current = withDesired(kept, desired);
+  const base = isBehind ? desired.record : kept.record;
+  const { placement: _p, revision: _r, released: _e, started: _s, ...settings } = base;
+  const record = { ...settings, ...settingsAfter(base.applied ?? 0, desired), applied: desired.serial };
+  const isNewVm = !isBehind && isOfPredecessor(base, desired);
+  // The forgotten VM has to end first, under its own record.
+  if (isNewVm && base.released === null) return null;
+  if (current.node === writer.node && kept?.node === writer.node) {
+    const isSamePlacement = comparePlacements(kept.record.placement, base.placement) === 0;
+    if (isSamePlacement) return { record, after: null };
+  }
+  // A host leaves the node list only when it is fenced, so what its gates held is over.
+  const isOrphan = !writer.nodes.includes(current.node);
+  const isOver = base.released?.to === null || (isOrphan && base.released === null && isGated(base));
+  const isIdle =
+    record.wanted === "undefined" || (record.wanted === "stopped" && record.storage === "shared");
+  const isHeir = isOrphan ? writer.isMaster && isIdle : current.node === writer.node;
+  if (!isOver || !isHeir) return null;
+  const { unprotected: _u, suspended: _d, returns: _t, ...inherited } = record;
+  return { record: inherited, after: { ...base, wanted: "undefined", released: { to: null } } };
+}

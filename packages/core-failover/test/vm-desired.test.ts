@@ -1,0 +1,158 @@
+import type { DesiredVm, VmRecord } from "@quorate/contracts";
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import {
+  afterCommand,
+  afterCreation,
+  followingRecord,
+  isDone,
+  isOfPredecessor,
+  recordChange,
+  withDesired,
+} from "../src/index.ts";
+import { copy, Desk, OLD, record, standing } from "./vm-desk.ts";
+
+const at = (node: number, change: Partial<VmRecord> = {}) => ({ node, record: record(change) });
+const command = (settings: Partial<VmRecord>, kept = at(2), before?: DesiredVm) =>
+  afterCommand(kept, before, { by: null, settings });
+const writer = (node: number) => ({ node, nodes: [1, 2, 3], isMaster: node === 1 });
+
+function created(
+  change: Partial<VmRecord>,
+  replaces: string[],
+  kept?: ReturnType<typeof at>,
+  before?: DesiredVm,
+) {
+  const { placement: _p, revision: _r, released: _e, ...settings } = record(change);
+  return afterCreation(kept, before, { by: null, settings, node: 1, replaces });
+}
+
+function give(desk: Desk, ...changed: DesiredVm[]): void {
+  desk.input({ kind: "desired", changed, isComplete: false, term: desk.term });
+}
+
+describe("the master", () => {
+  it("starts nothing before it has read the records of its term, and then heeds a stop that the owner never got", () => {
+    const desk = new Desk();
+    desk.input({ kind: "desired", changed: [], isComplete: true, term: 0 });
+    desk.fence(2);
+    desk.replica([at(2)]);
+    desk.go([1, 3], 2_000_000);
+    expect([desk.runsAt(), desk.blockedFor()]).toEqual([[], "VM_WAITS_FOR_RECORDS"]);
+    const stopped = command({ wanted: "stopped" });
+    give(desk, stopped);
+    desk.go([1, 3]);
+    expect([desk.runsAt(), desk.blockedFor()]).toEqual([[], undefined]);
+    give(desk, command({ wanted: "running", prio: 7 }, at(2), stopped));
+    desk.go([1, 3]);
+    expect(desk.orderTo(desk.runsAt()[0] ?? 0)).toMatchObject({ record: { prio: 7, applied: 2 } });
+  });
+
+  it("starts a VM of which no host has a record", () => {
+    const desk = new Desk();
+    desk.replica();
+    give(desk, created({}, []));
+    desk.go([1, 2, 3]);
+    expect(desk.runsAt()).toHaveLength(1);
+  });
+
+  it("starts a renamed VM only once the old one is fenced, and never resumes the old one", () => {
+    const old = { vm: "old", gated: false };
+    const desk = new Desk();
+    desk.hosts.set(2, { copies: [copy({ vm: "old" })], records: [record(old)], change: {} });
+    desk.replica();
+    desk.go([1, 2, 3]);
+    desk.fence(2);
+    give(desk, command({ wanted: "undefined" }, at(2, old)), created({}, ["old"]));
+    desk.go([1, 3], 2_000_000);
+    expect([desk.runsAt(), desk.blockedFor()]).toEqual([[], "VM_WAITS_FOR_PREDECESSOR"]);
+    desk.go([1, 2, 3]);
+    expect([desk.runsAt(), desk.statements.get(2)?.orders]).toMatchObject([
+      [],
+      [{ vm: "old", kind: "destroy" }],
+    ]);
+    desk.hosts.set(2, { copies: [], records: [record({ ...old, released: { to: null } })], change: {} });
+    desk.go([1, 2, 3]);
+    expect(desk.runsAt()).toHaveLength(1);
+  });
+
+  it("destroys what is left of a forgotten VM whose name was given to a new one", () => {
+    const desk = standing();
+    desk.fence(2);
+    give(desk, created({ wanted: "stopped" }, [], at(2), command({ wanted: "undefined" })));
+    desk.go([1, 2, 3]);
+    expect(desk.orderTo(2)?.kind).toBe("destroy");
+  });
+
+  it("leaves a running VM alone whose record an earlier version has written since", () => {
+    const done = at(2, { applied: 1 });
+    const confirmed = followingRecord(done, created({}, []), () => false) ?? undefined;
+    const stripped = at(2, { revision: 2, prio: 9 });
+    const next = command({ move: "restart" }, stripped, confirmed);
+    expect(isOfPredecessor(stripped.record, next)).toBe(false);
+    expect(withDesired(stripped, next).record).toMatchObject({ prio: 9, move: "restart" });
+  });
+});
+
+describe("a record", () => {
+  it("keeps a snapshot that a new definition does not know, and takes the policies", () => {
+    const desired = command({ definition: "new", storage: "shared", snapshot: null, prio: 3 });
+    const onSnapshot = at(2, { revision: 2, definition: "top", storage: "local", snapshot: "/top.qcow2" });
+    expect(withDesired(onSnapshot, desired).record).toMatchObject({
+      definition: "top",
+      storage: "local",
+      prio: 3,
+    });
+  });
+
+  it("is still fenced by what runs when the next definition could be cut off", () => {
+    const desired = command({ definition: "new", gated: true }, at(2, { gated: false }));
+    expect(withDesired(at(2, { gated: false }), desired).record.started?.gated).toBe(false);
+  });
+
+  it("is changed by its keeper alone, and by the master once the keeper has left the cluster", () => {
+    const desired = command({ wanted: "stopped" });
+    expect([1, 2, 3].map((node) => recordChange(at(2), desired, writer(node)) !== null)).toEqual([
+      false,
+      true,
+      false,
+    ]);
+    const without = { node: 1, nodes: [1, 3], isMaster: true };
+    expect(recordChange(at(2), desired, without)).toMatchObject({ after: { placement: OLD } });
+    const ungated = at(2, { gated: false });
+    expect(recordChange(ungated, command({ wanted: "stopped" }, ungated), without)).toBeNull();
+  });
+
+  it("shows the last command for each field, however commands, confirmations, failovers and old replicas interleave", () => {
+    const steps = fc.array(fc.tuple(fc.nat(5), fc.nat(50)), { minLength: 30 });
+    const check = (all: [number, number][]) => {
+      const history = [at(2)];
+      const owner = () => history.at(-1) ?? at(2);
+      const expected: Partial<VmRecord> = {};
+      let desired: DesiredVm | undefined;
+      for (const [kind, value] of all) {
+        const stale = history[value % history.length] ?? owner();
+        const { node, record: own } = owner();
+        if (kind < 2) {
+          const settings = kind === 0 ? { prio: value } : { relocateAfterMs: value };
+          Object.assign(expected, settings);
+          desired = command(settings, stale, desired);
+        } else if (kind === 2 && desired !== undefined) {
+          const change = recordChange(owner(), desired, writer(node));
+          if (change !== null)
+            history.push({ node, record: { ...own, ...change.record, revision: own.revision + 1 } });
+          expect([isDone(owner(), desired), owner().record]).toMatchObject([true, expected]);
+        } else if (kind === 3) desired = followingRecord(stale, desired, () => false) ?? desired;
+        else if (kind === 4) {
+          const given = desired === undefined ? stale : withDesired(stale, desired);
+          const placement = { term: 2, number: history.length };
+          history.push({ node: (value % 3) + 1, record: { ...given.record, placement } });
+        }
+        if (desired === undefined) continue;
+        for (const kept of [undefined, ...history])
+          expect(withDesired(kept, desired).record).toMatchObject(expected);
+      }
+    };
+    fc.assert(fc.property(steps, check), { seed: 51, numRuns: 50 });
+  });
+});
