@@ -1,4 +1,4 @@
-import type { NodeId } from "@quorate/contracts";
+import { type NodeId, quotedForShell } from "@quorate/contracts";
 import type { Answer } from "@quorate/runtime";
 
 type Domain = Answer<"failover-actuator", "machine-discover">["domains"][number];
@@ -38,6 +38,8 @@ function remarksOn({ name, state, meaning, problem }: Domain): string[] {
     ),
     ...(state === "off"
       ? []
-      : [`it is running; to manage it without a restart, run on its host: quorate vm adopt ${name}`]),
+      : [
+          `it is running; to manage it without a restart, run on its host: quorate vm adopt ${quotedForShell(name)}`,
+        ]),
   ].map((remark) => `  ${remark}`);
 }

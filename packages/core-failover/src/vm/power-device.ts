@@ -1,4 +1,4 @@
-import type { NodeId, VmId } from "@quorate/contracts";
+import { joinVmNames, type NodeId, type VmId } from "@quorate/contracts";
 import { hasUnprotected } from "./marks.ts";
 import { planFor, planVmOf } from "./place.ts";
 import type { PlanVm } from "./planner.ts";
@@ -47,7 +47,7 @@ export function askDevices(turn: RelocatorTurn): void {
     effects.push({ kind: "power-off", node, attempt: reign.counter });
     if (known.failures > 0) continue;
     const message = `Node ${node} is being switched off by its power device, because ${vms.join(", ")} may still run there.`;
-    turn.say("HOST_OFF_ORDERED", message, { node, vms: vms.join(" ") });
+    turn.say("HOST_OFF_ORDERED", message, { node, vms: joinVmNames(vms) });
   }
 }
 
