@@ -2,7 +2,7 @@ import { drainLeftMs, type Reason, type ReasonCode } from "@quorate/contracts";
 import { LITTLE_ROOM_BYTES } from "@quorate/runtime";
 import type { Snapshot } from "./snapshot.ts";
 import type { Status } from "./status-form.ts";
-import { machineProblems, vmsThatKeepEnding } from "./status-machines.ts";
+import { hostsThatLack, machineProblems, vmsThatKeepEnding } from "./status-machines.ts";
 import { partedText } from "./status-networks.ts";
 import { lostStorageText } from "./status-storages.ts";
 
@@ -91,7 +91,7 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
   for (const lost of status.machines?.lostStorages ?? [])
     add("storage_gone", lostStorageText(lost), { storage: lost.storage });
   for (const { vm, why } of status.machines?.waiting ?? []) add("machine_waits", why, { vm });
-  found.push(...vmsThatKeepEnding(snapshot.machines));
+  found.push(...vmsThatKeepEnding(snapshot.machines), ...hostsThatLack(snapshot.machines));
   for (const [node, here] of Map.groupBy(status.machines?.unprotected ?? [], (each) => each.node)) {
     const names = here.map(({ vm }) => vm).join(", ");
     add("unprotected", `Unprotected on node ${node}, and so without failover: ${names}.`, {

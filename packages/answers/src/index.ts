@@ -40,6 +40,7 @@ export {
   unprotectedOf,
   type Wish,
 } from "./machine-lines.ts";
+export { lackText, lackWithRemedy, offerNotes } from "./vm-offers.ts";
 export { parseDuration, parseMoment } from "./moment.ts";
 export { noteRenewalProblem } from "./renewal-problem.ts";
 export {

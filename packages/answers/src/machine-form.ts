@@ -1,5 +1,11 @@
 /** The forms of `quorate vm list --json` and `quorate plan --json`. Only generators need them at run time. */
-import { MigrationProgressSchema, NodeIdSchema, REQUESTS, VmRecordSchema } from "@quorate/contracts";
+import {
+  HostLackSchema,
+  MigrationProgressSchema,
+  NodeIdSchema,
+  REQUESTS,
+  VmRecordSchema,
+} from "@quorate/contracts";
 import { z } from "zod";
 
 const { wanted, storage } = VmRecordSchema.shape;
@@ -28,6 +34,16 @@ const MachineLineSchema = z
       .describe("The file of its host alone that it writes to since a snapshot; null: none."),
     obstacles: texts.describe("Why a lease alone does not fence it; empty when it does."),
     elsewhere: texts.describe("What is otherwise with it once another host starts it."),
+    offers: z
+      .object({
+        lacking: z.array(HostLackSchema),
+        unchecked: z
+          .array(NodeIdSchema)
+          .describe("Other hosts of which it is not known whether they could start it."),
+        able: z.array(NodeIdSchema).describe("Other hosts that have all that it needs."),
+      })
+      .optional()
+      .describe("What hosts lack for it; missing when none is known to lack anything and none is unchecked."),
     hasDevice: z.boolean().describe("Its host has a power device, which fences what a lease does not."),
     watchdogS: z
       .number()

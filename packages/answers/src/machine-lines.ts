@@ -7,6 +7,7 @@ import {
 } from "@quorate/contracts";
 import type { Answer } from "@quorate/runtime";
 import type { MachineLine } from "./machine-form.ts";
+import { isUnconfirmed, lackedEverywhere, offerNotes, offersByVm } from "./vm-offers.ts";
 import { VmStates } from "./vm-state.ts";
 import { migrationText } from "./migration-text.ts";
 
@@ -28,6 +29,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
   const reasons = byName(master?.blocked);
   const copies = new Map(reports.map((report) => [report.node, byName(report.copies)]));
   const fencingNotes = Map.groupBy(own.fencingNotes ?? [], ({ vm }) => vm);
+  const offersOf = offersByVm(master?.offers ?? own.offers);
   const said = [own, master].map((known) => ({
     obstacles: byName(known?.obstacles),
     elsewhere: byName(known?.elsewhere),
@@ -48,6 +50,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
     const size = (state === "stopped" || state === "down" ? undefined : record.started?.size) ?? record;
     const migration = state === "migrating" ? copy?.migration?.progress : undefined;
     const ends = record.wanted === "running" ? (entry?.ends ?? 0) : 0;
+    const offers = offersOf(vm, node ?? kept.node);
     return [
       {
         vm,
@@ -62,6 +65,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
         snapshot: record.snapshot ?? null,
         obstacles: obstaclesOf(obstacles, record),
         elsewhere: [...new Set(notes)],
+        ...(offers === undefined ? {} : { offers }),
         hasDevice: own.powerDevices?.includes(node ?? kept.node) === true,
         // Lost, it promises nothing.
         watchdogS:
@@ -199,7 +203,9 @@ export function relocatable(line: MachineLine): string {
   if (line.unprotected) return "no: unprotected";
   if (snapshot !== null) return "no: snapshot";
   if (storage === "local") return "no: local disk";
-  if (obstacles.length === 0) return "yes";
+  const [lack] = lackedEverywhere(line);
+  if (lack !== undefined) return `no: ${lack.kind} missing`;
+  if (obstacles.length === 0) return isUnconfirmed(line) ? "unknown" : "yes";
   if (hasDevice) return "by power device";
   return watchdogS === null ? "not by lease" : "by watchdog";
 }
@@ -226,11 +232,12 @@ export function machineTable(lines: readonly MachineLine[]): string {
       .join("  ")
       .trimEnd(),
   );
-  const notes = lines.flatMap(({ vm, migration, blocked, obstacles, elsewhere, troubles }) => [
+  const notes = lines.flatMap(({ vm, migration, blocked, obstacles, elsewhere, troubles, offers }) => [
     ...(migration === undefined ? [] : [`${vm}: migrating for ${migrationText(migration)}`]),
     ...(blocked === null ? [] : [`${vm}: ${blocked}`]),
     ...troubles.map((trouble) => `${vm}: ${trouble}`),
     ...obstacles.map((obstacle) => `${vm}: ${obstacle}`),
+    ...offerNotes({ offers }).map((note) => `${vm}: ${note}`),
     ...elsewhere.map((note) => `${vm}: on another host: ${note}`),
   ]);
   return `${[...text, ...notes].join("\n")}\n`;

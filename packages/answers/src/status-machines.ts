@@ -3,6 +3,7 @@ import type { MachineLine } from "./machine-form.ts";
 import { endsText, type KnownMachines, machineLines, proofNeeded, unprotectedOf } from "./machine-lines.ts";
 import type { KnownAround, Said } from "./snapshot.ts";
 import { lostStorages } from "./status-storages.ts";
+import { lackedEverywhere, lackProblems, lackText } from "./vm-offers.ts";
 import type { MachinesStatus, Status } from "./status-form.ts";
 
 type Guarantee = Status["guarantees"][number];
@@ -65,6 +66,8 @@ function hindranceOf(line: MachineLine): { vm: string; why: string }[] {
     const why = obstacles.length === 0 ? "its disk is on that host" : obstacles.join("; ");
     return [{ vm, why: `it stays down: ${why}` }];
   }
+  const lacks = lackedEverywhere(line);
+  if (lacks.length > 0) return [{ vm, why: `it stays down: ${lacks.map(lackText).join("; ")}` }];
   const proof = proofNeeded(line);
   return proof === null
     ? []
@@ -80,6 +83,16 @@ export function vmsThatKeepEnding(said: Said<KnownAround> | null): Reason[] {
     const remedy = `Check the guest's console and its definition. How it ended: quorate why ${vm}`;
     return { code: "machine_keeps_ending", message: `${vm} ${endsText(ends)}.`, facts: { vm, ends, remedy } };
   });
+}
+
+/** Not while a host has an older version: a new problem would stop the upgrade that makes it visible. */
+export function hostsThatLack(said: Said<KnownAround> | null): Reason[] {
+  const around = said?.value ?? null;
+  if (around === null) return [];
+  const { offers, reports } = around.master ?? around.own;
+  if (offers === undefined || offers.lacking.length === 0) return [];
+  if (reports.some(({ node, offer }) => offer === undefined && offers.hosts.includes(node))) return [];
+  return lackProblems(machineLines(around.own, around.master));
 }
 
 /** The hypervisor's and the gates' troubles on this host, as its service says them. */

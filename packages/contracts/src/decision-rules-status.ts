@@ -62,6 +62,11 @@ export const STATUS_FINDINGS = {
     rule: "A VM has ended three times or more without running for a minute in between.",
     otherwise: "It ends when the VM has run for a minute, or is stopped.",
   },
+  host_lacks: {
+    weight: "notable",
+    rule: "A host lacks something that a VM which should run needs, such as a bridge, a secret or an emulator.",
+    otherwise: "It ends when the host has it, or no such VM needs it any more.",
+  },
   peer_away: {
     weight: "notable",
     rule: "A host of the node list is not joined.",

@@ -257,6 +257,8 @@ export const VmReportSchema = z.object({
   portals: z.array(UnnamedPortalSchema).optional(),
   /** Those of VM_FEATURES that this host's version has. */
   features: z.array(z.string()).optional(),
+  /** The digest of its `HostOffer`. Missing: by a version that makes none. */
+  offer: z.string().optional(),
 });
 export type VmReport = z.infer<typeof VmReportSchema>;
 

@@ -30,6 +30,7 @@ import {
   VmReportSchema,
 } from "./machine-messages.ts";
 import { FeatureInUseSchema } from "./vm-features.ts";
+import { HostOfferSchema, OfferSummarySchema } from "./vm-offers.ts";
 import { FencingNoteSchema } from "./vm-portals.ts";
 import { MigrationBandwidthSchema } from "./vm-migration.ts";
 
@@ -102,6 +103,8 @@ const RECORDED = z
   .optional();
 
 const machinesShape = () => ({
+  /** Missing: by a version that does not compare VMs with hosts. */
+  offers: OfferSummarySchema.optional(),
   /** Records as the cluster's records have them, where no report shows that. Missing: those are not in use. */
   recorded: z.array(z.object({ node: NodeIdSchema, record: VmRecordSchema, isDone: z.boolean() })).optional(),
   /** Null until this node has looked. */
@@ -240,6 +243,16 @@ export const REQUESTS = {
         ),
         processor: z.string().optional(),
       }),
+    })),
+    /** What this host has of the things that VMs need, after it has also checked what `xml` needs. */
+    "machine-offer": verb(() => ({
+      request: z.object({ xml: z.string().max(DEFINITION_LIMIT_BYTES).optional() }),
+      answer: answer({ offer: HostOfferSchema }),
+    })),
+    /** Which hosts could start a VM that is defined with this XML on this node; nothing is changed. */
+    "machine-needs": verb(() => ({
+      request: z.object({ xml: z.string().max(DEFINITION_LIMIT_BYTES) }),
+      answer: answer({ offers: OfferSummarySchema }),
     })),
     /** Takes a machine under care on this node, or changes its definition. */
     "machine-define": verb(() => ({

@@ -1,4 +1,11 @@
-import { ASK_LIMIT_MS, lookAround, machineLines, parseConfiguration, type Places } from "@quorate/answers";
+import {
+  ASK_LIMIT_MS,
+  lackText,
+  lookAround,
+  machineLines,
+  parseConfiguration,
+  type Places,
+} from "@quorate/answers";
 import {
   EXIT_CODES,
   type NodeId,
@@ -12,6 +19,7 @@ import { issuer } from "../issuer.ts";
 import type { Output, Shown } from "../output.ts";
 import { askOnTerminal } from "./confirm-off.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
+import { hostLacks } from "./host-lacks.ts";
 import { insist } from "./insist.ts";
 import { DISCOVER_LIMIT_MS, withMachines } from "./machines.ts";
 import { moveMachine } from "./move.ts";
@@ -156,9 +164,23 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
       const isAsked = domain?.leaving?.sameProcessor ?? own.report?.hostCpuVms?.includes(vm) === true;
       const isFit = (node: NodeId) =>
         !isAsked || processorDifference(processorOf(nodeId), processorOf(node)) === null;
-      const hosts = [...others].flatMap(([node, { memoryMib, vcpus }]) =>
-        isFit(node) ? { node, memoryMib, vcpus } : [],
+      const lacks = domain === null ? [] : await hostLacks(bus, nodeId, domain.xml);
+      const lacksOf = (node: NodeId) => lacks.filter(({ nodes }) => nodes.includes(node));
+      const fitting = [...others].filter(([node]) => isFit(node));
+      const hosts = fitting.flatMap(([node, { memoryMib, vcpus }]) =>
+        lacksOf(node).length === 0 ? { node, memoryMib, vcpus } : [],
       );
+      const missing = [...new Set(fitting.flatMap(([node]) => lacksOf(node)))];
+      if (hosts.length === 0 && missing[0] !== undefined) {
+        steps.push({
+          vm,
+          domain,
+          kind: "stay",
+          why: missing.map(lackText).join("; "),
+          hint: missing[0].remedy,
+        });
+        continue;
+      }
       const why = `it uses this host's CPU model (${here?.processor}), which no other host has`;
       const plan =
         hosts.length === 0 && others.size > 0

@@ -1,9 +1,10 @@
-import { failureJson, type Places } from "@quorate/answers";
-import { type NodeId, QuorateError } from "@quorate/contracts";
+import { failureJson, lackWithRemedy, type Places } from "@quorate/answers";
+import { type HostLack, type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { readDefinitionFile, refuseTooLarge, whereItIs } from "../definition-file.ts";
 import { issuer } from "../issuer.ts";
 import { failureText, type Shown } from "../output.ts";
+import { hostLacks } from "./host-lacks.ts";
 import { DISCOVER_LIMIT_MS, nodeNamed, withMachines } from "./machines.ts";
 
 /** A definition is checked, the gate is loaded, and autostart switched off. */
@@ -23,6 +24,7 @@ interface Taken {
   readonly node: NodeId;
   readonly obstacles: readonly string[];
   readonly elsewhere: readonly string[];
+  readonly lacking?: readonly HostLack[];
 }
 
 /**
@@ -102,12 +104,14 @@ async function define(
   const body = { xml, prio: prio ?? null, wanted, by: issuer() };
   const asked = bus.request("failover-actuator", "machine-define", node, body, DEFINE_LIMIT_MS);
   const { vm, obstacles, elsewhere = [] } = await whereItIs(name, asked);
-  return { vm, node, obstacles, elsewhere };
+  const lacking = await hostLacks(bus, node, xml);
+  return { vm, node, obstacles, elsewhere, ...(lacking.length === 0 ? {} : { lacking }) };
 }
 
-function warningsOf({ obstacles, elsewhere }: Taken): string {
+function warningsOf({ obstacles, elsewhere, lacking = [] }: Taken): string {
   return [
     ...obstacles.map((obstacle) => `  not relocatable by lease: ${obstacle}\n`),
+    ...lacking.map((lack) => `  ${lackWithRemedy(lack)}\n`),
     ...elsewhere.map((note) => `  on another host: ${note}\n`),
   ].join("");
 }

@@ -17,6 +17,7 @@ import {
   planCutOff,
   planWithout,
   proofNeeded,
+  offerNotes,
   relocatable,
   statusOf,
   takeSnapshot,
@@ -75,6 +76,7 @@ export async function showMachine(places: Places, wanted: string): Promise<Shown
         ? []
         : [["progress", migrationText(line.migration)] as [string, string]]),
       ...(line.blocked === null ? [] : [["waits", line.blocked] as [string, string]]),
+      ...offerNotes(line).map((note): [string, string] => ["hosts", note]),
       ...line.troubles.map((trouble): [string, string] => ["trouble", trouble]),
       ...copies.map(({ node, state, placement }): [string, string] => [
         "copy",

@@ -1,0 +1,32 @@
+/** What hosts have of the things that VMs need. See docs/adr/0050-hosts-report-what-they-offer.md. */
+import { z } from "zod";
+import { NodeIdSchema } from "./cluster-config.ts";
+
+const LACK = {
+  kind: z.string().describe("Such as `bridge`, `secret` or `emulator`."),
+  what: z.string().describe("Such as `the bridge br20`."),
+  remedy: z.string().describe("What to do on a host that lacks it."),
+};
+
+/** One host's verdicts, by the keys of requirements. It has not checked a key that is in neither list. */
+export const HostOfferSchema = z.object({
+  /** Changes with the content. The host's report carries it, and the others fetch the offer when it is new. */
+  digest: z.string(),
+  has: z.array(z.string()),
+  lacks: z.array(z.object({ key: z.string(), ...LACK })),
+});
+export type HostOffer = z.infer<typeof HostOfferSchema>;
+
+/** Something that a VM needs, and the hosts that lack it. */
+export const HostLackSchema = z.object({ ...LACK, nodes: z.array(NodeIdSchema) });
+export type HostLack = z.infer<typeof HostLackSchema>;
+
+/** Which hosts could start which VMs. It is grouped, because thousands of VMs may need the same bridge. */
+export const OfferSummarySchema = z.object({
+  /** The members that take VMs. Each has all that a VM needs, unless one of the lists says otherwise. */
+  hosts: z.array(NodeIdSchema),
+  lacking: z.array(HostLackSchema.extend({ vms: z.array(z.string()) })),
+  /** Hosts of an older version, and those that have not checked yet or cannot. */
+  unchecked: z.array(z.object({ nodes: z.array(NodeIdSchema), vms: z.array(z.string()) })),
+});
+export type OfferSummary = z.infer<typeof OfferSummarySchema>;
