@@ -53,6 +53,7 @@ host() { # FOLDER NAME ADDRESS CHECKOUT
   done
   # At its first boot: what the machine itself has there is not the host's.
   [ -d "$disk/docker" ] || rm -rf /etc/docker /etc/quorate /root/.docker /var/lib/containerd /var/lib/docker /var/lib/quorate
+  mkdir -p /etc/modules-load.d /etc/sysctl.d
   # Docker's layers cannot lie on such a mount.
   mkdir -p "$disk/docker" /var/lib/docker /etc/docker
   mount --bind "$disk/docker" /var/lib/docker
@@ -63,6 +64,11 @@ host() { # FOLDER NAME ADDRESS CHECKOUT
     scratch=$(mktemp -d "/mnt/$name/scratch-XXXXXX")
     . "$(dirname "$0")/libvirt-host.sh"
     mount --rbind /mnt "$folder"
+  fi
+  if [ "$name" != builder ]; then
+    # A new network namespace inherits forwarding from the machine. Debian boots without it, and then applies sysctl.d.
+    echo 0 > /proc/sys/net/ipv4/ip_forward
+    [ ! -e "$disk/files/etc/sysctl.d/bridged-vms.conf" ] || /usr/sbin/sysctl -qp /etc/sysctl.d/bridged-vms.conf
   fi
   mount -t tmpfs -o mode=0755 run /run
   mkdir /run/typed
@@ -77,11 +83,14 @@ host() { # FOLDER NAME ADDRESS CHECKOUT
 
 dockerd() {
   group=$(cat /run/site/group)
-  # Building is not urgent.
-  [ "$(uname -n)" != builder ] || group=/quorate-docker-builder-${group##*-}
-  # No bridge, no rules: what the node needs is the host's own network.
+  if [ "$(uname -n)" = builder ]; then
+    # Building is not urgent.
+    group=/quorate-docker-builder-${group##*-}
+    # The builder shares the machine's network, which must stay as it is. The other hosts have Docker's defaults.
+    set -- --iptables=false --ip-forward=false --bridge=none
+  fi
   setsid /usr/sbin/dockerd --cgroup-parent "$group" --exec-opt native.cgroupdriver=cgroupfs \
-    --iptables=false --ip-forward=false --bridge=none > /run/dockerd.log 2>&1 < /dev/null &
+    "$@" > /run/dockerd.log 2>&1 < /dev/null &
   until /usr/bin/docker version > /dev/null 2>&1; do
     if ! kill -0 $!; then
       tail -n 20 /run/dockerd.log >&2

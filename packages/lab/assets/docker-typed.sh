@@ -12,7 +12,7 @@ case ${0##*/} in
     case ${1:-} in
       # Debian 12 has Compose as a program of its own.
       compose) shift && exec "$compose" "$@" ;;
-      # There is no bridge.
+      # The builder has no bridge.
       build) shift && exec /usr/bin/docker build --network host "$@" ;;
       *) exec /usr/bin/docker "$@" ;;
     esac

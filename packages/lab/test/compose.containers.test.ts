@@ -1,6 +1,8 @@
 /** The product as a container on three hosts with Debian's Docker, typed as its page says. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { z } from "zod";
 import { waitUntil } from "../src/processes.ts";
+import { question } from "../src/question.ts";
 import { Boards } from "./boards.ts";
 import { CONTAINER, ContainerCluster, HAS_GUESTS } from "./container-cluster.ts";
 import { IpmiBoards } from "./ipmi-boards.ts";
@@ -12,6 +14,8 @@ const TEST_LIMIT_MS = 400_000;
 const LIMIT_MS = 60_000;
 const POLL_MS = 250;
 const CRASH = "kill -9 $(cat /run/docker.pid); ";
+const DegradedSchema = z.object({ degraded: z.array(z.looseObject({ code: z.string() })) });
+const FilteredSchema = z.object({ facts: z.object({ chain: z.string(), remedy: z.string() }) });
 
 let cluster: ContainerCluster;
 
@@ -72,6 +76,7 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
   });
 
   it("starts without libvirt: address, service, and each of the five is ready", async () => {
+    await cluster.follow("bridges");
     await cluster.follow("start");
     const { master } = await cluster.whole();
     expect(await cluster.serves([master])).toBe(master);
@@ -102,6 +107,29 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     const runs = async () => (await cluster.machines(first)).join() === "local";
     await until(runs);
   });
+
+  it.runIf(HAS_GUESTS)(
+    "reports a host where Docker's rules drop bridged traffic, with a remedy that works",
+    async () => {
+      const id = await cluster.owner();
+      const problem = async () =>
+        (await cluster.status(id))?.degraded.find(({ code }) => code === "BRIDGE_FILTERED");
+      expect(await problem()).toBeUndefined();
+      const becameOf = await watchMachine();
+      await cluster
+        .host(id)
+        .run("rm /etc/sysctl.d/bridged-vms.conf; sysctl net.bridge.bridge-nf-call-iptables=1");
+      await until(async () => (await problem()) !== undefined);
+      const { degraded } = DegradedSchema.parse(
+        JSON.parse(await cluster.host(id).run(question("status").join(" "))),
+      );
+      const { facts } = FilteredSchema.parse(degraded.find(({ code }) => code === "BRIDGE_FILTERED"));
+      expect(facts.chain).toBe("ip filter FORWARD");
+      await cluster.host(id).run(facts.remedy.slice(facts.remedy.indexOf(": ") + 2));
+      await until(async () => (await problem()) === undefined);
+      await becameOf("ran on");
+    },
+  );
 
   it.runIf(HAS_GUESTS)("suspends a VM without a quorum, and resumes it with one", async () => {
     const id = await cluster.owner();
