@@ -10,6 +10,7 @@ export const VM_FEATURES = [
   "relocate-after",
   "names-with-blanks",
   "confinement",
+  "boot-file-copies",
 ] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];
 

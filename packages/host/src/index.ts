@@ -43,6 +43,7 @@ export { isWithin } from "./tools/subnets.ts";
 export { isOfThisHost, prepareDefinition, readDefinition } from "./hypervisor/definition.ts";
 export { completeDefinition } from "./hypervisor/complete-definition.ts";
 export { couldBePortal, usesIscsi } from "./hypervisor/iscsi-portals.ts";
+export { ownUserWarnings } from "./hypervisor/own-user-warnings.ts";
 export { givenDevices } from "./hypervisor/given-devices.ts";
 export { liveObstacles, needsSameProcessor } from "./hypervisor/live-obstacles.ts";
 export { machineNumber, machineUser, tapName } from "./hypervisor/machine-number.ts";

@@ -131,6 +131,32 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     expect(await user()).toBe("");
   });
 
+  it("start and migrate VMs of different users from one kernel file, which libvirt alone refuses", async () => {
+    const [here, there] = [world.hypervisor, world.there()];
+    const kernel = "/var/lib/libvirt/kernel";
+    for (const { insideContext } of [own, away])
+      await runTool(insideContext, ["truncate", "-s", "64K", kernel]);
+    const booting = (name: string, index: number) =>
+      prepared(name, index).replace("</os>", `<kernel>${kernel}</kernel></os>`);
+    await there.start("a", booting("a", 1));
+    await expect(there.start("b", booting("b", 2))).rejects.toThrow("Setting different DAC user");
+
+    await here.start("b", await here.copyBootFiles("b", booting("b", 2)));
+    await here.start("c", await here.copyBootFiles("c", booting("c", 3)));
+    await there.receive();
+    await there.copyBootFiles("b", booting("b", 2));
+    await here.migrate("b", world.target);
+    expect((await there.inspect()).map(({ name }) => name)).toEqual(["a", "b"]);
+    await here.destroy("b");
+    expect(await shell("ls /var/lib/libvirt/qemu/quorate-boot")).toBe("c\n");
+  });
+
+  it("start a VM whose security label has no model", async () => {
+    const xml = definitionOf("a", 1).replace("</domain>", "<seclabel type='none'/></domain>");
+    await world.hypervisor.start("a", prepareDefinition(xml, { number: machineNumber(UUID) }));
+    expect(await world.hypervisor.inspect()).toMatchObject([{ name: "a", state: "running" }]);
+  });
+
   it("stay off a bridge that somebody has taken them from", async () => {
     await world.hypervisor.start(
       "a",

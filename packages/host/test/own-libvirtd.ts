@@ -42,10 +42,9 @@ auth_tcp = "none"
 auth_unix_rw = "none"
 host_uuid = "$UUID"
 CONF
+# Users and the ownership of files are as Debian ships them. The rest cannot work in a namespace without systemd.
 cat > /etc/libvirt/qemu.conf <<'CONF'
 security_driver = "none"
-dynamic_ownership = 0
-remember_owner = 0
 namespaces = []
 cgroup_controllers = []
 stdio_handler = "file"

@@ -1,8 +1,8 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
-import { XMLSerializer } from "@xmldom/xmldom";
+import { type Element, XMLSerializer } from "@xmldom/xmldom";
 import { parseDomain } from "./definition.ts";
-import { child, children } from "./disk-layers.ts";
+import { child, children, isOnWebServer } from "./disk-layers.ts";
 
 const HOST_NAME = /<host\s[^>]*\bname\s*=\s*["']([^"']+)["']/g;
 
@@ -15,14 +15,13 @@ export async function completeDefinition(
   fileName: string,
   uuidOf: (name: string) => Promise<string>,
 ): Promise<string> {
-  const written = [...xml.matchAll(HOST_NAME)].map(([, name = ""]) => name);
-  // A network is no name.
-  const names = new Set(written.filter((name) => isIP(name) === 0 && !name.includes("/")));
+  const hasNames = [...xml.matchAll(HOST_NAME)].some(([, name = ""]) => isName(name));
   // The usual form needs no parser.
-  if (/<uuid>\s*[^<\s]/.test(xml) && names.size === 0) return xml;
+  if (/<uuid>\s*[^<\s]/.test(xml) && !hasNames) return xml;
   const domain = parseDomain(xml, fileName);
   const hasUuid = (child(domain, "uuid")?.textContent?.trim() ?? "") !== "";
-  if (hasUuid && names.size === 0) return xml;
+  const hosts = namedStorageHosts(domain);
+  if (hasUuid && hosts.length === 0) return xml;
   if (!hasUuid) {
     const name = child(domain, "name")?.textContent?.trim() ?? "";
     for (const empty of children(domain, "uuid")) domain.removeChild(empty);
@@ -32,14 +31,30 @@ export async function completeDefinition(
       domain.insertBefore(uuid, domain.firstChild);
     }
   }
-  const addresses = new Map<string, string>();
-  for (const name of names) {
-    const found = await lookup(name).catch(() => null);
-    if (found !== null) addresses.set(name, found.address);
-  }
-  for (const host of domain.getElementsByTagName("host")) {
-    const address = addresses.get(host.getAttribute("name") ?? "");
-    if (address !== undefined) host.setAttribute("name", address);
+  const addresses = new Map<string, string | undefined>();
+  for (const { source, host, name } of hosts) {
+    if (!addresses.has(name)) addresses.set(name, (await lookup(name).catch(() => null))?.address);
+    const address = addresses.get(name);
+    if (address === undefined) continue;
+    host.setAttribute("name", address);
+    // QEMU checks the server's certificate against the name.
+    const isTls = source.getAttribute("protocol") === "nbd" && source.getAttribute("tls") === "yes";
+    if (isTls && !source.getAttribute("tlsHostname")) source.setAttribute("tlsHostname", name);
   }
   return new XMLSerializer().serializeToString(domain);
+}
+
+/** A network is no name. */
+function isName(host: string): boolean {
+  return host !== "" && isIP(host) === 0 && !host.includes("/");
+}
+
+function namedStorageHosts(domain: Element) {
+  const sources = [...domain.getElementsByTagName("source")].filter((source) => !isOnWebServer(source));
+  return sources.flatMap((source) =>
+    children(source, "host").flatMap((host) => {
+      const name = host.getAttribute("name") ?? "";
+      return isName(name) ? [{ source, host, name }] : [];
+    }),
+  );
 }

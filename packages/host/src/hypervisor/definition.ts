@@ -13,9 +13,11 @@ import { DOMParser, type Document, type Element, XMLSerializer } from "@xmldom/x
 import {
   child,
   children,
+  dataStoresOf,
   DEFAULT_PORTS,
   type DiskLayer,
   hostsOf,
+  isOnWebServer,
   layersOf,
   nameOfLayer,
   networksOf,
@@ -71,7 +73,13 @@ export function readDefinition(
   const disks =
     devices === null
       ? []
-      : children(devices, "disk").flatMap((disk) => readDisk(disk, fileName, sharedMounts));
+      : [
+          ...children(devices, "disk").flatMap((disk) => readDisk(disk, fileName, sharedMounts)),
+          ...children(devices, "disk").flatMap((disk) => readDataStores(disk, fileName, sharedMounts)),
+          ...children(devices, "memory").flatMap((memory, index) =>
+            readPersistentMemory(memory, index, sharedMounts),
+          ),
+        ];
   const nics =
     devices === null
       ? []
@@ -133,7 +141,8 @@ function setUser(domain: Element, user: number): void {
   for (const label of children(domain, "seclabel")) {
     // Of a running domain libvirt prints those that it made for that host, which another one need not know.
     const isMadeUp = label.getAttribute("type") === "dynamic" && child(label, "baselabel") === null;
-    if (isMadeUp || label.getAttribute("model") === "dac") domain.removeChild(label);
+    // Libvirt accepts a label without a model only when it is the only one.
+    if (isMadeUp || ["dac", ""].includes(label.getAttribute("model") ?? "")) domain.removeChild(label);
   }
   const seclabel = append(domain, "seclabel");
   for (const [key, value] of Object.entries({ type: "static", model: "dac", relabel: "yes" })) {
@@ -330,7 +339,9 @@ export function readVcpus(domain: Element, fileName: string): number {
 
 /** None for a drive without a medium. */
 function readDisk(disk: Element, fileName: string, sharedMounts: readonly string[]): MachineDisk[] {
-  const images = layersOf(disk).map((layer) => readImage(layer, fileName, sharedMounts));
+  const layers = layersOf(disk);
+  if (layers.every(({ source }) => isOnWebServer(source))) return [];
+  const images = layers.map((layer) => readImage(layer, fileName, sharedMounts));
   const [top, ...below] = images;
   if (top === undefined) return [];
   const writing = writingOf(disk);
@@ -348,6 +359,36 @@ function readDisk(disk: Element, fileName: string, sharedMounts: readonly string
   ];
 }
 
+/** Each is written like the disk itself, so each counts as a disk of the same target. */
+function readDataStores(disk: Element, fileName: string, sharedMounts: readonly string[]): MachineDisk[] {
+  const top = child(disk, "source");
+  return dataStoresOf(disk).flatMap((store) => {
+    const image = readImage(store, fileName, sharedMounts);
+    const writing = store.source.parentNode?.parentNode === top ? writingOf(disk) : "none";
+    if (image.kind !== "network" && writingOf(disk) === "none") return [];
+    return [{ ...image, target: targetOf(disk), writing, images: [image] }];
+  });
+}
+
+/** The guest keeps data in that file as it does on a disk, unless the mapping is private. */
+function readPersistentMemory(
+  memory: Element,
+  index: number,
+  sharedMounts: readonly string[],
+): MachineDisk[] {
+  const model = memory.getAttribute("model") ?? "";
+  const source = child(memory, "source");
+  const path = source === null ? null : textOf(source, "path");
+  if (!["nvdimm", "virtio-pmem"].includes(model) || path === null) return [];
+  if (memory.getAttribute("access") === "private") return [];
+  const image: DiskImage = {
+    kind: isBelow(sharedMounts, path) ? "shared-mount" : "local",
+    source: path,
+    endpoints: [],
+  };
+  return [{ ...image, target: `${model}${index}`, writing: "alone", images: [image] }];
+}
+
 function readImage(layer: DiskLayer, fileName: string, sharedMounts: readonly string[]): DiskImage {
   const { type, source } = layer;
   if (type !== "network")
@@ -357,7 +398,9 @@ function readImage(layer: DiskLayer, fileName: string, sharedMounts: readonly st
       endpoints: [],
     };
   const protocol = source.getAttribute("protocol") ?? "?";
-  const endpoints = hostsOf(source).map((host) => readEndpoint(host, protocol, fileName));
+  const endpoints = (isOnWebServer(source) ? [] : hostsOf(source)).map((host) =>
+    readEndpoint(host, protocol, fileName),
+  );
   const networks = networksOf(source);
   return {
     ...{ kind: "network", source: nameOfLayer(layer), endpoints },

@@ -43,6 +43,16 @@ export function layersOf(disk: Element): DiskLayer[] {
   return layers;
 }
 
+/** The images in which qcow2 layers of this disk keep their data, apart from their metadata (libvirt 10.10 and later). */
+export function dataStoresOf(disk: Element): DiskLayer[] {
+  return layersOf(disk).flatMap((layer) => children(layer.source, "dataStore").flatMap(layersOf));
+}
+
+/** QEMU only reads from a web or FTP server, and needs its name for the virtual host and the certificate. */
+export function isOnWebServer(source: Element): boolean {
+  return ["http", "https", "ftp", "ftps"].includes(source.getAttribute("protocol") ?? "");
+}
+
 /** A volume is called so in its pool only. */
 export function pathOf(source: Element): string {
   const [path] = ["file", "dev", "dir"].flatMap((key) => source.getAttribute(key) || []);

@@ -113,6 +113,10 @@ class FakeHypervisor implements Hypervisor {
     return this.#machines.snapshots.get(name) ?? [];
   }
 
+  async copyBootFiles(_name: string, xml: string): Promise<string> {
+    return xml;
+  }
+
   async autostarting(): Promise<string[]> {
     this.#mustAnswer();
     return [...this.#machines.kept].flatMap(([name, { autostart }]) => (autostart ? [name] : []));

@@ -127,6 +127,8 @@ export interface Hypervisor {
   definitions(): Promise<KnownDomain[]>;
   /** The names of the snapshots that libvirt keeps metadata of for a running VM. With any, it refuses to migrate the VM. */
   snapshots(name: string): Promise<string[]>;
+  /** Returns the definition with this VM's own copies of its kernel and the like, which `destroy` removes. */
+  copyBootFiles(name: string, xml: string): Promise<string>;
   /** Which of them libvirt starts with its host. */
   autostarting(): Promise<string[]>;
   /** Whether libvirt starts this domain with its host, which it must not do with a managed VM. */
@@ -176,6 +178,8 @@ export interface MigrationTarget {
   readonly port: number;
   /** A way to its libvirtd, as a socket of this host. */
   readonly socket: string | null;
+  /** It makes its own copies of the boot files of an arriving VM. */
+  readonly copiesBootFiles?: boolean;
   /** In MiB/s. 0 or missing: only a limit that was set with `virsh migrate-setspeed` applies. */
   readonly bandwidthMibPerS?: number | undefined;
 }

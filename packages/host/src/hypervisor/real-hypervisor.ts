@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { type MigrationProgress, QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { completeDefinition } from "./complete-definition.ts";
+import { copyBootFiles, removeBootFiles } from "./boot-files.ts";
 import { DomainEvents } from "./domain-events.ts";
 import { domainJobsCommand, type DomainJobs, type DomainProcess, parseDomainJobs } from "./domain-states.ts";
 import type { HostResources } from "./host-resources.ts";
@@ -166,6 +167,10 @@ class RealHypervisor implements Hypervisor {
     await this.#virsh(["domcapabilities"], WARM_UP_TIMEOUT_MS);
   }
 
+  copyBootFiles(name: string, xml: string): Promise<string> {
+    return copyBootFiles(this.#context, name, xml);
+  }
+
   async start(_name: string, xml: string): Promise<void> {
     await this.#refuseAtShutdown();
     await this.#openFolder();
@@ -212,6 +217,7 @@ class RealHypervisor implements Hypervisor {
   async destroy(name: string): Promise<void> {
     await this.#ofActive(name, (domain) => ["destroy", domain], DESTROY_TIMEOUT_MS);
     this.#moves.settle(name);
+    await removeBootFiles(this.#context, name);
   }
 
   async shutDown(name: string, graceMs: number): Promise<boolean> {
@@ -224,7 +230,8 @@ class RealHypervisor implements Hypervisor {
     return false;
   }
 
-  async migrate(name: string, { address, port, socket, bandwidthMibPerS }: MigrationTarget): Promise<void> {
+  async migrate(name: string, target: MigrationTarget): Promise<void> {
+    const { address, port, socket, bandwidthMibPerS } = target;
     const host = address.includes(":") ? `[${address}]` : address;
     const flags = migrationFlags(bandwidthMibPerS);
     const there =
@@ -236,7 +243,7 @@ class RealHypervisor implements Hypervisor {
         this.#mustExist(name, await this.#ofActive(name, command, MIGRATE_TIMEOUT_MS));
       });
     try {
-      const gated = await this.#gatedForm(name);
+      const gated = await this.#gatedForm(name, target);
       if (gated === null) await move([]);
       // What libvirt had defined here it could start again beside the machine.
       else await withFile(gated, (path) => move(["--undefinesource", "--xml", path]));
@@ -248,7 +255,7 @@ class RealHypervisor implements Hypervisor {
   }
 
   /** As what a machine goes on elsewhere that libvirt started here by itself; null: as what it is. */
-  async #gatedForm(name: string): Promise<string | null> {
+  async #gatedForm(name: string, { copiesBootFiles }: MigrationTarget): Promise<string | null> {
     const [live] = await this.live([name]);
     if (live === undefined || !isStartedOutside(parseDomain(live.xml, name))) return null;
     // Its process's user is left out of this one, where libvirt chose that itself.
@@ -258,7 +265,8 @@ class RealHypervisor implements Hypervisor {
     // The target's gates know its NICs and storages as its stored definition has them.
     const resolved = await resolveDefinition(xml, name, this.resources);
     const complete = await completeDefinition(resolved, name, () => Promise.resolve(uuid));
-    return prepareDefinition(complete, { number: machineNumber(uuid) });
+    const prepared = prepareDefinition(complete, { number: machineNumber(uuid) });
+    return copiesBootFiles === true ? await this.copyBootFiles(name, prepared) : prepared;
   }
 
   async cancelMigration(name: string): Promise<void> {

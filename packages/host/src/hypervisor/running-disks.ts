@@ -1,5 +1,5 @@
 import { type Document, type Element, XMLSerializer } from "@xmldom/xmldom";
-import { child, children, keyOfLayer, layersOf, networksOf, targetOf } from "./disk-layers.ts";
+import { child, children, dataStoresOf, keyOfLayer, layersOf, networksOf, targetOf } from "./disk-layers.ts";
 import { parseDomain } from "./definition.ts";
 import { applyResolvedVolumes } from "./libvirt-volumes.ts";
 import { cephSourcesOf, setNetworkHosts } from "./network-hosts.ts";
@@ -83,6 +83,9 @@ function keysOf(disk: Element): string[] {
 /** What lies below may be left to the files' headers, except for connections, which the gates have to know. */
 function isNamed(disk: Element, now: Element): boolean {
   const [named, found] = [keysOf(disk), keysOf(now)];
+  // Libvirt finds a data store in the image's header, too.
+  const storesOf = (each: Element) => dataStoresOf(each).map(keyOfLayer).join("\n");
+  if (dataStoresOf(now).length > 0 && storesOf(disk) !== storesOf(now)) return false;
   if (named.length > 1 || layersOf(now).some(({ type }, index) => index > 0 && type === "network"))
     return named.join("\n") === found.join("\n");
   return named[0] === found[0];
@@ -122,5 +125,6 @@ function take(disk: Element, now: Element): void {
 /** Libvirt numbers the images of a running domain. */
 function dropNumbers(element: Element): void {
   element.removeAttribute("index");
-  for (const tag of ["source", "backingStore"]) for (const each of children(element, tag)) dropNumbers(each);
+  for (const tag of ["source", "backingStore", "dataStore"])
+    for (const each of children(element, tag)) dropNumbers(each);
 }

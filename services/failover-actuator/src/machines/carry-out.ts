@@ -24,6 +24,8 @@ export interface MachineDoors {
   recordOf(vm: string): VmRecord | null;
   /** Whether a machine may be on this host, by what was seen here or written down. */
   mayHaveMachines(): boolean;
+  /** False while a host has an earlier version, to which a VM that boots from its own copies could not migrate. */
+  allCopyBootFiles(): boolean;
   /** Logs a failure that does not fail the step. */
   complain(error: unknown, what: string): void;
   /** A step failed in a way that nobody expected. */
@@ -198,13 +200,16 @@ async function start(
     if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);
     await doors.migrations.checkArrival(step.record, step.from);
     await doors.hypervisor.receive();
+    if (runs !== undefined) await doors.hypervisor.copyBootFiles(step.vm, runs.xml);
     return DONE;
   }
   const { xml, meaning } = await doors.definitions.get(step.record.definition, doors.likelyHolders());
   await refuseUngatedNetworks(xml, resources);
   const number = machineNumber(meaning.uuid);
+  const prepared = prepareDefinition(xml, { number });
+  const own = doors.allCopyBootFiles() ? await doors.hypervisor.copyBootFiles(step.vm, prepared) : prepared;
   doors.pauses.delete(step.vm);
-  await doors.hypervisor.start(step.vm, prepareDefinition(xml, { number }));
+  await doors.hypervisor.start(step.vm, own);
   return DONE;
 }
 

@@ -1,10 +1,12 @@
 import {
   type ClusterConfig,
+  hostsWithout,
   machineSubject,
   type NodeId,
   QuorateError,
   type Reason,
   compiled,
+  type VmFeature,
   VmReportSchema,
   VmStatementSchema,
 } from "@quorate/contracts";
@@ -106,6 +108,17 @@ export function assembleParts(
     progressed: (vm, progress) => machines.toHost({ kind: "migration", vm, progress }),
   });
 
+  const heardHostsHave = (feature: VmFeature): boolean => {
+    const { reports } = machines.relocator;
+    return (
+      hostsWithout(
+        feature,
+        otherNodes().filter((node) => node in reports),
+        reports,
+      ).length === 0
+    );
+  };
+
   const doors: MachineDoors = {
     ...{ hypervisor, gate, holder, store, definitions, watchdog },
     pauses: new OwnPauses(context.runDir),
@@ -115,6 +128,7 @@ export function assembleParts(
     mayHaveMachines: () =>
       lost ||
       Object.values(machines.host.vms).some(({ copy, record }) => copy !== null || record?.released === null),
+    allCopyBootFiles: () => heardHostsHave("boot-file-copies"),
     complain,
     unexpected: (step, error) => {
       const stack = error instanceof Error ? error.stack : String(error);

@@ -71,7 +71,13 @@ export class Migrations {
     void this.#poll(vm, ended.signal);
     try {
       const limit = bandwidthMibPerS ?? this.#options.bandwidthMibPerS();
-      await hypervisor.migrate(vm, { ...target, socket: tunnel?.path ?? null, bandwidthMibPerS: limit });
+      const copiesBootFiles = this.#options.reportOf(to)?.features?.includes("boot-file-copies") === true;
+      await hypervisor.migrate(vm, {
+        ...target,
+        socket: tunnel?.path ?? null,
+        bandwidthMibPerS: limit,
+        copiesBootFiles,
+      });
     } finally {
       ended.abort();
       await tunnel?.close();

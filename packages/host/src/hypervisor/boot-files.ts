@@ -1,0 +1,54 @@
+import { basename, join } from "node:path";
+import { type Element, XMLSerializer } from "@xmldom/xmldom";
+import type { HostContext } from "../tools/host-context.ts";
+import { runTool } from "../tools/run-tool.ts";
+import { parseDomain } from "./definition.ts";
+import { child, children } from "./disk-layers.ts";
+import { machineNumber, machineUser } from "./machine-number.ts";
+
+/**
+ * Libvirt gives a kernel, initrd, device tree or ACPI table to the user of the VM that boots from it, and refuses it to every
+ * other user until that VM ends. Each managed VM has its own user, so each boots from its own copies. They have the same
+ * path on every host, because the target of a live migration opens what the source had.
+ */
+const COPIES_DIRECTORY = "/var/lib/libvirt/qemu/quorate-boot";
+const COPY_TIMEOUT_MS = 60_000;
+
+function directoryOf(name: string): string {
+  return join(COPIES_DIRECTORY, basename(name));
+}
+
+function bootFilesOf(domain: Element): (readonly [string, Element])[] {
+  const os = child(domain, "os");
+  if (os === null) return [];
+  const files = ["kernel", "initrd", "shim", "dtb"].flatMap((tag) =>
+    children(os, tag).map((each) => [tag, each] as const),
+  );
+  const tables = children(os, "acpi").flatMap((acpi) => children(acpi, "table"));
+  return [...files, ...tables.map((table, index) => [`table${index}`, table] as const)];
+}
+
+/**
+ * Copies the boot files of this definition, and returns it with the paths of the copies. A file that cannot be copied keeps
+ * its path: a container does not see the host's files, and libvirt itself reports one that is missing.
+ */
+export async function copyBootFiles(context: HostContext, name: string, xml: string): Promise<string> {
+  const domain = parseDomain(xml, name);
+  const files = bootFilesOf(domain);
+  if (files.length === 0) return xml;
+  const user = String(machineUser(machineNumber(child(domain, "uuid")?.textContent?.trim() ?? "")));
+  for (const [role, element] of files) {
+    const [original, copy] = [element.textContent?.trim() ?? "", join(directoryOf(name), role)];
+    if (!original.startsWith("/")) continue;
+    // install replaces the file, so nothing is left of the owner that libvirt had noted on an earlier copy.
+    const install = ["install", "-D", "--mode=0400", `--owner=${user}`, "--", original, copy];
+    const { exitCode } = await runTool(context, install, { timeoutMs: COPY_TIMEOUT_MS });
+    if (exitCode === 0) element.textContent = copy;
+  }
+  return new XMLSerializer().serializeToString(domain);
+}
+
+/** Copies that cannot be removed do no harm: the next start replaces them. */
+export async function removeBootFiles(context: HostContext, name: string): Promise<void> {
+  await runTool(context, ["rm", "-rf", "--", directoryOf(name)]).catch(() => null);
+}
