@@ -122,6 +122,34 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     expect((await world.hypervisor.definitions()).map(({ name }) => name).sort()).toEqual(["a", "b", "kept"]);
   });
 
+  it("tell a guest's panic and its watchdog from a pause, whatever blanks the VM's name has", async () => {
+    const name = "Home  Server 1";
+    const hypervisor = driver();
+    await new Promise((resolve) => hypervisor.onChange(resolve));
+    const devices = "<panic model='isa'/><watchdog model='ib700' action='pause'/>";
+    /** Writes to a port as the guest's driver would. */
+    const fail = async (onCrash: string, portAndValue: string) => {
+      await hypervisor.destroy(name);
+      const xml = prepared(name, 1, devices).replace("<devices>", `<on_crash>${onCrash}</on_crash><devices>`);
+      await hypervisor.start(name, xml);
+      await shell(`virsh -q qemu-monitor-command '${name}' --hmp 'o /b ${portAndValue}'`);
+    };
+    const patiently = { timeout: 20_000 };
+    await fail("preserve", "0x505 1");
+    await expect
+      .poll(() => hypervisor.inspect(), patiently)
+      .toEqual([{ name, state: "paused", pausedBy: "panic" }]);
+    await fail("preserve", "0x443 0xf");
+    await expect.poll(() => hypervisor.inspect(), patiently).toMatchObject([{ name, pausedBy: "watchdog" }]);
+    await fail("destroy", "0x505 1");
+    await expect.poll(() => hypervisor.inspect(), patiently).toEqual([]);
+    await expect.poll(() => hypervisor.endOf(name), patiently).toBe("panicked");
+
+    await hypervisor.start(name, prepared(name, 1));
+    await hypervisor.migrate(name, world.target);
+    expect(await world.there().inspect()).toEqual([{ name, state: "incoming-complete" }]);
+  });
+
   it("run each machine as its own user, and leave no process behind a destroyed one", async () => {
     const number = machineNumber(UUID);
     await world.hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number }));

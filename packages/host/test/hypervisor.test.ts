@@ -258,6 +258,8 @@ describe("what libvirt says", () => {
     expect(event("Stopped Destroyed")).toEqual({ name: "a", how: "destroyed" });
     expect(event("Stopped Saved")).toEqual({ name: "a", how: "saved" });
     expect(event("Stopped Failed")).toEqual({ name: "a", how: "died" });
+    for (const words of ["Crashed Panicked", "Stopped Crashed"])
+      expect(event(words)).toEqual({ name: "a", how: "panicked" });
     expect(event("Suspended Paused")).toBeNull();
     expect(endIn("listening")).toBeNull();
   });

@@ -14,6 +14,9 @@ const ENDS: Readonly<Record<string, MachineEnd>> = {
   Shutdown: "shut-down",
   Destroyed: "destroyed",
   Saved: "saved",
+  // "Crashed Panicked", then "Stopped Crashed". A QEMU that dies is "Stopped Failed".
+  Panicked: "panicked",
+  Crashed: "panicked",
 };
 
 /** Of one line of `virsh event`: whose end it tells, and how that came; null: of something else. */
@@ -77,6 +80,9 @@ export class DomainEvents {
     createInterface({ input: child.stdout }).on("line", (line) => {
       const end = endIn(line);
       if (end !== null) this.ends.set(end.name, end.how);
+      // What was said about an earlier run, or about a panic that the guest has survived, is not how this one ends.
+      const running = /for domain '(.*)': (?:Started|Resumed) /.exec(line)?.[1];
+      if (running !== undefined) this.ends.delete(running);
       this.#waitMs = RESTART_FIRST_MS;
       this.#subscribed ??= setTimeout(() => this.#tell(), SUBSCRIBED_MS);
       this.#tell();

@@ -8,7 +8,7 @@ const STATE = {
   crashed: 6,
   suspended: 7,
 } as const;
-const PAUSED = { migration: 2, startingUp: 11 } as const;
+const PAUSED = { migration: 2, watchdog: 6, crashed: 10, startingUp: 11 } as const;
 /**
  * On somebody's word (`virsh suspend`, ours too), for `virsh save`, `dump` or a snapshot with memory, by a guest's watchdog.
  * The others are troubles: an error of a disk, one of libvirt's.
@@ -25,6 +25,7 @@ export interface DomainProcess {
   readonly process: "running" | "paused" | "starting" | "between";
   /** Paused on purpose. */
   readonly held?: true;
+  readonly pausedBy?: "panic" | "watchdog";
 }
 
 /** `virsh domstats --state`: blocks of `Domain: 'name'` and `state.state=`, `state.reason=`. None without a process. */
@@ -37,9 +38,16 @@ export function parseDomainStates(text: string): DomainProcess[] {
     const process = processOf(state, reason);
     const held =
       process === "paused" && state === STATE.paused && HELD.has(reason) ? { held: true as const } : {};
-    if (name !== undefined && process !== null) seen.push({ name, process, ...held });
+    if (name !== undefined && process !== null)
+      seen.push({ name, process, ...held, ...guestFaultOf(state, reason) });
   }
   return seen.sort((left, right) => (left.name < right.name ? -1 : 1));
+}
+
+function guestFaultOf(state: number, reason: number): Pick<DomainProcess, "pausedBy"> {
+  if (state === STATE.crashed || (state === STATE.paused && reason === PAUSED.crashed))
+    return { pausedBy: "panic" };
+  return state === STATE.paused && reason === PAUSED.watchdog ? { pausedBy: "watchdog" } : {};
 }
 
 function processOf(state: number, reason: number): DomainProcess["process"] | null {

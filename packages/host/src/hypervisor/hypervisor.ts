@@ -90,10 +90,12 @@ export interface SeenMachine {
   readonly state: MachineState;
   /** Paused on purpose, by whomever; not for a trouble of its own. */
   readonly held?: true;
+  /** The guest has panicked and libvirt preserves it, or the guest's watchdog has paused it. */
+  readonly pausedBy?: "panic" | "watchdog";
 }
 
-/** `shut-down`: by its guest, or asked to; `destroyed`: ended hard by somebody; `saved`: to a file; `died`: its process. */
-export type MachineEnd = "shut-down" | "destroyed" | "saved" | "died";
+/** `shut-down`: by its guest, or asked to; `destroyed`: ended hard by somebody; `saved`: to a file; `died`: its process; `panicked`: its guest. */
+export type MachineEnd = "shut-down" | "destroyed" | "saved" | "died" | "panicked";
 
 export interface LiveMachine {
   readonly name: string;

@@ -46,7 +46,12 @@ export class Moves {
     }
     return seen.map((each) => {
       const state = this.#stateOf(each, jobs.get(each.name));
-      return { name: each.name, state, ...(state === "paused" && each.held ? { held: true } : {}) };
+      const { name, held, pausedBy } = each;
+      return {
+        name,
+        state,
+        ...(state === "paused" ? { ...(held && { held }), ...(pausedBy && { pausedBy }) } : {}),
+      };
     });
   }
 

@@ -71,9 +71,9 @@ async function perform(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
           return how === null ? [] : [[vm, how] as const];
         }),
       );
-      const copies = seen.map(({ name, state, held }) => {
+      const copies = seen.map(({ name, state, held, pausedBy }) => {
         const byOthers = held === true && !doors.pauses.has(name);
-        return { vm: name, state, ...(byOthers ? { held } : {}) };
+        return { vm: name, state, ...(byOthers ? { held } : {}), ...(pausedBy && { pausedBy }) };
       });
       return { kind: "copies-seen", copies, ends };
     }
