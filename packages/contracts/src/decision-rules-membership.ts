@@ -15,7 +15,7 @@ export const MEMBERSHIP_DECISIONS = {
   },
   "heartbeats-missing": {
     weight: "detail",
-    rule: "A node that has not been heard on any link for 0.6 tokens (0.6 s by default) is suspect. It is not removed for that.",
+    rule: "A node whose heartbeats are missing is suspect when no link has worked in both directions for 0.6 tokens (0.6 s by default). It is not removed for that.",
     otherwise: "If one heartbeat had arrived in time, the node would not have become suspect.",
   },
   "answer-missing": {
@@ -61,7 +61,7 @@ export const MEMBERSHIP_DECISIONS = {
   },
   "link-silent": {
     weight: "detail",
-    rule: "A link is down when the other node has not been heard on it for 0.6 tokens (0.6 s by default).",
+    rule: "A link on which the other node's heartbeats are missing is down when it has not worked in both directions for 0.6 tokens (0.6 s by default).",
     otherwise: "If one heartbeat had arrived on this ring in time, the link would have stayed up.",
   },
   "link-not-heard-by-peer": {

@@ -19,6 +19,11 @@ export interface LinkVerdict {
   /** Each way within the suspect limit. */
   readonly hears: boolean;
   readonly heard: boolean;
+  /**
+   * Its heartbeats still arrive on time, without a confirmation. A dead peer's last confirmation is a heartbeat older than its
+   * last datagram and so runs out first, which must not be reported as a fault in one direction.
+   */
+  readonly isOneWay: boolean;
 }
 
 export function judgeLink(state: MembershipState, link: LinkState, nowUs: number): LinkVerdict {
@@ -27,7 +32,9 @@ export function judgeLink(state: MembershipState, link: LinkState, nowUs: number
     instant === null ? Number.POSITIVE_INFINITY : silenceSince(instant, nowUs, state);
   const hearsUs = silence(link.heard);
   const heardUs = silence(link.confirmed);
-  return { ring: link.ring, hearsUs, heardUs, hears: hearsUs <= limitUs, heard: heardUs <= limitUs };
+  const [hears, heard] = [hearsUs <= limitUs, heardUs <= limitUs];
+  const isOneWay = hears && !heard && hearsUs <= limitUs / 2;
+  return { ring: link.ring, hearsUs, heardUs, hears, heard, isOneWay };
 }
 
 /** As nearly always: there is nothing to judge, and nothing to put into words. */
@@ -71,7 +78,8 @@ export function judgePeer(state: MembershipState, peer: PeerRecord, nowUs: numbe
   if (hearsUs > deadUs) return silent(state, peer, nowUs, hearsUs);
   if (audible.length > 0) {
     const unheardUs = Math.min(watchedUs, ...audible.map((link) => link.heardUs));
-    return unheardUs > deadUs ? unheard(peer, unheardUs) : unanswered(peer);
+    if (unheardUs > deadUs) return unheard(peer, unheardUs);
+    if (audible.some((link) => link.isOneWay)) return unanswered(peer);
   }
   return missing(peer, hearsUs);
 }

@@ -2,7 +2,7 @@ import type { CarriedBallot, NodeId, Reason, Stepped } from "@quorate/contracts"
 import { assertNever, compareConfigRefs } from "@quorate/contracts";
 import type { MembershipConfig } from "./configuration.ts";
 import type { Envelope, Heartbeat, Observed, WitnessNote } from "./heartbeat.ts";
-import { isJoinedAsBefore, judgeLink, judgePeer } from "./judge.ts";
+import { isJoinedAsBefore, judgeLink, type LinkVerdict, judgePeer } from "./judge.ts";
 import { nextTickUs } from "./look.ts";
 import { healthyAt, type OwnHealth, tickHealth } from "./own-health.ts";
 import { isNews, publish } from "./publish.ts";
@@ -11,7 +11,7 @@ import { judgeNetworks } from "./reach.ts";
 import { onDatagram } from "./receive.ts";
 import { EMPTY_WINDOW } from "./replay-window.ts";
 import { onBallot, onLeave, sendByClock } from "./send.ts";
-import { type LinkState, type MembershipState, noCounters, type PeerRecord } from "./state.ts";
+import { type MembershipState, noCounters, type PeerRecord } from "./state.ts";
 import { SEND_BURST } from "./timing.ts";
 import { beginTurn, type MembershipEffect, replacePeer, type Turn } from "./turn.ts";
 
@@ -266,31 +266,30 @@ function judgeOne(turn: Turn, node: NodeId): void {
 
 function judgeLinks({ state, nowUs, effects }: Turn, peer: PeerRecord): PeerRecord {
   const links = peer.links.map((link) => {
-    const { hears, heard } = judgeLink(state, link, nowUs);
-    const up = hears && heard;
+    const verdict = judgeLink(state, link, nowUs);
+    const up = verdict.hears && verdict.heard;
     if (up === link.up) return link;
     effects.push({
       kind: "link-changed",
       node: peer.node,
       ring: link.ring,
       up,
-      reason: linkReason(peer, link, hears, heard),
+      reason: linkReason(peer, verdict),
     });
     return { ...link, up };
   });
   return links.every((link, index) => link === peer.links[index]) ? peer : { ...peer, links };
 }
 
-function linkReason(peer: PeerRecord, link: LinkState, hears: boolean, heard: boolean): Reason {
+function linkReason(peer: PeerRecord, { ring, hears, heard, isOneWay }: LinkVerdict): Reason {
   const { node } = peer;
-  const { ring } = link;
   const say = (code: string, message: string): Reason => ({
     code,
     message,
     facts: { node, ring, hears, heard },
   });
   if (hears && heard) return say("link-both-ways", `Ring ${ring} to node ${node} works in both directions.`);
-  if (hears)
+  if (isOneWay)
     return say(
       "link-not-heard-by-peer",
       `Node ${node} is heard on ring ${ring}, but does not hear this node there.`,

@@ -23,6 +23,21 @@ describe("failure detection", () => {
     expect(world.seen(1, 3).state).toBe("joined");
   });
 
+  it("never reports a dead peer as heard, although its last confirmation is older than its last heartbeat", () => {
+    const world = new World([1, 2]);
+    world.run(T);
+    world.cut(1, 2);
+    world.run(T / 4);
+    world.kill(2);
+    const before = world.host(1).effects.length;
+    world.run(1.5 * T);
+    const codes = world
+      .host(1)
+      .effects.slice(before)
+      .flatMap((effect) => ("reason" in effect ? effect.reason.code : []));
+    expect(codes.toSorted()).toEqual(["heartbeats-missing", "link-silent", "silent"]);
+  });
+
   it("says never-heard for a peer that is not there, after T", () => {
     const world = new World([1, 2]);
     world.kill(2);
