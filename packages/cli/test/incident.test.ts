@@ -22,11 +22,10 @@ describe("quorate incident", () => {
     const own = { node: 4, rows };
     const incidents = incidentsOf(own, [], 10);
     expect(incidents.map(({ cause, away }) => [cause, away])).toEqual([
-      ["started", []],
       ["peer-silent", [{ what: "address", name: null, ms: 1120 }]],
       ["ruleset-flushed", []],
     ]);
-    expect(incidentsOf(own, [], 1)).toEqual([incidents[2]]);
+    expect(incidentsOf(own, [], 1)).toEqual([incidents[1]]);
   });
 
   const page: IncidentPage = {

@@ -6,7 +6,7 @@ import { type locateNode, takeSnapshot } from "../snapshot.ts";
 import { statusOf } from "../status.ts";
 import { advise, beganMs, hostsBehind, toldByAll } from "./accounts.ts";
 import { accountsOf, asJournal, type Testimony, testimonies, type TimeSpan } from "./ask-hosts.ts";
-import { awayIn } from "./away.ts";
+import { awayBeforeBoot, awayIn } from "./away.ts";
 import { choose, NEAR_MS } from "./choose.ts";
 import { type Explanation, explain } from "./explain.ts";
 import type { Account, Away, WhyJson } from "./form.ts";
@@ -90,7 +90,9 @@ export async function whyFrom(source: WhySource, about: string | undefined): Pro
     beganMs(explained),
   );
   const explanation = toldByAll(explained, accounts);
-  const away = awayIn(explanation, [rows, ...others.map((journal) => journal.rows)]);
+  const journals = [rows, ...others.map((journal) => journal.rows)];
+  const beforeBoot = awayBeforeBoot(explanation, journals);
+  const away = beforeBoot.length > 0 ? beforeBoot : awayIn(explanation, journals);
   const notes = [...incomplete(rows, problem, nowMs), ...unasked(told, accounts)];
   return { explanation, accounts, away, advice: advise(explanation, accounts), wrongNow: [], notes };
 }

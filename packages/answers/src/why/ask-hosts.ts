@@ -82,8 +82,11 @@ async function decisionsOf(
   const askedMs = Date.now();
   const range = { fromMs: fromMs + aheadMs, untilMs: untilMs + aheadMs };
   const answer = await bus.request("config-distributor", "decisions", node, range, ASK_LIMIT_MS);
-  const midwayMs = (askedMs + Date.now()) / 2;
-  return { aheadMs: Math.round(answer.nowMs - midwayMs), decisions: answer.decisions };
+  const answeredMs = Date.now();
+  // A difference within the round trip is noise, and would make every host that asks arrive at other times.
+  const isSameClock = answer.nowMs >= askedMs && answer.nowMs <= answeredMs;
+  const midwayMs = (askedMs + answeredMs) / 2;
+  return { aheadMs: isSameClock ? 0 : Math.round(answer.nowMs - midwayMs), decisions: answer.decisions };
 }
 
 function silent(node: NodeId, error: unknown): Testimony {

@@ -1,61 +1,141 @@
+/**
+ * For how long nobody was served. Which host tells a story depends on where the question is asked, so the times are not taken
+ * from the teller: they come from the journal of the host that took over.
+ */
+import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
+import type { Cause } from "./cause.ts";
+import { causeOf, WAITS_FOR_LOST_HOST } from "./causes.ts";
 import type { Explanation } from "./explain.ts";
 import type { Away } from "./form.ts";
-import { durationUs, machinesOf } from "./rows.ts";
+import { durationUs, isFirstOfBoot, machinesOf, peerOf, roleAfter, STORY_US } from "./rows.ts";
+
+type Journals = readonly (readonly JournalRow[])[];
 
 /** What belongs to one story: a new master has the address well within this, and a VM boots. */
 const TAKEN_WITHIN_MS = 10_000;
 const STARTED_WITHIN_MS = 120_000;
-/** Who acts may write it down a little before who decided it. */
+/** A host that acts may record it a little before the one that decided it. */
 const TOLD_LATE_MS = 1000;
 
-/** For how long nobody was served, as far as the hosts' decisions tell; nothing where nothing was away. */
-export function awayIn(
-  { decision, cause }: Explanation,
-  journals: readonly (readonly JournalRow[])[],
-): Away[] {
+const VM_LOST: readonly ReasonCode[] = [...WAITS_FOR_LOST_HOST, "VM_WAITS_FOR_DEVICE", "VM_WAITS_FOR_RESET", "VM_NEEDS_HUMAN", "VM_LEASE_LAPSED", "VM_PLACED", "VM_STARTED"];
+/** A start that follows one of these is not due to a lost host. */
+const VM_OTHER_CAUSE: readonly ReasonCode[] = ["VM_ORDERED", "VM_RESTARTING", "VM_MOVING", "VM_FAILED"];
+
+/** Empty where nothing was away. */
+export function awayIn({ decision, cause }: Pick<Explanation, "decision" | "cause">, journals: Journals): Away[] {
+  const atMs = decision.wallMs;
   const rows = journals
     .flat()
-    .filter(
-      ({ wallMs }) =>
-        wallMs > decision.wallMs - TAKEN_WITHIN_MS && wallMs < decision.wallMs + STARTED_WITHIN_MS,
-    )
+    .filter(({ wallMs }) => wallMs > atMs - TAKEN_WITHIN_MS && wallMs < atMs + STARTED_WITHIN_MS)
     .toSorted((left, right) => left.wallMs - right.wallMs);
-  const soon = rows.filter(
-    ({ wallMs }) => wallMs >= decision.wallMs - TOLD_LATE_MS && wallMs < decision.wallMs + TAKEN_WITHIN_MS,
-  );
-  // Who was not heard, or stood still, was that from then on.
-  const silences = (cause?.rows ?? [])
-    .filter((row) => durationUs(row) > 0)
-    .map((row) => row.wallMs - durationUs(row) / 1000);
+  const address = addressOutage(rows, journals, atMs, cause);
   const away: Away[] = [];
-  const opened = soon.find(({ event }) => event === "failover.gate_opened");
-  const shut = rows.findLast(
-    ({ event, wallMs }) => event === "failover.gate_shut" && wallMs <= (opened?.wallMs ?? 0),
-  );
-  const silentSinceMs = silences.length === 0 ? null : Math.max(...silences);
-  const lostMs = silentSinceMs ?? shut?.wallMs;
-  if (opened !== undefined && lostMs !== undefined) {
+  if (address !== null) {
+    const { opened, lostMs } = address;
     away.push({ what: "address", name: null, ms: opened.wallMs - lostMs });
     const ready = rows.find(
       ({ event, wallMs }) => event === "failover.service_ready" && wallMs >= opened.wallMs,
     );
     if (ready !== undefined) away.push({ what: "service", name: null, ms: ready.wallMs - lostMs });
   }
-  if (silentSinceMs === null) return away;
-  for (const row of rows.filter(({ code, wallMs }) => code === "VM_STARTED" && wallMs > silentSinceMs)) {
-    for (const name of machinesOf(row)) {
-      if (away.some((each) => each.name === name)) continue;
-      away.push({ what: "vm", name, ms: row.wallMs - silentSinceMs });
-    }
+  const silentMs = address?.silentMs ?? silentSinceMs(cause);
+  return [...away, ...vmOutages(rows, journals, atMs, silentMs)];
+}
+
+/** A host that lost its power tells only of its boot. The outage is in the journals of those that lost it. */
+export function awayBeforeBoot({ decision, cause }: Explanation, journals: Journals): Away[] {
+  const own = journalOf(journals, decision);
+  if (cause?.kind !== "host-went-down" || !isFirstOfBoot(own, decision)) return [];
+  const lastMs = own.findLast(({ bootId, wallMs }) => bootId !== decision.bootId && wallMs < decision.wallMs)?.wallMs;
+  const [removal] = journals
+    .flat()
+    .filter((row) => row.event === "quorum.node_removed" && peerOf(row) === decision.node)
+    .filter(({ wallMs }) => wallMs > (lastMs ?? 0) && wallMs < decision.wallMs)
+    .toSorted((left, right) => left.wallMs - right.wallMs);
+  if (removal === undefined) return [];
+  return awayIn({ decision: removal, cause: causeOf(journalOf(journals, removal), removal) }, journals);
+}
+
+function addressOutage(rows: readonly JournalRow[], journals: Journals, atMs: number, told: Cause | null) {
+  const opened = rows.find(
+    ({ event, wallMs }) =>
+      event === "failover.gate_opened" && wallMs >= atMs - TOLD_LATE_MS && wallMs < atMs + TAKEN_WITHIN_MS,
+  );
+  if (opened === undefined) return null;
+  const journal = journalOf(journals, opened);
+  const elected = journal.findLast(
+    (row) => roleAfter(row) === "master" && row.wallMs <= opened.wallMs + TOLD_LATE_MS,
+  );
+  const isNew = elected !== undefined && opened.wallMs - elected.wallMs < TAKEN_WITHIN_MS;
+  const silenceMs = silentSinceMs(isNew ? causeOf(journal, elected) : told);
+  // Where the details have been dropped from a journal, an old silence may pass for the cause.
+  const isServedSince = (row: JournalRow) =>
+    row.event === "failover.gate_opened" && row.wallMs > (silenceMs ?? 0) && row.wallMs < opened.wallMs - TAKEN_WITHIN_MS;
+  const silentMs = journals.some((each) => each.some(isServedSince)) ? null : silenceMs;
+  const shut = rows.findLast(({ event, wallMs }) => event === "failover.gate_shut" && wallMs <= opened.wallMs);
+  const lostMs = silentMs ?? shut?.wallMs;
+  // An outage that began after the decision belongs to the next story.
+  return lostMs === undefined || lostMs > atMs + 2 * TOLD_LATE_MS ? null : { opened, lostMs, silentMs };
+}
+
+/** Of the VMs that were lost around `atMs`. `toldMs` is the beginning for those for which no master names the lost host. */
+function vmOutages(rows: readonly JournalRow[], journals: Journals, atMs: number, toldMs: number | null): Away[] {
+  const byVm = Map.groupBy(
+    rows.flatMap((row) => machinesOf(row).map((name) => ({ name, row }))),
+    ({ name }) => name,
+  );
+  // All VMs of a host were lost at the same moment, and finding it takes a pass over a journal.
+  const hostLostMs = new Map<number | null, number | null>();
+  const lostMsOf = (wait: JournalRow) =>
+    hostLostMs.get(peerOf(wait)) ?? silentSinceMs(causeOf(journalOf(journals, wait), wait)) ?? toldMs;
+  return [...byVm].flatMap(([name, entries]): Away[] => {
+    const about = entries.map(({ row }) => row).filter(({ wallMs }) => wallMs > (toldMs ?? atMs - TOLD_LATE_MS));
+    const from = about.findIndex(({ code }) => VM_LOST.includes(code) || VM_OTHER_CAUSE.includes(code));
+    const first = about[from];
+    if (first === undefined || VM_OTHER_CAUSE.includes(first.code)) return [];
+    if (first.wallMs > atMs + STORY_US / 1000) return [];
+    const story = about.slice(from);
+    const end = story.findIndex(({ code }) => code === "VM_STARTED" || code === "VM_REACHABLE");
+    if (end === -1) return [];
+    const wait = story.slice(0, end).find(({ code }) => WAITS_FOR_LOST_HOST.includes(code));
+    const lostMs = wait === undefined ? toldMs : lostMsOf(wait);
+    if (wait !== undefined) hostLostMs.set(peerOf(wait), lostMs);
+    if (lostMs === null) return [];
+    const back = backFrom(story.slice(end));
+    return [{ what: "vm", name, ms: back.wallMs - lostMs, ...(back.code === "VM_STARTED" ? {} : { resumed: true }) }];
+  });
+}
+
+/** A resumed guest may pause again until QEMU has reconnected to its storage, so the last resume in a row counts. */
+function backFrom([first, ...later]: readonly JournalRow[]): JournalRow {
+  if (first === undefined) throw new Error("a VM that is back has a row that says so");
+  let back = first;
+  for (const row of later) {
+    const isAgain = back.code === "VM_REACHABLE" && row.code === "VM_REACHABLE";
+    if (!isAgain || row.wallMs - back.wallMs > TAKEN_WITHIN_MS) break;
+    back = row;
   }
-  return away;
+  return back;
+}
+
+/** A host that was not heard, or was stalled, served nobody from then on. */
+function silentSinceMs(cause: Cause | null): number | null {
+  const silences = (cause?.rows ?? [])
+    .filter((row) => durationUs(row) > 0)
+    .map((row) => row.wallMs - durationUs(row) / 1000);
+  return silences.length === 0 ? null : Math.max(...silences);
+}
+
+function journalOf(journals: Journals, row: JournalRow): readonly JournalRow[] {
+  return journals.find((journal) => journal.includes(row)) ?? [row];
 }
 
 /** `for 1.0 s`, of each that was away. */
 export function awayText(away: readonly Away[]): string {
-  const words = away.map(({ what, name, ms }) => {
+  const words = away.map(({ what, name, ms, resumed }) => {
     const time = `${(ms / 1000).toFixed(1)} s`;
+    if (resumed === true) return `${name} resumed with its memory after ${time}`;
     if (what === "vm") return `${name} was started again after ${time}`;
     return `${what === "address" ? "the cluster address" : "the service"} for ${time}`;
   });

@@ -1,3 +1,4 @@
+import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { type Cause, lower, NOTICED_LATE_US } from "./cause.ts";
 import {
@@ -23,6 +24,11 @@ import {
   roleAfter,
   STORY_US,
 } from "./rows.ts";
+
+/** In these the master names the lost host for which a VM waits. */
+export const WAITS_FOR_LOST_HOST: readonly ReasonCode[] = [
+  "VM_OWNER_NOT_FENCED",
+  "VM_WAITS_FOR_HOST"];
 
 /** Why the headline came about, as far as this node's journal can tell; null when nothing in it explains it. */
 export function causeOf(rows: readonly JournalRow[], headline: JournalRow): Cause | null {
@@ -71,7 +77,7 @@ export function causeOf(rows: readonly JournalRow[], headline: JournalRow): Caus
   if (headline.event === "quorum.handover_started" || headline.event === "failover.ability_changed") {
     return operator(near, headline) ?? carrier(near) ?? selfTold(headline);
   }
-  if (headline.code === "VM_OWNER_NOT_FENCED") {
+  if (WAITS_FOR_LOST_HOST.includes(headline.code)) {
     const owner = peerOf(headline);
     return owner === null ? null : ofPeer(rows, near, headline, owner);
   }

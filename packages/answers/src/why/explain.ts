@@ -57,6 +57,7 @@ export function explain(rows: readonly JournalRow[], headline: JournalRow): Expl
 
 /** Neither that a host found a master when it was back, nor that it leads again, is an effect of its fall. */
 function linkTo(rows: readonly JournalRow[], headline: JournalRow, { kind }: Cause): string {
+  if (headline.code === "VM_WAITS_FOR_HOST") return ". Before that,";
   if (headline.event !== "quorum.master_changed") return " because";
   if (kind === "host-went-down") return "; before that,";
   return isSameMaster(rows, headline) ? ", after" : " because";

@@ -20,6 +20,7 @@ const AwaySchema = z.object({
   what: z.enum(["address", "service", "vm"]),
   name: z.string().nullable().describe("Of the VM."),
   ms: z.number().describe("Until it was served, or the VM started, again; by the hosts' own decisions."),
+  resumed: z.boolean().optional().describe("The VM was not started again: it resumed with its memory."),
 });
 export type Away = z.infer<typeof AwaySchema>;
 

@@ -24,6 +24,8 @@ const OF_STORAGES: readonly ReasonCode[] = ["STORAGE_GONE", "STORAGE_BACK"];
 /** With these a trouble is over. */
 const WELL: readonly ReasonCode[] = ["VM_REACHABLE", "VM_PAUSED", "STORAGE_BACK"];
 
+const HOST_LOST: readonly ReasonCode[] = ["VM_LEASE_LAPSED", "VM_WAITS_FOR_ANSWER", "VM_OWNER_NOT_FENCED"];
+
 interface Told extends Journal {
   row: JournalRow;
 }
@@ -40,7 +42,10 @@ export function machineStory(journals: readonly Journal[], wanted: string): Tell
   const story = lastStory(notable.length > 0 ? notable : about);
   const causes = story.filter(({ row }) => !isConsequence(row));
   // Of a move that failed the failure is the news.
-  const told = causes.find(({ row }) => row.code !== "VM_MOVING") ?? causes[0] ?? story[0];
+  const first = causes.find(({ row }) => row.code !== "VM_MOVING") ?? causes[0] ?? story[0];
+  // Of a lost host, the wait explains most: why the VM was down for so long, or why it kept its memory.
+  const isHostLost = first !== undefined && HOST_LOST.includes(first.row.code);
+  const told = (isHostLost ? causes.find(({ row }) => row.code === "VM_WAITS_FOR_HOST") : first) ?? first;
   if (told === undefined) return null;
   const later = story.slice(story.indexOf(told) + 1).map(({ row }) => row);
   const since = becameOf(name, later, told.row.wallMs);

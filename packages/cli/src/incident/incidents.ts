@@ -1,9 +1,25 @@
 /** What happened lately, one entry for each story, whichever host noticed it. */
-import { type Away, awayIn, explain, INCIDENT_FROM, type Journal, tellings } from "@quorate/answers";
+import {
+  accountOf,
+  accountText,
+  type Away,
+  awayIn,
+  beganMs,
+  explain,
+  type Explanation,
+  hostsBehind,
+  INCIDENT_FROM,
+  type Journal,
+  tellings,
+  toldByAll,
+} from "@quorate/answers";
+
+/** What a host notices later than this is another incident, unless it is the boot after its failure. */
+const SAME_INCIDENT_MS = 15 * 60_000;
 
 export interface Incident {
   atMs: number;
-  /** What and why, in a sentence. */
+  /** What and why. Where a lost host is back, its own account follows. */
   sentence: string;
   cause: string | null;
   /** What nobody served meanwhile, as far as the hosts can tell. */
@@ -12,13 +28,36 @@ export interface Incident {
 
 /** The newest so many, oldest first. */
 export function incidentsOf(own: Journal, others: readonly Journal[], limit: number): Incident[] {
-  const journals = [own, ...others].map(({ rows }) => rows);
+  const journals = [own, ...others];
+  const allRows = journals.map(({ rows }) => rows);
   return tellings(own, others, INCIDENT_FROM)
     .slice(-limit)
-    .map(({ rows, headline }) => {
+    .flatMap(({ rows, headline }) => {
       const explanation = explain(rows, headline);
-      const { sentence, cause } = explanation;
-      const away = awayIn(explanation, journals);
-      return { atMs: headline.wallMs, sentence, cause: cause?.kind ?? null, away };
+      if (isFirstStart(rows, explanation)) return [];
+      const sentence = withAccounts(explanation, journals);
+      const away = awayIn(explanation, allRows);
+      return { atMs: headline.wallMs, sentence, cause: explanation.cause?.kind ?? null, away };
     });
+}
+
+function isFirstStart(rows: Journal["rows"], { cause }: Explanation): boolean {
+  const first = rows.find(({ event }) => event === "node.node_started" || event === "node.node_stopped");
+  return cause?.kind === "started" && cause.rows[0] === first;
+}
+
+/** From outside, a dead host and a cut cable look alike. The host itself knows which it was. */
+function withAccounts(explanation: Explanation, journals: readonly Journal[]): string {
+  const sinceMs = beganMs(explanation);
+  const untilMs = explanation.decision.wallMs + SAME_INCIDENT_MS;
+  const accounts = hostsBehind(explanation).map((node) => {
+    const rows = journals.find((journal) => journal.node === node)?.rows ?? [];
+    const account = accountOf(node, rows, sinceMs);
+    if (account.cause?.kind === "host-went-down") return account;
+    const near = rows.filter(({ wallMs }) => wallMs <= untilMs);
+    return accountOf(node, near, sinceMs);
+  });
+  const { sentence, cause } = toldByAll(explanation, accounts);
+  const told = cause?.sure === undefined ? [] : accounts.filter((account) => account.sentence !== null);
+  return [sentence, ...told.map(accountText)].join(" ");
 }

@@ -1,0 +1,96 @@
+import { awayText, whyFrom } from "@quorate/answers";
+import { describe, expect, it } from "vitest";
+import { incidentsOf } from "../src/incident/incidents.ts";
+import { A, decisions, LOST, M, MASTER, master, peer, Q, role, rowsOf, S, type Told, WALL_MS } from "./why-story.ts";
+
+const OPENED = { event: "failover.gate_opened", old: "shut", new: "open" };
+const SHUT = { event: "failover.gate_shut", old: "open", new: "shut" };
+const VM = { facts: { vm: "web" } };
+const WAIT = { facts: { vm: "web", node: 4 } };
+
+/** Node 4, the master and web's host, is last heard at 60 s, and node 2 takes over. */
+const SUCCESSOR: Told[] = [
+  [1000, Q, "MASTER_KNOWN", "Node 4 is master of term 1.", master(null, 4, 1)],
+  [1100, Q, "SLAVE", "Node 4 is master.", role("suspended", "slave", 1)],
+  [61_000, M, "silent", "Silent.", peer(4, "failed", { silentMs: 1000 })],
+  [61_021, Q, "MASTER", "Master of term 2.", role("slave", "master", 2)],
+  [61_030, Q, "NODE_SILENT", "Not heard.", { event: "quorum.node_removed", facts: { peer: 4 } }],
+  [61_040, A, "VM_OWNER_NOT_FENCED", "web waits.", WAIT],
+  [61_060, A, "VM_WAITS_FOR_HOST", "web waits for node 4 to return.", WAIT],
+  [61_200, A, "LEASE", "The gate is open.", OPENED],
+];
+
+const CUT_OFF: Told[] = [
+  ...MASTER,
+  ...LOST,
+  [61_012, A, "VM_LEASE_LAPSED", "web: this host has lost its quorum.", VM],
+  [61_015, A, "LEASE_LAPSED", "The gate is closed.", SHUT],
+  [61_090, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1010 })],
+  [61_090, M, "silent", "Silent.", peer(8, "failed", { silentMs: 1010 })],
+  [64_000, A, "VM_REACHABLE", "web is connected.", VM],
+];
+
+const REBOOTED: Told[] = [
+  [90_000, S, "node_start", "Node 4 of C was started.", { event: "node.node_started", new: "running" }],
+  [90_500, "journal", "HOST_WENT_DOWN", "This host went down without a clean shutdown."],
+  [91_000, Q, "MASTER_KNOWN", "Node 2 is master of term 2.", master(null, 2, 2)],
+];
+
+const successor = (later: Told[]) => ({
+  node: 2,
+  rows: rowsOf(decisions([...SUCCESSOR, ...later]).map((decision) => ({ ...decision, node: 2 }))),
+});
+const STARTED: Told = [70_100, A, "VM_STARTED", "web is being started here.", VM];
+const blip = [successor([]), { node: 4, rows: rowsOf(decisions(CUT_OFF)) }] as const;
+const death = [
+  successor([STARTED]),
+  { node: 4, rows: rowsOf([...decisions(MASTER), ...decisions(REBOOTED, "fedcba9876543210")]) },
+] as const;
+
+function askedOnEach(journals: typeof blip | typeof death, about: string | undefined) {
+  return Promise.all(
+    journals.map(({ node, rows }) => {
+      const others = journals.filter((other) => other.node !== node);
+      const told = others.map((other) => ({ node: other.node, decisions: [...other.rows], problem: null }));
+      const source = { node, rows, problem: null, config: null, nowMs: WALL_MS + 100_000 };
+      return whyFrom({ ...source, ask: () => Promise.resolve(told) }, about);
+    }),
+  );
+}
+
+const ADDRESS = { what: "address", name: null, ms: 1200 };
+
+describe.each([undefined, "web"])("quorate why %s", (about) => {
+  it("gives the same times on the host that was cut off as on its successor", async () => {
+    for (const { away } of await askedOnEach(blip, about))
+      expect(away).toEqual([ADDRESS, { what: "vm", name: "web", ms: 4000, resumed: true }]);
+  });
+
+  it("gives the same times on the host that lost its power", async () => {
+    for (const { away } of await askedOnEach(death, about))
+      expect(away).toEqual([ADDRESS, { what: "vm", name: "web", ms: 10_100 }]);
+  });
+});
+
+it("quorate why NAME names the wait, and the lost host as its cause", async () => {
+  for (const { explanation, away } of await askedOnEach(blip, "web")) {
+    expect([explanation.decision.code, explanation.cause?.kind]).toEqual(["VM_WAITS_FOR_HOST", "peer-silent"]);
+    expect(awayText(away)).toContain("web resumed with its memory");
+  }
+});
+
+describe("quorate incident", () => {
+  const lossOf = ([own, ...others]: Parameters<typeof incidentsOf>[1]) =>
+    own === undefined ? undefined : incidentsOf(own, others, 10).find(({ cause }) => cause === "peer-silent");
+
+  it("stops guessing once the lost host can be asked", () => {
+    expect(lossOf([death[0]])?.sentence).toContain("dead, or its network is gone");
+    expect(lossOf(death)?.sentence).not.toContain("dead, or its network is gone");
+    expect(lossOf(death)?.sentence).toContain("went down without a clean shutdown");
+  });
+
+  it("does not charge a VM's later start to a short outage that it survived", () => {
+    const later: Told = [110_000, A, "VM_STARTED", "web is being started here.", VM];
+    expect(lossOf([successor([later]), blip[1]])?.away.at(-1)).toMatchObject({ ms: 4000, resumed: true });
+  });
+});
