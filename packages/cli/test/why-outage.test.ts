@@ -1,7 +1,21 @@
 import { awayText, whyFrom } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
 import { incidentsOf } from "../src/incident/incidents.ts";
-import { A, decisions, LOST, M, MASTER, master, peer, Q, role, rowsOf, S, type Told, WALL_MS } from "./why-story.ts";
+import {
+  A,
+  decisions,
+  LOST,
+  M,
+  MASTER,
+  master,
+  peer,
+  Q,
+  role,
+  rowsOf,
+  S,
+  type Told,
+  WALL_MS,
+} from "./why-story.ts";
 
 const OPENED = { event: "failover.gate_opened", old: "shut", new: "open" };
 const SHUT = { event: "failover.gate_shut", old: "open", new: "shut" };
@@ -74,7 +88,10 @@ describe.each([undefined, "web"])("quorate why %s", (about) => {
 
 it("quorate why NAME names the wait, and the lost host as its cause", async () => {
   for (const { explanation, away } of await askedOnEach(blip, "web")) {
-    expect([explanation.decision.code, explanation.cause?.kind]).toEqual(["VM_WAITS_FOR_HOST", "peer-silent"]);
+    expect([explanation.decision.code, explanation.cause?.kind]).toEqual([
+      "VM_WAITS_FOR_HOST",
+      "peer-silent",
+    ]);
     expect(awayText(away)).toContain("web resumed with its memory");
   }
 });

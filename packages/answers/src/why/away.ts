@@ -18,12 +18,23 @@ const STARTED_WITHIN_MS = 120_000;
 /** A host that acts may record it a little before the one that decided it. */
 const TOLD_LATE_MS = 1000;
 
-const VM_LOST: readonly ReasonCode[] = [...WAITS_FOR_LOST_HOST, "VM_WAITS_FOR_DEVICE", "VM_WAITS_FOR_RESET", "VM_NEEDS_HUMAN", "VM_LEASE_LAPSED", "VM_PLACED", "VM_STARTED"];
+const VM_LOST: readonly ReasonCode[] = [
+  ...WAITS_FOR_LOST_HOST,
+  "VM_WAITS_FOR_DEVICE",
+  "VM_WAITS_FOR_RESET",
+  "VM_NEEDS_HUMAN",
+  "VM_LEASE_LAPSED",
+  "VM_PLACED",
+  "VM_STARTED",
+];
 /** A start that follows one of these is not due to a lost host. */
 const VM_OTHER_CAUSE: readonly ReasonCode[] = ["VM_ORDERED", "VM_RESTARTING", "VM_MOVING", "VM_FAILED"];
 
 /** Empty where nothing was away. */
-export function awayIn({ decision, cause }: Pick<Explanation, "decision" | "cause">, journals: Journals): Away[] {
+export function awayIn(
+  { decision, cause }: Pick<Explanation, "decision" | "cause">,
+  journals: Journals,
+): Away[] {
   const atMs = decision.wallMs;
   const rows = journals
     .flat()
@@ -47,7 +58,9 @@ export function awayIn({ decision, cause }: Pick<Explanation, "decision" | "caus
 export function awayBeforeBoot({ decision, cause }: Explanation, journals: Journals): Away[] {
   const own = journalOf(journals, decision);
   if (cause?.kind !== "host-went-down" || !isFirstOfBoot(own, decision)) return [];
-  const lastMs = own.findLast(({ bootId, wallMs }) => bootId !== decision.bootId && wallMs < decision.wallMs)?.wallMs;
+  const lastMs = own.findLast(
+    ({ bootId, wallMs }) => bootId !== decision.bootId && wallMs < decision.wallMs,
+  )?.wallMs;
   const [removal] = journals
     .flat()
     .filter((row) => row.event === "quorum.node_removed" && peerOf(row) === decision.node)
@@ -71,16 +84,25 @@ function addressOutage(rows: readonly JournalRow[], journals: Journals, atMs: nu
   const silenceMs = silentSinceMs(isNew ? causeOf(journal, elected) : told);
   // Where the details have been dropped from a journal, an old silence may pass for the cause.
   const isServedSince = (row: JournalRow) =>
-    row.event === "failover.gate_opened" && row.wallMs > (silenceMs ?? 0) && row.wallMs < opened.wallMs - TAKEN_WITHIN_MS;
+    row.event === "failover.gate_opened" &&
+    row.wallMs > (silenceMs ?? 0) &&
+    row.wallMs < opened.wallMs - TAKEN_WITHIN_MS;
   const silentMs = journals.some((each) => each.some(isServedSince)) ? null : silenceMs;
-  const shut = rows.findLast(({ event, wallMs }) => event === "failover.gate_shut" && wallMs <= opened.wallMs);
+  const shut = rows.findLast(
+    ({ event, wallMs }) => event === "failover.gate_shut" && wallMs <= opened.wallMs,
+  );
   const lostMs = silentMs ?? shut?.wallMs;
   // An outage that began after the decision belongs to the next story.
   return lostMs === undefined || lostMs > atMs + 2 * TOLD_LATE_MS ? null : { opened, lostMs, silentMs };
 }
 
 /** Of the VMs that were lost around `atMs`. `toldMs` is the beginning for those for which no master names the lost host. */
-function vmOutages(rows: readonly JournalRow[], journals: Journals, atMs: number, toldMs: number | null): Away[] {
+function vmOutages(
+  rows: readonly JournalRow[],
+  journals: Journals,
+  atMs: number,
+  toldMs: number | null,
+): Away[] {
   const byVm = Map.groupBy(
     rows.flatMap((row) => machinesOf(row).map((name) => ({ name, row }))),
     ({ name }) => name,
@@ -90,7 +112,9 @@ function vmOutages(rows: readonly JournalRow[], journals: Journals, atMs: number
   const lostMsOf = (wait: JournalRow) =>
     hostLostMs.get(peerOf(wait)) ?? silentSinceMs(causeOf(journalOf(journals, wait), wait)) ?? toldMs;
   return [...byVm].flatMap(([name, entries]): Away[] => {
-    const about = entries.map(({ row }) => row).filter(({ wallMs }) => wallMs > (toldMs ?? atMs - TOLD_LATE_MS));
+    const about = entries
+      .map(({ row }) => row)
+      .filter(({ wallMs }) => wallMs > (toldMs ?? atMs - TOLD_LATE_MS));
     const from = about.findIndex(({ code }) => VM_LOST.includes(code) || VM_OTHER_CAUSE.includes(code));
     const first = about[from];
     if (first === undefined || VM_OTHER_CAUSE.includes(first.code)) return [];
@@ -103,7 +127,14 @@ function vmOutages(rows: readonly JournalRow[], journals: Journals, atMs: number
     if (wait !== undefined) hostLostMs.set(peerOf(wait), lostMs);
     if (lostMs === null) return [];
     const back = backFrom(story.slice(end));
-    return [{ what: "vm", name, ms: back.wallMs - lostMs, ...(back.code === "VM_STARTED" ? {} : { resumed: true }) }];
+    return [
+      {
+        what: "vm",
+        name,
+        ms: back.wallMs - lostMs,
+        ...(back.code === "VM_STARTED" ? {} : { resumed: true }),
+      },
+    ];
   });
 }
 

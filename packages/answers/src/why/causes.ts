@@ -26,9 +26,7 @@ import {
 } from "./rows.ts";
 
 /** In these the master names the lost host for which a VM waits. */
-export const WAITS_FOR_LOST_HOST: readonly ReasonCode[] = [
-  "VM_OWNER_NOT_FENCED",
-  "VM_WAITS_FOR_HOST"];
+export const WAITS_FOR_LOST_HOST: readonly ReasonCode[] = ["VM_OWNER_NOT_FENCED", "VM_WAITS_FOR_HOST"];
 
 /** Why the headline came about, as far as this node's journal can tell; null when nothing in it explains it. */
 export function causeOf(rows: readonly JournalRow[], headline: JournalRow): Cause | null {
