@@ -1,5 +1,6 @@
 import { CLOCK_RATE_ERROR, type NodeId, type VmId, type VmRecord } from "@quorate/contracts";
 import { waitsForDesired } from "./desired-holds.ts";
+import { lacksOf, planWithFallback, withoutLacks } from "./lacks.ts";
 import { comparePriority, plan, type Plan, type PlanNode, type PlanVm } from "./planner.ts";
 import { waitForHost } from "./relocate-after.ts";
 import { block, type Entry, type Kept, type RelocatorTurn } from "./relocator-state.ts";
@@ -20,8 +21,11 @@ import { waitFor, waitForHolders, waitForHome, waitForReturn } from "./waiting.t
 import { isPromised, nameOf } from "./words.ts";
 import { waitsUntil } from "../turn.ts";
 
-/** Gives every machine that should run, and of which no copy can be left anywhere, to the best host. */
-export function placeAll(turn: RelocatorTurn): void {
+/**
+ * Gives every machine that should run, and of which no copy can be left anywhere, to the best host. `isForecast`: a
+ * start on a host that lacks something is tried, but is not promised.
+ */
+export function placeAll(turn: RelocatorTurn, isForecast = false): void {
   const { reign, judgement, state } = turn;
   const waiting: PlanVm[] = [];
   for (const { entry, newest } of caredFor(turn)) {
@@ -39,7 +43,9 @@ export function placeAll(turn: RelocatorTurn): void {
     for (const { vm } of waiting) block(turn, vm, "DISARMED", `${vm} waits: automatic failover is off.`);
     return;
   }
-  const { placed, left } = planFor(turn, waiting);
+  const { placed, left } = isForecast
+    ? planFor(turn, waiting)
+    : planWithFallback(turn, waiting, (vms) => planFor(turn, vms));
   for (const vm of [...waiting].sort(comparePriority)) {
     const entry = reign.table[vm.vm];
     const node = placed.get(vm.vm);
@@ -134,7 +140,8 @@ export function planVmOf(turn: RelocatorTurn, entry: Entry, newest: Kept): PlanV
   const isLive =
     entry.owner !== null && !isFenced(turn, entry.owner) && record.move !== "restart" && !entry.moveBroken;
   const size = (isLive ? record.started?.size : undefined) ?? record;
-  return {
+  const vm: PlanVm = {
+    lacks: lacksOf(turn, entry.vm, isLive),
     vm: entry.vm,
     memoryMib: size.memoryMib,
     vcpus: size.vcpus,
@@ -147,6 +154,10 @@ export function planVmOf(turn: RelocatorTurn, entry: Entry, newest: Kept): PlanV
         ? [...entry.tries, ...entry.refusedBy]
         : nodes.filter((node) => node !== entry.leavingFor),
   };
+  // The VM of a host that is being stopped would otherwise be shut down, perhaps for a report that is wrong.
+  return entry.owner !== null && !isFenced(turn, entry.owner) && isLeaving(turn, entry.owner)
+    ? withoutLacks(vm)
+    : vm;
 }
 
 /** It can write down neither that it has a machine nor that it has given one up. */

@@ -40,7 +40,7 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
     ].map((fence) => ({ ...fence, gone: true })),
   };
   const turn = supposedTurn({ ...state, reign, judgement: supposed }, nowUs);
-  placeAll(turn);
+  placeAll(turn, true);
   const placed: PlanWithout["placed"] = [];
   for (const { vm, owner: to } of sortedValues(turn.reign.table)) {
     const from = reign.table[vm]?.owner ?? null;

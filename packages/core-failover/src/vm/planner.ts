@@ -20,6 +20,8 @@ export interface PlanVm {
   avoid: readonly NodeId[];
   /** Hosts that come after the healthy ones, and before those to avoid. */
   unwell?: readonly NodeId[];
+  /** It does not go to hosts that lack something which it needs. */
+  lacks?: readonly { what: string; nodes: readonly NodeId[] }[];
 }
 
 type Limits = "memoryPercent" | "vcpuPercent" | "maximumPerNode" | "liveMovesPerNode";
@@ -70,6 +72,11 @@ export function plan(nodes: readonly PlanNode[], vms: readonly PlanVm[], policy:
       continue;
     }
     const reason = room.whyNot(vm);
+    // No arrangement helps where every host lacks something, and the search would take all its steps to find that out.
+    if (sorted.every(({ node }) => lackAt(vm, node) !== undefined)) {
+      left.set(vm.vm, reason);
+      continue;
+    }
     for (const other of accepted) room.take(other);
     const wanted = [...accepted, vm];
     const budget = { steps: SEARCH_STEPS };
@@ -86,6 +93,10 @@ export function plan(nodes: readonly PlanNode[], vms: readonly PlanVm[], policy:
 
 export function comparePriority(left: PlanVm, right: PlanVm): number {
   return right.prio - left.prio || (left.vm < right.vm ? -1 : left.vm > right.vm ? 1 : 0);
+}
+
+function lackAt({ lacks }: PlanVm, node: NodeId): string | undefined {
+  return lacks?.find(({ nodes }) => nodes.includes(node))?.what;
 }
 
 function arrange(room: Room, wanted: readonly PlanVm[], from: number, budget: { steps: number }): boolean {
@@ -190,6 +201,8 @@ class Room {
     const policy = this.#policy;
     if (vm.only !== null && !vm.only.includes(node)) return "not allowed there";
     if (policy.blocked.includes(node)) return "drained";
+    const lack = lackAt(vm, node);
+    if (lack !== undefined) return `lacks ${lack}`;
     if (policy.maximumPerNode !== null && load.count >= policy.maximumPerNode)
       return "has its maximum number of VMs";
     if ((load.memoryMib + vm.memoryMib) * 100 > load.node.memoryMib * policy.memoryPercent)

@@ -1,5 +1,6 @@
 import { joinVmNames, type NodeId, type VmId } from "@quorate/contracts";
 import { hasUnprotected } from "./marks.ts";
+import { withoutLacks } from "./lacks.ts";
 import { planFor, planVmOf } from "./place.ts";
 import type { PlanVm } from "./planner.ts";
 import { prove, whyNotOff } from "./power-off.ts";
@@ -104,7 +105,7 @@ function hostsInTheWay(turn: RelocatorTurn): Map<NodeId, VmId[]> {
     waiting.push(planVmOf(turn, entry ?? entryOf(vm, null, FIRST_PLACEMENT), newest));
   }
   // Nobody is switched off for a machine that would fit nowhere: one whose disk is on that very host, for instance.
-  const { placed } = planFor(turn, waiting);
+  const { placed } = planFor(turn, waiting.map(withoutLacks));
   const hosts = new Map<NodeId, VmId[]>();
   for (const vm of placed.keys()) {
     for (const node of holders.get(vm) ?? []) hosts.set(node, [...(hosts.get(node) ?? []), vm]);

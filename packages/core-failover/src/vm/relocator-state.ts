@@ -178,6 +178,14 @@ export interface Reign {
   relocated: boolean;
 }
 
+/** Something that a VM needs, and the hosts that report that they lack it. */
+export interface VmLack {
+  what: string;
+  nodes: NodeId[];
+  /** The VM was defined again while it runs, and needs it only for its next start, or only for a live migration. */
+  only?: "start" | "live";
+}
+
 export interface RelocatorState {
   config: RelocatorConfig;
   judgement: Judgement | null;
@@ -195,6 +203,8 @@ export interface RelocatorState {
   storageLostAtUs: Record<NodeId, Readonly<Record<string, number>>>;
   /** When each host was heard last, by heartbeat or by report, on this clock. */
   heardAtUs: Record<NodeId, number>;
+  /** What hosts lack for each VM. A host that has not said lacks nothing here. */
+  lacks?: Readonly<Record<VmId, readonly VmLack[]>>;
   reign: Reign | null;
   /** The newest term in which this host may have placed VMs. Null until the first judgement. */
   usedTerm: number | null;

@@ -52,6 +52,7 @@ export type RelocatorInput =
   | { kind: "power-off"; node: NodeId; attempt: number; failure: string | null }
   | { kind: "move"; vm: VmId; to: NodeId; bandwidthMibPerS?: number | undefined; by?: Issuer | undefined }
   | { kind: "cancel-move"; vm: VmId; by?: Issuer | undefined }
+  | { kind: "lacks"; lacks: NonNullable<RelocatorState["lacks"]> }
   | { kind: "config"; config: RelocatorConfig };
 
 /**
@@ -153,6 +154,9 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
     case "cancel-move":
     case "confirm-off":
     case "power-off":
+      return;
+    case "lacks":
+      state.lacks = input.lacks;
       return;
     case "heard":
       for (const { node, atUs } of input.hosts) hear(state, node, atUs);
