@@ -71,9 +71,9 @@ export function checkCluster(checked: Checked): Finding[] {
 function findDegraded(seen: readonly LookedAt[], fault: Add): void {
   const said = new Map<string, { hosts: string[]; remedy: string | null }>();
   for (const { host, facts } of seen) {
-    for (const { message, remedy } of facts.status?.degraded ?? []) {
+    for (const { message, remedy } of [...(facts.status?.degraded ?? []), ...(facts.status?.fencingNotes ?? [])]) {
       const known = said.get(message) ?? { hosts: [], remedy };
-      said.set(message, { ...known, hosts: [...known.hosts, host] });
+      if (!known.hosts.includes(host)) said.set(message, { ...known, hosts: [...known.hosts, host] });
     }
   }
   for (const [message, { hosts, remedy }] of said) {

@@ -1,5 +1,5 @@
 /** What is known of a host by having looked. Everything else in this package is decided from it. */
-import type { ConfigRef, FeatureInUse, NodeId } from "@quorate/contracts";
+import type { ConfigRef, FeatureInUse, FencingNote, NodeId } from "@quorate/contracts";
 
 export interface HostInterface {
   name: string;
@@ -47,6 +47,8 @@ export interface ClusterStatus {
   heard: ConfigRef[];
   degraded: { code: string; message: string; remedy: string | null; node?: number }[];
   featuresInUse?: FeatureInUse[];
+  /** Gaps in the fencing of VMs. During an upgrade they are not listed as degraded, which would stop it. */
+  fencingNotes?: FencingNote[];
 }
 
 export interface HostFacts {

@@ -126,6 +126,19 @@ describe("the check of a running cluster", () => {
     ]);
   });
 
+  it("passes on a gap in a VM's fencing once, whether it is listed as degraded already or not", () => {
+    const gap = { vm: "web", message: "web uses a portal.", remedy: "Name it." };
+    const reporting = (name: string, degraded: boolean) =>
+      edited(name, ({ status }) => ({
+        status: status && { ...status, fencingNotes: [gap], degraded: degraded ? [{ code: "X", ...gap }] : [] },
+      }));
+    const checked = checkedAfter((hosts) => {
+      reporting("a", false)(hosts);
+      reporting("b", true)(hosts);
+    });
+    expect(checkCluster(checked)).toMatchObject([{ host: "a, b", remedy: gap.remedy, isFatal: true }]);
+  });
+
   it("counts what could not be checked as a fault", () => {
     const unreached = checkCluster(checkedAfter((hosts) => hosts.delete("c")));
     expect(unreached).toMatchObject([{ code: "HOST_UNREACHABLE", host: "10.0.0.3", isFatal: true }]);
