@@ -1,6 +1,7 @@
 import type { MigrationProgress, NodeId, Processor } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { OPEN_POLICY, type PlacementName, type VmRecord } from "../src/index.ts";
+import { stallHint } from "../src/vm/host-migration.ts";
 import { addSample, beginHistory, stallOf } from "../src/vm/migration-progress.ts";
 import { copy, Desk, OLD, record, standing } from "./vm-desk.ts";
 
@@ -57,6 +58,12 @@ describe("a live migration's progress", () => {
     const later = addSample(first, sample({ sentMib: 5, elapsedMs: 30_000 }), 30 * SECOND_US);
     expect(stallOf(later).atUs).toBe(SECOND_US + MINUTE_US);
     expect(stallOf(beginHistory(0)).atUs).toBe(MINUTE_US);
+  });
+
+  it("points to an NBD server for one client only if nothing was ever sent", () => {
+    const after = (sentMib: number) => addSample(beginHistory(0), sample({ sentMib }), SECOND_US);
+    const hints = [beginHistory(0), after(0), after(5)].map((history) => stallHint("a", history));
+    expect(hints.map((hint) => hint.includes("--shared=0"))).toEqual([true, true, false]);
   });
 });
 

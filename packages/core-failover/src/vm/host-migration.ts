@@ -7,7 +7,7 @@ import {
   type VmOrder,
 } from "@quorate/contracts";
 import type { VmFacts, VmFlight, VmHostState, VmTurn } from "./host-state.ts";
-import { addSample, beginHistory, stallOf } from "./migration-progress.ts";
+import { addSample, beginHistory, type ProgressHistory, stallOf } from "./migration-progress.ts";
 import { samePlacement } from "./words.ts";
 import type { StepError } from "../step.ts";
 import { orderStep, waitsUntil } from "../turn.ts";
@@ -35,12 +35,19 @@ export function giveUpStalled(turn: VmTurn, facts: VmFacts): void {
   if (migration.cancelled === null) {
     const { atUs, why } = stallOf(migration.history);
     if (waitsUntil(turn, atUs)) return;
-    const hint = `Raise the limit (migration_bandwidth, or --bandwidth of quorate vm move), try again when the guest is less busy, or allow a restart: quorate vm policy ${quotedForShell(vm)} --move live-or-restart`;
+    const hint = stallHint(vm, migration.history);
     facts.migration = { ...migration, cancelled: { code: MOVE_STALLED, message: why, hint } };
     const message = `The live migration of ${vm} to node ${migration.to} is given up: ${why}.`;
     turn.say("VM_MOVE_STALLED", message, { vm, to: migration.to });
   }
   cancelMigration(turn, facts);
+}
+
+export function stallHint(vm: VmId, { latest }: ProgressHistory): string {
+  // The target's QEMU opens the disks before any memory is sent, and waits for their server without a timeout.
+  if ((latest?.sentMib ?? 0) === 0)
+    return "The target may be waiting for the VM's storage: qemu-nbd serves only one client unless it runs with --shared=0 --persistent (nbd.md in the manual). Otherwise check that TCP ports 49152 to 49215 are open between the hosts.";
+  return `Raise the limit (migration_bandwidth, or --bandwidth of quorate vm move), try again when the guest is less busy, or allow a restart: quorate vm policy ${quotedForShell(vm)} --move live-or-restart`;
 }
 
 export function cancelMigration(turn: VmTurn, facts: VmFacts): void {
