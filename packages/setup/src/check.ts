@@ -71,7 +71,10 @@ export function checkCluster(checked: Checked): Finding[] {
 function findDegraded(seen: readonly LookedAt[], fault: Add): void {
   const said = new Map<string, { hosts: string[]; remedy: string | null }>();
   for (const { host, facts } of seen) {
-    for (const { message, remedy } of [...(facts.status?.degraded ?? []), ...(facts.status?.fencingNotes ?? [])]) {
+    for (const { message, remedy } of [
+      ...(facts.status?.degraded ?? []),
+      ...(facts.status?.fencingNotes ?? []),
+    ]) {
       const known = said.get(message) ?? { hosts: [], remedy };
       if (!known.hosts.includes(host)) said.set(message, { ...known, hosts: [...known.hosts, host] });
     }

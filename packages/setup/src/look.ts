@@ -1,5 +1,10 @@
 /** What a host said of itself (look-script.ts), read. */
-import { ConfigRefSchema, EvaluatorStateSchema, FeatureInUseSchema, FencingNoteSchema } from "@quorate/contracts";
+import {
+  ConfigRefSchema,
+  EvaluatorStateSchema,
+  FeatureInUseSchema,
+  FencingNoteSchema,
+} from "@quorate/contracts";
 import { decodeText } from "@quorate/corosync-conf";
 import { z } from "zod";
 import type { ClusterStatus, HostFacts, Listener, NodeMemory, Unit } from "./facts.ts";
@@ -24,7 +29,12 @@ const StatusSchema = z.object({
   clusterIp: z.object({ state: z.string(), gate: z.string() }),
   service: z.object({ state: z.string() }),
   peers: z.array(z.object({ config: ConfigRefSchema.nullable() })).optional(),
-  machines: z.object({ featuresInUse: z.array(FeatureInUseSchema).optional(), fencingNotes: z.array(FencingNoteSchema).optional() }).nullish(),
+  machines: z
+    .object({
+      featuresInUse: z.array(FeatureInUseSchema).optional(),
+      fencingNotes: z.array(FencingNoteSchema).optional(),
+    })
+    .nullish(),
   degraded: z.array(
     z.object({
       code: z.string(),

@@ -130,7 +130,11 @@ describe("the check of a running cluster", () => {
     const gap = { vm: "web", message: "web uses a portal.", remedy: "Name it." };
     const reporting = (name: string, degraded: boolean) =>
       edited(name, ({ status }) => ({
-        status: status && { ...status, fencingNotes: [gap], degraded: degraded ? [{ code: "X", ...gap }] : [] },
+        status: status && {
+          ...status,
+          fencingNotes: [gap],
+          degraded: degraded ? [{ code: "X", ...gap }] : [],
+        },
       }));
     const checked = checkedAfter((hosts) => {
       reporting("a", false)(hosts);

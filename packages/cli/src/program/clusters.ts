@@ -134,7 +134,7 @@ export function addUp(program: Command, output: Output, shows: Shows): void {
     )
     .option("--package <file...>", "Quorate's Debian package, for hosts that lack it", several)
     .option("--dry-run", "show what would be done, and change nothing")
-    .option("--yes", "do not ask for confirmation")
+    .option("--yes", "do not ask for confirmation, nor about new ssh host keys")
     .option("--json", "print JSON");
   shows(up, () => bringUp(up.args, up.opts<UpOptions>(), output));
 }

@@ -54,7 +54,7 @@ function addChanges(node: Command, output: Output, shows: Shows): void {
     command
       .option("--via <host...>", "hosts of the cluster, if this machine is not one", several)
       .option("--dry-run", "show what would be done, and change nothing")
-      .option("--yes", "do not ask for confirmation")
+      .option("--yes", "do not ask for confirmation, nor about a joining host's new ssh key")
       .option("--json", "print JSON");
   const joining = (command: Command) =>
     changing(command)
