@@ -117,6 +117,13 @@ export class Oracle {
     }
   }
 
+  /** `quorate master move`: the master gives the role to a member that it has just granted a lease, and no lease lapses. */
+  handOver(heir: NodeId, nowUs: number): void {
+    const { up, member, boot, lastGrantUs } = this.seat(heir);
+    const isReached = up && member === boot && nowUs - lastGrantUs <= TOKEN_US / 10;
+    if (this.master !== null && this.master !== heir && isReached) this.#crown(heir, nowUs);
+  }
+
   #judge(node: NodeId, nowUs: number, heard: boolean, clean: number | null): void {
     const seat = this.seat(node);
     if (heard) seat.lastSeenUs = nowUs;

@@ -48,6 +48,8 @@ export class VmWorld {
   };
   /** Machines that pass by every gate. With one of them the world has operators who vouch for hosts that are off. */
   readonly ungated = new Set<string>();
+  /** Hosts that neither report a migration nor, as master, read of one, as released versions do. */
+  readonly released = new Set<NodeId>();
   /** The watchdog of each host. */
   readonly watchdogUs: (node: NodeId) => number | null;
   /** Whose feeds are carried out when its watchdog is all but over. */
@@ -222,6 +224,11 @@ export class VmWorld {
     for (const host of this.hosts) this.#relocate(host, { kind: "move", vm, to });
   }
 
+  cancelMove(vm: string): void {
+    this.say(`CANCEL ${vm}`);
+    for (const host of this.hosts) this.#relocate(host, { kind: "cancel-move", vm });
+  }
+
   /** An operator who looked: it has no power. Only who takes his word at once can act upon it. */
   confirmOff(node: NodeId): void {
     if (this.oracle.seat(node).up) return;
@@ -299,9 +306,10 @@ export class VmWorld {
       for (const effect of result.effects) {
         if (effect.kind === "report") {
           for (const other of this.hosts) {
-            this.#send(host.node, other.node, () =>
-              this.#relocate(other, { kind: "report", report: effect.report }),
-            );
+            const isStripped = this.released.has(host.node) || this.released.has(other.node);
+            const { copies } = effect.report;
+            const report = isStripped ? { ...effect.report, copies: copies.map(({ migration: _unknown, ...copy }) => copy) } : effect.report;
+            this.#send(host.node, other.node, () => this.#relocate(other, { kind: "report", report }));
           }
         } else this.#perform(host, effect.id, effect.step);
       }

@@ -110,7 +110,7 @@ export type FaultKind =
   /** Operator: a machine is to run on without a lease, or to need one again. */
   | { kind: "vm-protection"; vm: string; protected: boolean }
   /** Operator: move a machine live. */
-  | { kind: "vm-move"; vm: string; to: NodeRef }
+  | { kind: "vm-move"; vm: string; to: NodeRef; cancelAfterUs?: number }
   /** One host, or all of them, cannot reach the shared storage. `refuses`: it refuses new connections, and goes on with the others. */
   | { kind: "storage-gone"; node: NodeRef | "all"; forUs: number; refuses?: true }
   /** Operator: hand the mastership to this node. */

@@ -40,6 +40,11 @@ export function applyMachineFault(
     case "vm-move": {
       const target = resolve(action.to);
       if (target === null) return false;
+      if (action.cancelAfterUs !== undefined)
+        world.after(action.cancelAfterUs, () => {
+          for (const host of world.hosts.values())
+            host.actuator.machinesMessage(({ loop }) => loop.toMaster({ kind: "cancel-move", vm: action.vm }));
+        });
       // Only a master heeds it.
       for (const host of world.hosts.values())
         host.actuator.machinesMessage(({ loop }) =>

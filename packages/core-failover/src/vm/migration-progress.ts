@@ -54,7 +54,8 @@ export function addSample(
 export function stallOf({ latest, activeAtUs, improved }: ProgressHistory): { atUs: number; why: string } {
   if (latest === null || latest.round < improved.round + STALL_ROUNDS)
     return { atUs: activeAtUs + IDLE_US, why: `no memory was sent for ${IDLE_US / 1_000_000} s` };
-  const { round, sentMibPerS, throttlePercent } = latest;
+  const { round, sentMib, elapsedMs, throttlePercent } = latest;
+  const sentMibPerS = Math.max(1, Math.round((1000 * sentMib) / Math.max(1, elapsedMs)));
   const throttled = throttlePercent === 0 ? "" : `, even when it is slowed down by ${throttlePercent} %`;
   return {
     atUs: improved.atUs + STALL_US,

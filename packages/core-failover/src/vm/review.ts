@@ -402,7 +402,7 @@ function whyNotMoved(turn: RelocatorTurn, entry: Owned, newest: Kept, to: NodeId
   if (lacksWatchdog(turn, to, record)) return "that node lacks the watchdog that it needs";
   const difference = goesLive(entry, record) ? unlikeHosts(turn, entry).get(to) : undefined;
   if (difference !== undefined && !restartsForProcessor(turn, entry, newest, to))
-    return `${whyUnlike([[to, difference]])}. ${restartHint(entry)}`;
+    return `${whyUnlike([[to, difference]])} (${restartHint(entry)})`;
   const { policy } = turn.state.config;
   const vm = planVmOf(turn, { ...entry, tries: [], leavingFor: null }, newest);
   // The operator may part what belongs together: room is what counts.

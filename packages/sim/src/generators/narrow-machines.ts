@@ -122,6 +122,30 @@ export const narrowMachines: readonly Generator[] = [
     },
   }),
   inRounds({
+    name: "machines-migrating",
+    about: "The master changes and operators cancel while VMs migrate live; in some rounds a node fails too.",
+    tokens: 16,
+    machines: VMS.length,
+    play(round) {
+      const { random } = round;
+      const { others } = round.seat();
+      const moveAt = 6;
+      const soon = () => moveAt + round.between(0, round.tokensOf(1_200_000));
+      for (const vm of VMS) {
+        const cancel = random.chance(0.3) ? { cancelAfterUs: random.between(0, 1_200_000) } : {};
+        round.at(moveAt, { kind: "vm-move", vm, to: random.pick(round.ids), ...cancel });
+      }
+      for (const target of others.slice(0, random.between(1, 2))) round.at(soon(), { kind: "move", target });
+      const node = random.pick(round.ids);
+      round.oneOf(
+        () => {},
+        () => round.crash(soon(), node, "actuator", 0.05),
+        () => round.isolate(soon(), node, round.between(0.3, 3)),
+        () => round.pause(soon(), node, "actuator", round.between(0.3, 3)),
+      );
+    },
+  }),
+  inRounds({
     name: "machines-storage-away",
     about:
       "The storage is gone for the host that has the machines, shortly, for long or again and again; or for all; or for new connections.",
