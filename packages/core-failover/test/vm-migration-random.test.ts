@@ -20,7 +20,8 @@ function count(world: VmWorld, code: string): number {
 }
 
 function expectWhole(world: VmWorld, seed: number): void {
-  for (let wait = 0; wait < 100 && world.violations.length === 0 && !hasConverged(world); wait += 1) world.run(1_000_000);
+  for (let wait = 0; wait < 100 && world.violations.length === 0 && !hasConverged(world); wait += 1)
+    world.run(1_000_000);
   expect(world.violations, `seed ${seed}\n${world.log.slice(-40).join("\n")}`).toEqual([]);
   expect(hasConverged(world), `seed ${seed}: ${blockedReasons(world)}`).toBe(true);
 }
@@ -35,7 +36,8 @@ describe("live migrations while the master changes", { timeout: 120_000 }, () =>
         const from = runningAt(world, "a")[0] ?? 1;
         const to = 1 + (from % 3);
         world.move("a", to);
-        for (let step = 0; step < 500 && world.host(from).copies.get("a")?.state !== "migrating"; step += 1) world.run(10_000);
+        for (let step = 0; step < 500 && world.host(from).copies.get("a")?.state !== "migrating"; step += 1)
+          world.run(10_000);
         for (let changes = 1 + Math.floor(random() * 2); changes > 0; changes -= 1) {
           world.run(random() * 1_200_000);
           world.oracle.handOver(1 + Math.floor(random() * 3), world.nowUs);

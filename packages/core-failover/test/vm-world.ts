@@ -308,7 +308,9 @@ export class VmWorld {
           for (const other of this.hosts) {
             const isStripped = this.released.has(host.node) || this.released.has(other.node);
             const { copies } = effect.report;
-            const report = isStripped ? { ...effect.report, copies: copies.map(({ migration: _unknown, ...copy }) => copy) } : effect.report;
+            const report = isStripped
+              ? { ...effect.report, copies: copies.map(({ migration: _unknown, ...copy }) => copy) }
+              : effect.report;
             this.#send(host.node, other.node, () => this.#relocate(other, { kind: "report", report }));
           }
         } else this.#perform(host, effect.id, effect.step);

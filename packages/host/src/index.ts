@@ -61,3 +61,4 @@ export { createRealWatchdog } from "./watchdog/real-watchdog.ts";
 // Where the drivers work.
 export type { HostContext } from "./tools/host-context.ts";
 export { createIpTool } from "./tools/ip-tool.ts";
+export { markOpenVswitchPorts } from "./hypervisor/mark-ports.ts";

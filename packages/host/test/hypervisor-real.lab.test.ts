@@ -7,6 +7,7 @@ import {
   type Hypervisor,
   machineNumber,
   machineUser,
+  markOpenVswitchPorts,
   prepareDefinition,
   tapName,
 } from "../src/index.ts";
@@ -194,6 +195,63 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     await shell(`ip link set ${tap} nomaster`);
     expect(await world.hypervisor.replug(["a"])).toEqual([]);
     expect(await shell(`ip link show ${tap}`)).not.toContain("master");
+  });
+
+  it("keep a port's isolation when their bridge is created again", async () => {
+    // libvirt isolates a port through sysfs, which shows the links of the namespace that mounted it.
+    await shell("mount -t sysfs sysfs /sys");
+    onTestFinished(async () => void (await shell("umount /sys")));
+    const xml = definitionOf("a", 1).replace("</interface>", "<port isolated='yes'/></interface>");
+    await world.hypervisor.start("a", prepareDefinition(xml, { number: machineNumber(UUID) }));
+    await world.remakeBridge("a");
+    expect(await world.hypervisor.replug(["a"])).toEqual(["a"]);
+    expect(await shell(`ip -d link show ${tapName(machineNumber(UUID), 0)}`)).toMatch(
+      /,UP.*master vmbr0.*isolated on/s,
+    );
+  });
+
+  it("get the same Open vSwitch port as from libvirt when its bridge is created again", async () => {
+    const bridge = "ovs-vsctl add-br ovs0 -- set bridge ovs0 datapath_type=netdev";
+    await shell(`mkdir /run/openvswitch; cd /run/openvswitch; ovsdb-tool create conf.db
+      ovsdb-server conf.db --remote=punix:db.sock --detach --no-chdir --pidfile
+      ovs-vsctl --no-wait init; ovs-vswitchd --detach --pidfile; ${bridge}`);
+    onTestFinished(
+      async () => void (await shell("ovs-vsctl del-br ovs0; kill $(cat /run/openvswitch/*.pid)")),
+    );
+    // Frames of the userspace datapath pass no netdev hook.
+    expect(await world.hypervisor.openVswitchBypass("ovs0")).toContain("kernel datapath");
+    const port =
+      "<virtualport type='openvswitch'/><vlan trunk='yes'><tag id='7'/><tag id='9' nativeMode='untagged'/></vlan>";
+    const xml = await markOpenVswitchPorts(
+      definitionOf("a", 1).replace("vmbr0'/>", `ovs0'/>${port}`),
+      async () => true,
+    );
+    await world.hypervisor.start("a", prepareDefinition(xml, { number: machineNumber(UUID) }), {
+      paused: true,
+    });
+    const tap = tapName(machineNumber(UUID), 0);
+    const settings = () =>
+      shell(`ovs-vsctl get Port ${tap} tag trunks vlan_mode -- get Interface ${tap} external_ids`);
+    const fromLibvirt = await settings();
+    expect(fromLibvirt).toContain("[7, 9]");
+    expect(await world.hypervisor.replug(["a"])).toEqual([]);
+    await shell(`ovs-vsctl del-br ovs0; ${bridge}`);
+    expect(await world.hypervisor.replug(["a"])).toEqual(["a"]);
+    expect(await settings()).toBe(fromLibvirt);
+  });
+
+  it("name snapshot metadata that forbids a migration, with a command that removes it", async () => {
+    await shell("qemu-img create -q -f qcow2 /run/snapped.qcow2 1M; chmod 666 /run/snapped.qcow2");
+    const disk =
+      "<disk type='file'><driver type='qcow2'/><source file='/run/snapped.qcow2'/><target dev='vda'/></disk>";
+    await world.hypervisor.start("a", prepared("a", 1, disk));
+    await shell("virsh snapshot-create-as a 'last night'");
+    const refusal = await world.hypervisor
+      .migrate("a", world.target)
+      .catch((error: { hint: string }) => error.hint);
+    expect(await world.hypervisor.snapshots("a")).toEqual(["last night"]);
+    await shell(/virsh .*/.exec(refusal ?? "")?.[0] ?? "");
+    expect(await world.hypervisor.snapshots("a")).toEqual([]);
   });
 
   it("tell a libvirtd that is not there from a machine that is not", async () => {

@@ -85,6 +85,17 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
       expect(await refusal(hypervisor.cancelMigration("nobody"))).toBe("done");
     });
 
+    it("can be started paused, and are announced whether they are there or not", async () => {
+      const { hypervisor } = world();
+      await hypervisor.start("a", prepared("a", 1), { paused: true });
+      expect(await hypervisor.inspect()).toMatchObject([{ name: "a", state: "paused", held: true }]);
+      await hypervisor.resume("a");
+      expect([await refusal(hypervisor.announce("a")), await refusal(hypervisor.announce("nobody"))]).toEqual(
+        ["done", "done"],
+      );
+      expect(await hypervisor.migrationProgress("a")).toBeNull();
+    });
+
     it("that do not answer a shutdown are ended after the grace", async () => {
       const { hypervisor } = world();
       await hypervisor.start("deaf", prepared("deaf", 3));

@@ -15,7 +15,10 @@ const MAC = "52:54:00:51:55:ee";
  * however much it is throttled, and it never sends a frame.
  */
 const BUSY_KERNEL = Buffer.from(
-  "02b0ad1b00000100fe4f51e4" + "00001000000010000000000000000000" + "20001000" + "bf00002000ff0781c70010000081ff0000300072f0ebe9",
+  "02b0ad1b00000100fe4f51e4" +
+    "00001000000010000000000000000000" +
+    "20001000" +
+    "bf00002000ff0781c70010000081ff0000300072f0ebe9",
   "hex",
 );
 
@@ -52,10 +55,16 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
     product = await ProductLab.up("migration", { ...DEFAULT_TOPOLOGY, guests: 1 });
     const { master } = await product.whole();
     for (const id of product.ids) {
-      await product.shell(id, `echo ${BUSY_KERNEL.toString("base64")} | base64 -d > ${DEFINITION_FOLDER}/busy.kernel`);
+      await product.shell(
+        id,
+        `echo ${BUSY_KERNEL.toString("base64")} | base64 -d > ${DEFINITION_FOLDER}/busy.kernel`,
+      );
       await product.shell(id, `cat > /tmp/busy.xml <<"END"\n${DEFINITION}\nEND`);
     }
-    await vi.waitFor(async () => expect((await list()).hosts.filter(({ memoryMib }) => memoryMib > 0)).toHaveLength(3), POLL);
+    await vi.waitFor(
+      async () => expect((await list()).hosts.filter(({ memoryMib }) => memoryMib > 0)).toHaveLength(3),
+      POLL,
+    );
     await vi.waitFor(() => succeeds(master, "vm", "define", "/tmp/busy.xml"), POLL);
     await vi.waitUntil(async () => (await busy()).state === "running", POLL);
   }, 240_000);
@@ -115,7 +124,10 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
 
   it("does not go to a host whose processor lacks a feature, and a drain chooses the other one", async () => {
     const { from, to, third } = await hosts();
-    await product.shell(to, "sed 's/ sse2 / /' /proc/cpuinfo > /tmp/cpuinfo; mount --bind /tmp/cpuinfo /proc/cpuinfo");
+    await product.shell(
+      to,
+      "sed 's/ sse2 / /' /proc/cpuinfo > /tmp/cpuinfo; mount --bind /tmp/cpuinfo /proc/cpuinfo",
+    );
     await product.lab.signalNamed(to, "failover-actuator", "SIGKILL");
     await product.whole();
     const restarted = async () => (await product.quorate(to, "vm", "list")).code;
@@ -160,6 +172,14 @@ function pidOn(host: number): Promise<string> {
 
 /** The port on which the lab's switch has learnt the guest's MAC address. */
 async function portOfGuest(): Promise<string | undefined> {
-  const table = await command(["nsenter", "-t", String(product.lab.switchPid()), "-n", "bridge", "fdb", "show"]);
+  const table = await command([
+    "nsenter",
+    "-t",
+    String(product.lab.switchPid()),
+    "-n",
+    "bridge",
+    "fdb",
+    "show",
+  ]);
   return new RegExp(`^${MAC} dev (\\S+)`, "m").exec(table)?.[1];
 }

@@ -43,7 +43,9 @@ export function applyMachineFault(
       if (action.cancelAfterUs !== undefined)
         world.after(action.cancelAfterUs, () => {
           for (const host of world.hosts.values())
-            host.actuator.machinesMessage(({ loop }) => loop.toMaster({ kind: "cancel-move", vm: action.vm }));
+            host.actuator.machinesMessage(({ loop }) =>
+              loop.toMaster({ kind: "cancel-move", vm: action.vm }),
+            );
         });
       // Only a master heeds it.
       for (const host of world.hosts.values())

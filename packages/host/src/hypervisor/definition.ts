@@ -37,6 +37,7 @@ import {
   obstacleOfPath,
   obstacleOfSharedFile,
 } from "./obstacle-texts.ts";
+import { isGatedPort } from "./open-vswitch.ts";
 
 /** Those of which a definition names every connection. Ceph's names the monitors, which lead to others. */
 const WHOLE_PROTOCOLS: ReadonlySet<string> = new Set(["nbd", "iscsi"]);
@@ -446,10 +447,12 @@ function readNic(nic: Element): Omit<MachineNic, "mac"> {
   const name =
     ["bridge", "network", "dev"].map((key) => source?.getAttribute(key) ?? null).find(Boolean) ?? "";
   const port = child(nic, "virtualport")?.getAttribute("type") ?? null;
-  const isTap = kind === "bridge" && port === null;
+  const isHooked = kind === "bridge" && isGatedPort(nic);
+  const isTap = isHooked || (kind === "bridge" && port === null);
   const network = networkOfNic(nic)?.name;
   return {
     ...{ kind: port === null ? kind : `${kind} (${port})`, source: name, gated: isTap },
+    ...(isHooked ? { hooked: true } : {}),
     ...(network === undefined ? {} : { network }),
   };
 }

@@ -44,6 +44,8 @@ export class FakeMachines {
   readonly snapshots = new Map<string, string[]>();
   /** Their bridge was made anew. */
   readonly unplugged = new Set<string>();
+  /** Open vSwitch bridges that use the kernel datapath. */
+  readonly openVswitchBridges = new Set<string>();
 
   /** The guest ends, by itself unless it is said how. */
   end(name: string, how: MachineEnd = "died"): void {
@@ -137,7 +139,7 @@ class FakeHypervisor implements Hypervisor {
     return this.#machines.capacity;
   }
 
-  async start(name: string, xml: string): Promise<void> {
+  async start(name: string, xml: string, { paused = false } = {}): Promise<void> {
     this.#mustAnswer();
     const { uuid, disks } = readDefinition(xml, "the definition");
     const { guests, unreachable } = this.#machines;
@@ -152,7 +154,8 @@ class FakeHypervisor implements Hypervisor {
         "Is the storage there?",
       );
     }
-    guests.set(name, { name, uuid, xml, state: "running", answersShutdown: !name.startsWith("deaf") });
+    const state = paused ? ({ state: "paused", held: true } as const) : ({ state: "running" } as const);
+    guests.set(name, { name, uuid, xml, ...state, answersShutdown: !name.startsWith("deaf") });
     this.#machines.changed();
   }
 
@@ -161,6 +164,10 @@ class FakeHypervisor implements Hypervisor {
   async replug(names: readonly string[]): Promise<string[]> {
     this.#mustAnswer();
     return names.filter((name) => this.#machines.unplugged.delete(name));
+  }
+
+  async openVswitchBypass(bridge: string): Promise<string | null> {
+    return this.#machines.openVswitchBridges.has(bridge) ? null : `this host has no bridge ${bridge}`;
   }
 
   async pause(name: string): Promise<void> {

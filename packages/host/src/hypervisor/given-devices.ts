@@ -5,6 +5,7 @@ import { child, children, layersOf, nameOfLayer } from "./disk-layers.ts";
 import { machineMac, machineNumber, TAP_PREFIX } from "./machine-number.ts";
 import { disksOf } from "./running-disks.ts";
 import { addedResources, largerSize, type VmSize } from "./running-size.ts";
+import { isGatedPort } from "./open-vswitch.ts";
 
 export interface GivenDevices {
   /** In words: what a restart loses. */
@@ -25,14 +26,16 @@ export function givenDevices(live: string, definition: string, ran = definition)
   const known = disksOf(defined);
   const disks = [...disksOf(running)].filter(([target]) => !known.has(target));
   const isOutside = isStartedOutside(running);
-  const unresolved = macsOnUnresolvedNetworks(
-    ran === definition ? defined : parseDomain(ran, "the definition"),
-  );
+  const started = ran === definition ? defined : parseDomain(ran, "the definition");
+  const unresolved = macsOnUnresolvedNetworks(started);
   const nics = tagged(running, "interface").filter(
     (nic) => !isOutside && !tapOf(nic).startsWith(TAP_PREFIX) && !unresolved.includes(macOf(nic)),
   );
   // Those that are no taps of ours have no name that is known beforehand.
-  const others = tagged(defined, "interface").filter((nic) => !isTap(nic) && !isOnNetwork(nic)).length;
+  const ungated = tagged(defined, "interface").filter((nic) => !isTap(nic) && !isOnNetwork(nic)).length;
+  // An Open vSwitch port that was defined again to be gated keeps its old tap until the next start.
+  const gatedPortsOf = (domain: Element) => tagged(domain, "interface").filter(isGatedPort).length;
+  const others = ungated + Math.max(0, gatedPortsOf(defined) - gatedPortsOf(started));
   const givenNics = nics.filter(isTap).concat(nics.filter((nic) => !isTap(nic)).slice(others));
   const devices = ["hostdev", "filesystem", "shmem"].filter(
     (tag) => tagged(running, tag).length > tagged(defined, tag).length,
@@ -73,7 +76,7 @@ function tagged(domain: Element, tag: string): Element[] {
 
 /** One that is started with a name of ours. */
 function isTap(nic: Element): boolean {
-  return nic.getAttribute("type") === "bridge" && child(nic, "virtualport") === null;
+  return nic.getAttribute("type") === "bridge" && (child(nic, "virtualport") === null || isGatedPort(nic));
 }
 
 function tapOf(nic: Element): string {

@@ -48,6 +48,8 @@ export interface MachineNic {
   readonly kind: string;
   readonly source: string;
   readonly gated: boolean;
+  /** It is an Open vSwitch port, which the gate holds by hooks on the tap itself. */
+  readonly hooked?: true;
   /** The libvirt network that it is on. `source` is then that network's bridge on the host where the VM was defined. */
   readonly network?: string;
   /** Where the definition names none, one that follows from the machine's number. */
@@ -139,7 +141,7 @@ export interface Hypervisor {
   /** Has the hypervisor look ahead at what the first start would wait for. Whatever is wrong then, that start says. */
   warmUp(): Promise<void>;
   /** Starts a copy from prepared XML (`prepareDefinition`), transient: libvirt forgets it when it ends. */
-  start(name: string, xml: string): Promise<void>;
+  start(name: string, xml: string, options?: { readonly paused?: boolean }): Promise<void>;
   /** Makes this host ready for a copy that a live move brings. */
   receive(): Promise<void>;
   /**
@@ -147,6 +149,8 @@ export interface Hypervisor {
    * Done: which machines were cut off by that.
    */
   replug(names: readonly string[]): Promise<string[]>;
+  /** Why the gate would not hold the ports of this Open vSwitch bridge; null if it would. */
+  openVswitchBypass(bridge: string): Promise<string | null>;
   pause(name: string): Promise<void>;
   resume(name: string): Promise<void>;
   /** Done also when there was none. The process is gone when this returns. */

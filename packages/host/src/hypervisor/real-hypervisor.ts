@@ -20,13 +20,14 @@ import type {
 import { isStartedOutside, parseDomain, prepareDefinition } from "./definition.ts";
 import { domainXml, nameOfRunning, uuidOf } from "./domain-xml.ts";
 import { markOf, STATUS_FOLDER, StatusFolder } from "./live-machines.ts";
-import { hasLooseTap, type HostLink, lostPorts, parsePorts } from "./lost-ports.ts";
+import { openVswitchBypass } from "./open-vswitch.ts";
+import { hasLooseTap, hostLinks, replugTaps } from "./replug.ts";
 import { machineNumber } from "./machine-number.ts";
 import { Moves } from "./moves.ts";
 import { createRealResources } from "./real-resources.ts";
 import { resolveDefinition } from "./resolve-definition.ts";
 import { StateQuery } from "./state-query.ts";
-import { runTool, runToolOrThrow } from "../tools/run-tool.ts";
+import { runTool } from "../tools/run-tool.ts";
 import {
   type DomainCommand,
   domainHandle,
@@ -171,10 +172,12 @@ class RealHypervisor implements Hypervisor {
     return copyBootFiles(this.#context, name, xml);
   }
 
-  async start(_name: string, xml: string): Promise<void> {
+  async start(_name: string, xml: string, { paused = false } = {}): Promise<void> {
     await this.#refuseAtShutdown();
     await this.#openFolder();
-    await withFile(xml, (path) => this.#virsh(["create", path], START_TIMEOUT_MS));
+    await withFile(xml, (path) =>
+      this.#virsh(["create", path, ...(paused ? ["--paused"] : [])], START_TIMEOUT_MS),
+    );
   }
 
   async receive(): Promise<void> {
@@ -183,18 +186,27 @@ class RealHypervisor implements Hypervisor {
 
   async replug(names: readonly string[]): Promise<string[]> {
     if (names.length === 0) return [];
-    const text = await runToolOrThrow(this.#context, ["ip", "-j", "-d", "link", "show"]);
-    const links = JSON.parse(text) as HostLink[];
+    const links = await hostLinks(this.#context);
     if (!hasLooseTap(links)) return [];
     const found = [];
-    for (const name of names) {
-      const ports = parsePorts((await this.#ofActive(name, (domain) => ["domiflist", domain])) ?? "");
-      const lost = lostPorts(ports, links);
-      for (const { tap, bridge } of lost)
-        await runToolOrThrow(this.#context, ["ip", "link", "set", "dev", tap, "master", bridge]);
-      if (lost.length > 0) found.push(name);
+    const failures: unknown[] = [];
+    for (const { name, xml } of await this.live(names)) {
+      try {
+        if (!(await replugTaps(this.#context, xml, links))) continue;
+        found.push(name);
+        // The new bridge has not learnt the guest's addresses, and the switches may have dropped them.
+        await this.announce(name);
+      } catch (error) {
+        // One VM's port must not keep the others off the network.
+        failures.push(error);
+      }
     }
+    if (failures.length > 0) throw failures[0];
     return found;
+  }
+
+  openVswitchBypass(bridge: string): Promise<string | null> {
+    return openVswitchBypass(this.#context, bridge);
   }
 
   async pause(name: string): Promise<void> {

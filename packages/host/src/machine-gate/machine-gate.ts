@@ -8,6 +8,8 @@ export interface GatedMachine {
   readonly number: number;
   /** Its taps are `tapName(number, 0)` to `tapName(number, nicCount - 1)`. */
   readonly nicCount: number;
+  /** Those of its NICs, by number, that are Open vSwitch ports. Each is held from the first `load` after its tap was created. */
+  readonly hookedNics?: readonly number[];
   /** Its process begins connections only to what the gate holds: storage and networks. */
   readonly confined?: true;
   /** Its process sends to no address at all while its storage gate is closed, and neither does what it leaves queued. */
@@ -37,7 +39,7 @@ export interface MachineGateInspection {
  * Whatever else on the host wants to reach one of the storages (a mount, a backup, qemu-img run by hand) is refused too:
  * they are the machines' alone. In a storage network only the kernel's own clients are. Machines that libvirt started by
  * itself, and that are connected to a storage when it comes behind the gate, keep it: what runs as their user passes for as
- * long as one of them is there. Not promised: taps that are on no Linux bridge, frames that a process sends through a
+ * long as one of them is there. Not promised: taps that are neither on a Linux bridge nor hooked, frames that a process sends through a
  * packet socket straight into a tap, and connections that a machine's process was handed by another (they have that
  * one's user, so they stay shut).
  */

@@ -1,5 +1,5 @@
 import type { FilterAnswer, NewPermit } from "../gate/kernel-filter.ts";
-import { isMachineUser } from "../hypervisor/machine-number.ts";
+import { isMachineUser, tapName } from "../hypervisor/machine-number.ts";
 import { type ListedElement, splitListing } from "../gate/nft-listing.ts";
 import { NftTool } from "../gate/nft-tool.ts";
 import { TableForms } from "../gate/table-forms.ts";
@@ -34,6 +34,7 @@ import {
   renderNetworkAddition,
   renderNetworkChange,
 } from "./network-ruleset.ts";
+import { PortHooks } from "./port-hooks.ts";
 
 const FLUSH_ALL = ["flush set bridge quorate_machines tap", "flush set inet quorate_machines user"];
 /** They are nobody's business here, so no lease ends it; the set has no elements without an end. */
@@ -48,12 +49,14 @@ interface Listing {
 /** The machines in nftables. */
 export class NftMachineFilter implements MachineFilter {
   readonly #nft: NftTool;
+  readonly #hooks: PortHooks;
   #held: HeldMachines = NOTHING_HELD;
   #found: MachineReading["open"] | null = null;
   readonly #forms: Readonly<Record<TableForm, TableForms<MachineTable>>>;
 
   constructor(context: HostContext, answerTimeoutMs: number) {
     this.#nft = new NftTool(context, answerTimeoutMs);
+    this.#hooks = new PortHooks(context, this.#nft);
     const formsOf = (form: TableForm) =>
       new TableForms<MachineTable>(this.#nft, "quorate_machines", (table) =>
         expectedMachineTable(table, form),
@@ -75,6 +78,13 @@ export class NftMachineFilter implements MachineFilter {
   }
 
   async load(held: HeldMachines): Promise<void> {
+    await this.#loadTables(held);
+    await this.#hooks.load(
+      held.machines.flatMap(({ number, hookedNics = [] }) => hookedNics.map((nic) => tapName(number, nic))),
+    );
+  }
+
+  async #loadTables(held: HeldMachines): Promise<void> {
     this.#held = held;
     this.#found = null;
     const networks = heldNetworks(held);
@@ -126,12 +136,13 @@ export class NftMachineFilter implements MachineFilter {
       const these = openings.filter(({ endless }) => endless === wanted);
       const taps = these.filter(({ network }) => network).flatMap(({ machine }) => tapsOf(machine));
       const users = these.filter(({ storage }) => storage).map(({ machine }) => userOf(machine));
-      return addOpen(taps, users, timeout);
+      return [...addOpen(taps, users, timeout), ...this.#hooks.open(taps, timeout)];
     };
     return this.#nft.transact([
       `delete element bridge quorate_machines permit { ${permitNumber} }`,
       ...(next === null ? [] : [createPermit(next)]),
       ...FLUSH_ALL,
+      ...this.#hooks.flush(),
       ...open(false, `${timeoutMs}ms`),
       ...open(true, `${ENDLESS_DAYS}d`),
       ...this.#letThrough(),
@@ -139,13 +150,15 @@ export class NftMachineFilter implements MachineFilter {
   }
 
   shut(vms?: readonly string[]): Promise<FilterAnswer> {
-    if (vms === undefined) return this.#nft.transact([...FLUSH_ALL, ...this.#letThrough(), VOID_PERMITS]);
+    if (vms === undefined)
+      return this.#nft.transact([...FLUSH_ALL, ...this.#hooks.flush(), ...this.#letThrough(), VOID_PERMITS]);
     const machines = this.#held.machines.filter(({ vm }) => vms.includes(vm));
     const taps = machines.flatMap(tapsOf);
     const users = machines.map(userOf);
     // This nft cannot delete what may have run out, so it is added first: within one transaction nobody ever sees that.
     return this.#nft.transact([
       ...addOpen(taps, users, "1s"),
+      ...this.#hooks.close(taps),
       ...(taps.length === 0
         ? []
         : [`delete element bridge quorate_machines tap { ${quoted(taps).join(", ")} }`]),
@@ -157,7 +170,9 @@ export class NftMachineFilter implements MachineFilter {
   async read(): Promise<MachineReading> {
     const bridge = await this.#list("bridge");
     const inet = await this.#list("inet");
+    const ports = await this.#hooks.read();
     const differences = [
+      ...ports.differences,
       ...(await this.#differences("bridge", bridge)),
       ...(await this.#differences("inet", inet)),
     ];
@@ -174,13 +189,16 @@ export class NftMachineFilter implements MachineFilter {
     ) {
       differences.push("table inet quorate_machines does not list exactly the VMs that need a lease");
     }
-    const { isEndless: endless, ...openings } = this.#openings(bridge, inet);
+    const { isEndless: endless, ...openings } = this.#openings(bridge, inet, ports.open);
     if (endless) differences.push("the gate of a VM is open without an end");
     return { differences, ...openings };
   }
 
-  #openings(bridge: Listing | undefined, inet: Listing | undefined) {
-    const taps = elements(bridge, "tap").map((tap) => ({ ...tap, key: tap.key.replaceAll('"', "") }));
+  #openings(bridge: Listing | undefined, inet: Listing | undefined, ports: readonly ListedElement[] = []) {
+    const taps = [...elements(bridge, "tap"), ...ports].map((tap) => ({
+      ...tap,
+      key: tap.key.replaceAll('"', ""),
+    }));
     const { machines, outsiders } = this.#held;
     const users = elements(inet, "user").filter(({ key }) => !outsiders.includes(Number(key)));
     return { isEndless: [...taps, ...users].some(isEndless), ...readOpenings(machines, { taps, users }) };
@@ -188,6 +206,7 @@ export class NftMachineFilter implements MachineFilter {
 
   async unload(): Promise<void> {
     await this.#nft.run(renderMachineRemoval());
+    await this.#hooks.unload();
   }
 
   close(): Promise<void> {

@@ -4,9 +4,11 @@ import type { HostContext } from "./host-context.ts";
 
 /** The Debian package that brings each tool we start. */
 const PACKAGE_OF_TOOL: Readonly<Record<string, string>> = {
+  bridge: "iproute2",
   ip: "iproute2",
   nft: "nftables",
   nsenter: "util-linux",
+  "ovs-vsctl": "openvswitch-switch",
   perl: "perl-base",
   setpriv: "util-linux",
   sh: "dash",

@@ -8,6 +8,7 @@ import type { GateHolder } from "./gate-holder.ts";
 import type { OwnPauses } from "./own-pauses.ts";
 import type { Migrations } from "./migrations.ts";
 import type { RecordStore } from "./record-store.ts";
+import { hasGatedPorts, refuseBypassedPorts } from "./open-vswitch.ts";
 
 export interface MachineDoors {
   readonly hypervisor: Hypervisor;
@@ -123,8 +124,7 @@ async function perform(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
       await hypervisor.pause(step.vm);
       return DONE;
     case "resume-copy":
-      await hypervisor.resume(step.vm);
-      doors.pauses.delete(step.vm);
+      await resume(step.vm, doors);
       return DONE;
     case "destroy-copy":
       await hypervisor.destroy(step.vm);
@@ -198,6 +198,7 @@ async function start(
   if (step.kind === "receive-copy") {
     const runs = doors.definitions.peek(step.record.started?.definition ?? step.record.definition);
     if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);
+    if (runs !== undefined) await refuseBypassedPorts(runs.meaning, doors.hypervisor);
     await doors.migrations.checkArrival(step.record, step.from);
     await doors.hypervisor.receive();
     if (runs !== undefined) await doors.hypervisor.copyBootFiles(step.vm, runs.xml);
@@ -205,12 +206,23 @@ async function start(
   }
   const { xml, meaning } = await doors.definitions.get(step.record.definition, doors.likelyHolders());
   await refuseUngatedNetworks(xml, resources);
+  await refuseBypassedPorts(meaning, doors.hypervisor);
   const number = machineNumber(meaning.uuid);
   const prepared = prepareDefinition(xml, { number });
   const own = doors.allCopyBootFiles() ? await doors.hypervisor.copyBootFiles(step.vm, prepared) : prepared;
-  doors.pauses.delete(step.vm);
-  await doors.hypervisor.start(step.vm, own);
+  // The tap of an Open vSwitch port can be gated only once it exists, so the guest waits for that.
+  const paused = hasGatedPorts(meaning);
+  if (paused) doors.pauses.add(step.vm);
+  else doors.pauses.delete(step.vm);
+  await doors.hypervisor.start(step.vm, own, { paused });
+  if (paused) await resume(step.vm, doors);
   return DONE;
+}
+
+async function resume(vm: string, { holder, hypervisor, pauses }: MachineDoors): Promise<void> {
+  await holder.hookPorts(vm);
+  await hypervisor.resume(vm);
+  pauses.delete(vm);
 }
 
 async function hold(record: VmRecord, { definitions, likelyHolders, holder }: MachineDoors): Promise<void> {

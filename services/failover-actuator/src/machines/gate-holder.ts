@@ -31,8 +31,11 @@ export class GateHolder {
   readonly #confined = new Set<number>();
   /** The numbers of VMs whose running process has a NIC that no gate holds; all others send only under the lease. */
   readonly #exempt = new Set<number>();
+  /** The NICs that are, or have been, Open vSwitch ports, by the VM's number. None is dropped, because it may still run. */
+  readonly #hooked = new Map<number, number[]>();
   #configured: readonly StorageEndpoint[] = [];
   #loaded = "";
+  #portReviews = 0;
   /** The VMs of the last successful load; null when the tables may be gone. */
   #inKernel: ReadonlyMap<string, GatedMachine> | null = null;
   #found: { readonly open: OpenGates; readonly atMs: number } | null = null;
@@ -95,6 +98,11 @@ export class GateHolder {
     const networks = networksOf(meaning);
     if (networks.length > 0) this.#confined.add(number);
     this.#holdNetworks(networks);
+    const hooked = meaning.nics
+      .filter(({ gated }) => gated)
+      .flatMap((nic, index) => (nic.hooked === true ? index : []));
+    if (hooked.length > 0)
+      this.#hooked.set(number, [...new Set([...(this.#hooked.get(number) ?? []), ...hooked])]);
     // With user-mode networking the guest's own connections are those of the process, and would lose data when closed.
     if (meaning.nics.every(({ gated }) => gated)) this.#exempt.delete(number);
     else this.#exempt.add(number);
@@ -112,6 +120,18 @@ export class GateHolder {
   /** An unmanaged VM may have ended, so the next load checks again whether its user is still let through. */
   reviewOutsiders(): void {
     if (this.#gate.hasOutsiders) this.#loaded = "";
+  }
+
+  /** A tap may have been created. An Open vSwitch port gets its hooks with the next load, which this makes sure of. */
+  reviewPorts(): void {
+    if (this.#hooked.size > 0) this.#portReviews += 1;
+  }
+
+  /** Resolves when the VM's Open vSwitch ports, if it has any, are behind the gate. Throws QuorateError. */
+  async hookPorts(vm: string): Promise<void> {
+    if (!this.#hooked.has(this.#machines.get(vm)?.number ?? -1)) return;
+    this.reviewPorts();
+    await this.load();
   }
 
   /** The tables may not be there any more. */
@@ -146,6 +166,7 @@ export class GateHolder {
       .map((machine) => ({
         ...machine,
         ...(this.#confined.has(machine.number) ? { confined: true as const } : {}),
+        ...(this.#hooked.has(machine.number) ? { hookedNics: this.#hooked.get(machine.number) ?? [] } : {}),
         ...(this.#exempt.has(machine.number) ? {} : { leased: true as const }),
       }))
       .sort((left, right) => left.number - right.number);
@@ -157,7 +178,7 @@ export class GateHolder {
       .flatMap((key) => storage.get(key) ?? [])
       // Held with its network, which is not the machines' alone.
       .filter((endpoint) => !isWithin(endpoint, networks));
-    const wanted = JSON.stringify([machines, endpoints, networks]);
+    const wanted = JSON.stringify([machines, endpoints, networks, this.#portReviews]);
     if (wanted === this.#loaded) return;
     const atMs = performance.now();
     const open = await this.#gate.load(machines, endpoints, networks);

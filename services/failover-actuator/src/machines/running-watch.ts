@@ -69,6 +69,7 @@ export class RunningWatch {
   /** The kernel has told of a change of this host's links. */
   lookAtLinks(): void {
     this.#plugged = new Set();
+    this.#options.holder.reviewPorts();
     this.look();
   }
 

@@ -1,0 +1,23 @@
+/** Decides for which VMs the gate holds Open vSwitch ports, and keeps such a VM from running where it would not. */
+import { QuorateError, quotedForShell } from "@quorate/contracts";
+import type { Hypervisor, MachineDefinition } from "@quorate/host";
+
+export function hasGatedPorts({ nics }: MachineDefinition): boolean {
+  return nics.some(({ hooked }) => hooked === true);
+}
+
+/** Throws QuorateError if a port that counts as gated would bypass the gate on this host. */
+export async function refuseBypassedPorts(
+  { name, nics }: MachineDefinition,
+  hypervisor: Hypervisor,
+): Promise<void> {
+  for (const { source } of nics.filter(({ hooked }) => hooked === true)) {
+    const bypass = await hypervisor.openVswitchBypass(source);
+    if (bypass === null) continue;
+    throw new QuorateError(
+      "TOOL_FAILED",
+      `The Open vSwitch port of ${name} could not be cut off on this host: ${bypass}.`,
+      `Set up ${source} as on the other hosts. Or define ${quotedForShell(name)} again on this host, so that its failover waits for a proof.`,
+    );
+  }
+}
