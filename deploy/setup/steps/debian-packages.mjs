@@ -30,9 +30,11 @@ export const machinePackages = [
   { name: "libvirt-clients", why: "virsh: how a host's machines are started, paused, moved and watched" },
   { name: "libvirt-daemon", why: "libvirtd: one in each lab host, none on this machine" },
   { name: "libvirt-daemon-driver-qemu", why: "libvirtd's part for QEMU" },
+  { name: "qemu-block-extra", why: "QEMU's disks on iSCSI and in Ceph" },
   { name: "qemu-system-x86", why: "runs the guests, without KVM" },
   { name: "qemu-utils", why: "qemu-nbd: the disks in the lab's storage host" },
   { name: "systemd", why: "boots in a guest: the gates come before libvirt" },
+  { name: "tgt", why: "an iSCSI target that redirects logins; none runs on this machine" },
 ];
 
 const mmdebstrap = {
@@ -65,7 +67,6 @@ export const cephPackages = [
   { name: "ceph-mon", why: "the lab's Ceph, which a test asks for" },
   { name: "ceph-osd", why: "the lab's Ceph, which a test asks for" },
   { name: "ceph-common", why: "makes images in it" },
-  { name: "qemu-block-extra", why: "QEMU's disks in Ceph" },
 ];
 
 /** What makes the Debian package (`npm run package`), beside dpkg. */

@@ -272,6 +272,8 @@ export const REQUESTS = {
         vm: VmIdSchema,
         obstacles: z.array(z.string()),
         elsewhere: z.array(z.string()).optional(),
+        /** What worked under plain libvirt and does not with a user of the VM's own. */
+        warnings: z.array(z.string()).optional(),
         recorded: RECORDED,
         /** What the VM of that name had before, if this definition describes another VM: its UUID, its disks. */
         replaces: z.array(z.string()).optional(),
