@@ -151,50 +151,55 @@ describe("the gate on this kernel", () => {
     }
   });
 
-  test("stops QEMU's writes to an iSCSI portal that it was redirected to", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-iscsi-"));
-    const disk = join(folder, "disk.raw");
-    const name = "iqn.2026-01.test.quorate:alpha";
-    /** Starts one tgtd, and returns its tgtadm. */
-    const target = async (address: string) => {
-      const tgt = [...inPeer(), "env", `TGT_IPC_SOCKET=${join(folder, address)}`];
-      const admin = (words: string) =>
-        world.cable.inHost(...tgt, "tgtadm", "--lld", "iscsi", ...words.split(" "));
-      world.talk([...tgt, "sh", "-c", `exec tgtd -f --iscsi portal=${address}:3260 2>/dev/null`]);
-      await vi.waitFor(() => admin(`--mode target --op new --tid 1 --targetname ${name}`), WAIT);
-      admin("--mode target --op bind --tid 1 --initiator-address ALL");
-      return admin;
-    };
-    try {
-      writeFileSync(disk, "");
-      truncateSync(disk, 1024 * 1024);
-      world.cable.inPeer("ip", "addr", "add", "10.9.0.3/24", "dev", "net0");
-      const [group, portal] = [await target("10.9.0.2"), await target("10.9.0.3")];
-      portal(`--mode logicalunit --op new --tid 1 --lun 1 --backing-store ${disk}`);
-      for (const [key, value] of Object.entries({ Address: "10.9.0.3", Port: 3260, Reason: "Temporary" }))
-        group(`--mode target --op update --tid 1 --name Redirect${key} --value ${value}`);
-      await gate.load([LEASED], [{ address: "10.9.0.2", port: 3260 }]);
-      await open(world, gate);
-      const qemu = world.talk([
-        ...world.asUser(ALPHA_USER),
-        "sh",
-        "-c",
-        `exec qemu-io -f raw iscsi://10.9.0.2/${name}/1 2>/dev/null`,
-      ]);
-      qemu.order("write -P 1 0 512");
-      await vi.waitFor(() => expect(readFileSync(disk)[0]).toBe(1), WAIT);
-      expect([...(await gate.unheldPeers())]).toEqual([["alpha", [{ address: "10.9.0.3", port: 3260 }]]]);
+  // The set-up installs QEMU and tgt only on x86-64.
+  test.runIf(process.arch === "x64")(
+    "stops QEMU's writes to an iSCSI portal that it was redirected to",
+    async () => {
+      const folder = mkdtempSync(join(tmpdir(), "quorate-iscsi-"));
+      const disk = join(folder, "disk.raw");
+      const name = "iqn.2026-01.test.quorate:alpha";
+      /** Starts one tgtd, and returns its tgtadm. */
+      const target = async (address: string) => {
+        const tgt = [...inPeer(), "env", `TGT_IPC_SOCKET=${join(folder, address)}`];
+        const admin = (words: string) =>
+          world.cable.inHost(...tgt, "tgtadm", "--lld", "iscsi", ...words.split(" "));
+        world.talk([...tgt, "sh", "-c", `exec tgtd -f --iscsi portal=${address}:3260 2>/dev/null`]);
+        await vi.waitFor(() => admin(`--mode target --op new --tid 1 --targetname ${name}`), WAIT);
+        admin("--mode target --op bind --tid 1 --initiator-address ALL");
+        return admin;
+      };
+      try {
+        writeFileSync(disk, "");
+        truncateSync(disk, 1024 * 1024);
+        world.cable.inPeer("ip", "addr", "add", "10.9.0.3/24", "dev", "net0");
+        const [group, portal] = [await target("10.9.0.2"), await target("10.9.0.3")];
+        portal(`--mode logicalunit --op new --tid 1 --lun 1 --backing-store ${disk}`);
+        for (const [key, value] of Object.entries({ Address: "10.9.0.3", Port: 3260, Reason: "Temporary" }))
+          group(`--mode target --op update --tid 1 --name Redirect${key} --value ${value}`);
+        await gate.load([LEASED], [{ address: "10.9.0.2", port: 3260 }]);
+        await open(world, gate);
+        const qemu = world.talk([
+          ...world.asUser(ALPHA_USER),
+          "sh",
+          "-c",
+          `exec qemu-io -f raw iscsi://10.9.0.2/${name}/1 2>/dev/null`,
+        ]);
+        qemu.order("write -P 1 0 512");
+        await vi.waitFor(() => expect(readFileSync(disk)[0]).toBe(1), WAIT);
+        expect([...(await gate.unheldPeers())]).toEqual([["alpha", [{ address: "10.9.0.3", port: 3260 }]]]);
 
-      await gate.shut();
-      qemu.order("write -P 2 0 512");
-      const isConnected = () => world.cable.inHost("ss", "-Htn", "state", "established") !== "";
-      await vi.waitFor(() => expect(!isConnected() || readFileSync(disk)[0] === 2).toBe(true), WAIT);
-      expect(readFileSync(disk)[0]).toBe(1);
-      // If the VM stays on this host, the write is repeated once the lease is back.
-      await open(world, gate);
-      await vi.waitFor(() => expect(readFileSync(disk)[0]).toBe(2), WAIT);
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
-  }, 30_000);
+        await gate.shut();
+        qemu.order("write -P 2 0 512");
+        const isConnected = () => world.cable.inHost("ss", "-Htn", "state", "established") !== "";
+        await vi.waitFor(() => expect(!isConnected() || readFileSync(disk)[0] === 2).toBe(true), WAIT);
+        expect(readFileSync(disk)[0]).toBe(1);
+        // If the VM stays on this host, the write is repeated once the lease is back.
+        await open(world, gate);
+        await vi.waitFor(() => expect(readFileSync(disk)[0]).toBe(2), WAIT);
+      } finally {
+        rmSync(folder, { recursive: true });
+      }
+    },
+    30_000,
+  );
 });
