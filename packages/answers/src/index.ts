@@ -35,6 +35,7 @@ export {
   type KnownMachines,
   machineLines,
   machineTable,
+  pendingNote,
   proofNeeded,
   relocatable,
   unprotectedOf,

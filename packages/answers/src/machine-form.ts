@@ -15,9 +15,7 @@ const MachineLineSchema = z
   .object({
     vm: z.string(),
     node: NodeIdSchema.nullable(),
-    keeper: NodeIdSchema.describe(
-      "In whose inventory its newest record is, stopped or running: wishes are written there.",
-    ),
+    keeper: NodeIdSchema.describe("The host that keeps its newest record, whether it is stopped or running."),
     state: z
       .string()
       .describe(
@@ -56,6 +54,10 @@ const MachineLineSchema = z
       .describe(
         "It is to run on without Quorate (`quorate vm unprotect`), so it is neither moved nor started elsewhere.",
       ),
+    pending: z
+      .boolean()
+      .optional()
+      .describe("True while a command for it is stored by a quorum, and its host has not confirmed it."),
     movingTo: NodeIdSchema.nullable(),
     migration: MigrationProgressSchema.optional().describe(
       "The progress of its live migration, while memory is being sent.",

@@ -24,7 +24,8 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
   const reports = (master ?? own).reports;
   const states = new VmStates(own, master);
   const current = reports.filter((report) => states.isCurrent(report));
-  const newest = newestOf(reports);
+  const recorded = new Map(((master ?? own).recorded ?? []).map((each) => [each.record.vm, each]));
+  const newest = new Map([...newestOf(reports), ...recorded]);
   const table = byName(master?.table);
   const reasons = byName(master?.blocked);
   const copies = new Map(reports.map((report) => [report.node, byName(report.copies)]));
@@ -71,6 +72,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
         watchdogS:
           record.watchdogUs === undefined || copy?.unguarded === true ? null : record.watchdogUs / 1_000_000,
         unprotected: record.unprotected !== undefined,
+        ...(recorded.get(vm)?.isDone === false ? { pending: true } : {}),
         movingTo: entry?.movingTo ?? null,
         ...(migration === undefined ? {} : { migration }),
         ...(ends < REPEATED_ENDS ? {} : { ends }),
@@ -222,6 +224,10 @@ export function proofNeeded(line: MachineLine): string | null {
   return `${silent}, it waits until you switch that host off and confirm it: quorate node confirm-off ${host}`;
 }
 
+export function pendingNote({ keeper }: Pick<MachineLine, "keeper">): string {
+  return `the last command is recorded, not yet done: node ${keeper} has not confirmed it`;
+}
+
 export function machineTable(lines: readonly MachineLine[]): string {
   if (lines.length === 0) return "Quorate manages no VMs yet. To add one: quorate vm define FILE\n";
   const rows = [COLUMNS.map(({ title }) => title), ...lines.map((line) => COLUMNS.map(({ of }) => of(line)))];
@@ -232,13 +238,16 @@ export function machineTable(lines: readonly MachineLine[]): string {
       .join("  ")
       .trimEnd(),
   );
-  const notes = lines.flatMap(({ vm, migration, blocked, obstacles, elsewhere, troubles, offers }) => [
-    ...(migration === undefined ? [] : [`${vm}: migrating for ${migrationText(migration)}`]),
-    ...(blocked === null ? [] : [`${vm}: ${blocked}`]),
-    ...troubles.map((trouble) => `${vm}: ${trouble}`),
-    ...obstacles.map((obstacle) => `${vm}: ${obstacle}`),
-    ...offerNotes({ offers }).map((note) => `${vm}: ${note}`),
-    ...elsewhere.map((note) => `${vm}: on another host: ${note}`),
-  ]);
+  const notes = lines.flatMap(
+    ({ vm, migration, blocked, obstacles, elsewhere, troubles, offers, pending, keeper }) => [
+      ...(pending === true ? [`${vm}: ${pendingNote({ keeper })}`] : []),
+      ...(migration === undefined ? [] : [`${vm}: migrating for ${migrationText(migration)}`]),
+      ...(blocked === null ? [] : [`${vm}: ${blocked}`]),
+      ...troubles.map((trouble) => `${vm}: ${trouble}`),
+      ...obstacles.map((obstacle) => `${vm}: ${obstacle}`),
+      ...offerNotes({ offers }).map((note) => `${vm}: ${note}`),
+      ...elsewhere.map((note) => `${vm}: on another host: ${note}`),
+    ],
+  );
   return `${[...text, ...notes].join("\n")}\n`;
 }

@@ -6,6 +6,7 @@ import { issuer } from "../issuer.ts";
 import { failureText, type Shown } from "../output.ts";
 import { hostLacks } from "./host-lacks.ts";
 import { DISCOVER_LIMIT_MS, nodeNamed, withMachines } from "./machines.ts";
+import { nodeToAsk, pendingJson, pendingText } from "./recorded.ts";
 
 /** A definition is checked, the gate is loaded, and autostart switched off. */
 export const DEFINE_LIMIT_MS = 15_000;
@@ -24,6 +25,8 @@ interface Taken {
   readonly node: NodeId;
   readonly obstacles: readonly string[];
   readonly elsewhere: readonly string[];
+  /** Recorded, not yet done. */
+  readonly pending?: true;
   readonly lacking?: readonly HostLack[];
 }
 
@@ -49,7 +52,10 @@ export async function defineMachines(
     if (files.length > 1) return await defineAll(bus, node, files, options);
     const xml = read ?? (await definitionOfDomain(bus, node, domain ?? ""));
     const taken = await define(bus, node, file ?? `the definition of ${domain ?? "?"}`, xml, options);
-    return { json: taken, text: `${taken.vm} is managed by Quorate, on node ${node}.\n${warningsOf(taken)}` };
+    return {
+      json: taken,
+      text: `${taken.vm} is managed by Quorate, on node ${taken.node}.\n${warningsOf(taken)}`,
+    };
   });
 }
 
@@ -102,14 +108,30 @@ async function define(
 ): Promise<Taken> {
   const wanted = stopped === true ? ("stopped" as const) : null;
   const body = { xml, prio: prio ?? null, wanted, by: issuer() };
-  const asked = bus.request("failover-actuator", "machine-define", node, body, DEFINE_LIMIT_MS);
-  const { vm, obstacles, elsewhere = [] } = await whereItIs(name, asked);
-  const lacking = await hostLacks(bus, node, xml);
-  return { vm, node, obstacles, elsewhere, ...(lacking.length === 0 ? {} : { lacking }) };
+  const via = await nodeToAsk(bus, bus.nodeId, node);
+  const home = via === node ? {} : { node };
+  const asked = bus.request(
+    "failover-actuator",
+    "machine-define",
+    via,
+    { ...body, ...home },
+    DEFINE_LIMIT_MS,
+  );
+  const { vm, obstacles, elsewhere = [], recorded } = await whereItIs(name, asked);
+  const lacking = await hostLacks(bus, via, xml);
+  return {
+    vm,
+    node: recorded?.node ?? node,
+    obstacles,
+    elsewhere,
+    ...pendingJson(recorded),
+    ...(lacking.length === 0 ? {} : { lacking }),
+  };
 }
 
-function warningsOf({ obstacles, elsewhere, lacking = [] }: Taken): string {
+function warningsOf({ node, pending, obstacles, elsewhere, lacking = [] }: Taken): string {
   return [
+    pendingText({ node, isDone: pending !== true }),
     ...obstacles.map((obstacle) => `  not relocatable by lease: ${obstacle}\n`),
     ...lacking.map((lack) => `  ${lackWithRemedy(lack)}\n`),
     ...elsewhere.map((note) => `  on another host: ${note}\n`),

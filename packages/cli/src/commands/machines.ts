@@ -14,6 +14,7 @@ import {
   type Places,
   lostNetwork,
   type NetworkPlan,
+  pendingNote,
   planCutOff,
   planWithout,
   proofNeeded,
@@ -33,6 +34,7 @@ import { issuer } from "../issuer.ts";
 import type { Shown } from "../output.ts";
 import { relocateAfterText, requireRelocateAfter } from "../relocate-after.ts";
 import { withBus } from "./change.ts";
+import { COMMAND_LIMIT_MS, pendingJson, pendingText } from "./recorded.ts";
 
 /** Libvirt is asked for every definition that it has. */
 export const DISCOVER_LIMIT_MS = 15_000;
@@ -77,6 +79,7 @@ export async function showMachine(places: Places, wanted: string): Promise<Shown
         : [["progress", migrationText(line.migration)] as [string, string]]),
       ...(line.blocked === null ? [] : [["waits", line.blocked] as [string, string]]),
       ...offerNotes(line).map((note): [string, string] => ["hosts", note]),
+      ...(line.pending === true ? [["command", pendingNote(line)] as [string, string]] : []),
       ...line.troubles.map((trouble): [string, string] => ["trouble", trouble]),
       ...copies.map(({ node, state, placement }): [string, string] => [
         "copy",
@@ -123,7 +126,7 @@ export async function nodeNamed(bus: Bus, nodeId: NodeId, wanted: string): Promi
   return findNode(parseConfiguration(text, "running.conf").config, wanted).id;
 }
 
-/** Other wishes for a machine, at its owner. */
+/** Starts, stops or forgets a VM, or sets its policies: through the cluster's records, or else at the VM's host. */
 export async function wishMachine(
   places: Places,
   name: string,
@@ -131,18 +134,26 @@ export async function wishMachine(
 ): Promise<Shown> {
   return withMachines(places, async (bus, { nodeId }) => {
     const { own, master } = await lookAround(bus, nodeId);
-    const { vm, node: owner, keeper: node } = lineOf(machineLines(own, master), name);
-    if (owner !== null && owner !== node) {
+    const { vm, node: owner, keeper } = lineOf(machineLines(own, master), name);
+    const asked = own.recorded === undefined ? keeper : nodeId;
+    if (own.recorded === undefined && owner !== null && owner !== keeper) {
       throw new QuorateError(
         "MACHINE_BUSY",
-        `${vm} is being moved from node ${node} to node ${owner}.`,
+        `${vm} is being moved from node ${keeper} to node ${owner}.`,
         "Try again when it has arrived: quorate vm show NAME",
       );
     }
     const { wanted = null, prio = null, move = null, relocateAfterMs } = wish;
     if (typeof relocateAfterMs === "number") requireRelocateAfter((master ?? own).reports);
     const body = { vm, wanted, prio, move, relocateAfterMs, by: issuer() };
-    await bus.request("failover-actuator", "machine-wish", node, body, ASK_LIMIT_MS);
+    const { recorded } = await bus.request(
+      "failover-actuator",
+      "machine-wish",
+      asked,
+      body,
+      COMMAND_LIMIT_MS,
+    );
+    const node = recorded?.node ?? keeper;
     const said = [
       ...(wish.wanted === undefined ? [] : [`is to be ${wish.wanted}`]),
       ...(wish.prio === undefined ? [] : [`has the priority ${wish.prio}`]),
@@ -151,7 +162,10 @@ export async function wishMachine(
       ...(wish.move === "live-or-restart" ? ["is moved live, or by a restart if that fails"] : []),
       ...(relocateAfterMs === undefined ? [] : [relocateAfterText(relocateAfterMs)]),
     ];
-    return { json: { vm, node, ...wish }, text: `${vm} on node ${node} ${said.join(", ")}.\n` };
+    return {
+      json: { vm, node, ...wish, ...pendingJson(recorded) },
+      text: `${vm} on node ${node} ${said.join(", ")}.\n${pendingText(recorded)}`,
+    };
   });
 }
 
