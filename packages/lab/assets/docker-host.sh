@@ -60,7 +60,7 @@ host() { # FOLDER NAME ADDRESS CHECKOUT
   if [ -d "$folder/guest-image" ]; then
     # The host gets a /var/cache of its own, in which the folder is to be seen again.
     mount --rbind "$folder" /mnt
-    LAB_HOST_DIR=/mnt/$name LAB_GUEST_IMAGE=/mnt/guest-image
+    LAB_HOST_DIR=/mnt/$name LAB_GUEST_IMAGE=/mnt/guest-image LAB_IN_CONTAINER=yes
     scratch=$(mktemp -d "/mnt/$name/scratch-XXXXXX")
     . "$(dirname "$0")/libvirt-host.sh"
     mount --rbind /mnt "$folder"

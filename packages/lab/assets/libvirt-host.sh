@@ -1,6 +1,7 @@
 # Read by what makes a host with guests, in its mounts: its own /etc and /var/lib are there by now.
 #
-# Environment: LAB_HOST_DIR (its disk), LAB_GUEST_IMAGE (a folder with what guests boot), scratch (a folder in memory).
+# Environment: LAB_HOST_DIR (its disk), LAB_GUEST_IMAGE (a folder with what guests boot), scratch (a folder in memory),
+# LAB_IN_CONTAINER (set where the node runs in one).
 
 # Libvirt's folders are the host's own too: its definitions and what it knows about QEMU are on the host's disk. What
 # guests boot and say lies where every user may go, wherever the checkout is: QEMU runs as nobody in particular.
@@ -20,8 +21,13 @@ mount --bind "$LAB_HOST_DIR/libvirt/cache" /var/cache/libvirt
 mount --bind "$LAB_HOST_DIR/log/libvirt" /var/log/libvirt
 mount --bind "$LAB_HOST_DIR/log/guests" /var/log/quorate-guests
 mount --bind "$LAB_GUEST_IMAGE" /var/lib/quorate-guests
+# All guests boot one kernel file. A released version and a node in a container make no copies of it, and libvirt lends a
+# file to one user at a time unless it is on a read-only mount.
+if [ -e "$LAB_HOST_DIR/etc/program" ] || [ -n "${LAB_IN_CONTAINER:-}" ]; then
+  mount -o remount,bind,ro /var/lib/quorate-guests
+fi
 mount --bind /var/lib/quorate-guests/guest-emulator.sh /usr/bin/qemu-system-x86_64
-# libvirtd does not start without this user, even where its configuration names another.
+# Debian's libvirt runs unmanaged VMs as this user, whom only libvirt-daemon-system creates.
 grep -q '^libvirt-qemu:' /etc/group || echo 'libvirt-qemu:x:64055:' >> /etc/group
 grep -q '^libvirt-qemu:' /etc/passwd ||
   echo 'libvirt-qemu:x:64055:64055::/var/lib/libvirt:/usr/sbin/nologin' >> /etc/passwd

@@ -41,11 +41,8 @@ log_outputs = "3:file:/var/log/libvirt/libvirtd.log"
 }
 
 function qemuConf(address: string): string {
-  return `user = "root"
-group = "root"
-dynamic_ownership = 0
-remember_owner = 0
-security_driver = "none"
+  // Users and the ownership of files are as Debian ships them. AppArmor, cgroups and virtlogd need a whole host.
+  return `security_driver = "none"
 namespaces = []
 cgroup_controllers = []
 stdio_handler = "file"
