@@ -1,5 +1,6 @@
 import { drainLeftMs, type Reason, type ReasonCode } from "@quorate/contracts";
 import { LITTLE_ROOM_BYTES } from "@quorate/runtime";
+import { groupProblems } from "./group-problems.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { Status } from "./status-form.ts";
 import { hostsThatLack, machineProblems, vmsThatKeepEnding } from "./status-machines.ts";
@@ -92,6 +93,8 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
     add("storage_gone", lostStorageText(lost), { storage: lost.storage });
   for (const { vm, why } of status.machines?.waiting ?? []) add("machine_waits", why, { vm });
   found.push(...vmsThatKeepEnding(snapshot.machines), ...hostsThatLack(snapshot.machines));
+  for (const { message, facts } of groupProblems(snapshot.machines?.value ?? null))
+    add("group_broken", message, facts);
   for (const [node, here] of Map.groupBy(status.machines?.unprotected ?? [], (each) => each.node)) {
     const names = here.map(({ vm }) => vm).join(", ");
     add("unprotected", `Unprotected on node ${node}, and so without failover: ${names}.`, {

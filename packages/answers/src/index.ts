@@ -106,3 +106,4 @@ export {
 } from "./versions.ts";
 export { type VersionLine, VersionLineSchema } from "./version-form.ts";
 export { migrationText } from "./migration-text.ts";
+export { groupWarnings } from "./broken-groups.ts";

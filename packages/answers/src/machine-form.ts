@@ -58,6 +58,10 @@ const MachineLineSchema = z
       .boolean()
       .optional()
       .describe("True while a command for it is stored by a quorum, and its host has not confirmed it."),
+    relocateAfterMs: z
+      .int()
+      .optional()
+      .describe("Its own `relocate_after`; missing: the cluster's value applies."),
     movingTo: NodeIdSchema.nullable(),
     migration: MigrationProgressSchema.optional().describe(
       "The progress of its live migration, while memory is being sent.",

@@ -6,6 +6,7 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import type { Answer } from "@quorate/runtime";
+import { withGroupNotes } from "./broken-groups.ts";
 import type { MachineLine } from "./machine-form.ts";
 import { isUnconfirmed, lackedEverywhere, offerNotes, offersByVm } from "./vm-offers.ts";
 import { VmStates } from "./vm-state.ts";
@@ -35,7 +36,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
     obstacles: byName(known?.obstacles),
     elsewhere: byName(known?.elsewhere),
   }));
-  return [...newest.keys()].sort().flatMap((vm) => {
+  const lines = [...newest.keys()].sort().flatMap((vm): MachineLine[] => {
     const kept = newest.get(vm);
     if (kept === undefined || kept.record.wanted === "undefined") return [];
     const { record } = kept;
@@ -72,6 +73,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
         watchdogS:
           record.watchdogUs === undefined || copy?.unguarded === true ? null : record.watchdogUs / 1_000_000,
         unprotected: record.unprotected !== undefined,
+        ...(typeof record.relocateAfterMs === "number" ? { relocateAfterMs: record.relocateAfterMs } : {}),
         ...(recorded.get(vm)?.isDone === false ? { pending: true } : {}),
         movingTo: entry?.movingTo ?? null,
         ...(migration === undefined ? {} : { migration }),
@@ -86,6 +88,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
       },
     ];
   });
+  return withGroupNotes(own.groups, lines);
 }
 
 /** The VMs that may run without a lease, and where. By the hosts' marks too: its own host may not have been heard. */

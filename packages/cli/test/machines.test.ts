@@ -13,7 +13,7 @@ import { person } from "../src/issuer.ts";
 import { confirmOff } from "../src/commands/confirm-off.ts";
 import { initNode } from "../src/commands/init.ts";
 import { CLUSTER_CONF, temporaryFolder, until } from "./fixture.ts";
-import { GIVEN, known, WAITS } from "./machine-fixture.ts";
+import { GIVEN, known, record, report, WAITS } from "./machine-fixture.ts";
 import { runProgram } from "./run-program.ts";
 
 describe("the commands", () => {
@@ -23,6 +23,7 @@ describe("the commands", () => {
   let where: string[];
   let leader: number | null = 4;
   let own = known();
+  let startsOn = 4;
   const wishes: object[] = [];
 
   function serve(node: number, port: number): Bus {
@@ -119,7 +120,11 @@ describe("the commands", () => {
       return hosts.some(({ node }) => node === 2) ? { to: 2, why: null } : { to: null, why: "it is full" };
     });
     bus.serve("failover-actuator", "machine-define", ({ xml }) => {
-      if (xml === "<old1/>") return { vm: "old1", obstacles: [] };
+      if (xml === "<old1/>") {
+        own = known({ reports: [report(startsOn, [record("old1")], ["old1"])], table: [], blocked: [] });
+        return { vm: "old1", obstacles: [] };
+      }
+      if (xml === "<db/>") return { vm: "db", obstacles: [] };
       throw new QuorateError("DEFINITION_BROKEN", "the definition:2:3: no name.", "Give it one.");
     });
   });
@@ -270,6 +275,20 @@ db: stays there, and cannot be reached. The disk of db is on node 2 only.
     const { machines, refused } = JSON.parse((await quorate("vm", "define", ...files, "--json")).out);
     expect(machines.map(({ vm }: { vm: string }) => vm)).toEqual(["old1", "old1"]);
     expect(refused).toMatchObject([{ file: files[1], error: { code: "DEFINITION_BROKEN" } }]);
+  });
+
+  it("name the node on which a defined VM has started, and none for one that has not", async () => {
+    const file = join(folder, "first.xml");
+    writeFileSync(file, "<db/>");
+    expect((await quorate("vm", "define", file)).out).toBe(
+      `db is managed by Quorate, and does not run yet. ${WAITS}\n`,
+    );
+    writeFileSync(file, "<old1/>");
+    expect((await quorate("vm", "define", file, "--stopped")).out).not.toContain("node");
+    startsOn = 2;
+    const { out } = await quorate("vm", "define", file, "--json");
+    startsOn = 4;
+    expect(JSON.parse(out)).toMatchObject({ vm: "old1", node: 2, running: true });
   });
 
   it("take what libvirt knows under care by its name", async () => {

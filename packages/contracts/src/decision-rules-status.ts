@@ -67,6 +67,11 @@ export const STATUS_FINDINGS = {
     rule: "A host lacks something that a VM which should run needs, such as a bridge, a secret or an emulator.",
     otherwise: "It ends when the host has it, or no such VM needs it any more.",
   },
+  group_broken: {
+    weight: "notable",
+    rule: "Members of an `apart` group run on different hosts, and those of a `together` group on one. A manual move or a new rule can break that.",
+    otherwise: "It ends when the VMs are moved or stopped, or the group is changed.",
+  },
   peer_away: {
     weight: "notable",
     rule: "A host of the node list is not joined.",

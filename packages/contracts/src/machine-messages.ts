@@ -79,6 +79,8 @@ export const VmRecordSchema = z.object({
    */
   snapshot: z.string().nullable().optional(),
   move: VmMoveSchema.optional(),
+  /** The host for its first start, if that can take it. Without effect once `started` is set. */
+  firstNode: NodeIdSchema.optional(),
   /** Overrides `machines.relocate_after` for this VM. Null or missing: the cluster's value applies. */
   relocateAfterMs: z.int().min(0).nullable().optional(),
   /** False when something of it passes by the gates (macvtap, hostdev …): a lease alone does not fence it. */

@@ -136,6 +136,10 @@ const machinesShape = () => ({
   refusedMoves: z.array(z.object({ vm: VmIdSchema, to: NodeIdSchema, why: z.string() })).optional(),
   /** Hosts that a power device can switch off, as this node's configuration has them. */
   powerDevices: z.array(NodeIdSchema).optional(),
+  /** The group rules, as this node's configuration has them. */
+  groups: z
+    .object({ together: z.array(z.array(z.string())), apart: z.array(z.array(z.string())) })
+    .optional(),
   /** This host's watchdog, where one is configured or armed. */
   watchdog: z
     .object({ timeoutMs: z.int().min(1), state: z.enum(["idle", "armed", "starving", "missing"]) })
@@ -262,6 +266,8 @@ export const REQUESTS = {
         wanted: WISH.nullable(),
         /** It runs here, started by libvirt alone, and is taken as it runs. */
         running: z.boolean().optional(),
+        /** The master chooses the host for a new VM's first start. */
+        anywhere: z.boolean().optional(),
         /** The host for a new VM, if that is not the one asked. Needs the cluster's records. */
         node: NodeIdSchema.optional(),
         /** From a backup: the VM must be new, and gets these policies. Needs the cluster's records. */

@@ -102,6 +102,8 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
     const becameOf = await watchMachine();
     await cluster.follow("machines");
     await becameOf("ran on");
+    // The tests that follow are about failovers, so the VM does not wait for a lost host.
+    await cluster.inNode(first, "quorate vm policy vm1 --relocate-after 0");
     await cluster.bed.startLibvirt(third);
     await cluster.defineLocalMachine(first);
     const runs = async () => (await cluster.machines(first)).join() === "local";

@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type CaredMachine, guestsServe } from "../src/guest/care.ts";
 import { DEFINITION_FOLDER } from "../src/guest/guests.ts";
@@ -102,6 +103,31 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
     // A host that is switched on again has that bridge no more: from its next start the machine needs none.
     await asked(owner, "vm", "define", `${DEFINITION_FOLDER}/vm1.xml`);
   });
+
+  it("keep their memory when their host is cut off for 1.5 s, and for 5 s while it is the master", async () => {
+    const host = ownerOf(await machinesNow(), "vm1");
+    const guests = guestsOn(host);
+    // The lab's own value is 0.
+    for (const vm of guests) await asked(host, "vm", "policy", vm, "--relocate-after", "10s");
+    const before = await answerOf("vm1");
+    const decisions: string[] = [];
+    const end = watchers.decisions.listen(({ code }) => decisions.push(code));
+    for (const cutMs of [1500, 5000]) {
+      const leader = cutMs === 5000 ? host : (product.ids.find((id) => id !== host) ?? host);
+      if ((await product.whole()).master !== leader) await asked(host, "master", "move", String(leader));
+      await product.whole();
+      await product.lab.partition([host]);
+      await delay(cutMs);
+      await product.lab.heal();
+      expect(ownerOf(await machinesNow(), "vm1")).toBe(host);
+      expect((await answerOf("vm1")).run).toBe(before.run);
+    }
+    end();
+    expect(decisions).toContain("VM_WAITS_FOR_HOST");
+    expect(decisions).not.toContain("VM_PLACED");
+    for (const vm of guests) await asked(host, "vm", "policy", vm, "--relocate-after", "default");
+    expectOnce();
+  }, 180_000);
 
   it("run again elsewhere when their host dies, once, and have all that they had answered", async () => {
     const traffic = watchers.storage.observe();

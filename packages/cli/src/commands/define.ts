@@ -2,6 +2,14 @@ import { failureJson, lackWithRemedy, type Places } from "@quorate/answers";
 import { type HostLack, type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { readDefinitionFile, refuseTooLarge, whereItIs } from "../definition-file.ts";
+import {
+  type FirstStart,
+  firstStarts,
+  firstStartsText,
+  firstStartText,
+  STOPPED,
+  UNKNOWN,
+} from "../first-start.ts";
 import { issuer } from "../issuer.ts";
 import { failureText, type Shown } from "../output.ts";
 import { hostLacks } from "./host-lacks.ts";
@@ -52,9 +60,10 @@ export async function defineMachines(
     if (files.length > 1) return await defineAll(bus, node, files, options);
     const xml = read ?? (await definitionOfDomain(bus, node, domain ?? ""));
     const taken = await define(bus, node, file ?? `the definition of ${domain ?? "?"}`, xml, options);
+    const start = (await startsOf(bus, [taken], options))(taken);
     return {
-      json: taken,
-      text: `${taken.vm} is managed by Quorate, on node ${taken.node}.\n${warningsOf(taken)}`,
+      json: withStart(taken, start),
+      text: `${firstStartText(taken.vm, start, taken.node)}\n${warningsOf(taken)}`,
     };
   });
 }
@@ -71,7 +80,14 @@ async function defineAll(
   const takeNext = async () => {
     for (const [index, file] of left) {
       try {
-        results[index] = await define(bus, node, file, readDefinitionFile(file), options);
+        results[index] = await define(
+          bus,
+          node,
+          file,
+          readDefinitionFile(file),
+          options,
+          options.node === undefined,
+        );
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         results[index] = error;
@@ -89,25 +105,40 @@ async function defineAll(
   });
   const failures = refused.map(({ file, error }) => `${file} was refused:\n${failureText(error)}`);
   const [first] = refused;
+  const startOf = await startsOf(bus, taken, options);
   return {
     json: {
-      machines: taken,
+      machines: taken.map((each) => withStart(each, startOf(each))),
       refused: refused.map(({ file, error }) => ({ file, ...failureJson(error) })),
     },
-    text: `${taken.length} of ${files.length} VMs are managed by Quorate, on node ${node}.\n${[...warned, ...failures].join("")}`,
+    text: `${taken.length} of ${files.length} VMs are managed by Quorate${firstStartsText(taken.map(startOf))}.\n${[...warned, ...failures].join("")}`,
     ...(first === undefined ? {} : { exit: first.error.exitCode }),
   };
 }
 
+async function startsOf(bus: Bus, taken: readonly Taken[], { stopped }: DefineOptions) {
+  if (stopped === true) return () => STOPPED;
+  const names = taken.map(({ vm }) => vm);
+  const starts = await firstStarts(bus, bus.nodeId, names);
+  return ({ vm }: Taken) => starts.get(vm) ?? UNKNOWN;
+}
+
+/** `node` is where the VM runs; while it does not, the host that has its record. */
+function withStart(taken: Taken, { runsOn }: FirstStart) {
+  return { ...taken, node: runsOn ?? taken.node, running: runsOn !== null };
+}
+
+/** `anywhere`: the master chooses the host for the first start, so that a long list is spread over the hosts. */
 async function define(
   bus: Bus,
   node: NodeId,
   name: string,
   xml: string,
   { prio, stopped }: DefineOptions,
+  anywhere = false,
 ): Promise<Taken> {
   const wanted = stopped === true ? ("stopped" as const) : null;
-  const body = { xml, prio: prio ?? null, wanted, by: issuer() };
+  const body = { xml, prio: prio ?? null, wanted, anywhere, by: issuer() };
   const via = await nodeToAsk(bus, bus.nodeId, node);
   const home = via === node ? {} : { node };
   const asked = bus.request(

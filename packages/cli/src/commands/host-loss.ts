@@ -5,6 +5,7 @@ import {
   type HandOver,
   keepDrill,
   keptDrills,
+  type MachineLine,
   machineLines,
   type Places,
   type Snapshot,
@@ -157,16 +158,27 @@ function notNoticed(lost: NodeId, seconds: number): QuorateError {
 function warning({ machines }: Snapshot, config: ClusterConfig, lost: NodeId, seconds: number): string {
   const around = machines?.value ?? null;
   const lines = around === null ? [] : machineLines(around.own, around.master);
-  const there = lines
-    .filter(({ node, state, unprotected }) => node === lost && state !== "stopped" && !unprotected)
-    .map(({ vm }) => vm);
+  const there = lines.filter(
+    ({ node, state, unprotected }) => node === lost && state !== "stopped" && !unprotected,
+  );
+  const clusterMs = config.machines?.relocateAfterMs ?? 0;
+  // The wait counts from the last heartbeat, and the host needs some heartbeats to be joined again.
+  const waits = ({ relocateAfterMs = clusterMs }: MachineLine) =>
+    relocateAfterMs >= seconds * 1000 + config.tokenMs;
+  const paused = there.filter(waits).map(({ vm }) => vm);
+  const killed = there.filter((line) => !waits(line)).map(({ vm }) => vm);
   const hasDevice = config.powerDevices?.some(({ node }) => node === lost) === true;
   return [
     `Node ${lost} is cut off from the other hosts for ${seconds} s, as if it had lost its power. The others take over.`,
-    ...(there.length === 0
+    ...(paused.length === 0
       ? []
       : [
-          `Its VMs are killed and started on other hosts; what is only in their memory is lost: ${there.join(", ")}.`,
+          `These VMs are paused meanwhile, and resume if the host is back in time (relocate_after): ${paused.join(", ")}.`,
+        ]),
+    ...(killed.length === 0
+      ? []
+      : [
+          `These VMs are killed and started on other hosts; what is only in their memory is lost: ${killed.join(", ")}.`,
         ]),
     ...(config.watchdog === undefined ? [] : ["If its watchdog is active, it resets the host."]),
     ...(hasDevice ? ["Its power device may switch it off."] : []),

@@ -71,6 +71,9 @@ export async function showMachine(places: Places, wanted: string): Promise<Shown
       ["memory", `${line.memoryMib} MiB`],
       ["vcpus", String(line.vcpus)],
       ["relocatable", relocatable(line)],
+      ...(line.relocateAfterMs === undefined
+        ? []
+        : [["policy", relocateAfterText(line.relocateAfterMs)] as [string, string]]),
       ...[...line.obstacles, proofNeeded(line) ?? []].flat().map((text): [string, string] => ["", text]),
       ...line.elsewhere.map((note): [string, string] => ["elsewhere", note]),
       ...(line.movingTo === null ? [] : [["moving to", String(line.movingTo)] as [string, string]]),

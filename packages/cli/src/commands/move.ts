@@ -1,5 +1,12 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { ASK_LIMIT_MS, type KnownMachines, lookAround, machineLines, type Places } from "@quorate/answers";
+import {
+  ASK_LIMIT_MS,
+  groupWarnings,
+  type KnownMachines,
+  lookAround,
+  machineLines,
+  type Places,
+} from "@quorate/answers";
 import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { issuer } from "../issuer.ts";
@@ -30,7 +37,8 @@ export async function moveMachine(
   return withMachines(places, async (bus, { nodeId }) => {
     const to = await nodeNamed(bus, nodeId, wanted);
     const known = await lookAround(bus, nodeId);
-    const { vm, node: from } = lineOf(machineLines(known.own, known.master), name);
+    const lines = machineLines(known.own, known.master);
+    const { vm, node: from } = lineOf(lines, name);
     const began = performance.now();
     let asked = await masterOf(bus, nodeId);
     if (bandwidth !== undefined)
@@ -42,6 +50,9 @@ export async function moveMachine(
       );
     const order = { vm, to, bandwidthMibPerS: bandwidth, by: issuer() };
     await bus.request("failover-actuator", "machine-move", asked.node, order, ASK_LIMIT_MS);
+    // Released versions accepted such a move, so it is not refused.
+    const warnings = groupWarnings(known.own.groups, lines, vm, to);
+    for (const warning of warnings) progress(`warning: ${warning}\n`);
     const log = new MoveLog(began);
     const show = `See: quorate vm show ${quotedForShell(vm)}`;
     let [begun, activeMs] = [false, began];
@@ -52,7 +63,10 @@ export async function moveMachine(
       const nowMs = performance.now();
       if (line.node === to && line.movingTo === null && line.state === "running") {
         const tookMs = Math.round(nowMs - began);
-        return { json: { vm, node: to, tookMs }, text: `${vm} runs on node ${to}; it took ${tookMs} ms.\n` };
+        return {
+          json: { vm, node: to, tookMs, ...(warnings.length === 0 ? {} : { warnings }) },
+          text: `${vm} runs on node ${to}; it took ${tookMs} ms.\n`,
+        };
       }
       // While the master changes, nobody knows of the move; the next master takes it over.
       if (entry === undefined && line.blocked === null) continue;

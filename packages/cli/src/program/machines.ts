@@ -48,7 +48,7 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
     .option("--domain <name>", "a VM of the node's libvirt, instead of a file")
     .option("--prio <number>", "higher is started first", wholeNumber(0, PRIO_MAXIMUM))
     .option("--stopped", "do not start the VM")
-    .option("--node <node>", "start it on this node: id, name or address (default: this host)");
+    .option("--node <node>", "first start: id, name or address (default: this host; any for several files)");
   shows(defining, (options) => defineMachines(options, defining.args, defining.opts()));
   const discovering = located(vm.command("discover"))
     .summary("list VMs that Quorate does not manage yet")

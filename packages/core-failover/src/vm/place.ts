@@ -149,6 +149,8 @@ export function planVmOf(turn: RelocatorTurn, entry: Entry, newest: Kept): PlanV
     at: null,
     only: only.length === nodes.length ? null : only,
     unwell: (turn.judgement.unwell ?? []).map(({ node }) => node),
+    preferred: entry.owner === null && record.started === undefined ? record.firstNode : undefined,
+    ignoresGroupsOn: entry.isMovedByHand === true ? (entry.leavingFor ?? undefined) : undefined,
     avoid:
       entry.leavingFor === null
         ? [...entry.tries, ...entry.refusedBy]
@@ -212,6 +214,7 @@ function give(turn: RelocatorTurn, entry: Entry, node: NodeId): void {
   entry.placement = { term: reign.term, number: reign.counter };
   entry.moving = null;
   entry.leavingFor = null;
+  entry.isMovedByHand = false;
   entry.isStranded = false;
   entry.moveBroken = false;
   entry.refusedBy = [];

@@ -20,6 +20,10 @@ export interface PlanVm {
   avoid: readonly NodeId[];
   /** Hosts that come after the healthy ones, and before those to avoid. */
   unwell?: readonly NodeId[];
+  /** An operator asked for this host: it comes first, unless it is to be avoided. */
+  preferred?: NodeId | undefined;
+  /** An operator moves it to this host, whatever its groups say. */
+  ignoresGroupsOn?: NodeId | undefined;
   /** It does not go to hosts that lack something which it needs. */
   lacks?: readonly { what: string; nodes: readonly NodeId[] }[];
 }
@@ -179,7 +183,8 @@ class Room {
       .map((load) => ({
         node: load.node.node,
         avoided:
-          (vm.avoid.includes(load.node.node) ? 2 : 0) +
+          (vm.avoid.includes(load.node.node) ? 4 : 0) +
+          (vm.preferred === load.node.node ? 0 : 2) +
           (vm.unwell?.includes(load.node.node) === true ? 1 : 0),
         share: this.#share(load, vm),
       }))
@@ -208,6 +213,7 @@ class Room {
     if ((load.memoryMib + vm.memoryMib) * 100 > load.node.memoryMib * policy.memoryPercent)
       return "not enough memory";
     if ((load.vcpus + vm.vcpus) * 100 > load.node.vcpus * policy.vcpuPercent) return "not enough vCPUs";
+    if (vm.ignoresGroupsOn === node) return null;
     for (const group of this.#together.get(vm.vm) ?? []) {
       const elsewhere = group.some((other) => {
         const where = other === vm.vm ? undefined : this.#where.get(other);

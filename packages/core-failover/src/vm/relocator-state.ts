@@ -85,6 +85,8 @@ export interface Entry {
   moving: Moving | null;
   /** Shut down where it is, to be started there if it still can be. */
   leavingFor: NodeId | null;
+  /** An operator chose `leavingFor`. */
+  isMovedByHand?: boolean;
   /** No other host can take it while its own is stopped for a moment: it runs on there. */
   staysBehind: boolean;
   /** Nor asked to shut down first: its disk stands still there. */

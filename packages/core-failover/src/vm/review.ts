@@ -417,6 +417,7 @@ function whyNotMoved(turn: RelocatorTurn, entry: Owned, newest: Kept, to: NodeId
 function restartThere(turn: RelocatorTurn, entry: Entry, target: NodeId, by: Issuer | undefined): void {
   const { vm, owner } = entry;
   entry.leavingFor = target;
+  entry.isMovedByHand = by !== undefined;
   entry.moveBroken = false;
   entry.refusedBy = [];
   delete turn.reign.moves[vm];

@@ -9,7 +9,8 @@ runs that answer at once, that write in turns, or two hosts that write to one di
 were answered and are not on the disk. \`aside\`: see [figures](figures.md).
 
 Between the fence and the start lies \`storage_settle\` (500 ms unless configured): what the dead host had sent may still be
-on its way to the storage. A guest's first answer has its boot in it, without KVM several seconds.
+on its way to the storage. A guest's first answer has its boot in it, without KVM several seconds. \`relocate_after\` is 0 here: with
+its default, a start is ordered 10 s after the host's last heartbeat.
 
 \`\`\`text
 ${table.trimEnd()}

@@ -40,6 +40,8 @@ describe.runIf(process.arch === "x64")("Debian 13, set up by one command", () =>
     const before = await answer();
     const [first, second, dead, added] = [hosts.host(2), hosts.host(4), hosts.host(8), hosts.host(NEW.id)];
     const observer = await hosts.observer();
+    // This is about the failover, so the VM does not wait for its host.
+    await first.run("quorate vm policy web1 --relocate-after 0");
     // The machine is there since its live move.
     if ((await untilWhole([first, second, dead])) !== dead.id) await first.run("quorate master move 8");
     expect(await untilWhole([first, second, dead])).toBe(dead.id);

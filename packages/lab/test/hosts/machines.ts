@@ -96,10 +96,13 @@ export function describeMachines(bed: () => DebianHosts): void {
 
   it("machine and address are elsewhere when their host loses its power", async () => {
     const [before, host] = [await answer(), await lead(await place())];
+    // This is about the failover, so the VM does not wait for its host.
+    await host.run("quorate vm policy web1 --relocate-after 0");
     const served = servedBeside(host);
     await host.cutPower();
     await answer(({ run }) => run !== before.run);
     expect((await place()).id).not.toBe(host.id);
+    await (await place()).run("quorate vm policy web1 --relocate-after default");
     expect(await served).not.toBeNull();
     await host.boot();
   });

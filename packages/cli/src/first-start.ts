@@ -1,0 +1,70 @@
+/** The master decides where a VM starts, so `vm define` names a node only after it has seen the VM run there. */
+import { setTimeout as delay } from "node:timers/promises";
+import { lookAround, type MachineLine, machineLines } from "@quorate/answers";
+import { type NodeId, QuorateError } from "@quorate/contracts";
+import type { Bus } from "@quorate/runtime";
+
+/** A start takes a second or two. A slow one is no reason to keep the administrator waiting. */
+const START_LIMIT_MS = 10_000;
+const POLL_MS = 200;
+
+export type FirstStart =
+  | { readonly runsOn: NodeId }
+  /** `waits`: the master's reason; null where the VM is to be stopped, or none is known. */
+  | { readonly runsOn: null; readonly isStopped: boolean; readonly waits: string | null };
+
+export const STOPPED: FirstStart = { runsOn: null, isStopped: true, waits: null };
+export const UNKNOWN: FirstStart = { runsOn: null, isStopped: false, waits: null };
+
+/** Waits until each of these VMs runs, or is known not to. One that is missing in the result has not started in time. */
+export async function firstStarts(
+  bus: Bus,
+  nodeId: NodeId,
+  vms: readonly string[],
+): Promise<ReadonlyMap<string, FirstStart>> {
+  const starts = new Map<string, FirstStart>();
+  const open = new Set(vms);
+  for (const endMs = performance.now() + START_LIMIT_MS; open.size > 0 && performance.now() < endMs; ) {
+    const around = await lookAround(bus, nodeId).catch((error: unknown) => {
+      // The definitions are stored, so the command must not fail now.
+      if (error instanceof QuorateError) return null;
+      throw error;
+    });
+    if (around?.master == null) break;
+    for (const line of machineLines(around.own, around.master)) {
+      const start = open.has(line.vm) ? startOf(line) : null;
+      if (start === null) continue;
+      starts.set(line.vm, start);
+      open.delete(line.vm);
+    }
+    if (open.size > 0) await delay(POLL_MS);
+  }
+  return starts;
+}
+
+function startOf({ wanted, node, state, blocked }: MachineLine): FirstStart | null {
+  if (wanted !== "running") return STOPPED;
+  if (node !== null && ["running", "paused", "migrating"].includes(state)) return { runsOn: node };
+  return blocked === null ? null : { runsOn: null, isStopped: false, waits: blocked };
+}
+
+/** `asked`: the node that was to start it. */
+export function firstStartText(vm: string, start: FirstStart, asked: NodeId): string {
+  const managed = `${vm} is managed by Quorate`;
+  if (start.runsOn === asked) return `${managed}, on node ${asked}.`;
+  if (start.runsOn !== null) return `${managed}, on node ${start.runsOn}: node ${asked} could not take it.`;
+  if (start.isStopped) return `${managed}, and is not started.`;
+  return `${managed}, and does not run yet. ${start.waits ?? "See: quorate vm list"}`;
+}
+
+/** For several files: `, on node 4` if all of them run there; otherwise how many run where. */
+export function firstStartsText(starts: readonly FirstStart[]): string {
+  const counts = Map.groupBy(starts, (start) => {
+    if (start.runsOn !== null) return `on node ${start.runsOn}`;
+    return start.isStopped ? "not started" : "not running yet";
+  });
+  const parts = [...counts].toSorted(([left], [right]) => right.localeCompare(left, "en", { numeric: true }));
+  if (parts.length === 0) return "";
+  if (parts.length === 1) return `, ${parts[0]?.[0]}`;
+  return `: ${parts.map(([where, { length }]) => `${length} ${where}`).join(", ")}`;
+}
