@@ -30,6 +30,10 @@ export const machinePackages = [
   { name: "libvirt-clients", why: "virsh: how a host's machines are started, paused, moved and watched" },
   { name: "libvirt-daemon", why: "libvirtd: one in each lab host, none on this machine" },
   { name: "libvirt-daemon-driver-qemu", why: "libvirtd's part for QEMU" },
+  {
+    name: "openvswitch-switch",
+    why: "runs in a guest, where the gate holds its ports; never started on this machine",
+  },
   { name: "qemu-block-extra", why: "QEMU's disks on iSCSI and in Ceph" },
   { name: "qemu-system-x86", why: "runs the guests, without KVM" },
   { name: "qemu-utils", why: "qemu-nbd: the disks in the lab's storage host" },

@@ -13,11 +13,12 @@ b=/bin/busybox
 $b mount -t devtmpfs devtmpfs /dev
 $b mount -t proc proc /proc
 $b mount -t sysfs sysfs /sys
-$b mkdir /run
+$b mkdir -p /run /tmp
 $b mount -t tmpfs tmpfs /run
 while read -r module; do $b insmod "/modules/$module.ko"; done < /modules/order
-export PATH=/bin
+export PATH=/bin OVS_RUNDIR=/run
 node /vlan.mjs
+node /ports.mjs
 node /watchdog.mjs first
 node /watchdog.mjs second
 echo "seen: over"
@@ -29,6 +30,8 @@ const MODULES = [
   ...["watchdog", "softdog"],
   ...["tls", "bonding", "veth", "llc", "stp", "bridge", "garp", "mrp", "8021q"],
   ...["libcrc32c", "nfnetlink", "nf_tables", "nft_fib", "nft_fib_ipv4", "nft_fib_ipv6"],
+  ...["nft_meta_bridge", "nf_reject_ipv4", "nf_reject_ipv6", "nft_reject", "nft_reject_inet"],
+  ...["nf_defrag_ipv4", "nf_defrag_ipv6", "nf_conntrack", "nf_nat", "nf_conncount", "nsh", "openvswitch"],
 ];
 
 /** Prints what a program of ours in Perl loads. */
@@ -43,6 +46,16 @@ const VLAN = [
   "no carrier when both are",
 ];
 
+const PORTS = [
+  "an Open vSwitch port that is plugged in again, in its VLAN",
+  "no frame in either direction unless its gate is open",
+  "none after the lease has expired",
+  "the same for the tap of the VM's next start",
+  "a Linux bridge's port that is plugged in again, with its VLANs and its isolation",
+];
+
+const OPEN_VSWITCH = ["ovsdb-tool", "ovsdb-server", "ovs-vswitchd", "ovs-vsctl"];
+
 let folder: string;
 
 // The guests' kernel is Debian's for x86-64.
@@ -50,19 +63,35 @@ describe.runIf(process.arch === "x64")("a host with a kernel of its own", { time
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), "quorate-own-kernel-"));
     requireGuestTools(ROOT);
-    const scripts = await Promise.all(["vlan", "watchdog"].map((name) => bundled(name)));
+    const scripts = await Promise.all(["vlan", "ports", "watchdog"].map((name) => bundled(name)));
     const perlFiles = (await command(["perl", "-e", PERL_FILES])).trim().split(" ");
     const initrd = await buildInitrd(ROOT, {
       init: Buffer.from(INIT),
       modules: MODULES,
-      programs: [process.execPath, "wdctl", "sh", "ip", "nft", "nsenter", "perl", "ping"],
-      files: [...scripts, ...perlFiles.map((path) => ({ path: path.slice(1), content: readFileSync(path) }))],
+      programs: [
+        process.execPath,
+        "wdctl",
+        "sh",
+        "ip",
+        "nft",
+        "nsenter",
+        "perl",
+        "ping",
+        "bridge",
+        "ss",
+        ...OPEN_VSWITCH,
+      ],
+      files: [
+        { path: "vswitch.ovsschema", content: readFileSync("/usr/share/openvswitch/vswitch.ovsschema") },
+        ...scripts,
+        ...perlFiles.map((path) => ({ path: path.slice(1), content: readFileSync(path) })),
+      ],
     });
     writeFileSync(join(folder, "initrd"), initrd);
   });
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-  it("holds an address on a bond's VLAN; is reset when nobody feeds its watchdog, and not before", async () => {
+  it("holds an address on a bond's VLAN and a VM's Open vSwitch port; is reset when nobody feeds its watchdog, and not before", async () => {
     const options = ["-accel", "tcg", "-cpu", "max", "-m", "1024", "-nodefaults", "-display", "none"];
     const kernel = ["-kernel", join(kernelFolder(ROOT), KERNEL_FILE), "-initrd", join(folder, "initrd")];
     const words = "console=ttyS0 quiet panic=-1 mitigations=off no_timer_check";
@@ -87,6 +116,7 @@ describe.runIf(process.arch === "x64")("a host with a kernel of its own", { time
     const said = console.split("\n").flatMap((line) => /seen: (.*?)\r?$/.exec(line)?.[1] ?? []);
     expect(said, console).toEqual([
       ...VLAN,
+      ...PORTS,
       "proved",
       "refused",
       "outlives its process",
