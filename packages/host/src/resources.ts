@@ -1,6 +1,7 @@
 // What a definition needs of a host, and what the host has.
 export type { HostResources, LibvirtObjects } from "./hypervisor/host-resources.ts";
 export {
+  localBridge,
   refuseUngatedNetworks,
   resolveDefinition,
   withLibvirtNetworks,

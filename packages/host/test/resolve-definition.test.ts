@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { FakeResources } from "../src/hypervisor/fake-resources.ts";
 import {
+  localBridge,
   refuseUngatedNetworks,
   resolveDefinition,
   withLibvirtNetworks,
@@ -87,6 +88,12 @@ describe("a NIC on a libvirt network", () => {
     const { nics, obstacles } = await meaningOf(onNetwork(`network='${name}'`));
     expect(nics[0]?.gated).toBe(false);
     expect(obstacles).toEqual([expect.stringMatching(words)]);
+  });
+
+  it("is on each host's own bridge", async () => {
+    const { nics } = await meaningOf(onNetwork("network='lan'"));
+    const other = host({ lan: "<forward mode='bridge'/><bridge name='br2'/>" });
+    expect(await Promise.all(nics.map((nic) => localBridge(nic, other)))).toEqual(["br2", "vmbr0"]);
   });
 
   it("is refused by a host whose network of that name has no bridge", async () => {

@@ -2,6 +2,7 @@ import { printable, QuorateError } from "@quorate/contracts";
 import { XMLSerializer } from "@xmldom/xmldom";
 import { parseDomain } from "./definition.ts";
 import type { LibvirtObjects } from "./host-resources.ts";
+import type { MachineNic } from "./hypervisor.ts";
 import { hasBridge, networkOfNic, readNetwork, resolveNic, restoreNics } from "./libvirt-networks.ts";
 import { resolveVolume, resolveVolumeByPath, volumeLayers } from "./libvirt-volumes.ts";
 import { devicesOf } from "./xml-elements.ts";
@@ -66,6 +67,15 @@ export async function refuseUngatedNetworks(xml: string, resources: LibvirtObjec
       "Give that network the same kind on every host (virsh net-edit), or define the VM again.",
     );
   }
+}
+
+/** The bridge that a NIC is on, on this host: a libvirt network may use another one on each. */
+export async function localBridge(
+  { source, network }: MachineNic,
+  resources: LibvirtObjects,
+): Promise<string> {
+  const xml = network === undefined ? null : await resources.network(network);
+  return xml === null ? source : readNetwork(xml).bridge;
 }
 
 /** Whether the gate that holds a NIC on a network of one kind holds it on the other too. */

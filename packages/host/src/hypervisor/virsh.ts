@@ -30,6 +30,16 @@ const MEANINGS: readonly (readonly [RegExp, QuorateError["code"], string])[] = [
     "Start that libvirt network on every host: virsh net-start NAME, virsh net-autostart NAME. An interface on a bridge does not need one.",
   ],
   [
+    /Cannot get interface MTU/i,
+    "DEFINITION_BROKEN",
+    "Create that bridge on this host, or name another one and define the VM again. What each host lacks: quorate vm list",
+  ],
+  [
+    /Secret not found|does not have a value|Cannot check QEMU binary|referenced filter .* is missing/i,
+    "TOOL_FAILED",
+    "This host lacks something that the VM needs. What it is, and what to do: quorate vm list",
+  ],
+  [
     /migrate guest to the same host/i,
     "TOOL_FAILED",
     'Both hosts have the same UUID, as happens with some boards and clones. Give one of them its own, for example from uuidgen: host_uuid = "UUID" in /etc/libvirt/libvirtd.conf, then systemctl restart libvirtd.',

@@ -1,6 +1,7 @@
 /** Decides for which VMs the gate holds Open vSwitch ports, and keeps such a VM from running where it would not. */
 import { QuorateError, quotedForShell } from "@quorate/contracts";
 import type { Hypervisor, MachineDefinition } from "@quorate/host";
+import { localBridge } from "@quorate/host/resources";
 
 export function hasGatedPorts({ nics }: MachineDefinition): boolean {
   return nics.some(({ hooked }) => hooked === true);
@@ -11,7 +12,8 @@ export async function refuseBypassedPorts(
   { name, nics }: MachineDefinition,
   hypervisor: Hypervisor,
 ): Promise<void> {
-  for (const { source } of nics.filter(({ hooked }) => hooked === true)) {
+  for (const nic of nics.filter(({ hooked }) => hooked === true)) {
+    const source = await localBridge(nic, hypervisor.resources);
     const bypass = await hypervisor.openVswitchBypass(source);
     if (bypass === null) continue;
     throw new QuorateError(
