@@ -42,7 +42,7 @@ export { isWithin } from "./tools/subnets.ts";
 // A machine's definition: read, made ready for any host, compared with what runs.
 export { isOfThisHost, prepareDefinition, readDefinition } from "./hypervisor/definition.ts";
 export { completeDefinition } from "./hypervisor/complete-definition.ts";
-export { couldBePortal, usesIscsi } from "./hypervisor/iscsi-portals.ts";
+export { couldBePortal, hasUnnamedServers, usesIscsi } from "./hypervisor/iscsi-portals.ts";
 export { ownUserWarnings } from "./hypervisor/own-user-warnings.ts";
 export { givenDevices } from "./hypervisor/given-devices.ts";
 export { liveObstacles, needsSameProcessor } from "./hypervisor/live-obstacles.ts";

@@ -33,9 +33,9 @@ async function hostWithBystander(): Promise<MachineHost> {
 /** Passes once the gate has been renewed beyond any lease that was given before the call. */
 async function expectRenewed(host: MachineHost): Promise<void> {
   const keptUntilUs = () => host.room.machines.host.vms["bystander"]?.keptUntilUs ?? 0;
-  await until("the gate is open", () => keptUntilUs() > 0, 5000);
+  await until("the gate is open", () => keptUntilUs() > 0);
   const laterUs = keptUntilUs() + 2 * TOKEN_MS * 1000;
-  await until("the gate is renewed", () => keptUntilUs() > laterUs && host.isOpen(BYSTANDER), 5000);
+  await until("the gate is renewed", () => keptUntilUs() > laterUs && host.isOpen(BYSTANDER));
 }
 
 const definitionsFolder = (host: MachineHost) => join(host.stateDir, "machines", "definitions");
@@ -180,7 +180,7 @@ describe("an unmanaged domain", () => {
     host.machines.end("plain", "destroyed");
     await until("its end is seen", () => stateOf(host) === "ended");
     await start(host, "plain");
-    await until("it is seen again", () => stateOf(host) === "running", 5000);
+    await until("it is seen again", () => stateOf(host) === "running");
     expect(host.state("plain")).toBe("running");
   });
 
@@ -195,7 +195,7 @@ describe("an unmanaged domain", () => {
     });
     host.machines.changed();
     await host.define("vm1", 1);
-    await until("vm1 is reachable", () => host.isOpen(1), 5000);
+    await until("vm1 is reachable", () => host.isOpen(1));
     await expectRenewed(host);
   });
 });

@@ -53,6 +53,22 @@ describe("a machine whose disk is in Ceph", () => {
     expect(host.kernel.passesStorage(OTHER, OSD)).toBe(true);
   });
 
+  it.each(["https", "iscsi"])(
+    "reaches other servers under its lease if it also has a CD over %s",
+    async (protocol) => {
+      const source = `<source protocol='${protocol}' name='cd'><host name='10.97.0.1'/></source>`;
+      const cd = `<disk type='network' device='cdrom'>${source}<target dev='sda'/></disk>`;
+      const host = await site.host(4, configured("10.99.0.0/24"));
+      host.speak({});
+      await host.define("vm1", 1, XML.replace("</devices>", `${cd}</devices>`));
+      await until("vm1 runs", () => host.state("vm1") === "running" && host.passes(1).network);
+      expect([recordOf(host)?.gated, ...reached(host)]).toEqual([true, true, true]);
+      host.speak({ out: true });
+      await until("its lease has lapsed", () => !host.kernel.passesStorage(USER, OSD));
+      expect(reached(host)).toEqual([false, false]);
+    },
+  );
+
   it("is held from its next start on when the networks are named while it runs", async () => {
     const host = await running();
     expect(recordOf(host)).toMatchObject({ gated: false, started: { gated: false } });

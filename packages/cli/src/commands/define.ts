@@ -33,6 +33,7 @@ interface Taken {
   readonly node: NodeId;
   readonly obstacles: readonly string[];
   readonly elsewhere: readonly string[];
+  readonly warnings?: readonly string[];
   /** Recorded, not yet done. */
   readonly pending?: true;
   readonly lacking?: readonly HostLack[];
@@ -148,23 +149,25 @@ async function define(
     { ...body, ...home },
     DEFINE_LIMIT_MS,
   );
-  const { vm, obstacles, elsewhere = [], recorded } = await whereItIs(name, asked);
+  const { vm, obstacles, elsewhere = [], warnings = [], recorded } = await whereItIs(name, asked);
   const lacking = await hostLacks(bus, via, xml);
   return {
     vm,
     node: recorded?.node ?? node,
     obstacles,
     elsewhere,
+    ...(warnings.length === 0 ? {} : { warnings }),
     ...pendingJson(recorded),
     ...(lacking.length === 0 ? {} : { lacking }),
   };
 }
 
-function warningsOf({ node, pending, obstacles, elsewhere, lacking = [] }: Taken): string {
+function warningsOf({ node, pending, obstacles, elsewhere, lacking = [], warnings = [] }: Taken): string {
   return [
     pendingText({ node, isDone: pending !== true }),
     ...obstacles.map((obstacle) => `  not relocatable by lease: ${obstacle}\n`),
     ...lacking.map((lack) => `  ${lackWithRemedy(lack)}\n`),
+    ...warnings.map((warning) => `  warning: ${warning}\n`),
     ...elsewhere.map((note) => `  on another host: ${note}\n`),
   ].join("");
 }

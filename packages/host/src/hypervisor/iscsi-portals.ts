@@ -9,6 +9,11 @@ export function usesIscsi(xml: string): boolean {
   return ISCSI.test(xml);
 }
 
+/** Whether its process may have to connect to servers whose addresses its definition does not give. */
+export function hasUnnamedServers(xml: string): boolean {
+  return ISCSI.test(xml) || WEB_MEDIUM.test(xml);
+}
+
 /** Whether a connection of this VM's process to that port is not explained by anything else in its definition. */
 export function couldBePortal(xml: string, port: number): boolean {
   if (port === ISCSI_PORT) return true;

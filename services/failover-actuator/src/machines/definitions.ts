@@ -214,7 +214,7 @@ export async function holdRecord(
   { vm, definition, started }: VmRecord,
   holder: {
     hold(vm: string, meaning: MachineDefinition): void;
-    runsBy(meaning: MachineDefinition): void;
+    runsBy(definition: KnownDefinition): void;
   },
   find: (digest: string) => Promise<KnownDefinition | UnreadableDefinition>,
 ): Promise<void> {
@@ -225,7 +225,7 @@ export async function holdRecord(
       const found = await find(digest);
       if (found.meaning === null) throw found.problem;
       holder.hold(vm, found.meaning);
-      if (!isHeld) holder.runsBy(found.meaning);
+      if (!isHeld) holder.runsBy(found);
       isHeld = true;
     } catch (error) {
       problem = error;

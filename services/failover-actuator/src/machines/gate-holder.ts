@@ -2,6 +2,7 @@ import { QuorateError } from "@quorate/contracts";
 import {
   checkMachines,
   type GatedMachine,
+  hasUnnamedServers,
   isWithin,
   type MachineDefinition,
   type MachineGate,
@@ -10,7 +11,7 @@ import {
   type StorageEndpoint,
   type StorageNetwork,
 } from "@quorate/host";
-import { endpointsOf, gatedMachine, networksOf } from "./definitions.ts";
+import { endpointsOf, gatedMachine, type KnownDefinition, networksOf } from "./definitions.ts";
 
 type OpenGates = MachineGateInspection["open"];
 
@@ -93,10 +94,12 @@ export class GateHolder {
   }
 
   /** Says by which definition the VM's process runs, or is about to be started. */
-  runsBy(meaning: MachineDefinition): void {
+  runsBy({ xml, meaning }: KnownDefinition): void {
     const number = machineNumber(meaning.uuid);
     const networks = networksOf(meaning);
-    if (networks.length > 0) this.#confined.add(number);
+    // An iSCSI portal or a web server may be anywhere. The lease covers those connections too.
+    if (networks.length > 0 && !hasUnnamedServers(xml)) this.#confined.add(number);
+    else this.#confined.delete(number);
     this.#holdNetworks(networks);
     const hooked = meaning.nics
       .filter(({ gated }) => gated)
