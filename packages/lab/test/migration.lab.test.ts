@@ -61,10 +61,9 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
       );
       await product.shell(id, `cat > /tmp/busy.xml <<"END"\n${DEFINITION}\nEND`);
     }
-    await vi.waitFor(
-      async () => expect((await list()).hosts.filter(({ memoryMib }) => memoryMib > 0)).toHaveLength(3),
-      POLL,
-    );
+    const ready = async () =>
+      (await list().catch(() => null))?.hosts.filter(({ memoryMib }) => memoryMib > 0);
+    await vi.waitUntil(async () => (await ready())?.length === product.ids.length, POLL);
     await vi.waitFor(() => succeeds(master, "vm", "define", "/tmp/busy.xml"), POLL);
     await vi.waitUntil(async () => (await busy()).state === "running", POLL);
   }, 240_000);
@@ -100,11 +99,14 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
   });
 
   it("tells the switch the new port of a silent guest with an e1000", async () => {
-    const { to } = await hosts();
-    const before = await portOfGuest();
-    expect((await move(to, to)).code).toBe(0);
-    await expect.poll(portOfGuest, { timeout: 10_000 }).toMatch(new RegExp(`\\D${to}$`));
-    expect(await portOfGuest()).not.toBe(before);
+    const { from, to } = await hosts();
+    // Only the announcement after its start can have taught the switch this.
+    await expect.poll(portOfGuest, { timeout: 10_000 }).toMatch(new RegExp(`\\D${from}$`));
+    const port = (await portOfGuest())?.replace(/\d+$/, String(to)) ?? "";
+    // QEMU's own five frames begin while the gate is closed, so four of them at most can arrive.
+    const capture = ["timeout", "20", "tcpdump", "-Q", "in", "-i", port, "-c", "5", "ether", "src", MAC];
+    const [moved] = await Promise.all([move(to, to), inSwitch(capture)]);
+    expect([moved.code, await portOfGuest()]).toEqual([0, port]);
   });
 
   it("brings a guest with a disk over under a new master, with its memory", async () => {
@@ -172,14 +174,10 @@ function pidOn(host: number): Promise<string> {
 
 /** The port on which the lab's switch has learnt the guest's MAC address. */
 async function portOfGuest(): Promise<string | undefined> {
-  const table = await command([
-    "nsenter",
-    "-t",
-    String(product.lab.switchPid()),
-    "-n",
-    "bridge",
-    "fdb",
-    "show",
-  ]);
+  const table = await inSwitch(["bridge", "fdb", "show"]);
   return new RegExp(`^${MAC} dev (\\S+)`, "m").exec(table)?.[1];
+}
+
+function inSwitch(argv: readonly string[]): Promise<string> {
+  return command(["nsenter", "-t", String(product.lab.switchPid()), "-n", ...argv]);
 }
