@@ -81,7 +81,26 @@ const loss = story(
   },
 );
 
+const overtaken = inRounds({
+  name: "machines-overtaken",
+  about:
+    "The master starts a lost host's VMs itself and dies before anyone hears of it; the host returns and learns of its removal from the next master.",
+  tokens: 30,
+  machines: VMS.length,
+  once: true,
+  play(round) {
+    const { master, others } = round.seat();
+    const [host, ...voters] = others;
+    gather(round, host);
+    const diesAt = LOST_AT + 2 + round.tokensOf(1_000_000);
+    round.isolate(LOST_AT, host, diesAt - LOST_AT + round.between(0.5, 2));
+    // Without their failover-actuators the others vote, but store none of the master's records.
+    for (const voter of voters) round.crash(LOST_AT + 0.5, voter, "actuator", diesAt - LOST_AT - 0.4);
+    round.powerCut(diesAt, master, 12);
+  },
+});
+
 /** The heir's story tries the rule by which a copy is trusted, so it is also played with a wait that ends within it. */
 const heir = narrowMachines.filter(({ name }) => name === "machines-heir").map((base) => withWait(base, 2));
 
-export const relocateAfter: readonly Generator[] = [blip, loss, ...heir];
+export const relocateAfter: readonly Generator[] = [blip, loss, overtaken, ...heir];

@@ -90,6 +90,17 @@ export const STAYING = guards({
     breaks: "liveness",
     attempts: [seedsOf("machines-blip", 40, { nodes: 5 })],
   },
+  "removed-by-this-master": {
+    rule: "The copy of a host that an earlier master removed is not trusted while another host is silent.",
+    edits: [
+      {
+        file: RECOGNISE,
+        find: "fence.node === node && fence.removedInTerm === true",
+        replace: "fence.node === node",
+      },
+    ],
+    attempts: [seedsOf("machines-overtaken", 40)],
+  },
   "what-cannot-move-stays": {
     rule: "What could not be moved live in time is not shut down when its host's node comes back in a moment.",
     edits: [
