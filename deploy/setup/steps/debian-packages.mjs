@@ -31,6 +31,10 @@ export const machinePackages = [
   { name: "libvirt-daemon", why: "libvirtd: one in each lab host, none on this machine" },
   { name: "libvirt-daemon-driver-qemu", why: "libvirtd's part for QEMU" },
   {
+    name: "libvirt-daemon-driver-storage-iscsi-direct",
+    why: "a storage pool whose volumes are network disks",
+  },
+  {
     name: "openvswitch-switch",
     why: "runs in a guest, where the gate holds its ports; never started on this machine",
   },
@@ -39,6 +43,7 @@ export const machinePackages = [
   { name: "qemu-utils", why: "qemu-nbd: the disks in the lab's storage host" },
   { name: "systemd", why: "boots in a guest: the gates come before libvirt" },
   { name: "tgt", why: "an iSCSI target that redirects logins; none runs on this machine" },
+  { name: "virtinst", why: "virt-install: defines a VM as administrators do" },
 ];
 
 const mmdebstrap = {
