@@ -6,5 +6,5 @@ export {
   resolveDefinition,
   withLibvirtNetworks,
 } from "./hypervisor/resolve-definition.ts";
-export { type Requirement, requirementsOf } from "./offers/requirements.ts";
-export type { Verdict } from "./offers/verdicts.ts";
+export { requirementsOf } from "./offers/requirements.ts";
+export type { Requirement, Verdict } from "./offers/types.ts";

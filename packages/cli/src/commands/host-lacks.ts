@@ -8,7 +8,7 @@ const NEEDS_LIMIT_MS = 6000;
 export async function hostLacks(bus: Bus, node: NodeId, xml: string): Promise<HostLack[]> {
   try {
     const { offers } = await bus.request("failover-actuator", "machine-needs", node, { xml }, NEEDS_LIMIT_MS);
-    return offers.lacking.map(({ vms: _, ...lack }) => lack);
+    return offers.lacking.map(({ kind, what, remedy, nodes }) => ({ kind, what, remedy, nodes }));
   } catch (error) {
     // A node of an older version does not know the request.
     if (error instanceof QuorateError) return [];

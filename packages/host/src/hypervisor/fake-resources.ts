@@ -1,5 +1,4 @@
-import type { Requirement } from "../offers/requirements.ts";
-import type { Verdict } from "../offers/verdicts.ts";
+import type { Requirement, Verdict } from "../offers/types.ts";
 import type { HostResources } from "./host-resources.ts";
 
 /** The libvirt objects of a host that does not exist. */

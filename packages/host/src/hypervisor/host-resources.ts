@@ -1,5 +1,4 @@
-import type { Requirement } from "../offers/requirements.ts";
-import type { Verdict } from "../offers/verdicts.ts";
+import type { Requirement, Verdict } from "../offers/types.ts";
 
 /** The objects of a host's libvirt that definitions refer to by name. */
 export interface LibvirtObjects {

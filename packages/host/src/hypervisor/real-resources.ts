@@ -1,7 +1,7 @@
 import { stat } from "node:fs/promises";
 import { QuorateError } from "@quorate/contracts";
 import { readEmulatorFacts, readLibvirtFacts } from "../offers/libvirt-facts.ts";
-import type { Requirement } from "../offers/requirements.ts";
+import type { Requirement } from "../offers/types.ts";
 import { FileProbe, readKernelFacts, readLinkFacts } from "../offers/system-facts.ts";
 import { type HostFacts, verdictOn } from "../offers/verdicts.ts";
 import type { HostContext } from "../tools/host-context.ts";

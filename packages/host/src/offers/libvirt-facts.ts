@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { readNetwork } from "../hypervisor/libvirt-networks.ts";
 import { linesOf } from "../hypervisor/virsh.ts";
-import type { Platform, Requirement } from "./requirements.ts";
+import type { Platform, Requirement } from "./types.ts";
 import { type Capabilities, cpuKey, type EmulatorFacts, type LibvirtFacts, platformKey } from "./verdicts.ts";
 
 /** Runs a line of virsh commands, and returns what they print. Throws QuorateError. */

@@ -8,31 +8,7 @@ import { child, children, layersOf } from "../hypervisor/disk-layers.ts";
 import { networkOfNic } from "../hypervisor/libvirt-networks.ts";
 import { volumeOf } from "../hypervisor/libvirt-volumes.ts";
 import { attribute, descendant, devicesOf, textAt } from "../hypervisor/xml-elements.ts";
-
-/** What libvirt's `domcapabilities` is asked for. An empty field leaves the choice to libvirt. */
-export interface Platform {
-  readonly emulator: string;
-  readonly arch: string;
-  readonly virtType: string;
-  readonly machine: string;
-}
-
-export type Requirement = { readonly name: string } & (
-  | { readonly kind: "bridge"; readonly isOpenVswitch: boolean }
-  | { readonly kind: "interface" | "address" | "pool" | "nwfilter" | "pinned CPU" }
-  /** `resolvedAs`: the kind of network that the VM's gate was set up for. */
-  | { readonly kind: "network"; readonly resolvedAs: string | null; readonly portgroup: string }
-  | { readonly kind: "secret"; readonly by: "uuid" | "usage" }
-  /** `role`: what the file is to the VM, such as `kernel`. `pool`: the storage pool that provides it, or empty. */
-  | { readonly kind: "file"; readonly role: string; readonly pool: string }
-  /** `sizeKib` null: the host's default size. */
-  | { readonly kind: "hugepages"; readonly sizeKib: number | null; readonly totalKib: number }
-  | { readonly kind: "emulator" | "KVM" | "machine type"; readonly platform: Platform }
-  /** `name` is one of the values that libvirt lists for that kind. */
-  | { readonly kind: "firmware" | "display" | "TPM"; readonly platform: Platform }
-  /** `compared`: the `<cpu>` that libvirt compares with the host's at a start; empty if it does not. */
-  | { readonly kind: "CPU model"; readonly platform: Platform; readonly compared: string }
-);
+import type { Requirement } from "./types.ts";
 
 /** Addresses that every host can listen on. */
 const ON_EVERY_HOST = /^(127\.|0\.0\.0\.0$|::1?$)/;

@@ -3,12 +3,7 @@ import { isIPv6, SocketAddress } from "node:net";
 import { assertNever, printable, quotedForShell } from "@quorate/contracts";
 import { hasBridge, type NetworkKind } from "../hypervisor/libvirt-networks.ts";
 import { isGatedAlike } from "../hypervisor/resolve-definition.ts";
-import type { Platform, Requirement } from "./requirements.ts";
-
-/** `bridge`: the one that a libvirt network uses on this host. */
-export type Verdict =
-  | { readonly has: true; readonly bridge?: string }
-  | { readonly has: false; readonly what: string; readonly remedy: string };
+import type { Platform, Requirement, Verdict } from "./types.ts";
 
 /** What libvirt's `domcapabilities` lists for a platform. A list that this libvirt does not print is missing. */
 export type Capabilities = Partial<Record<"firmware" | "display" | "TPM" | "CPU model", readonly string[]>>;
