@@ -79,7 +79,7 @@ export const VmRecordSchema = z.object({
    */
   snapshot: z.string().nullable().optional(),
   move: VmMoveSchema.optional(),
-  /** The host for its first start, if that can take it. Without effect once `started` is set. */
+  /** The host for its first start, if that can take it. The host that starts it drops this. */
   firstNode: NodeIdSchema.optional(),
   /** Overrides `machines.relocate_after` for this VM. Null or missing: the cluster's value applies. */
   relocateAfterMs: z.int().min(0).nullable().optional(),

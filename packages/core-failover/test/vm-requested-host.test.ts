@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { OPEN_POLICY, type VmRecord } from "../src/index.ts";
+import { Bench, OURS, recordAt } from "./vm-bench.ts";
 import { copy, Desk, OLD, record } from "./vm-desk.ts";
 
 describe("a VM that was defined for node 3", () => {
@@ -21,7 +22,15 @@ describe("a VM that was defined for node 3", () => {
   });
 
   it("is placed like any other after its first start", () => {
-    expect(defined({ started: null, released: { to: null } }).runsAt()).toEqual([1]);
+    const bench = new Bench();
+    bench.run(1_200_000);
+    bench.say([
+      { kind: "run", vm: "a", placement: OURS, record: { ...recordAt(OURS), firstNode: 3 }, waitUs: 0 },
+    ]);
+    bench.run(300_000);
+    expect(bench.state.vms["a"]?.saved).toMatchObject({ placement: OURS });
+    expect(bench.state.vms["a"]?.saved).not.toHaveProperty("firstNode");
+    expect(defined({ firstNode: undefined }).runsAt()).toEqual([1]);
   });
 });
 

@@ -166,7 +166,7 @@ function planRun(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "run" },
 function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): VmRecord {
   const own = facts.record;
   const newest = own !== null && compareRecords(own, ordered) > 0 ? own : ordered;
-  const { returns: _elsewhere, unprotected: _ofThatRun, ...record } = newest;
+  const { returns: _elsewhere, unprotected: _ofThatRun, firstNode: _used, ...record } = newest;
   // A copy that is there already, which a live move brought, say, is what its source started.
   const fresh = { definition: record.definition, gated: record.gated };
   const started = facts.copy === null ? fresh : (ordered.started ?? fresh);

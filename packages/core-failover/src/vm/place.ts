@@ -149,7 +149,7 @@ export function planVmOf(turn: RelocatorTurn, entry: Entry, newest: Kept): PlanV
     at: null,
     only: only.length === nodes.length ? null : only,
     unwell: (turn.judgement.unwell ?? []).map(({ node }) => node),
-    preferred: entry.owner === null && record.started === undefined ? record.firstNode : undefined,
+    preferred: entry.owner === null ? record.firstNode : undefined,
     ignoresGroupsOn: entry.isMovedByHand === true ? (entry.leavingFor ?? undefined) : undefined,
     avoid:
       entry.leavingFor === null
