@@ -12,6 +12,7 @@ import { completionScript, SHELLS } from "./completion/scripts.ts";
 import { spotsOf } from "./completion/spots.ts";
 import { type Output, PROCESS_OUTPUT, show } from "./output.ts";
 import { addCheck, addInvitation, addKeys, addRecover, addUp, addUpgrade } from "./program/clusters.ts";
+import { addBackup } from "./program/backup.ts";
 import { addConfig } from "./program/configuration.ts";
 import { addEvents, addHistory, addRecording } from "./program/history.ts";
 import { addMachines } from "./program/machines.ts";
@@ -122,6 +123,7 @@ function buildProgram(output: Output, args: readonly string[], end: (code: numbe
   addWitness(program, output, shows);
   addUpgrade(program, output, shows);
   addConfig(program, shows);
+  addBackup(program, shows);
   addNodes(program, output, shows);
   addMachines(program, output, shows);
   addMastership(program, output, shows);

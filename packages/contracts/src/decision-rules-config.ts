@@ -128,6 +128,16 @@ export const CONFIG_DECISIONS = {
     rule: "An earlier configuration is restored by committing its content as the next version.",
     otherwise: "Without that command the configuration would not have changed.",
   },
+  operator_restore_backup: {
+    weight: "notable",
+    rule: "Restoring a backup adds the settings that the running configuration lacks, and changes no others.",
+    otherwise: "Without that command the configuration would not have changed.",
+  },
+  operator_rename: {
+    weight: "notable",
+    rule: "A VM that is renamed gets its new name in every group.",
+    otherwise: "If the VM had been in no group, the configuration would not have changed.",
+  },
   operator_keys: {
     weight: "notable",
     rule: "A change that an operator makes is in force when a quorum has stored it as the next version.",

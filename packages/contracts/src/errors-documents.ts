@@ -32,6 +32,7 @@ const REMEDIES: Record<ErrorCode, string> = {
   RECORDING_INVALID: "Record again, or replay with the version that the message names.",
   BUNDLE_INVALID:
     "Write the file again with `quorate incident --bundle FILE`, or read it with the version that the message names.",
+  BACKUP_INVALID: "Use another copy of the backup, or make a new one: `quorate backup FILE`.",
   NOT_ROOT: "Run it as root.",
   NEEDS_PACKAGE: "deploy/compose/README.md says how it is done with containers.",
   TOOL_MISSING: "Install the Debian package that the message names.",

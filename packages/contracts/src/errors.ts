@@ -51,6 +51,10 @@ export const ERROR_TABLE = {
     exit: EXIT_CODES.configuration,
     meaning: "The file is not an incident, is damaged, or is from a later version.",
   },
+  BACKUP_INVALID: {
+    exit: EXIT_CODES.configuration,
+    meaning: "The file is not a backup, is damaged, or is from a later version.",
+  },
   NOT_ROOT: { exit: EXIT_CODES.error, meaning: "The command needs root." },
   NEEDS_PACKAGE: {
     exit: EXIT_CODES.error,

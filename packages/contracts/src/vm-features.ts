@@ -6,6 +6,8 @@ import { z } from "zod";
 import type { NodeId } from "./cluster-config.ts";
 
 export const VM_FEATURES = [
+  /** Commands for VMs are stored by a quorum, and the host takes them from there. */
+  "cluster-records",
   "migration-control",
   "relocate-after",
   "names-with-blanks",

@@ -5,6 +5,7 @@ export { spanMs } from "./durations.ts";
 export type { ConfPath, PathStep } from "./edit.ts";
 export { setConfigVersion, setDisarmedUntil, setValue } from "./edit.ts";
 export { addConsoleToken, removeConsoleToken } from "./edit-console.ts";
+export { renameGroupMember } from "./edit-groups.ts";
 export { addNode, changeExpectedVotes, type NewNode, removeNode, setNodeVotes } from "./edit-nodes.ts";
 export {
   setHostKeys,
@@ -13,6 +14,7 @@ export {
   swapPrioWithHighest,
   withHostKeysOf,
 } from "./edit-prio.ts";
+export { withMissingSettings } from "./edit-restore.ts";
 export { setWitness, witnessText } from "./edit-witness.ts";
 export {
   documentDigest,

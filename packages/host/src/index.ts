@@ -62,3 +62,4 @@ export { createRealWatchdog } from "./watchdog/real-watchdog.ts";
 export type { HostContext } from "./tools/host-context.ts";
 export { createIpTool } from "./tools/ip-tool.ts";
 export { markOpenVswitchPorts } from "./hypervisor/mark-ports.ts";
+export { renameDefinition } from "./hypervisor/rename-definition.ts";

@@ -20,6 +20,7 @@ import {
 } from "../commands/machines.ts";
 import { cancelMove, moveMachine, type MoveOptions } from "../commands/move.ts";
 import { protectMachines } from "../commands/protection.ts";
+import { renameVm } from "../commands/rename.ts";
 import type { Output } from "../output.ts";
 import { located, type Shows } from "./registration.ts";
 
@@ -74,6 +75,11 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
     const command = located(vm.command(name).description(description).argument("<name>"), "act");
     shows(command, (options) => wishMachine(options, command.args[0] ?? "", { wanted }));
   }
+  const renaming = located(vm.command("rename"), "act")
+    .description("rename a stopped VM, in its groups too")
+    .argument("<name>")
+    .argument("<new-name>");
+  shows(renaming, (options) => renameVm(options, renaming.args[0] ?? "", renaming.args[1] ?? ""));
   const protections: [string, boolean, string][] = [
     ["unprotect", false, "let running VMs run on without Quorate, and without failover"],
     ["protect", true, "protect such VMs again, while they run"],

@@ -1,29 +1,33 @@
 import { randomUUID } from "node:crypto";
 import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promises";
-import { type Issuer, QuorateError, type VmRecord } from "@quorate/contracts";
+import { QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
+import { desiredOf } from "@quorate/core-failover";
 import { completeDefinition, givenDevices, keepSnapshots, type MachineDefinition } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
-import { type KnownDefinition, relocatabilityOf, type StagedDefinition, storagesOf } from "./definitions.ts";
+import { decideDefinition, type DefinitionCommand, recordAdopted } from "./cluster-define.ts";
+import { type KnownDefinition, settingsOfDefinition, type StagedDefinition } from "./definitions.ts";
 import type { KeptRecord } from "./inventory.ts";
 import type { MachineParts } from "./machine-parts.ts";
+import { basisOf, confirmation, recordCommand, requireRecords } from "./record-command.ts";
 import { refuseClash, refuseLateName, refuseRival } from "./refuse-clash.ts";
 
 /** How long a definition waits for this host to finish with an unmanaged domain that has just ended. */
 const ENDED_WAIT_MS = 3000;
 const ENDED_POLL_MS = 20;
 
-interface Asked {
-  readonly xml: string;
-  readonly prio: number | null;
-  readonly wanted: VmRecord["wanted"] | null;
+interface Asked extends DefinitionCommand {
   readonly running?: boolean | undefined;
-  readonly by?: Issuer | undefined;
 }
 
 /** What is asked of others for a definition, before its turn. */
 interface Heard {
   readonly autostarting: readonly string[];
   readonly replica: readonly KeptRecord[];
+}
+
+interface Staged extends StagedDefinition {
+  /** The definition that the VM had when this one got its UUID and snapshots from it. */
+  readonly completedBy: string | undefined;
 }
 
 /**
@@ -48,11 +52,13 @@ export class Definer {
   }
 
   /**
-   * Resolves when it is on this host's disk and the others have heard of it. Throws QuorateError; nothing has changed then:
-   * no file is left, the packet filter holds what it held, and libvirt's autostart is as it was.
+   * Resolves when a quorum has it, or, without the cluster's records, when it is on this host's disk and the others have
+   * heard of it. Throws QuorateError; nothing has changed then: no file is left, the packet filter holds what it held, and libvirt's autostart is as it was.
    */
   async define(asked: Asked) {
     const room = this.#room;
+    const isShared = await room.records.prepare();
+    if (asked.node !== undefined || asked.restored !== undefined) requireRecords(isShared);
     const { vms } = room.machines.host;
     const staged: StagedDefinition[] = [];
     const stage = async () => {
@@ -64,6 +70,7 @@ export class Definer {
       const [heard, first] = await bothSettled(this.#hear(), stage());
       const { name: vm } = first.meaning;
       await untilEndedIsGone(room, vm);
+      if (isShared && asked.running !== true) return await this.#record(asked, heard, first, stage);
       const hasAutostart = heard.autostarting.includes(vm);
       const { digest, meaning, isNew } = await this.#taking(async () => {
         // It has been defined, or has got a snapshot, since this one was completed by what was known.
@@ -74,15 +81,50 @@ export class Definer {
       if (isNew) await restoringAutostart(room, vm, hasAutostart, () => refuseRival(room, vm, digest));
       staged.pop()?.settle(true);
       await holdAccepted(room, vm, meaning);
+      // A VM that runs already gets its host's record first, or the master would take it for a stray instance.
+      if (isShared) await recordAdopted(room, vm);
       return { vm, obstacles: [...meaning.obstacles], elsewhere: [...meaning.elsewhere] };
     } finally {
       for (const each of staged) each.settle(isReferenced(room, each.digest));
     }
   }
 
+  /** Has a quorum store the definition. The VM's host takes it from there, even if that is this one. */
+  async #record(asked: Asked, { autostarting, replica }: Heard, first: Staged, stage: () => Promise<Staged>) {
+    const room = this.#room;
+    const { name: vm } = first.meaning;
+    const hasAutostart = autostarting.includes(vm);
+    let known = first;
+    let isAutostartOff = false;
+    const decide = async () => {
+      if (knownRecord(room, vm)?.definition !== known.completedBy) known = await stage();
+      const before = knownRecord(room, vm);
+      const write = await decideDefinition(room, asked, known, replica);
+      const copy = room.machines.host.vms[vm]?.copy ?? null;
+      const isNew = before === null || before.wanted === "undefined";
+      if (isNew && copy !== null) throw runsUnmanaged(vm, before === null);
+      if (!isNew && before.released === null) await refuseAnotherUser(room, before, known.meaning.uuid);
+      room.holder.check(vm, known.meaning);
+      // A host whose packet filter does not work accepts no VM.
+      await room.holder.load();
+      // Before the record, or a crash in between would leave a managed VM that libvirt starts at boot.
+      isAutostartOff ||= hasAutostart;
+      if (hasAutostart) await room.hypervisor.setAutostart(vm, false);
+      return [write] as const;
+    };
+    const [entry] = await this.#taking(() => recordCommand(room, "definition", decide)).catch(
+      (error: unknown) => restoringAutostart(room, vm, isAutostartOff, () => Promise.reject(error)),
+    );
+    const { meaning } = known;
+    const recorded = await confirmation(room, entry);
+    if (entry.node === room.machines.host.config.node) await holdAccepted(room, vm, meaning);
+    return { vm, obstacles: [...meaning.obstacles], elsewhere: [...meaning.elsewhere], recorded };
+  }
+
   /** Completed, and on disk. */
-  async #stage(asked: string): Promise<StagedDefinition> {
+  async #stage(asked: string): Promise<Staged> {
     const { definitions } = this.#room;
+    const before = this.#room.records.desired;
     const { xml, meaning } = await this.#reading(async () => {
       // Every reading takes this process's time, and leases are kept by it.
       await nextTurn();
@@ -97,7 +139,10 @@ export class Definer {
       const xml = definitions.fit(followed);
       return { xml, meaning: definitions.read(xml, "the definition") };
     });
-    return await definitions.stage(xml, meaning);
+    // A record that changed while this was completed counts as unknown, so that it is completed again.
+    const isSame = desiredOf(before, meaning.name) === desiredOf(this.#room.records.desired, meaning.name);
+    const completedBy = isSame ? knownRecord(this.#room, meaning.name)?.definition : "";
+    return { ...(await definitions.stage(xml, meaning)), completedBy };
   }
 }
 
@@ -133,14 +178,14 @@ async function holdAccepted({ holder, complain }: MachineParts, vm: string, mean
 }
 
 /** Turns libvirt's autostart on again if `act` refuses the command and the domain had it. */
-async function restoringAutostart(
+async function restoringAutostart<Result>(
   { hypervisor, complain }: MachineParts,
   vm: string,
   hadAutostart: boolean,
-  act: () => Promise<void>,
-): Promise<void> {
+  act: () => Promise<Result>,
+): Promise<Result> {
   try {
-    await act();
+    return await act();
   } catch (error) {
     if (hadAutostart)
       await hypervisor
@@ -166,15 +211,7 @@ async function takeIn(
   const known = record?.wanted === "undefined" ? null : record;
   if (known !== null && copy !== null) await refuseAnotherUser(room, known, uuid);
   const isTaken = isRunning === true && record === null && after === null && copy?.state === "running";
-  if (known === null && copy !== null && !isTaken) {
-    throw new QuorateError(
-      "MACHINE_BUSY",
-      `${vm} runs here, but was not started by Quorate, which therefore cannot cut it off.`,
-      record === null && after === null
-        ? `To manage it without a restart: quorate vm adopt ${vm}. Or shut it down (virsh shutdown ${vm}) and define it again; then it is started.`
-        : `Shut it down (virsh shutdown ${vm}) and define it again; then it is started.`,
-    );
-  }
+  if (known === null && copy !== null && !isTaken) throw runsUnmanaged(vm, record === null && after === null);
   room.holder.check(vm, meaning);
   // A host whose packet filter does not work accepts no VM.
   await room.holder.load();
@@ -191,13 +228,9 @@ async function takeIn(
       ...(running === undefined ? {} : { running }),
       record: {
         vm,
-        definition: digest,
-        memoryMib: meaning.memoryMib,
-        vcpus: meaning.vcpus,
+        ...settingsOfDefinition({ digest, xml, meaning }),
         prio: prio ?? known?.prio ?? 0,
         wanted: wanted ?? known?.wanted ?? "running",
-        ...relocatabilityOf(meaning),
-        storages: storagesOf(meaning),
       },
       by: by ?? null,
     });
@@ -207,6 +240,25 @@ async function takeIn(
     }
   });
   return known === null;
+}
+
+function runsUnmanaged(vm: string, canBeAdopted: boolean): QuorateError {
+  const name = quotedForShell(vm);
+  return new QuorateError(
+    "MACHINE_BUSY",
+    `${vm} runs here, but was not started by Quorate, which therefore cannot cut it off.`,
+    canBeAdopted
+      ? `To manage it without a restart: quorate vm adopt ${name}. Or shut it down (virsh shutdown ${name}) and define it again; then it is started.`
+      : `Shut it down (virsh shutdown ${name}) and define it again; then it is started.`,
+  );
+}
+
+/** The record that a new definition of this name changes. Without the cluster's records that is only ever this host's. */
+function knownRecord(room: MachineParts, vm: string): VmRecord | null {
+  const record = room.records.isInUse
+    ? basisOf(room, vm, []).current?.record
+    : room.machines.host.vms[vm]?.record;
+  return record ?? null;
 }
 
 /** What its record says of what runs: until it is moved live, or restarted, no gate holds that. */
@@ -227,7 +279,7 @@ async function startedOutside(
 
 /** A machine that is defined anew without a UUID keeps the one that it has. */
 async function uuidOf(room: MachineParts, vm: string): Promise<string> {
-  const record = room.machines.host.vms[vm]?.record ?? null;
+  const record = knownRecord(room, vm);
   if (record === null || record.wanted === "undefined") return randomUUID();
   const { started, definition } = record;
   const known = await room.definitions.find(definition, room.otherNodes());
@@ -241,7 +293,7 @@ async function uuidOf(room: MachineParts, vm: string): Promise<string> {
  * released version has ordered by it. Null: it has none, and stays as it is.
  */
 async function withSnapshots(room: MachineParts, vm: string, xml: string): Promise<string | null> {
-  const record = room.machines.host.vms[vm]?.record ?? null;
+  const record = knownRecord(room, vm);
   if (record === null || record.wanted === "undefined") return null;
   try {
     const known = await room.definitions.find(record.definition, room.otherNodes());

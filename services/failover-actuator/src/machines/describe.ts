@@ -2,6 +2,7 @@ import type { Reason } from "@quorate/contracts";
 import { silentHosts, vmsDownWithHost } from "@quorate/core-failover";
 import { monotonicUs } from "@quorate/runtime";
 import { blanksInUse } from "./blank-names.ts";
+import { recordedVms, recordsInUse } from "./describe-records.ts";
 import type { MachineParts } from "./machine-parts.ts";
 
 /** What is asked for most: machines, who has them, and what is wrong with them here. */
@@ -16,6 +17,7 @@ export function describe(room: MachineParts) {
     down: vmsDownWithHost(relocator, nowUs),
     report: host.copiesSeenAtUs === null ? null : own,
     reports: room.inventory.reports,
+    recorded: recordedVms(room),
     table: Object.values(relocator.reign?.table ?? {}).map(
       ({ vm, owner, placement, moving, leavingFor, moveFailure, ends }) => ({
         vm,
@@ -54,7 +56,7 @@ export function describe(room: MachineParts) {
     })),
     watchdog: watchdogOf(room),
     fencingNotes: room.portals.notes,
-    featuresInUse: blanksInUse(room.inventory),
+    featuresInUse: [...blanksInUse(room.inventory), ...recordsInUse(room)],
     problems: [
       ...problemsOf(room),
       ...watchdogProblems(room),

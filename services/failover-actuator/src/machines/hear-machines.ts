@@ -6,7 +6,7 @@ import type { MachineParts } from "./machine-parts.ts";
 export function hearMachines(
   bus: Bus,
   { node, clusterName }: { node: NodeId; clusterName: string },
-  { machines, hypervisor, holder, running, networks, upkeep }: MachineParts,
+  { machines, hypervisor, holder, running, networks, upkeep, records, desired }: MachineParts,
 ): BusSubscription[] {
   hypervisor.onChange((what) => {
     if (what === "state") {
@@ -16,6 +16,7 @@ export function hearMachines(
     running.look();
   });
   return [
+    ...records.start(),
     bus.subscribeLocal("peers", (message) => {
       const heard = message.peers.flatMap(({ node: peer, lastHeardUs }) =>
         lastHeardUs === null ? [] : [{ node: peer, atUs: lastHeardUs }],
@@ -24,9 +25,10 @@ export function hearMachines(
       machines.onSeen(heard.map((each) => each.node));
       machines.onHeard(heard);
     }),
-    bus.subscribeRepeated(machineSubject(clusterName, "*", "report"), VmReportSchema, (report) =>
-      machines.toMaster({ kind: "report", report }),
-    ),
+    bus.subscribeRepeated(machineSubject(clusterName, "*", "report"), VmReportSchema, (report) => {
+      machines.toMaster({ kind: "report", report });
+      desired.onReport(report);
+    }),
     bus.subscribeRepeated(machineSubject(clusterName, node, "statement"), VmStatementSchema, (statement) => {
       upkeep.fetchFor(statement);
       machines.toHost({ kind: "statement", statement });

@@ -17,8 +17,11 @@ import { BoottimeJumpDetector, monotonicUs } from "@quorate/runtime";
 import type { MachineDrivers } from "../drivers.ts";
 import { reportForAllHosts } from "./blank-names.ts";
 import { carryOutVmStep, type MachineDoors } from "./carry-out.ts";
+import { ClusterRecords } from "./cluster-records.ts";
 import { ConfiguredWatchdog } from "./configured-watchdog.ts";
 import { Definitions } from "./definitions.ts";
+import { commandReason } from "./command-reason.ts";
+import { DesiredUpkeep } from "./desired-upkeep.ts";
 import { GateHolder } from "./gate-holder.ts";
 import { Inventory } from "./inventory.ts";
 import { RealMachinesWorld } from "./machines-world.ts";
@@ -81,7 +84,10 @@ export function assembleParts(
   const hypervisor = drivers.hypervisor(settings.machines);
   const holder = new GateHolder(gate, (vm): boolean => isActive(machines.host, vm));
   const replicas = new Replicas(bus, config, complain);
-  const definitions = new Definitions(store, (digest, node) => replicas.definition(digest, node));
+  const definitions = new Definitions(store, async (digest, node): Promise<string | null> => {
+    const recorded = node === null ? await records.definition(digest) : null;
+    return recorded ?? (await replicas.definition(digest, node));
+  });
   const watchdog = new ConfiguredWatchdog(
     () => config().watchdog,
     (wanted) => drivers.watchdog(wanted),
@@ -176,6 +182,16 @@ export function assembleParts(
   const start = { settings: withWatchdog(settings), inventory: stored, incarnation, bootedAtUs: 0 };
   const machines = new MachinesLoop(start, world.doors);
   const inventory = new Inventory(machines);
+  const records: ClusterRecords = new ClusterRecords({
+    ...{ bus, machines, complain },
+    changed: (news) => {
+      for (const each of news) if (each.node === nodeId) tell(commandReason(each));
+      desired.review();
+    },
+  });
+  const desired = new DesiredUpkeep({
+    ...{ machines, inventory, records, definitions, holder, hypervisor, otherNodes, complain },
+  });
   const networks = new Networks({
     ...{ machines, definitions, config },
     watch: (devices) => bus.publishLocal("bridges", { stampUs: monotonicUs(), devices: [...devices] }),
@@ -223,6 +239,7 @@ export function assembleParts(
   holdConfigured(settings);
 
   return {
+    ...{ records, desired, tell },
     ...{ machines, world, inventory, replicas, definitions, hypervisor, gate, holder, networks, upkeep },
     ...{ running, served, portals, storages, devices, watchdog, tunnels, inForce, otherNodes, complain },
   };

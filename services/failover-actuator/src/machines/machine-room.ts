@@ -58,6 +58,7 @@ export class MachineRoom {
     held: Promise<void>,
   ): Promise<void> {
     const { machines, inForce } = this.parts;
+    this.parts.records.hold();
     machines.start();
     await held;
     inForce.follow(this.#config);
@@ -129,6 +130,8 @@ export class MachineRoom {
     devices.close();
     served.close();
     this.parts.portals.close();
+    this.parts.records.close();
+    this.parts.desired.close();
     await this.#stopMachines();
     tunnels.close();
     await Promise.all([storages.close(), running.close()]);

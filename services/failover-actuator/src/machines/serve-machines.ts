@@ -1,4 +1,4 @@
-import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
+import { type Issuer, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import { planArrival, planCutOff, planWithout, refusalsToUnprotect } from "@quorate/core-failover";
 import { type Bus, type BusSubscription, monotonicUs } from "@quorate/runtime";
 import { confirmOff, masterTerm } from "./confirm-off.ts";
@@ -7,6 +7,8 @@ import { describe } from "./describe.ts";
 import { discover } from "./discover.ts";
 import { exportVm } from "./export-vm.ts";
 import type { MachineParts } from "./machine-parts.ts";
+import { renameVm } from "./rename.ts";
+import { wish } from "./wish.ts";
 import { cancelMove } from "./cancel-move.ts";
 
 /** What operators and other nodes can ask of a node's machines. */
@@ -20,6 +22,7 @@ export function serveMachines(bus: Bus, room: MachineParts): BusSubscription[] {
     bus.serve(service, "machine-wish", ({ vm, ...wishes }) => wish(room, vm, wishes)),
     bus.serve(service, "machine-protection", (asked) => protect(room, asked)),
     bus.serve(service, "machine-move", (asked) => move(room, asked)),
+    bus.serve(service, "machine-rename", (asked) => renameVm(room, asked)),
     bus.serve(service, "machine-export", ({ vm }) => exportVm(room, vm)),
     bus.serve(service, "machine-cancel-move", (asked) => cancelMove(room, asked)),
     bus.serve(service, "machine-definition", async ({ digest }) => {
@@ -34,50 +37,6 @@ export function serveMachines(bus: Bus, room: MachineParts): BusSubscription[] {
     }),
     bus.serve(service, "machine-plan-network", (loss) => planForNetwork(room, loss)),
   ];
-}
-
-interface Wishes {
-  readonly wanted: VmRecord["wanted"] | null;
-  readonly prio: number | null;
-  readonly move: VmRecord["move"] | null;
-  readonly relocateAfterMs?: VmRecord["relocateAfterMs"];
-  readonly by?: Issuer | undefined;
-}
-
-function wish(room: MachineParts, vm: string, { wanted, prio, move, relocateAfterMs, by }: Wishes) {
-  const found = room.inventory.all().find((each) => each.record.vm === vm);
-  const record = room.machines.host.vms[vm]?.record ?? null;
-  if (record === null || record.wanted === "undefined" || found?.node !== room.machines.host.config.node) {
-    const isKnown = found !== undefined && found.record.wanted !== "undefined";
-    throw new QuorateError(
-      "MACHINE_UNKNOWN",
-      isKnown ? `${vm} belongs to node ${found.node}, not to this one.` : `Quorate manages no VM ${vm}.`,
-      "See: quorate vm list",
-    );
-  }
-  const past = room.inventory.reports.find(({ copies }) =>
-    copies.some((copy) => copy.vm === vm && copy.placement === null),
-  );
-  if (past !== undefined && wanted === "running" && record.wanted === "stopped") {
-    throw new QuorateError(
-      "MACHINE_BUSY",
-      `${vm} runs on node ${past.node}, but was not started by Quorate, which therefore cannot cut it off.`,
-      `Shut it down there (virsh shutdown ${vm}), then start it: quorate vm start ${vm}`,
-    );
-  }
-  const { placement: _placement, revision: _revision, released: _released, ...kept } = record;
-  room.machines.toHost({
-    kind: "define",
-    record: {
-      ...kept,
-      wanted: wanted ?? record.wanted,
-      prio: prio ?? record.prio,
-      ...(move === null ? {} : { move }),
-      ...(relocateAfterMs === undefined ? {} : { relocateAfterMs }),
-    },
-    by: by ?? null,
-  });
-  return {};
 }
 
 function protect(room: MachineParts, asked: { vms: string[]; protected: boolean; by?: Issuer | undefined }) {

@@ -1,0 +1,182 @@
+import { setTimeout as delay } from "node:timers/promises";
+import {
+  ASK_LIMIT_MS,
+  failureJson,
+  findNode,
+  lookAround,
+  machineLines,
+  parseConfiguration,
+  type Places,
+} from "@quorate/answers";
+import { type ClusterConfig, type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
+import { withMissingSettings } from "@quorate/corosync-conf";
+import type { Bus } from "@quorate/runtime";
+import { readBackup, type SavedVm } from "../backup-file.ts";
+import { issuer } from "../issuer.ts";
+import { failureText, type Shown } from "../output.ts";
+import { propose, withBus } from "./change.ts";
+import { COMMAND_LIMIT_MS } from "./recorded.ts";
+
+/** After the section `machines` is added, the hosts need a moment to report their VMs. */
+const READY_LIMIT_MS = 20_000;
+const READY_POLL_MS = 200;
+
+export interface RestoreOptions {
+  readonly node?: string;
+  readonly printConfig?: boolean;
+}
+
+/** Adds what the backup has and the cluster lacks. Nothing that the cluster has is changed, so it can be repeated. */
+export async function restoreBackup(places: Places, file: string, options: RestoreOptions): Promise<Shown> {
+  const backup = readBackup(file);
+  const { configuration } = backup;
+  if (options.printConfig === true) return { json: { configuration }, text: configuration };
+  const saved = parseConfiguration(configuration, `the configuration in ${file}`);
+  return withBus(places, async (bus, { nodeId }) => {
+    const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
+    const { config, document } = parseConfiguration(text, "running.conf");
+    const fallback = options.node === undefined ? null : findNode(config, options.node).id;
+    const isSameHosts = hostsOf(config) === hostsOf(saved.config);
+    const { added, kept } = withMissingSettings(document, saved.document, isSameHosts);
+    const hasVms = backup.vms.length > 0;
+    // Whatever refuses the VMs should do so before the configuration is changed.
+    const before = hasVms && config.machines !== undefined ? await untilReady(bus) : null;
+    if (added.length > 0) {
+      const reason = {
+        code: "operator_restore_backup",
+        message: `The operator restored settings from ${file}.`,
+      };
+      await propose(
+        places,
+        reason,
+        (now) => withMissingSettings(now.document, saved.document, isSameHosts).document,
+      );
+    }
+    const { managed, hosts } = before ?? (hasVms ? await untilReady(bus) : { managed: new Set(), hosts: [] });
+    const present = backup.vms.filter(({ vm }) => managed.has(vm));
+    const restored: (SavedVm & { pending: boolean })[] = [];
+    const refused: { vm: string; error: QuorateError }[] = [];
+    for (const each of backup.vms.filter(({ vm }) => !managed.has(vm))) {
+      try {
+        const shared = hosts[restored.length % hosts.length] ?? nodeId;
+        const node = each.disksOn === undefined ? shared : hostWithDisks(config, each, fallback);
+        restored.push({ ...each, pending: !(await restoreVm(bus, each, node)) });
+      } catch (error) {
+        if (!(error instanceof QuorateError)) throw error;
+        refused.push({ vm: each.vm, error });
+        // Without a quorum the rest would fail in the same way, each after a timeout.
+        if (["NOT_QUORATE", "REQUEST_TIMEOUT", "BUS_UNREACHABLE"].includes(error.code)) break;
+      }
+    }
+    const ran = restored.filter(({ wasRunning }) => wasRunning);
+    const pending = restored.filter((each) => each.pending);
+    const untried = backup.vms.length - present.length - restored.length - refused.length;
+    const lines = [
+      `Backup of ${backup.cluster} from ${backup.madeAt}.`,
+      added.length === 0
+        ? "Nothing was added to the configuration."
+        : `Added to the configuration: ${added.join(", ")}.`,
+      kept.length > 0 &&
+        `Different in the backup, and left as it is: ${kept.join(", ")}. To compare: quorate restore ${quotedForShell(file)} --print-config`,
+      hasVms && `${restored.length} of ${backup.vms.length} VMs were restored, as stopped.`,
+      present.length > 0 && `Managed already, and left as they are: ${namesOf(present).join(", ")}.`,
+      pending.length > 0 &&
+        `Recorded, not yet done, because their hosts have not confirmed them: ${namesOf(pending).join(", ")}.`,
+      ran.length > 0 &&
+        `These ran when the backup was made: ${namesOf(ran).join(", ")}. Make sure that no host outside this cluster still runs them, then start each: quorate vm start NAME`,
+      untried > 0 && `${untried} were not tried. Repeat the command.`,
+    ].filter((line) => line !== false);
+    const failures = refused.map(({ vm, error }) => `${vm} was not restored:\n${failureText(error)}`);
+    return {
+      json: {
+        configuration: { added, kept },
+        restored: namesOf(restored),
+        present: namesOf(present),
+        pending: namesOf(pending),
+        wereRunning: namesOf(ran),
+        refused: refused.map(({ vm, error }) => ({ vm, ...failureJson(error) })),
+      },
+      text: `${lines.join("\n")}\n${failures.join("")}`,
+      ...(refused[0] === undefined ? {} : { exit: refused[0].error.exitCode }),
+    };
+  });
+}
+
+function namesOf(vms: readonly { vm: string }[]): string[] {
+  return vms.map(({ vm }) => vm);
+}
+
+function hostsOf({ nodes }: ClusterConfig): string {
+  return nodes.map(({ id, addresses }) => `${id} ${addresses[0]}`).join();
+}
+
+/** Waits until every host in the view has said which VMs run there, so that none is restored beside itself. */
+async function untilReady(bus: Bus): Promise<{ managed: ReadonlySet<string>; hosts: NodeId[] }> {
+  const endMs = performance.now() + READY_LIMIT_MS;
+  for (;;) {
+    const { quorum } = await bus.request("quorum-evaluator", "status", bus.nodeId, {}, ASK_LIMIT_MS);
+    if (quorum.quorate === "no")
+      throw new QuorateError(
+        "NOT_QUORATE",
+        "This node has no quorum, so no VM was restored.",
+        "See: quorate status",
+      );
+    const hosts = quorum.view.members.flatMap(({ node }) => (node === quorum.witness ? [] : [node]));
+    const known = await lookAround(bus, bus.nodeId).catch((error: unknown) => {
+      if (error instanceof QuorateError) return null;
+      throw error;
+    });
+    const silent = hosts.filter((host) => known?.own.reports.some(({ node }) => node === host) !== true);
+    if (known?.own.recorded !== undefined && known.master !== null && silent.length === 0)
+      return { managed: new Set(namesOf(machineLines(known.own, known.master))), hosts };
+    if (performance.now() >= endMs) {
+      throw new QuorateError(
+        "UNSAFE",
+        silent.length > 0
+          ? `No VM was restored: node ${silent.join(", node ")} has not reported which VMs run there.`
+          : "No VM was restored: the cluster's VM records are switched on once all hosts run this version.",
+        "See that all hosts run, with libvirt and this version (quorate check). Then repeat the command.",
+      );
+    }
+    await delay(READY_POLL_MS);
+  }
+}
+
+function hostWithDisks(
+  { nodes }: ClusterConfig,
+  { vm, disksOn = "" }: SavedVm,
+  fallback: NodeId | null,
+): NodeId {
+  const node = nodes.find(({ addresses }) => addresses.includes(disksOn))?.id ?? fallback;
+  if (node !== null) return node;
+  const message = `${vm} has its disks on ${disksOn}, which is not a host of this cluster.`;
+  throw new QuorateError(
+    "NODE_UNKNOWN",
+    message,
+    "Copy them to a host, and repeat the command with --node NODE.",
+  );
+}
+
+/** Says whether its host has confirmed it. */
+async function restoreVm(
+  bus: Bus,
+  { xml, prio, move, relocateAfterMs }: SavedVm,
+  node: NodeId,
+): Promise<boolean> {
+  const body = {
+    xml,
+    prio,
+    wanted: "stopped" as const,
+    node,
+    restored: { move, relocateAfterMs },
+    by: issuer(),
+  };
+  const { recorded } = await bus.request(
+    "failover-actuator",
+    "machine-define",
+    bus.nodeId,
+    body,
+    COMMAND_LIMIT_MS,
+  );
+  return recorded?.isDone !== false;
+}

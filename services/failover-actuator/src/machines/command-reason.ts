@@ -1,0 +1,27 @@
+import { type DesiredVm, issuedBy, type Reason } from "@quorate/contracts";
+
+/** The entry's last command, for the journal. */
+export function commandReason({
+  record: { vm, wanted },
+  serial,
+  createdBy,
+  setBy,
+  renamedFrom,
+  by,
+}: DesiredVm): Reason {
+  const orders = {
+    running: `An operator ordered that ${vm} runs.`,
+    stopped: `An operator ordered that ${vm} is stopped.`,
+    undefined: `An operator ordered that Quorate no longer manages ${vm}.`,
+  };
+  const created =
+    renamedFrom === undefined
+      ? `An operator put ${vm} under Quorate's care.`
+      : `An operator renamed ${renamedFrom} to ${vm}.`;
+  const facts = { vm, wanted };
+  const reason =
+    createdBy === serial || setBy["wanted"] === serial
+      ? { code: "VM_ORDERED", message: createdBy === serial ? created : orders[wanted], facts }
+      : { code: "VM_EDITED", message: `An operator changed the definition or the policy of ${vm}.`, facts };
+  return issuedBy(reason, by);
+}

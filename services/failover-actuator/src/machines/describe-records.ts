@@ -1,0 +1,31 @@
+import type { FeatureInUse } from "@quorate/contracts";
+import { isDone, withDesired } from "@quorate/core-failover";
+import type { MachineParts } from "./machine-parts.ts";
+
+/** The VMs that the cluster's records show differently from the hosts' reports. Undefined: the records are not in use. */
+export function recordedVms({ records, inventory }: MachineParts) {
+  if (!records.isInUse) return undefined;
+  const all = inventory.ofHosts("saved");
+  return Object.entries(records.desired).flatMap(([vm, desired]) => {
+    const kept = all.get(vm);
+    const current = withDesired(kept, desired);
+    return current === kept ? [] : [{ ...current, isDone: isDone(kept, desired) }];
+  });
+}
+
+/** An earlier version reads only the hosts' own records, so it would lose the commands that those do not have yet. */
+export function recordsInUse({ records, inventory, machines }: MachineParts): FeatureInUse[] {
+  const all = inventory.ofHosts("saved");
+  const { nodes } = machines.relocator.config;
+  const open = Object.entries(records.desired).flatMap(([vm, desired]) => {
+    const kept = all.get(vm);
+    // A host that was removed never confirms anything, and an earlier version does not start the VMs that it alone can run.
+    const isWaiting = !isDone(kept, desired) && nodes.includes(withDesired(kept, desired).node);
+    return isWaiting ? [vm] : [];
+  });
+  if (open.length === 0) return [];
+  const names =
+    open.length > 5 ? `${open.slice(0, 5).join(", ")} and ${open.length - 5} more` : open.join(", ");
+  const message = `Commands for ${names} are recorded, but not yet done, and an earlier version would lose them.`;
+  return [{ feature: "cluster-records", message, remedy: "Bring their hosts back. See: quorate vm list" }];
+}

@@ -1,0 +1,100 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { type DesiredVm, type NodeId, QuorateError, type VmId } from "@quorate/contracts";
+import { desiredOf, isDone, withDesired } from "@quorate/core-failover";
+import type { DesiredWrite } from "./cluster-records.ts";
+import { commandReason } from "./command-reason.ts";
+import type { KeptRecord } from "./inventory.ts";
+import type { MachineParts } from "./machine-parts.ts";
+
+/** How long a command is decided again because other commands came first. */
+const CONFLICT_LIMIT_MS = 5000;
+/** How long a command waits for the VM's host to confirm it. */
+const CONFIRM_LIMIT_MS = 3000;
+const CONFIRM_POLL_MS = 20;
+
+/** What is known of one name when a command is decided. */
+export interface VmBasis {
+  /** The newest record on a host's disk. */
+  readonly kept: KeptRecord | undefined;
+  readonly desired: DesiredVm | undefined;
+  /** Both combined. */
+  readonly current: KeptRecord | undefined;
+}
+
+export function basisOf(
+  { inventory, records }: MachineParts,
+  vm: VmId,
+  replica: readonly KeptRecord[],
+): VmBasis {
+  const kept = inventory.ofVm(vm, "saved", replica);
+  const desired = desiredOf(records.desired, vm);
+  return { kept, desired, current: desired === undefined ? kept : withDesired(kept, desired) };
+}
+
+/** The replica is worth its size only for the records of hosts that this process has not heard. */
+export async function replicaIfNeeded({ machines, replicas }: MachineParts): Promise<readonly KeptRecord[]> {
+  const { config, reports } = machines.relocator;
+  return config.nodes.every((node) => reports[node] !== undefined) ? [] : ((await replicas.records()) ?? []);
+}
+
+/** For what only the cluster's records make possible. Throws QuorateError. */
+export function requireRecords(isInUse: boolean): void {
+  if (isInUse) return;
+  throw new QuorateError(
+    "UNSAFE",
+    "This command needs the cluster's VM records, which are switched on once all hosts run this version. Nothing was changed.",
+    "Start all hosts and upgrade them: quorate upgrade",
+  );
+}
+
+export function isInView({ machines }: MachineParts, node: NodeId): boolean {
+  return machines.relocator.judgement?.members.includes(node) !== false;
+}
+
+/**
+ * Commits what `decide` makes of the present records, and has it decide again if another command came first. When this
+ * resolves, a quorum has the entries. Throws QuorateError.
+ */
+export async function recordCommand(
+  room: MachineParts,
+  kind: "command" | "definition",
+  decide: () => Promise<readonly [DesiredWrite, ...DesiredWrite[]]>,
+): Promise<readonly [DesiredVm, ...DesiredVm[]]> {
+  const endMs = performance.now() + CONFLICT_LIMIT_MS;
+  do {
+    const { basis } = room.records;
+    const changes = await decide();
+    if (await room.records.commit(basis, changes, kind)) {
+      const [first, ...others] = changes;
+      const entries = [first.desired, ...others.map(({ desired }) => desired)] as const;
+      // Otherwise the VM's host logs it, when it reads the entry.
+      for (const each of entries) if (!isInView(room, each.node)) room.tell(commandReason(each));
+      return entries;
+    }
+    await delay(Math.random() * CONFIRM_POLL_MS);
+  } while (performance.now() < endMs);
+  throw new QuorateError(
+    "MACHINE_BUSY",
+    "Other commands for VMs kept coming first. Nothing was changed.",
+    "Try again.",
+  );
+}
+
+/** Waits until the VM's host has the command on its disk, as long as that host is there. */
+export async function confirmation(
+  room: MachineParts,
+  desired: DesiredVm,
+): Promise<{ node: NodeId; isDone: boolean }> {
+  const endMs = performance.now() + CONFIRM_LIMIT_MS;
+  for (;;) {
+    const kept = room.inventory.ofVm(desired.record.vm, "saved");
+    const { node, record } = withDesired(kept, desired);
+    if (isDone(kept, desired)) return { node, isDone: true };
+    // The master gives a VM that should run to another host, which then confirms it.
+    const mayGoElsewhere =
+      record.wanted === "running" && record.storage === "shared" && record.released !== null;
+    if (performance.now() >= endMs || !(isInView(room, node) || mayGoElsewhere))
+      return { node, isDone: false };
+    await delay(CONFIRM_POLL_MS);
+  }
+}
