@@ -2,6 +2,7 @@ import {
   type CopyReport,
   type NodeId,
   OUTSIDE_PROCESS,
+  quotedForShell,
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
@@ -128,7 +129,7 @@ function pastUs(nodes: readonly NodeId[], { vm, wanted }: VmRecord): string[] {
   if (wanted === "running") return [];
   return nodes.map(
     (node) =>
-      `it runs on node ${node} although it should be stopped: somebody started it without Quorate. It is left alone, but Quorate cuts it off from network storage. To manage it again, shut it down there (virsh shutdown ${vm}) and start it: quorate vm start ${vm}`,
+      `it runs on node ${node} although it should be stopped: somebody started it without Quorate. It is left alone, but Quorate cuts it off from network storage. To manage it again, shut it down there (virsh shutdown ${quotedForShell(vm)}) and start it: quorate vm start ${quotedForShell(vm)}`,
   );
 }
 
@@ -153,7 +154,7 @@ function troublesOf(
         ];
   const given = (record.started?.given ?? []).map((device) =>
     device === OUTSIDE_PROCESS
-      ? `it runs as ${OUTSIDE_PROCESS}, which Quorate cannot cut off. A live move or a restart changes that; run on node ${node}: quorate vm adopt ${record.vm}`
+      ? `it runs as ${OUTSIDE_PROCESS}, which Quorate cannot cut off. A live move or a restart changes that; run on node ${node}: quorate vm adopt ${quotedForShell(record.vm)}`
       : `${device} was attached while it ran, but is missing in its definition: a restart removes it`,
   );
   const storages = gone.map((storage) => `its storage ${storage} does not answer node ${report.node}`);
@@ -164,11 +165,11 @@ function troublesOf(
 }
 
 function pauseText({ vm, pausedBy }: CopyReport): string {
-  const restart = `To have it started again, run on its host: virsh destroy ${vm}`;
+  const restart = `To have it started again, run on its host: virsh destroy ${quotedForShell(vm)}`;
   if (pausedBy === "panic")
     return `its guest has panicked, and is preserved as its definition says (on_crash). ${restart}`;
   if (pausedBy === "watchdog") return `its guest hung, and its <watchdog> has paused it. ${restart}`;
-  return `somebody paused it without Quorate, perhaps for a backup, so it is left alone. To resume it: virsh resume ${vm}`;
+  return `somebody paused it without Quorate, perhaps for a backup, so it is left alone. To resume it: virsh resume ${quotedForShell(vm)}`;
 }
 
 export function endsText(ends: number): string {
@@ -177,7 +178,7 @@ export function endsText(ends: number): string {
 
 function obstaclesOf(named: readonly string[], record: VmRecord): string[] {
   const { vm, unprotected } = record;
-  const ordered = `it is unprotected (to end that: quorate vm protect ${vm})`;
+  const ordered = `it is unprotected (to end that: quorate vm protect ${quotedForShell(vm)})`;
   return [...(unprotected === undefined ? [] : [ordered]), ...ungatedOf(named, record)];
 }
 

@@ -1,4 +1,4 @@
-import type { Reason } from "@quorate/contracts";
+import { quotedForShell, type Reason } from "@quorate/contracts";
 import type { MachineLine } from "./machine-form.ts";
 import { endsText, type KnownMachines, machineLines, proofNeeded, unprotectedOf } from "./machine-lines.ts";
 import type { KnownAround, Said } from "./snapshot.ts";
@@ -80,7 +80,7 @@ export function vmsThatKeepEnding(said: Said<KnownAround> | null): Reason[] {
   if (around === null || around.master?.table.some(({ ends = 0 }) => ends > 0) !== true) return [];
   return machineLines(around.own, around.master).flatMap(({ vm, ends }) => {
     if (ends === undefined) return [];
-    const remedy = `Check the guest's console and its definition. How it ended: quorate why ${vm}`;
+    const remedy = `Check the guest's console and its definition. How it ended: quorate why ${quotedForShell(vm)}`;
     return { code: "machine_keeps_ending", message: `${vm} ${endsText(ends)}.`, facts: { vm, ends, remedy } };
   });
 }

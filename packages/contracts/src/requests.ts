@@ -281,8 +281,6 @@ export const REQUESTS = {
         /** What worked under plain libvirt and does not with a user of the VM's own. */
         warnings: z.array(z.string()).optional(),
         recorded: RECORDED,
-        /** What the VM of that name had before, if this definition describes another VM: its UUID, its disks. */
-        replaces: z.array(z.string()).optional(),
       }),
     })),
     /** Other wishes for a machine that this node owns. `undefined` gives it up; its disks stay. */
@@ -358,7 +356,13 @@ export const REQUESTS = {
     /** The newest record of any host's VM, and the text of its definition. */
     "machine-export": verb(() => ({
       request: z.object({ vm: VmIdSchema }),
-      answer: answer({ node: NodeIdSchema, record: VmRecordSchema, xml: z.string() }),
+      answer: answer({
+        node: NodeIdSchema,
+        record: VmRecordSchema,
+        xml: z.string(),
+        /** Its UUID and each disk that it writes to. Two parts with a common key are the same. */
+        parts: z.array(z.object({ name: z.string(), keys: z.array(z.string()) })).optional(),
+      }),
     })),
     "machine-definition": verb(() => ({
       request: z.object({ digest: z.string() }),

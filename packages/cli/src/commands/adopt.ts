@@ -13,6 +13,7 @@ import {
   printable,
   processorDifference,
   QuorateError,
+  quotedForShell,
 } from "@quorate/contracts";
 import type { Answer, Bus } from "@quorate/runtime";
 import { issuer } from "../issuer.ts";
@@ -90,7 +91,7 @@ export async function adoptMachines(
       } catch (error) {
         // What stands against one is no reason to leave the others out.
         if (!(error instanceof QuorateError)) throw error;
-        const hint = `${error.hint} The VM runs on as before. To try again: quorate vm adopt ${step.vm}`;
+        const hint = `${error.hint} The VM runs on as before. To try again: quorate vm adopt ${quotedForShell(step.vm)}`;
         left.push({ vm: step.vm, why: error.message, hint });
         say(`${error.message}\n  what to do: ${hint}\n`);
       }
@@ -188,7 +189,7 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
           : await planned(bus, nodeId, { vm, from: nodeId, ...machine, hosts });
       const load = plan.to === null ? undefined : others.get(plan.to);
       if (plan.to === null || load === undefined) {
-        const hint = `Try again later (quorate vm adopt ${vm}), or restart it: ${restart(vm)}`;
+        const hint = `Try again later (quorate vm adopt ${quotedForShell(vm)}), or restart it: ${restart(vm)}`;
         steps.push({
           vm,
           domain,
@@ -207,7 +208,7 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
 }
 
 function restart(vm: string): string {
-  return `virsh shutdown ${vm}, then: quorate vm define --domain ${vm}`;
+  return `virsh shutdown ${quotedForShell(vm)}, then: quorate vm define --domain ${quotedForShell(vm)}`;
 }
 
 function unknown(node: NodeId, vm: string): QuorateError {
@@ -241,9 +242,10 @@ function machineOf({ meaning, leaving }: Domain): Machine | undefined {
 }
 
 function whyItStays({ name, state, problem, leaving }: Domain): { why: string; hint: string } | null {
-  if (problem !== null) return { why: problem, hint: `See: virsh dumpxml ${name}` };
+  if (problem !== null) return { why: problem, hint: `See: virsh dumpxml ${quotedForShell(name)}` };
   if (state === "off") return null;
-  if (state !== "running") return { why: `it is ${state}`, hint: `virsh resume ${name}, then try again.` };
+  if (state !== "running")
+    return { why: `it is ${state}`, hint: `virsh resume ${quotedForShell(name)}, then try again.` };
   if (leaving === undefined)
     return {
       why: "this node's version of Quorate cannot move VMs that it did not start",

@@ -15,6 +15,7 @@ import { failureText, type Shown } from "../output.ts";
 import { hostLacks } from "./host-lacks.ts";
 import { DISCOVER_LIMIT_MS, nodeNamed, withMachines } from "./machines.ts";
 import { nodeToAsk, pendingJson, pendingText } from "./recorded.ts";
+import { watchReplacement } from "./replaced.ts";
 
 /** A definition is checked, the gate is loaded, and autostart switched off. */
 export const DEFINE_LIMIT_MS = 15_000;
@@ -32,6 +33,8 @@ interface Taken {
   readonly vm: string;
   readonly node: NodeId;
   readonly obstacles: readonly string[];
+  /** What the VM of that name had, and no longer has. */
+  readonly replaces?: readonly string[];
   readonly elsewhere: readonly string[];
   readonly warnings?: readonly string[];
   /** Recorded, not yet done. */
@@ -141,6 +144,7 @@ async function define(
   const wanted = stopped === true ? ("stopped" as const) : null;
   const body = { xml, prio: prio ?? null, wanted, anywhere, by: issuer() };
   const via = await nodeToAsk(bus, bus.nodeId, node);
+  const replaced = await watchReplacement(bus, via, xml);
   const home = via === node ? {} : { node };
   const asked = bus.request(
     "failover-actuator",
@@ -150,21 +154,33 @@ async function define(
     DEFINE_LIMIT_MS,
   );
   const { vm, obstacles, elsewhere = [], warnings = [], recorded } = await whereItIs(name, asked);
-  const lacking = await hostLacks(bus, via, xml);
+  const [lacking, replaces] = await Promise.all([hostLacks(bus, via, xml), replaced()]);
   return {
     vm,
     node: recorded?.node ?? node,
     obstacles,
     elsewhere,
     ...(warnings.length === 0 ? {} : { warnings }),
+    ...(replaces.length === 0 ? {} : { replaces }),
     ...pendingJson(recorded),
     ...(lacking.length === 0 ? {} : { lacking }),
   };
 }
 
-function warningsOf({ node, pending, obstacles, elsewhere, lacking = [], warnings = [] }: Taken): string {
+function warningsOf({
+  node,
+  pending,
+  obstacles,
+  elsewhere,
+  lacking = [],
+  warnings = [],
+  replaces = [],
+}: Taken): string {
   return [
     pendingText({ node, isDone: pending !== true }),
+    ...(replaces.length === 0
+      ? []
+      : [`  warning: this replaces the VM of that name, which had ${replaces.join(" and ")}\n`]),
     ...obstacles.map((obstacle) => `  not relocatable by lease: ${obstacle}\n`),
     ...lacking.map((lack) => `  ${lackWithRemedy(lack)}\n`),
     ...warnings.map((warning) => `  warning: ${warning}\n`),

@@ -3,6 +3,7 @@ import {
   downNode,
   findNode,
   lookAround,
+  lostNetwork,
   type MachineLine,
   machineLines,
   machineList,
@@ -10,20 +11,20 @@ import {
   machineTable,
   migrationText,
   nameAsTyped,
-  parseConfiguration,
-  type Places,
-  lostNetwork,
   type NetworkPlan,
+  offerNotes,
+  parseConfiguration,
   pendingNote,
+  type Places,
   planCutOff,
   planWithout,
   proofNeeded,
-  offerNotes,
   relocatable,
   statusOf,
   takeSnapshot,
   toleranceOf,
   unlessMachinesOff,
+  VmStates,
   type Wish,
 } from "@quorate/answers";
 import { type NodeId, printable, QuorateError, type Reason, type VmMove } from "@quorate/contracts";
@@ -59,9 +60,7 @@ export async function showMachine(places: Places, wanted: string): Promise<Shown
   return withMachines(places, async (bus, { nodeId }) => {
     const { own, master } = await lookAround(bus, nodeId);
     const line = lineOf(machineLines(own, master), wanted);
-    const copies = (master ?? own).reports.flatMap(({ node, copies: all }) =>
-      all.filter((copy) => copy.vm === line.vm).map((copy) => ({ node, ...copy })),
-    );
+    const copies = new VmStates(own, master).instancesOf(line.vm, (master ?? own).reports);
     const rows: [string, string][] = [
       ["name", line.vm],
       ["node", line.node === null ? "nobody's" : String(line.node)],

@@ -1,4 +1,5 @@
 import { QuorateError, type VmId } from "@quorate/contracts";
+import type { MachineDefinition } from "@quorate/host";
 import { withLibvirtNetworks } from "@quorate/host/resources";
 import type { MachineParts } from "./machine-parts.ts";
 
@@ -9,6 +10,29 @@ export async function exportVm(room: MachineParts, vm: VmId) {
   if (kept === undefined || kept.record.wanted === "undefined")
     throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
   const { node, record } = kept;
-  const { xml } = await room.definitions.find(record.definition, [...new Set([node, ...room.otherNodes()])]);
-  return { node, record, xml: withLibvirtNetworks(xml) };
+  const { xml, meaning } = await room.definitions.find(record.definition, [
+    ...new Set([node, ...room.otherNodes()]),
+  ]);
+  return {
+    node,
+    record,
+    xml: withLibvirtNetworks(xml),
+    ...(meaning === null ? {} : { parts: partsOf(meaning) }),
+  };
+}
+
+function partsOf({ uuid, disks }: MachineDefinition) {
+  const written = disks.filter(({ writing }) => writing !== "none");
+  return [
+    { name: `the UUID ${uuid}`, keys: [uuid] },
+    ...written.map(({ source, images }) => ({
+      name: `the disk ${source}`,
+      // An image's name means something only on its server.
+      keys: images.flatMap((image) =>
+        image.endpoints.length === 0
+          ? image.source
+          : image.endpoints.map(({ address, port }) => `${image.source} ${address} ${port}`),
+      ),
+    })),
+  ];
 }
