@@ -110,6 +110,7 @@ export async function startFailoverActuator(
   // As long as the gates stay open a successor has time to begin: most of it right after they were renewed.
   lifecycle.onSuccession(() => untilRenewed(actuator, machines));
   const unlisten = drivers.linkMonitor.listen((event) => {
+    machines.room?.parts.offers.own.linksChanged();
     if (event.kind !== "address") machines.room?.parts.running.lookAtLinks();
   });
   lifecycle.onStop("machines", async () => {

@@ -17,6 +17,7 @@ export function describe(room: MachineParts) {
     down: vmsDownWithHost(relocator, nowUs),
     report: host.copiesSeenAtUs === null ? null : own,
     reports: room.inventory.reports,
+    offers: room.offers.summary(),
     recorded: recordedVms(room),
     table: Object.values(relocator.reign?.table ?? {}).map(
       ({ vm, owner, placement, moving, leavingFor, moveFailure, ends }) => ({

@@ -6,7 +6,7 @@ import type { MachineParts } from "./machine-parts.ts";
 export function hearMachines(
   bus: Bus,
   { node, clusterName }: { node: NodeId; clusterName: string },
-  { machines, hypervisor, holder, running, networks, upkeep, records, desired }: MachineParts,
+  { machines, hypervisor, holder, running, networks, offers, upkeep, records, desired }: MachineParts,
 ): BusSubscription[] {
   hypervisor.onChange((what) => {
     if (what === "state") {
@@ -28,6 +28,7 @@ export function hearMachines(
     bus.subscribeRepeated(machineSubject(clusterName, "*", "report"), VmReportSchema, (report) => {
       machines.toMaster({ kind: "report", report });
       desired.onReport(report);
+      offers.hear(report);
     }),
     bus.subscribeRepeated(machineSubject(clusterName, node, "statement"), VmStatementSchema, (statement) => {
       upkeep.fetchFor(statement);

@@ -26,7 +26,9 @@ import { GateHolder } from "./gate-holder.ts";
 import { Inventory } from "./inventory.ts";
 import { RealMachinesWorld } from "./machines-world.ts";
 import { MoveTunnels } from "./move-tunnel.ts";
+import { askOffer } from "./ask-offer.ts";
 import { Networks } from "./networks.ts";
+import { OfferWatch } from "./offer-watch.ts";
 import { OwnPauses } from "./own-pauses.ts";
 import { PortalWatch } from "./portal-watch.ts";
 import { PowerDevices } from "./power-devices.ts";
@@ -154,6 +156,7 @@ export function assembleParts(
         ...migrations.reported(report),
         ...(lost ? { recordsLost: true } : {}),
         ...portals.reported,
+        offer: offers.own.offer.digest,
         ...report,
       };
       bus.publish(machineSubject(clusterName, nodeId, "report"), compiled(VmReportSchema), said);
@@ -192,7 +195,19 @@ export function assembleParts(
   const desired = new DesiredUpkeep({
     ...{ machines, inventory, records, definitions, holder, hypervisor, otherNodes, complain },
   });
+  const offers: OfferWatch = new OfferWatch({
+    ...{ machines, inventory, resources: hypervisor.resources },
+    definition: async (digest, keeper) =>
+      definitions.peek(digest)?.xml ??
+      (await store.readDefinition(digest)) ??
+      (await records.definition(digest)) ??
+      (await replicas.definition(digest, null)) ??
+      (await replicas.definition(digest, keeper)),
+    ask: (node, xml) => askOffer(bus, node, xml),
+    complain: (error) => complain(error, "what the hosts have for VMs is not known"),
+  });
   const networks = new Networks({
+    bridgeOf: (network) => offers.own.bridgeOf(network),
     ...{ machines, definitions, config },
     watch: (devices) => bus.publishLocal("bridges", { stampUs: monotonicUs(), devices: [...devices] }),
   });
@@ -241,7 +256,19 @@ export function assembleParts(
   return {
     ...{ records, desired, tell },
     ...{ machines, world, inventory, replicas, definitions, hypervisor, gate, holder, networks, upkeep },
-    ...{ running, served, portals, storages, devices, watchdog, tunnels, inForce, otherNodes, complain },
+    ...{
+      offers,
+      running,
+      served,
+      portals,
+      storages,
+      devices,
+      watchdog,
+      tunnels,
+      inForce,
+      otherNodes,
+      complain,
+    },
   };
 }
 

@@ -85,6 +85,7 @@ export class MachineRoom {
     if (this.#stopping.signal.aborted) return;
     const { machines, storages, running, devices, hypervisor, complain } = this.parts;
     storages.start();
+    this.parts.offers.start();
     running.start();
     this.parts.portals.start();
     devices.start();
@@ -126,6 +127,7 @@ export class MachineRoom {
     const { inForce, devices, served, tunnels, storages, running, watchdog, hypervisor, gate } = this.parts;
     this.#stopping.abort();
     inForce.close();
+    this.parts.offers.close();
     for (const each of this.#subscriptions.splice(0)) each.unsubscribe();
     devices.close();
     served.close();

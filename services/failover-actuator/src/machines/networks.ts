@@ -12,6 +12,8 @@ export interface NetworksOptions {
   readonly machines: Pick<MachinesLoop, "host" | "relocator" | "toHost">;
   readonly definitions: Pick<Definitions, "peek">;
   config(): ClusterConfig;
+  /** The bridge that a libvirt network uses on this host, if that is known. */
+  bridgeOf?(network: string): string | undefined;
   /** Has membership find out who reaches whom on these bridges too, and on no others. */
   watch(devices: readonly string[]): void;
 }
@@ -69,13 +71,18 @@ export class Networks {
   }
 
   #bridges(gone: readonly string[]): { cutOff: Record<string, string[]>; used: string[] } {
-    const { machines, definitions } = this.#options;
+    const { machines, definitions, bridgeOf } = this.#options;
     const cutOff: Record<string, string[]> = {};
     const used = new Set<string>();
     for (const { vm, record } of Object.values(machines.host.vms)) {
       if (record === null || record.released !== null) continue;
       const nics = definitions.peek(record.started?.definition ?? record.definition)?.meaning.nics ?? [];
-      const bridges = new Set(nics.flatMap(({ kind, source }) => (kind === "bridge" ? source : [])));
+      const bridges = new Set(
+        nics.flatMap(({ kind, source, network }) => {
+          if (kind !== "bridge") return [];
+          return network === undefined ? source : (bridgeOf?.(network) ?? []);
+        }),
+      );
       for (const bridge of bridges) used.add(bridge);
       const lost = [...bridges].filter((bridge) => gone.includes(bridge));
       if (lost.length > 0) cutOff[vm] = lost;

@@ -7,6 +7,7 @@ import { describe } from "./describe.ts";
 import { discover } from "./discover.ts";
 import { exportVm } from "./export-vm.ts";
 import type { MachineParts } from "./machine-parts.ts";
+import { serveOffers } from "./serve-offers.ts";
 import { renameVm } from "./rename.ts";
 import { wish } from "./wish.ts";
 import { cancelMove } from "./cancel-move.ts";
@@ -17,6 +18,7 @@ export function serveMachines(bus: Bus, room: MachineParts): BusSubscription[] {
   const definer = new Definer(room);
   return [
     bus.serve(service, "machines", () => describe(room)),
+    ...serveOffers(bus, room),
     bus.serve(service, "machine-discover", () => discover(room)),
     bus.serve(service, "machine-define", (asked) => definer.define(asked)),
     bus.serve(service, "machine-wish", ({ vm, ...wishes }) => wish(room, vm, wishes)),
@@ -92,13 +94,20 @@ async function planForNetwork(room: MachineParts, { node, device }: { node: Node
 async function planFor(room: MachineParts, down: readonly NodeId[]) {
   const term = masterTerm(room);
   const plan = planWithout(room.machines.relocator, down, monotonicUs());
+  const unchecked = new Map(
+    room.offers.summary().unchecked.flatMap(({ nodes, vms }) => vms.map((vm) => [vm, nodes])),
+  );
   const elsewhere = await Promise.all(
-    plan.placed.map(async ({ vm, from }) => {
+    plan.placed.map(async ({ vm, from, to }) => {
       const record = room.inventory.recordOf(vm);
       const askFirst = from === null ? [] : [from];
       const known =
         record === null ? null : await room.definitions.get(record.definition, askFirst).catch(() => null);
-      return { vm, notes: [...(known?.meaning.elsewhere ?? [])] };
+      const doubt =
+        unchecked.get(vm)?.includes(to) === true
+          ? [`node ${to} has not confirmed that it has all that the VM needs`]
+          : [];
+      return { vm, notes: [...(known?.meaning.elsewhere ?? []), ...doubt] };
     }),
   );
   return { term, ...plan, elsewhere: elsewhere.filter(({ notes }) => notes.length > 0) };

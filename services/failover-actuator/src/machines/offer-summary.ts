@@ -1,0 +1,84 @@
+/** Compares what VMs need with what hosts offer. The cost grows with VMs plus hosts times distinct requirements. */
+import type { HostLack, HostOffer, NodeId, OfferSummary, VmId } from "@quorate/contracts";
+
+/** An offer, for lookups by key. */
+export interface IndexedOffer {
+  readonly digest: string;
+  readonly has: ReadonlySet<string>;
+  readonly lacks: ReadonlyMap<string, HostOffer["lacks"][number]>;
+}
+
+export interface VmNeeds {
+  readonly vm: VmId;
+  /** The keys of its requirements; null while its definition is not here. */
+  readonly keys: readonly string[] | null;
+  /** The only host that can start it, because its disk is there; null: any. */
+  readonly home: NodeId | null;
+  /** The host that runs it, whose hugepages it uses itself. */
+  readonly runsOn: NodeId | null;
+}
+
+/** A host without an offer has not sent one. */
+export type Offers = ReadonlyMap<NodeId, IndexedOffer | undefined>;
+
+export function indexOffer({ digest, has, lacks }: HostOffer): IndexedOffer {
+  return { digest, has: new Set(has), lacks: new Map(lacks.map((lack) => [lack.key, lack])) };
+}
+
+export function summariseOffers(vms: readonly VmNeeds[], offers: Offers): OfferSummary {
+  const hosts = [...offers.keys()].sort((left, right) => left - right);
+  const byKey = new Map<string, { lacking: HostLack[]; unchecked: NodeId[] }>();
+  const lacking = new Map<HostLack | string, OfferSummary["lacking"][number]>();
+  const unchecked = new Map<string, OfferSummary["unchecked"][number]>();
+  for (const { vm, keys, home, runsOn } of vms) {
+    const found = (keys ?? []).map((key) => {
+      const known = byKey.get(key) ?? hostsOn(key, hosts, offers);
+      byKey.set(key, known);
+      return known;
+    });
+    const lacks = found.flatMap((each) => each.lacking);
+    for (const lack of lacks) {
+      const usesOwn = lack.kind === "hugepages";
+      if (home === null && !usesOwn) {
+        addTo(lacking, lack, lack, vm);
+        continue;
+      }
+      const nodes = lack.nodes.filter((node) => (home ?? node) === node && !(usesOwn && node === runsOn));
+      if (nodes.length > 0) addTo(lacking, `${lack.what} ${nodes.join()}`, { ...lack, nodes }, vm);
+    }
+    const doubts =
+      keys === null ? [hosts] : found.map((each) => each.unchecked).filter(({ length }) => length > 0);
+    if (home !== null || doubts.length === 0) continue;
+    const nodes = hosts.filter(
+      (node) =>
+        doubts.some((each) => each.includes(node)) && !lacks.some((lack) => lack.nodes.includes(node)),
+    );
+    if (nodes.length > 0) addTo(unchecked, nodes.join(), { nodes }, vm);
+  }
+  return { hosts, lacking: [...lacking.values()], unchecked: [...unchecked.values()] };
+}
+
+function hostsOn(key: string, hosts: readonly NodeId[], offers: Offers) {
+  const lacking = new Map<string, HostLack>();
+  const unchecked: NodeId[] = [];
+  for (const node of hosts) {
+    const offer = offers.get(node);
+    if (offer?.has.has(key) === true) continue;
+    const lack = offer?.lacks.get(key);
+    if (lack === undefined) unchecked.push(node);
+    else if (lacking.has(lack.what)) lacking.get(lack.what)?.nodes.push(node);
+    else lacking.set(lack.what, { kind: lack.kind, what: lack.what, remedy: lack.remedy, nodes: [node] });
+  }
+  return { lacking: [...lacking.values()], unchecked };
+}
+
+function addTo<Name, Group>(
+  groups: Map<Name, Group & { vms: string[] }>,
+  name: Name,
+  group: Group,
+  vm: VmId,
+): void {
+  const known = groups.get(name);
+  if (known === undefined) groups.set(name, { ...group, vms: [vm] });
+  else if (known.vms.at(-1) !== vm) known.vms.push(vm);
+}

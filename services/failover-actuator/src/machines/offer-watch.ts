@@ -1,0 +1,243 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import {
+  type HostOffer,
+  type NodeId,
+  type OfferSummary,
+  QuorateError,
+  type VmReport,
+} from "@quorate/contracts";
+import type { MachinesLoop } from "@quorate/core-failover";
+import { type HostResources, requirementsOf } from "@quorate/host/resources";
+import type { Inventory, KeptRecord } from "./inventory.ts";
+import {
+  type IndexedOffer,
+  indexOffer,
+  type Offers,
+  summariseOffers,
+  type VmNeeds,
+} from "./offer-summary.ts";
+import { OwnOffer } from "./own-offer.ts";
+
+export interface OfferWatchOptions {
+  readonly machines: Pick<MachinesLoop, "host" | "relocator" | "toMaster">;
+  readonly inventory: Pick<Inventory, "all">;
+  readonly resources: HostResources;
+  /** A definition's text, without keeping it in memory; null if nobody has it. `keeper` probably does. */
+  definition(digest: string, keeper: NodeId): Promise<string | null>;
+  /** Another host's offer, after it has checked what `xml` needs. Throws QuorateError. */
+  ask(node: NodeId, xml?: string): Promise<HostOffer>;
+  complain(error: unknown): void;
+}
+
+const POLL_MS = 1000;
+/** A definition or an offer that could not be fetched is asked for again after this time. */
+const FETCH_AGAIN_MS = 5000;
+/** So long the requirements of a definition that is being defined or adopted are checked without a record. */
+const ASKED_FOR_MS = 120_000;
+
+/**
+ * Checks what this host has for every managed VM, fetches what the other hosts have, and tells the master's core what
+ * they lack. See docs/adr/0050-hosts-report-what-they-offer.md.
+ */
+export class OfferWatch {
+  readonly own: OwnOffer;
+  readonly #options: OfferWatchOptions;
+  /** The keys of each definition's requirements, by its digest. */
+  readonly #keys = new Map<string, readonly string[]>();
+  /** When definitions, by digest, may be fetched again. */
+  readonly #missing = new Map<string, number>();
+  /** Until when keys are kept that no record needs. */
+  readonly #asked = new Map<string, number>();
+  readonly #offers = new Map<NodeId, IndexedOffer>();
+  /** When each host's offer may be fetched again. */
+  readonly #fetchAtMs = new Map<NodeId, number>();
+  #timer: NodeJS.Timeout | undefined;
+  #isPolling = false;
+  /** What the core's input was last computed from, and that input. */
+  #basis = "";
+  #sent = "{}";
+  #summary: { basis: string; value: OfferSummary } | undefined;
+
+  constructor(options: OfferWatchOptions) {
+    this.#options = options;
+    this.own = new OwnOffer(options.resources);
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => this.#tick(), POLL_MS);
+    this.#tick();
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+
+  /** Fetches a host's offer if its report names a new one. */
+  hear({ node, offer }: Pick<VmReport, "node" | "offer">): void {
+    if (offer === undefined) this.#offers.delete(node);
+    if (offer === undefined || offer === this.#offers.get(node)?.digest || node === this.#node) return;
+    if (performance.now() >= (this.#fetchAtMs.get(node) ?? 0)) void this.#fetch(node);
+  }
+
+  /** This host's offer, once it includes what `xml` needs. Throws QuorateError DEFINITION_BROKEN. */
+  async offerFor(xml: string | undefined): Promise<HostOffer> {
+    if (xml !== undefined && this.#takesVms) await this.own.refresh(this.#watchForAWhile(xml));
+    return this.own.offer;
+  }
+
+  /** Which hosts could start a definition that need not be managed yet. Throws QuorateError DEFINITION_BROKEN. */
+  async summaryFor(xml: string, needs: Omit<VmNeeds, "keys">): Promise<OfferSummary> {
+    const keys = this.#watchForAWhile(xml);
+    const { reports } = this.#options.machines.relocator;
+    const open = [...this.#hostOffers()].flatMap(([node, offer]) =>
+      reports[node]?.offer === undefined || keys.every((key) => offer?.has.has(key)) ? [] : node,
+    );
+    await Promise.all(open.map((node) => this.#fetch(node, xml)));
+    return summariseOffers([{ ...needs, keys }], this.#hostOffers());
+  }
+
+  /** Which hosts could start each managed VM by its newest definition. */
+  summary(): OfferSummary {
+    const needs = this.#managed().map((kept) => this.#needsOf(kept, kept.record.definition));
+    const offers = this.#hostOffers();
+    // The console and monitoring ask every few seconds, and mostly nothing has changed.
+    const basis = basisOf(offers, needs);
+    if (this.#summary?.basis !== basis) this.#summary = { basis, value: summariseOffers(needs, offers) };
+    return this.#summary.value;
+  }
+
+  get #node(): NodeId {
+    return this.#options.machines.host.config.node;
+  }
+
+  /** A host has no capacity until its libvirt has answered, and one without libvirt never has. */
+  get #takesVms(): boolean {
+    return this.#options.machines.host.config.memoryMib > 0;
+  }
+
+  #managed(): KeptRecord[] {
+    const { inventory, machines } = this.#options;
+    return inventory.all(machines.relocator.replica).filter(({ record }) => record.wanted !== "undefined");
+  }
+
+  #needsOf({ node, record }: KeptRecord, digest: string): VmNeeds {
+    const home = record.storage === "local" ? node : null;
+    return {
+      vm: record.vm,
+      keys: this.#keys.get(digest) ?? null,
+      home,
+      runsOn: record.released === null ? node : null,
+    };
+  }
+
+  #hostOffers(): Offers {
+    const { judgement, reports } = this.#options.machines.relocator;
+    const { offer } = this.own;
+    if (this.#offers.get(this.#node)?.digest !== offer.digest)
+      this.#offers.set(this.#node, indexOffer(offer));
+    const hosts = (judgement?.members ?? []).filter((node) => reports[node]?.memoryMib !== 0);
+    return new Map(hosts.map((node) => [node, this.#offers.get(node)]));
+  }
+
+  #watchForAWhile(xml: string): string[] {
+    const requirements = requirementsOf(xml);
+    this.own.add(requirements);
+    for (const key of requirements.keys()) this.#asked.set(key, performance.now() + ASKED_FOR_MS);
+    return [...requirements.keys()];
+  }
+
+  async #fetch(node: NodeId, xml?: string): Promise<void> {
+    this.#fetchAtMs.set(node, performance.now() + FETCH_AGAIN_MS);
+    try {
+      this.#offers.set(node, indexOffer(await this.#options.ask(node, xml)));
+      this.#fetchAtMs.delete(node);
+    } catch (error) {
+      // What it said before may be outdated, so it is unknown until it answers.
+      if (xml === undefined) this.#offers.delete(node);
+      if (!(error instanceof QuorateError)) this.#options.complain(error);
+    }
+  }
+
+  #tick(): void {
+    const managed = this.#managed();
+    // A check may wait for libvirt for a minute, and the master must hear of other hosts meanwhile.
+    this.#informMaster(managed);
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    void this.#poll(managed)
+      .catch((error: unknown) => this.#options.complain(error))
+      .finally(() => (this.#isPolling = false));
+  }
+
+  async #poll(managed: readonly KeptRecord[]): Promise<void> {
+    const keepers = new Map<string, NodeId>();
+    for (const { node, record } of managed)
+      for (const digest of [record.definition, record.started?.definition ?? record.definition])
+        keepers.set(digest, node);
+    let isChanged = false;
+    for (const [digest, keeper] of keepers) {
+      if (this.#timer === undefined) return;
+      if (!this.#keys.has(digest) && performance.now() >= (this.#missing.get(digest) ?? 0))
+        await this.#read(digest, keeper);
+    }
+    for (const digest of this.#missing.keys()) if (!keepers.has(digest)) this.#missing.delete(digest);
+    for (const digest of this.#keys.keys())
+      if (!keepers.has(digest) && this.#keys.delete(digest)) isChanged = true;
+    for (const [key, untilMs] of this.#asked)
+      if (performance.now() > untilMs && this.#asked.delete(key)) isChanged = true;
+    if (isChanged) this.own.keepOnly(new Set([...this.#asked.keys(), ...[...this.#keys.values()].flat()]));
+    if (this.#takesVms) await this.own.refresh();
+  }
+
+  async #read(digest: string, keeper: NodeId): Promise<void> {
+    try {
+      const xml = await this.#options.definition(digest, keeper);
+      // This process renews the gates, so definitions are parsed one at a time.
+      await nextTurn();
+      if (xml !== null) {
+        const requirements = requirementsOf(xml);
+        this.own.add(requirements);
+        this.#keys.set(digest, [...requirements.keys()]);
+      }
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+    }
+    if (!this.#keys.has(digest)) this.#missing.set(digest, performance.now() + FETCH_AGAIN_MS);
+  }
+
+  /** Every host's core is informed, so that a new master knows at once. */
+  #informMaster(managed: readonly KeptRecord[]): void {
+    if (this.#timer === undefined) return;
+    const offers = this.#hostOffers();
+    const isLacking = [...offers.values()].some((offer) => offer !== undefined && offer.lacks.size > 0);
+    const needs: Record<"both" | "start" | "live", VmNeeds[]> = { both: [], start: [], live: [] };
+    for (const kept of isLacking ? managed : []) {
+      const { definition, started } = kept.record;
+      const runsBy = started?.definition ?? definition;
+      // A VM that was defined again while it runs migrates by its old definition, and starts by the new one.
+      needs[runsBy === definition ? "both" : "start"].push(this.#needsOf(kept, definition));
+      if (runsBy !== definition) needs.live.push(this.#needsOf(kept, runsBy));
+    }
+    const basis = basisOf(offers, needs);
+    if (basis === this.#basis) return;
+    this.#basis = basis;
+    const lacks = new Map<string, { what: string; nodes: NodeId[]; only?: "start" | "live" }[]>();
+    for (const use of ["both", "start", "live"] as const) {
+      for (const { what, nodes, vms } of summariseOffers(needs[use], offers).lacking) {
+        const lack = { what, nodes, ...(use === "both" ? {} : { only: use }) };
+        for (const vm of vms) lacks.set(vm, [...(lacks.get(vm) ?? []), lack]);
+      }
+    }
+    const input = Object.fromEntries(lacks);
+    const text = JSON.stringify(input);
+    if (text === this.#sent) return;
+    this.#sent = text;
+    this.#options.machines.toMaster({ kind: "lacks", lacks: input });
+  }
+}
+
+/** Equal for equal inputs of `summariseOffers`. */
+function basisOf(offers: Offers, needs: object): string {
+  return JSON.stringify([[...offers].map(([node, offer]) => [node, offer?.digest]), needs]);
+}

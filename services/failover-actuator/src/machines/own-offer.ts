@@ -1,0 +1,108 @@
+import { createHash } from "node:crypto";
+import type { HostOffer } from "@quorate/contracts";
+import type { HostResources, Requirement, Verdict } from "@quorate/host/resources";
+
+/** Facts that cost a virsh. A change of libvirt's objects is noticed sooner, by `HostResources.mark`. */
+const LIBVIRT_EVERY_MS = 60_000;
+/** Other facts, and whatever is missing or unknown: somebody may be working on that. */
+const OTHERS_EVERY_MS = 15_000;
+const OBJECT_KINDS: ReadonlySet<Requirement["kind"]> = new Set(["network", "pool", "secret", "nwfilter"]);
+const LINK_KINDS: ReadonlySet<Requirement["kind"]> = new Set(["bridge", "interface", "address", "network"]);
+
+interface Checked {
+  readonly requirement: Requirement;
+  verdict: Verdict | undefined;
+  /** When its last check began; negative infinity if it is due at once. */
+  atMs: number;
+}
+
+/** Keeps this host's verdicts on a set of requirements up to date. */
+export class OwnOffer {
+  readonly #resources: HostResources;
+  readonly #checked = new Map<string, Checked>();
+  #offer = offerOf(this.#checked);
+  #mark: string | null = null;
+  #turn: Promise<void> = Promise.resolve();
+
+  constructor(resources: HostResources) {
+    this.#resources = resources;
+  }
+
+  get offer(): HostOffer {
+    return this.#offer;
+  }
+
+  /** The bridge that a libvirt network uses on this host, if that is known. */
+  bridgeOf(network: string): string | undefined {
+    for (const { requirement, verdict } of this.#checked.values())
+      if (requirement.kind === "network" && requirement.name === network && verdict?.has === true)
+        return verdict.bridge;
+    return undefined;
+  }
+
+  add(requirements: ReadonlyMap<string, Requirement>): void {
+    for (const [key, requirement] of requirements)
+      if (!this.#checked.has(key))
+        this.#checked.set(key, { requirement, verdict: undefined, atMs: -Infinity });
+  }
+
+  keepOnly(keys: ReadonlySet<string>): void {
+    for (const key of this.#checked.keys()) if (!keys.has(key)) this.#checked.delete(key);
+    this.#offer = offerOf(this.#checked);
+  }
+
+  linksChanged(): void {
+    this.#expire(LINK_KINDS);
+  }
+
+  /** Checks what is due, and those of `urgent` that this host is not known to meet. One check runs at a time. */
+  refresh(urgent: Iterable<string> = []): Promise<void> {
+    for (const key of urgent) {
+      const checked = this.#checked.get(key);
+      if (checked !== undefined && checked.verdict?.has !== true) checked.atMs = -Infinity;
+    }
+    const turn = this.#turn.then(() => this.#checkDue());
+    this.#turn = turn.catch(() => undefined);
+    return turn;
+  }
+
+  #expire(kinds: ReadonlySet<Requirement["kind"]>): void {
+    for (const checked of this.#checked.values())
+      if (kinds.has(checked.requirement.kind)) checked.atMs = -Infinity;
+  }
+
+  async #checkDue(): Promise<void> {
+    if (this.#checked.size === 0) return;
+    const mark = await this.#resources.mark();
+    if (mark !== this.#mark) this.#expire(OBJECT_KINDS);
+    this.#mark = mark;
+    const nowMs = performance.now();
+    // Periods are counted from a common origin, so that requirements of one period share their processes.
+    const isDue = ({ requirement, verdict, atMs }: Checked) => {
+      const costsVirsh = "platform" in requirement || OBJECT_KINDS.has(requirement.kind);
+      const everyMs = costsVirsh && verdict?.has === true ? LIBVIRT_EVERY_MS : OTHERS_EVERY_MS;
+      return Math.floor(atMs / everyMs) < Math.floor(nowMs / everyMs);
+    };
+    const due = [...this.#checked].filter(([, checked]) => isDue(checked));
+    if (due.length === 0) return;
+    for (const [, checked] of due) checked.atMs = nowMs;
+    const verdicts = await this.#resources.check(
+      new Map(due.map(([key, { requirement }]) => [key, requirement])),
+    );
+    for (const [key, checked] of due) checked.verdict = verdicts.get(key);
+    this.#offer = offerOf(this.#checked);
+  }
+}
+
+function offerOf(checked: ReadonlyMap<string, Checked>): HostOffer {
+  const all = [...checked];
+  const has = all.flatMap(([key, { verdict }]) => (verdict?.has === true ? key : []));
+  const lacks = all.flatMap(([key, { requirement, verdict }]) =>
+    verdict?.has === false ? { key, kind: requirement.kind, what: verdict.what, remedy: verdict.remedy } : [],
+  );
+  const digest = createHash("sha256")
+    .update(JSON.stringify([has, lacks]))
+    .digest("base64url")
+    .slice(0, 10);
+  return { digest, has, lacks };
+}

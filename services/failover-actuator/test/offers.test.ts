@@ -1,0 +1,107 @@
+import type { HostOffer } from "@quorate/contracts";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { indexOffer, summariseOffers } from "../src/machines/offer-summary.ts";
+import { configFor, definitionOf, type MachineHost, MachineSite, until } from "./machine-site.ts";
+
+describe("three hosts", () => {
+  let site: MachineSite;
+  let hosts: [MachineHost, MachineHost, MachineHost];
+  beforeEach(async () => {
+    site = new MachineSite();
+    await site.start();
+    const config = configFor([2, 4, 8]);
+    hosts = [await site.host(2, config), await site.host(4, config), await site.host(8, config)];
+    for (const host of hosts) host.speak({ leader: 4, members: [2, 4, 8] });
+    await until("all have reported", () =>
+      hosts.every(({ room }) => room.inventory.reports.filter(({ memoryMib }) => memoryMib > 0).length === 3),
+    );
+  });
+  afterEach(() => site.remove());
+
+  it("keep saying what they lack for another host's VM, and every host's core knows it", async () => {
+    const [two, four, eight] = hosts;
+    two.machines.resources.missing.add("vmbr0");
+    eight.machines.resources.unknown.add("vmbr0");
+    await four.define("vm1", 1);
+    await until("node 8 knows it", () => eight.room.machines.relocator.lacks?.["vm1"] !== undefined);
+    expect(eight.room.machines.relocator.lacks).toEqual({ vm1: [{ what: "the bridge vmbr0", nodes: [2] }] });
+    await expect
+      .poll(async () => (await four.ask()).offers, { timeout: 10_000 })
+      .toMatchObject({
+        hosts: [2, 4, 8],
+        lacking: [{ kind: "bridge", nodes: [2], vms: ["vm1"] }],
+        unchecked: [{ nodes: [8], vms: ["vm1"] }],
+      });
+    two.machines.resources.missing.clear();
+    two.room.offers.own.linksChanged();
+    await until("the master knows it", () => four.room.machines.relocator.lacks?.["vm1"] === undefined);
+  });
+
+  it("say at once what they lack for a VM that is not managed yet", async () => {
+    const [two, four] = hosts;
+    two.machines.resources.missing.add("vmbr0");
+    const body = { xml: definitionOf("vm1", 1) };
+    const { offers } = await four.bus.request("failover-actuator", "machine-needs", 4, body, 5000);
+    expect(offers).toMatchObject({ lacking: [{ nodes: [2], vms: ["vm1"] }], unchecked: [] });
+  });
+});
+
+describe("the summary of offers", () => {
+  const offer = (has: string[], lacks: Record<string, string> = {}): HostOffer => ({
+    digest: "",
+    has,
+    lacks: Object.entries(lacks).map(([key, kind]) => ({ key, kind, what: key, remedy: "" })),
+  });
+  const needs = { keys: ["a"], home: null, runsOn: null };
+
+  it("names a bridge that 2000 VMs need on 49 hosts once", () => {
+    const nodes = Array.from({ length: 50 }, (_, index) => index + 1);
+    const offers = new Map(
+      nodes.map((node) => [node, indexOffer(node === 1 ? offer(["a"]) : offer([], { a: "bridge" }))]),
+    );
+    const vms = Array.from({ length: 2000 }, (_, index) => ({ ...needs, vm: `vm${index}` }));
+    const { lacking, unchecked } = summariseOffers(vms, offers);
+    expect([lacking.length, lacking[0]?.nodes.length, lacking[0]?.vms.length, unchecked]).toEqual([
+      1,
+      49,
+      2000,
+      [],
+    ]);
+  });
+
+  it("takes a host without an offer, and a VM without its definition, for unknown", () => {
+    const offers = new Map([
+      [1, indexOffer(offer(["a"]))],
+      [2, undefined],
+    ]);
+    const { lacking, unchecked } = summariseOffers(
+      [
+        { ...needs, vm: "x" },
+        { ...needs, vm: "y", keys: null },
+      ],
+      offers,
+    );
+    expect([lacking, unchecked]).toEqual([
+      [],
+      [
+        { nodes: [2], vms: ["x"] },
+        { nodes: [1, 2], vms: ["y"] },
+      ],
+    ]);
+  });
+
+  it("leaves out the hugepages that a VM uses itself, and hosts that do not have its disk", () => {
+    const offers = new Map([1, 2].map((node) => [node, indexOffer(offer([], { a: "hugepages" }))]));
+    const { lacking } = summariseOffers(
+      [
+        { ...needs, vm: "x", runsOn: 1 },
+        { ...needs, vm: "y", home: 1 },
+      ],
+      offers,
+    );
+    expect(lacking).toMatchObject([
+      { nodes: [2], vms: ["x"] },
+      { nodes: [1], vms: ["y"] },
+    ]);
+  });
+});
