@@ -106,3 +106,10 @@ describe("an iSCSI portal that nothing names", () => {
     ]);
   });
 });
+
+it("a definition is answered with a warning where the VM's own user changes something", async () => {
+  const host = await site.host(4, configFor([4]));
+  const xml = definitionOf("vm1", 1).replace("</domain>", "<seclabel type='none'/></domain>");
+  expect(await host.define("vm1", 1, xml)).toMatchObject({ warnings: [expect.stringContaining("seclabel")] });
+  expect(await host.define("vm1", 1)).not.toHaveProperty("warnings");
+});

@@ -55,6 +55,11 @@ const MEANINGS: readonly (readonly [RegExp, QuorateError["code"], string])[] = [
     "Another VM of this host has that name or UUID: virsh list --all. Remove it, or rename this one.",
   ],
   [
+    /iSCSI: Failed to connect to LUN/,
+    "STORAGE_UNREACHABLE",
+    "Check the target's name and access list, and that this host reaches its portals, also those that it redirects to. Name each under machines.storage, and every host probes it.",
+  ],
+  [
     /Failed to connect to|Connection refused|No route to host|Could not open|Cannot access storage|Failed to get .*lock|Server requires|export .* not (found|present)/i,
     "STORAGE_UNREACHABLE",
     "Check that this host reaches the storage, and that nothing else uses the disk.",

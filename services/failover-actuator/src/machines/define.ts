@@ -2,7 +2,13 @@ import { randomUUID } from "node:crypto";
 import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promises";
 import { QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
 import { desiredOf } from "@quorate/core-failover";
-import { completeDefinition, givenDevices, keepSnapshots, type MachineDefinition } from "@quorate/host";
+import {
+  completeDefinition,
+  givenDevices,
+  keepSnapshots,
+  type MachineDefinition,
+  ownUserWarnings,
+} from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
 import { decideDefinition, type DefinitionCommand, recordAdopted } from "./cluster-define.ts";
 import { type KnownDefinition, settingsOfDefinition, type StagedDefinition } from "./definitions.ts";
@@ -72,7 +78,7 @@ export class Definer {
       await untilEndedIsGone(room, vm);
       if (isShared && asked.running !== true) return await this.#record(asked, heard, first, stage);
       const hasAutostart = heard.autostarting.includes(vm);
-      const { digest, meaning, isNew } = await this.#taking(async () => {
+      const { digest, xml, meaning, isNew } = await this.#taking(async () => {
         // It has been defined, or has got a snapshot, since this one was completed by what was known.
         const isOld = room.machines.host.vms[vm]?.record?.definition !== vms[vm]?.record?.definition;
         const known = isOld ? await stage() : first;
@@ -83,7 +89,7 @@ export class Definer {
       await holdAccepted(room, vm, meaning);
       // A VM that runs already gets its host's record first, or the master would take it for a stray instance.
       if (isShared) await recordAdopted(room, vm);
-      return { vm, obstacles: [...meaning.obstacles], elsewhere: [...meaning.elsewhere] };
+      return await answerFor({ xml, meaning });
     } finally {
       for (const each of staged) each.settle(isReferenced(room, each.digest));
     }
@@ -118,7 +124,7 @@ export class Definer {
     const { meaning } = known;
     const recorded = await confirmation(room, entry);
     if (entry.node === room.machines.host.config.node) await holdAccepted(room, vm, meaning);
-    return { vm, obstacles: [...meaning.obstacles], elsewhere: [...meaning.elsewhere], recorded };
+    return { ...(await answerFor(known)), recorded };
   }
 
   /** Completed, and on disk. */
@@ -144,6 +150,14 @@ export class Definer {
     const completedBy = isSame ? knownRecord(this.#room, meaning.name)?.definition : "";
     return { ...(await definitions.stage(xml, meaning)), completedBy };
   }
+}
+
+async function answerFor({ xml, meaning }: Pick<KnownDefinition, "xml" | "meaning">) {
+  const warnings = await ownUserWarnings(xml, meaning);
+  return {
+    ...{ vm: meaning.name, obstacles: [...meaning.obstacles], elsewhere: [...meaning.elsewhere] },
+    ...(warnings.length === 0 ? {} : { warnings }),
+  };
 }
 
 /** As `Promise.all`, but it waits for both, so that nothing is written after the command has failed. */
