@@ -163,6 +163,6 @@ async function refuseAnotherVm(
   throw new QuorateError(
     "MACHINE_EXISTS",
     `${record.vm} belongs to node ${node} already, and this definition does not look like the same VM's.`,
-    `To change it, edit what quorate vm dumpxml ${name} prints, or add --node ${node}. A different VM needs its own name and UUID.`,
+    `To change it, edit what quorate vm dumpxml ${quotedForShell(name)} prints, or add --node ${node}. A different VM needs its own name and UUID.`,
   );
 }
