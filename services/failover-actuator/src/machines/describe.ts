@@ -44,6 +44,7 @@ export function describe(room: MachineParts) {
       const notes = room.definitions.peek(definition)?.meaning.elsewhere ?? [];
       return notes.length === 0 ? [] : [{ vm, notes: [...notes] }];
     }),
+    groups: { together: relocator.config.policy.together, apart: relocator.config.policy.apart },
     powerDevices: room.devices.configured.map((device) => device.node),
     offProofs: Object.entries(relocator.reign?.proofs ?? {}).map(([node, { witness, atUs }]) => ({
       node: Number(node),
