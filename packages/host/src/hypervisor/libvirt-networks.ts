@@ -65,10 +65,6 @@ export function hasBridge(kind: string | null): boolean {
   return kind !== null && kind !== "macvtap" && kind !== "hostdev";
 }
 
-export function isPerHost(kind: string | null): boolean {
-  return kind !== null && kind in PER_HOST;
-}
-
 /** Makes the NIC what it is on the network with this XML. */
 export function resolveNic(nic: Element, networkXml: string): void {
   restoreNic(nic);
