@@ -128,7 +128,10 @@ export function cleanUnderTerm(turn: VmTurn): number | null {
   // What is unprotected was given to nobody else, or the master names this host among the strays.
   const facts = Object.values(state.vms).filter((each) => !isUnprotected(each));
   if (!facts.every((each) => isGateShut(each, nowUs))) return null;
-  if (Object.keys(state.flights).some((key) => key === "gates" || key.startsWith("copy:"))) return null;
+  const isBusy = Object.entries(state.flights).some(
+    ([key, { step }]) => key === "gates" || (key.startsWith("copy:") && step.kind !== "pause-copy"),
+  );
+  if (isBusy) return null;
   const present = facts.filter((each) => each.copy !== null && !isUnmanaged(state, each));
   if (present.length === 0) return grant.term;
   if (state.adopted.term !== grant.term || compareViews(state.adoptedView, grant.view) < 0) return null;
@@ -139,5 +142,18 @@ function isKept(turn: VmTurn, facts: VmFacts): boolean {
   const order = turn.state.orders[facts.vm]?.order;
   if (order === undefined || order.kind === "destroy" || order.kind === "incoming") return false;
   if (!samePlacement(facts.copy?.placement, order.placement)) return false;
+  if (facts.copy?.state === "running") return isPauseBlocked(turn, facts);
   return facts.copy?.state === "paused" && facts.storage === "clean";
+}
+
+/**
+ * QEMU completes a pause only when the guest's requests are done, and its iSCSI client retries them for as long as the gate
+ * is closed. The gate opens only after the host is readmitted, so readmission cannot wait for such a pause. Safety rests on
+ * the gate, which opens after the old connections are reset, as for any other VM.
+ */
+function isPauseBlocked(turn: VmTurn, { vm }: VmFacts): boolean {
+  const { state } = turn;
+  if (hasFailed(state, `copy:${vm}`, "pause-copy")) return true;
+  const flight = state.flights[`copy:${vm}`];
+  return flight?.step.kind === "pause-copy" && !waitsUntil(turn, flight.startedAtUs + state.config.tokenUs);
 }
