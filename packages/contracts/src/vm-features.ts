@@ -9,6 +9,7 @@ export const VM_FEATURES = [
   /** Commands for VMs are stored by a quorum, and the host takes them from there. */
   "cluster-records",
   "migration-control",
+  "open-vswitch-gate",
   "relocate-after",
   "names-with-blanks",
   "confinement",

@@ -16,6 +16,7 @@ import type { KeptRecord } from "./inventory.ts";
 import type { MachineParts } from "./machine-parts.ts";
 import { basisOf, confirmation, recordCommand, requireRecords } from "./record-command.ts";
 import { refuseClash, refuseLateName, refuseRival } from "./refuse-clash.ts";
+import { withGatedPorts } from "./port-marks.ts";
 
 /** How long a definition waits for this host to finish with an unmanaged domain that has just ended. */
 const ENDED_WAIT_MS = 3000;
@@ -68,7 +69,7 @@ export class Definer {
     const { vms } = room.machines.host;
     const staged: StagedDefinition[] = [];
     const stage = async () => {
-      const definition = await this.#stage(asked.xml);
+      const definition = await this.#stage(asked.xml, asked.running === true);
       staged.push(definition);
       return definition;
     };
@@ -128,16 +129,15 @@ export class Definer {
   }
 
   /** Completed, and on disk. */
-  async #stage(asked: string): Promise<Staged> {
+  async #stage(asked: string, isRunning: boolean): Promise<Staged> {
     const { definitions } = this.#room;
     const before = this.#room.records.desired;
     const { xml, meaning } = await this.#reading(async () => {
       // Every reading takes this process's time, and leases are kept by it.
       await nextTurn();
       const resolved = await resolveDefinition(asked, "the definition", this.#room.hypervisor.resources);
-      const complete = await completeDefinition(resolved, "the definition", (name) =>
-        uuidOf(this.#room, name),
-      );
+      const marked = await withGatedPorts(resolved, this.#room, isRunning);
+      const complete = await completeDefinition(marked, "the definition", (name) => uuidOf(this.#room, name));
       const whole = definitions.fit(complete);
       const read = definitions.read(whole, "the definition");
       const followed = await withSnapshots(this.#room, read.name, whole);

@@ -1,0 +1,41 @@
+/** Decides, when a VM is defined, which of its Open vSwitch ports the gate holds. */
+import { type FeatureInUse, hostsWithout } from "@quorate/contracts";
+import { markOpenVswitchPorts } from "@quorate/host";
+import type { MachineParts } from "./machine-parts.ts";
+import { hasGatedPorts } from "./open-vswitch.ts";
+
+const FEATURE = "open-vswitch-gate";
+
+/**
+ * An older host would start the VM without a gate while its record says that it has one, so all hosts must know the mark. A
+ * VM that is adopted while it runs keeps the name of its tap, so the gate could not find it.
+ */
+export function withGatedPorts(
+  xml: string,
+  { hypervisor, machines, otherNodes }: MachineParts,
+  isRunning: boolean,
+): Promise<string> {
+  const mayGate = !isRunning && hostsWithout(FEATURE, otherNodes(), machines.relocator.reports).length === 0;
+  return markOpenVswitchPorts(
+    xml,
+    async (bridge) => mayGate && (await hypervisor.openVswitchBypass(bridge)) === null,
+  );
+}
+
+export function gatedPortsInUse({ inventory, definitions }: MachineParts): FeatureInUse[] {
+  const vms = inventory.all().flatMap(({ record: { vm, wanted, definition, started } }) => {
+    const known = [definition, started?.definition ?? definition].flatMap(
+      (digest) => definitions.peek(digest) ?? [],
+    );
+    return wanted !== "undefined" && known.some(({ meaning }) => hasGatedPorts(meaning)) ? [vm] : [];
+  });
+  if (vms.length === 0) return [];
+  const message = `The Open vSwitch ports of ${vms.join(", ")} are gated, and an older version would leave them open.`;
+  return [
+    {
+      feature: FEATURE,
+      message,
+      remedy: "Remove these VMs with quorate vm forget, and define them again afterwards.",
+    },
+  ];
+}
