@@ -50,25 +50,17 @@ function refuseRunning(room: MachineParts, kept: KeptRecord): void {
   const { vm, wanted } = kept.record;
   const name = quotedForShell(vm);
   if (wanted === "running")
-    throw new QuorateError(
-      "MACHINE_BUSY",
-      `${vm} is not stopped.`,
-      `Stop it first: quorate vm stop ${quotedForShell(name)}`,
-    );
+    throw new QuorateError("MACHINE_BUSY", `${vm} is not stopped.`, `Stop it first: quorate vm stop ${name}`);
   if (isShuttingDown(room, kept))
     throw new QuorateError(
       "MACHINE_BUSY",
       `${vm} is still shutting down.`,
-      `Try again when it has: quorate vm show ${quotedForShell(name)}`,
+      `Try again when it has: quorate vm show ${name}`,
     );
   const stray = room.inventory.reports.find(({ copies }) =>
     copies.some((copy) => copy.vm === vm && copy.placement === null),
   );
   if (stray === undefined) return;
   const message = `${vm} runs on node ${stray.node}, where somebody started it without Quorate.`;
-  throw new QuorateError(
-    "MACHINE_BUSY",
-    message,
-    `Shut it down there first: virsh shutdown ${quotedForShell(name)}`,
-  );
+  throw new QuorateError("MACHINE_BUSY", message, `Shut it down there first: virsh shutdown ${name}`);
 }
