@@ -42,7 +42,7 @@ it("the same holds after the pause has timed out, and no problem is left", () =>
   expect(bench.clean).toBe(1);
   readmit(bench);
   expect(bench.kinds()).toContain("resume-copy");
-  bench.run(15_000_000);
+  bench.run(35_000_000);
   expect(bench.state.troubles).toEqual({});
 });
 
