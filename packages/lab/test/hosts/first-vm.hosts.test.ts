@@ -1,0 +1,123 @@
+/** The whole way of a new user on stock Debian 12, in which nobody edits a file: from `quorate up` to a VM's failover. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { z } from "zod";
+import type { DebianHost } from "../../src/debian/debian-host.ts";
+import type { DebianHosts } from "../../src/debian/debian-hosts.ts";
+import { doubleStarts } from "../../src/guest/double-starts.ts";
+import { kernelArguments, STORAGE_ADDRESS } from "../../src/guest/guests.ts";
+import { INITRD_FILE, KERNEL_FILE } from "../../src/guest/image.ts";
+import { startIscsi } from "../../src/guest/iscsi.ts";
+import { type GuestObservation, guestOf, GuestWatch } from "../../src/index.ts";
+import { poll } from "../../src/processes.ts";
+import { bridgeOf, ipBatch } from "../../src/switch.ts";
+import { firstCluster, startHosts, untilWhole } from "./stock-cluster.ts";
+import { copyGuestImage } from "./stock-machine.ts";
+
+const LIMIT_MS = 120_000;
+const CUT_MS = 5000;
+const GUEST = guestOf(1);
+
+/** The token is given, because `up` would choose it by how busy this machine is at that moment. */
+const UP = `quorate up 172.31.223.46 172.31.223.47 172.31.223.48 --address 172.31.223.100/24 --service vmmgr.service \\
+  --port 1500 --token 1000 --package ~/quorate.deb --yes`;
+
+const BRIDGED_NETWORK = `
+echo "<network><name>lan</name><forward mode='bridge'/><bridge name='vmbr0'/></network>" | virsh net-define /dev/stdin
+virsh net-autostart lan && virsh net-start lan`;
+
+const VIRT_INSTALL = `virt-install --import --noautoconsole --name web1 --memory 128 --osinfo debian11 --network network=lan \\
+  --disk source.protocol=iscsi,source.host.name=${STORAGE_ADDRESS},source.name=iqn.2026-01.test.quorate:vm1/1 \\
+  --boot kernel=/var/lib/libvirt/boot/${KERNEL_FILE},initrd=/var/lib/libvirt/boot/${INITRD_FILE},kernel_args='${kernelArguments(GUEST)}'`;
+
+const ShownSchema = z.object({ node: z.int().nullable(), state: z.string() });
+
+// The guests' kernel is Debian's for x86-64.
+describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvirt network and iSCSI", () => {
+  let hosts: DebianHosts;
+  let cluster: readonly DebianHost[];
+  let guests: GuestWatch;
+  let answers: GuestObservation;
+
+  beforeAll(async () => {
+    hosts = await startHosts({ guests: 1 });
+    cluster = firstCluster(hosts);
+    await startIscsi(hosts.network.record());
+    await copyGuestImage(cluster);
+    await Promise.all(cluster.map((host) => host.run(BRIDGED_NETWORK)));
+    await hosts.follow("install", [hosts.host(2)]);
+    await hosts.host(2).run(UP, { timeoutMs: 2 * LIMIT_MS });
+    // Fifty requests a second, each a synchronous write, keep the guest busy.
+    guests = await GuestWatch.start(hosts.network, { intervalMs: 20 });
+    answers = guests.observe();
+  });
+  afterAll(async () => {
+    await guests?.stop();
+    await hosts?.stop();
+  });
+
+  beforeEach(({ onTestFailed }) => {
+    onTestFailed(async () => {
+      for (const host of cluster) {
+        const said = await host.try("quorate vm list; quorate log -n 40").catch(() => null);
+        process.stderr.write(`--- ${host.name}\n${said?.stdout}${said?.stderr}\n`);
+      }
+    });
+  });
+
+  afterEach(() => {
+    const disks = guests.verify();
+    expect(guests.failure).toBeNull();
+    expect(doubleStarts(answers.report(), disks, [])).toEqual([]);
+    expect(disks.flatMap(({ lost }) => lost)).toEqual([]);
+  });
+
+  /** How often the guest has booted, once it answers again. */
+  async function boots(): Promise<number | undefined> {
+    const sinceMs = Date.now();
+    expect(await guests.waitFor(({ sentMs }) => sentMs > sinceMs, LIMIT_MS)).not.toBeNull();
+    return answers.report()[0]?.runs.length;
+  }
+
+  async function hostOfVm(): Promise<DebianHost> {
+    const running = async () => {
+      const { node, state } = ShownSchema.parse(JSON.parse(await hosts.host(2).run("quorate vm show web1 --json")));
+      return state === "running" ? node : null;
+    };
+    // `up` numbers the nodes from 1, in the order in which the hosts were named.
+    const node = await poll(running, LIMIT_MS, 500);
+    return hosts.host(cluster[(node ?? 0) - 1]?.id ?? 0);
+  }
+
+  it("is adopted while it runs, and can fail over", async () => {
+    await hosts.host(4).run(VIRT_INSTALL);
+    expect(await boots()).toBe(1);
+    await hosts.host(4).run("quorate vm adopt web1 --yes");
+    expect(await boots()).toBe(1);
+    await untilWhole(cluster);
+    expect(await hosts.host(2).run("quorate vm list")).toMatch(/^web1 .* running .* yes$/m);
+    await hosts.host(2).run("quorate check");
+  });
+
+  it("keeps its memory and its host over a network cut of five seconds", async () => {
+    const host = await hostOfVm();
+    await ipBatch(hosts.network.switchPid(), [`link set h${host.id} nomaster`]);
+    await sleep(CUT_MS);
+    await ipBatch(hosts.network.switchPid(), [`link set h${host.id} master ${bridgeOf(0)}`]);
+    expect(await boots()).toBe(1);
+    await untilWhole(cluster);
+    expect((await hostOfVm()).id).toBe(host.id);
+  });
+
+  it("is migrated while it is busy", async () => {
+    await hosts.host(8).run("quorate vm move web1 node-4");
+    expect((await hostOfVm()).id).toBe(4);
+    expect(await boots()).toBe(1);
+  });
+
+  it("fails over after a power cut, with every acknowledged write", async () => {
+    await hosts.host(4).cutPower();
+    expect(await boots()).toBe(2);
+    expect((await hostOfVm()).id).not.toBe(4);
+  });
+});
