@@ -214,7 +214,7 @@ async function restoringAutostart<Result>(
 /** Says whether the machine is new, so that others' records are to be compared with it. */
 async function takeIn(
   room: MachineParts,
-  { prio, wanted, running: isRunning, by }: Asked,
+  { prio, wanted, running: isRunning, anywhere, by }: Asked,
   { digest, xml, meaning }: KnownDefinition,
   { autostarting, replica }: Heard,
 ): Promise<boolean> {
@@ -245,6 +245,9 @@ async function takeIn(
         ...settingsOfDefinition({ digest, xml, meaning }),
         prio: prio ?? known?.prio ?? 0,
         wanted: wanted ?? known?.wanted ?? "running",
+        ...(known === null && !isTaken && anywhere !== true
+          ? { firstNode: room.machines.host.config.node }
+          : {}),
       },
       by: by ?? null,
     });
