@@ -23,6 +23,8 @@ export interface DefinitionCommand {
   readonly prio: number | null;
   readonly wanted: VmRecord["wanted"] | null;
   readonly node?: NodeId | undefined;
+  /** The master chooses the host for the first start. */
+  readonly anywhere?: boolean | undefined;
   readonly restored?: Pick<VmRecord, "move" | "relocateAfterMs"> | undefined;
   readonly by?: Issuer | undefined;
 }
@@ -42,7 +44,8 @@ export async function decideDefinition(
   if (current === undefined || current.record.wanted === "undefined") {
     const replaces = await refuseTaken(room, meaning, node, replica);
     const policies = { prio: prio ?? 0, wanted: wanted ?? ("running" as const), ...restored };
-    const settings = { vm, ...settingsOfDefinition(known), ...policies };
+    const firstNode = asked.anywhere === true ? undefined : node;
+    const settings = { vm, ...settingsOfDefinition(known), ...policies, firstNode };
     return { desired: afterCreation(kept, desired, { by, settings, node, replaces }), xml };
   }
   if (restored !== undefined)
@@ -163,6 +166,6 @@ async function refuseAnotherVm(
   throw new QuorateError(
     "MACHINE_EXISTS",
     `${record.vm} belongs to node ${node} already, and this definition does not look like the same VM's.`,
-    `To change it, edit what quorate vm dumpxml ${quotedForShell(name)} prints, or add --node ${node}. A different VM needs its own name and UUID.`,
+    `To change it, edit what quorate vm dumpxml ${name} prints, or add --node ${node}. A different VM needs its own name and UUID.`,
   );
 }

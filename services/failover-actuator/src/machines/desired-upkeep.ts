@@ -174,7 +174,7 @@ export async function missingText(
 /** Runs one pass at a time, again if asked meanwhile, and later again if a pass left something undone. */
 class Task {
   readonly #pass: () => Promise<boolean>;
-  #running: Promise<void> | null = null;
+  #isRunning = false;
   #isDue = false;
   #isClosed = false;
   #retry: NodeJS.Timeout | undefined;
@@ -185,7 +185,7 @@ class Task {
 
   run(): void {
     this.#isDue = true;
-    if (!this.#isClosed) this.#running ??= this.#runAll();
+    if (!this.#isClosed && !this.#isRunning) void this.#runAll();
   }
 
   close(): void {
@@ -194,6 +194,7 @@ class Task {
   }
 
   async #runAll(): Promise<void> {
+    this.#isRunning = true;
     clearTimeout(this.#retry);
     let isDone = true;
     do {
@@ -201,7 +202,7 @@ class Task {
       this.#isDue = false;
       if (!this.#isClosed) isDone = await this.#pass();
     } while (this.#isDue && !this.#isClosed);
-    this.#running = null;
+    this.#isRunning = false;
     if (!isDone && !this.#isClosed) this.#retry = setTimeout(() => this.run(), RETRY_MS);
   }
 }
