@@ -2,7 +2,7 @@
  * How the cluster's records rest on the configuration. No host stores a configuration before it has the records of the
  * host from which that came, and only a host with the committed configuration can be elected (ADR 51).
  */
-import { type ConfigRef, type NodeId, QuorateError } from "@quorate/contracts";
+import { type ConfigRef, type NodeId, QuorateError, quorumOf } from "@quorate/contracts";
 import {
   type RecordsCluster,
   type RegisterLoop,
@@ -41,7 +41,8 @@ export class RecordsAndConfig {
       isMaster: isUsed && quorum.role === "master" && quorum.leader === self,
       isAmnesic: quorum.amnesic,
       hosts: config.nodes.map(({ id, votes }) => ({ id, votes })),
-      quorumVotes: config.quorumVotes,
+      // With `two_node` the configuration calls one vote a quorum, but two such quorums share no host.
+      quorumVotes: quorumOf(config.totalVotes),
       hasWitness: config.witness !== undefined,
       members: quorum.view.members.map(({ node }) => node),
       isSettled: isCommitted && stored.ref.term === quorum.term && !quorum.joint,
