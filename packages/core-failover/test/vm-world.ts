@@ -25,6 +25,7 @@ import {
   openGate,
   relocatorConfig,
 } from "./vm-model.ts";
+import { asReleased, newHost } from "./vm-hosts.ts";
 import { checkGates, judgeOrder } from "./vm-invariants.ts";
 import { Oracle, TOKEN_US } from "./vm-oracle.ts";
 import type { Snapshots } from "./vm-snapshots.ts";
@@ -67,7 +68,7 @@ export class VmWorld {
     this.watchdogUs = watchdogUs;
     this.random = mulberry(seed);
     this.oracle = new Oracle(NODES, this.random);
-    for (const node of NODES) this.hosts.push(this.#boot(node, 1, []));
+    for (const node of NODES) this.hosts.push(newHost(this, node, 1, []));
     for (const host of this.hosts) this.#startProcess(host);
     this.at(0, () => this.#tick());
     this.at(0, () => this.#writeAll());
@@ -240,32 +241,6 @@ export class VmWorld {
 
   // -- the hosts ----------------------------------------------------------------------------------------------
 
-  #boot(node: NodeId, boot: number, disk: VmRecord[]): Host {
-    const offsetUs = Math.floor(this.random() * 1_000_000_000);
-    return {
-      node,
-      boot,
-      offsetUs,
-      copies: new Map(),
-      gates: new Map(),
-      sockets: new Map(),
-      disk,
-      incarnation: 0,
-      alive: false,
-      pausedUntilUs: 0,
-      inbox: [],
-      vms: createVmHostState(hostConfig(node, this.watchdogUs(node)), { records: [] }, 0, 0),
-      relocator: createRelocatorState(relocatorConfig(node, 0)),
-      clean: null,
-      pendingCopySteps: 0,
-      storageGone: false,
-      migrating: new Map(),
-      watchdog: null,
-      isWatchdogDead: false,
-      grainUs: this.random() * 1_000_000,
-    };
-  }
-
   #clock(host: Host): number {
     return this.nowUs + host.offsetUs;
   }
@@ -306,11 +281,8 @@ export class VmWorld {
       for (const effect of result.effects) {
         if (effect.kind === "report") {
           for (const other of this.hosts) {
-            const isStripped = this.released.has(host.node) || this.released.has(other.node);
-            const { copies } = effect.report;
-            const report = isStripped
-              ? { ...effect.report, copies: copies.map(({ migration: _unknown, ...copy }) => copy) }
-              : effect.report;
+            const isOld = this.released.has(host.node) || this.released.has(other.node);
+            const report = isOld ? asReleased(effect.report) : effect.report;
             this.#send(host.node, other.node, () => this.#relocate(other, { kind: "report", report }));
           }
         } else this.#perform(host, effect.id, effect.step);

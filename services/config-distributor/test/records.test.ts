@@ -17,9 +17,13 @@ beforeEach(async () => {
   });
   cluster.elect(4);
   await cluster.converged();
-  await soon(async () => expect(await committedAt(4)).toEqual([]));
+  await untilEmptyAt(4);
 });
 afterEach(() => cluster.remove());
+
+function untilEmptyAt(node: NodeId): Promise<void> {
+  return soon(async () => expect(await committedAt(node)).toEqual([]));
+}
 
 function commit(node: NodeId, key: string, text = `text of ${key}`) {
   const writes = [{ key, expected: 0, value: "{}", documents: [digestOf(text)] }];

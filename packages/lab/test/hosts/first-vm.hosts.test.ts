@@ -65,12 +65,14 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
     });
   });
 
-  afterEach(() => {
+  afterEach(expectNoHarm);
+
+  function expectNoHarm(): void {
     const disks = guests.verify();
     expect(guests.failure).toBeNull();
     expect(doubleStarts(answers.report(), disks, [])).toEqual([]);
     expect(disks.flatMap(({ lost }) => lost)).toEqual([]);
-  });
+  }
 
   /** How often the guest has booted, once it answers again. */
   async function boots(): Promise<number | undefined> {
@@ -81,7 +83,9 @@ describe.runIf(process.arch === "x64")("a VM by virt-install, on a bridged libvi
 
   async function hostOfVm(): Promise<DebianHost> {
     const running = async () => {
-      const { node, state } = ShownSchema.parse(JSON.parse(await hosts.host(2).run("quorate vm show web1 --json")));
+      const { node, state } = ShownSchema.parse(
+        JSON.parse(await hosts.host(2).run("quorate vm show web1 --json")),
+      );
       return state === "running" ? node : null;
     };
     // `up` numbers the nodes from 1, in the order in which the hosts were named.

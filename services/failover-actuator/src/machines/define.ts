@@ -331,7 +331,7 @@ async function refuseAnotherUser(room: MachineParts, { vm, definition, started }
   throw new QuorateError(
     "MACHINE_BUSY",
     `${vm} runs with the UUID ${meaning.uuid}, not ${uuid}, which cannot change while it runs.`,
-    `Keep the UUID, or stop it first: quorate vm stop ${vm}`,
+    `Keep the UUID, or stop it first: quorate vm stop ${quotedForShell(vm)}`,
   );
 }
 

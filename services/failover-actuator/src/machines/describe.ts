@@ -4,6 +4,7 @@ import { monotonicUs } from "@quorate/runtime";
 import { blanksInUse } from "./blank-names.ts";
 import { recordedVms, recordsInUse } from "./describe-records.ts";
 import type { MachineParts } from "./machine-parts.ts";
+import { gatedPortsInUse } from "./port-marks.ts";
 
 /** What is asked for most: machines, who has them, and what is wrong with them here. */
 export function describe(room: MachineParts) {
@@ -58,7 +59,7 @@ export function describe(room: MachineParts) {
     })),
     watchdog: watchdogOf(room),
     fencingNotes: room.portals.notes,
-    featuresInUse: [...blanksInUse(room.inventory), ...recordsInUse(room)],
+    featuresInUse: [...blanksInUse(room.inventory), ...recordsInUse(room), ...gatedPortsInUse(room)],
     problems: [
       ...problemsOf(room),
       ...watchdogProblems(room),

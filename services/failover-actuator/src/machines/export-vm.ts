@@ -2,10 +2,11 @@ import { QuorateError, type VmId } from "@quorate/contracts";
 import type { MachineDefinition } from "@quorate/host";
 import { withLibvirtNetworks } from "@quorate/host/resources";
 import type { MachineParts } from "./machine-parts.ts";
+import { replicaIfNeeded } from "./record-command.ts";
 
 /** A VM's newest record and the text of its definition, whichever host keeps them, and even if that host is dead. */
 export async function exportVm(room: MachineParts, vm: VmId) {
-  const replica = (await room.replicas.records()) ?? [];
+  const replica = await replicaIfNeeded(room);
   const kept = room.inventory.all(replica).find(({ record }) => record.vm === vm);
   if (kept === undefined || kept.record.wanted === "undefined")
     throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");

@@ -11,17 +11,13 @@ import { serveOffers } from "./serve-offers.ts";
 import { renameVm } from "./rename.ts";
 import { wish } from "./wish.ts";
 import { cancelMove } from "./cancel-move.ts";
-import { gatedPortsInUse } from "./port-marks.ts";
 
 /** What operators and other nodes can ask of a node's machines. */
 export function serveMachines(bus: Bus, room: MachineParts): BusSubscription[] {
   const service = "failover-actuator";
   const definer = new Definer(room);
   return [
-    bus.serve(service, "machines", () => {
-      const described = describe(room);
-      return { ...described, featuresInUse: [...described.featuresInUse, ...gatedPortsInUse(room)] };
-    }),
+    bus.serve(service, "machines", () => describe(room)),
     ...serveOffers(bus, room),
     bus.serve(service, "machine-discover", () => discover(room)),
     bus.serve(service, "machine-define", (asked) => definer.define(asked)),
