@@ -307,7 +307,7 @@ describe("what why is asked about", () => {
     };
     for (const text of ["25:00", "10:61", "2026-13-40", "term:x", "term:", "term:-1"])
       expect(code(text), text).toBe("USAGE");
-    for (const text of ["no body", "node:9", "node:"]) expect(code(text), text).toBe("NODE_UNKNOWN");
+    for (const text of ["no/body", "node:9", "node:"]) expect(code(text), text).toBe("NODE_UNKNOWN");
     expect(parseMoment("yesterday", nowMs)).toBeNull();
   });
 });

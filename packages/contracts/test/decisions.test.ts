@@ -46,6 +46,7 @@ const NO_DECISIONS: Record<string, string[]> = {
     "DEFINITION_BROKEN",
     "DEFINITION_MISSING",
     "GATE_OPEN",
+    "NOT_QUORATE",
   ],
   "config-distributor": ["NOT_MASTER", "NOT_QUORATE", "REQUEST_TIMEOUT", "ALREADY_RUNNING"],
   supervisor: [],
@@ -104,7 +105,9 @@ describe("rules of decisions", () => {
   });
 
   it("of what status finds are there for nothing that it does not find", () => {
-    const sources = ["packages/answers/src/degradation.ts", "packages/core-quorum/src/outgoing.ts"];
+    const sources = ["degradation", "status-machines", "vm-offers"]
+      .map((name) => `packages/answers/src/${name}.ts`)
+      .concat("packages/core-quorum/src/outgoing.ts");
     const everything = sources.map((file) => readFileSync(join(root, file), "utf8")).join("\n");
     expect(Object.keys(STATUS_FINDINGS).filter((code) => !everything.includes(`"${code}"`))).toEqual([]);
   });
