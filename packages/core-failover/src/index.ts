@@ -79,3 +79,4 @@ export {
   settingsAfter,
   withDesired,
 } from "./vm/desired.ts";
+export { shadowedRecords, waitingSuccessors } from "./vm/forgotten.ts";

@@ -8,6 +8,8 @@ import {
   isDone,
   isOfPredecessor,
   recordChange,
+  shadowedRecords,
+  waitingSuccessors,
   withDesired,
 } from "../src/index.ts";
 import { copy, Desk, OLD, record, standing } from "./vm-desk.ts";
@@ -94,7 +96,33 @@ describe("the master", () => {
   });
 });
 
+describe("a forgotten VM whose host is silent", () => {
+  const [ungated, gated] = [at(2, { vm: "old", gated: false }), at(2, { vm: "old" })];
+
+  it("keeps its name while another VM waits for its end, unless the lease fences it", () => {
+    const desired = { new: created({ vm: "new" }, ["old"]) };
+    expect([ungated, gated].map((kept) => waitingSuccessors(kept, desired))).toEqual([["new"], []]);
+  });
+
+  it("keeps its disks after its name was given to another VM, unless the lease fences it", () => {
+    const shadowed = [ungated, gated].map((kept) => {
+      const old = created({ vm: "old" }, [], kept, command({ wanted: "undefined" }, kept));
+      return shadowedRecords([kept], { old });
+    });
+    expect(shadowed).toEqual([[ungated], []]);
+  });
+});
+
 describe("a record", () => {
+  it("of a newer placement does not undo a stop that the previous keeper has confirmed", () => {
+    const before = at(2, { applied: 4 });
+    const done = at(2, { applied: 5, revision: 2, wanted: "stopped" });
+    const stop = followingRecord(done, command({ wanted: "stopped" }, before), () => false);
+    const unheard = at(3, { applied: 4, placement: { term: 9, number: 1 } });
+    expect(stop?.isConfirmed).toBe(true);
+    expect(stop && withDesired(unheard, stop).record.wanted).toBe("stopped");
+  });
+
   it("keeps a snapshot that a new definition does not know, and takes the policies", () => {
     const desired = command({ definition: "new", storage: "shared", snapshot: null, prio: 3 });
     const onSnapshot = at(2, { revision: 2, definition: "top", storage: "local", snapshot: "/top.qcow2" });

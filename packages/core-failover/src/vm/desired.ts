@@ -32,6 +32,8 @@ export function desiredOf(desired: DesiredVms, vm: VmId): DesiredVm | undefined 
 
 export function lacksCommands(record: VmRecord, desired: DesiredVm): boolean {
   if ((record.applied ?? 0) >= desired.serial) return false;
+  // Only an earlier version writes a record without the field, and what it wrote later than the entry stands.
+  if (record.applied !== undefined) return true;
   return !desired.isConfirmed || compareRecords(record, desired.record) < 0;
 }
 

@@ -6,7 +6,14 @@ import {
   type VmId,
   type VmRecord,
 } from "@quorate/contracts";
-import { afterCommand, afterCreation, followingRecord, isGivenUp } from "@quorate/core-failover";
+import {
+  afterCommand,
+  afterCreation,
+  followingRecord,
+  isGivenUp,
+  shadowedRecords,
+  waitingSuccessors,
+} from "@quorate/core-failover";
 import type { MachineDefinition } from "@quorate/host";
 import type { DesiredWrite } from "./cluster-records.ts";
 import { type KnownDefinition, settingsOfDefinition } from "./definitions.ts";
@@ -105,6 +112,12 @@ export async function refuseTaken(
     const message = `${vm} is being removed from node ${current.node}, which has not finished yet.`;
     throw new QuorateError("MACHINE_BUSY", message, "Try again in a moment.");
   }
+  const successors = current === undefined ? [] : waitingSuccessors(current, room.records.desired);
+  const successor = successors.find((each) => each !== renamed);
+  if (successor !== undefined) {
+    const message = `The earlier VM ${vm} may still run on node ${current?.node}, and ${successor} has its UUID or a disk of it.`;
+    throw new QuorateError("MACHINE_BUSY", message, "Choose another name, or bring that host back first.");
+  }
   return await refuseResources(room, meaning, node, replica, renamed);
 }
 
@@ -131,6 +144,11 @@ async function refuseResources(
     { node, meaning },
     others.filter((other) => !isAbandoned(other)),
   );
+  const ofHosts = room.inventory.ofHosts("saved", replica).values();
+  for (const other of shadowedRecords(ofHosts, room.records.desired)) {
+    if (other.record.vm === meaning.name) continue;
+    await refuseCommon(room, { node, meaning }, { ...other, record: { ...other.record, wanted: "stopped" } });
+  }
   const replaces: VmId[] = [];
   for (const other of others.filter(isAbandoned)) {
     const asManaged = { ...other, record: { ...other.record, wanted: "stopped" as const } };

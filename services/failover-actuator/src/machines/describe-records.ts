@@ -13,19 +13,22 @@ export function recordedVms({ records, inventory }: MachineParts) {
   });
 }
 
-/** An earlier version reads only the hosts' own records, so it would lose the commands that those do not have yet. */
+/**
+ * An earlier version reads only the hosts' own records, so it would lose the commands that those do not have yet.
+ * A command that is done but not confirmed would be applied again after the next upgrade, over what was changed meanwhile.
+ */
 export function recordsInUse({ records, inventory, machines }: MachineParts): FeatureInUse[] {
   const all = inventory.ofHosts("saved");
   const { nodes } = machines.relocator.config;
   const open = Object.entries(records.desired).flatMap(([vm, desired]) => {
     const kept = all.get(vm);
     // A host that was removed never confirms anything, and an earlier version does not start the VMs that it alone can run.
-    const isWaiting = !isDone(kept, desired) && nodes.includes(withDesired(kept, desired).node);
+    const isWaiting = !desired.isConfirmed && nodes.includes(withDesired(kept, desired).node);
     return isWaiting ? [vm] : [];
   });
   if (open.length === 0) return [];
   const names =
     open.length > 5 ? `${open.slice(0, 5).join(", ")} and ${open.length - 5} more` : open.join(", ");
-  const message = `Commands for ${names} are recorded, but not yet done, and an earlier version would lose them.`;
-  return [{ feature: "cluster-records", message, remedy: "Bring their hosts back. See: quorate vm list" }];
+  const message = `Commands for ${names} are recorded, but not yet confirmed, and an earlier version would lose or repeat them.`;
+  return [{ feature: "cluster-records", message, remedy: "Bring all hosts back. See: quorate vm list" }];
 }
