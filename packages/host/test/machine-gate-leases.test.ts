@@ -1,9 +1,10 @@
 import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { machineUser } from "../src/hypervisor/machine-number.ts";
 import type { MachineGate } from "../src/machine-gate/machine-gate.ts";
+import { createRealMachineGate } from "../src/machine-gate/real-machine-gate.ts";
 import {
   ALPHA,
   BETA,
@@ -108,6 +109,36 @@ describe("the gate on this kernel", () => {
 
   const inPeer = () => ["nsenter", `--net=/run/netns/${world.cable.peer}`];
   const node = (script: string) => [process.execPath, "-e", script];
+
+  /** A gate whose tools are started by a shell, which first runs `script` with the command line in "$*". */
+  const gateBehind = (script: string) => {
+    const { context } = world.cable;
+    const commandPrefix = [...(context.commandPrefix ?? []), "bash", "-c", `${script}\nexec "$@"`, "bash"];
+    const behind = createRealMachineGate({ ...context, commandPrefix }, { answerTimeoutMs: 2_000 });
+    onTestFinished(() => behind.close());
+    return behind;
+  };
+  const scratchFile = () => {
+    const directory = mkdtempSync(join(tmpdir(), "gate-"));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    return join(directory, "file");
+  };
+
+  test("reads everything but the noted connections, beside other tables", async () => {
+    const nft = (command: string) => world.cable.inHost("nft", command);
+    nft("add element inet quorate_machines flow4 { 10.77.0.1 . 1 }");
+    nft("add element inet quorate_machines flow6 { fd77::1 . 1 }");
+    nft('add table inet other { comment "Error: No such file or directory"; }');
+    await open(world, gate);
+    const log = scratchFile();
+    const next = gateBehind(`exec > >(tee -a ${log})`);
+    expect(await next.load([LEASED], [])).toMatchObject([{ vm: "alpha", storage: true }]);
+    expect(await next.shut(["alpha"])).toEqual({ outcome: "confirmed" });
+    nft("flush chain inet quorate_machines orphan");
+    expect((await next.inspect()).intact).toBe(false);
+    expect(readFileSync(log, "utf8")).toContain("set flow4");
+    expect(readFileSync(log, "utf8")).not.toMatch(/10\.77\.0\.1|fd77::1/);
+  });
 
   test.each(["10.9.0.2", "fd00:9::2"])("passes UDP to %s only under the lease", async (address) => {
     const server = world.talk([

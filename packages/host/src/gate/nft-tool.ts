@@ -2,6 +2,9 @@ import type { HostContext } from "../tools/host-context.ts";
 import { runToolOrThrow, toolFailed } from "../tools/run-tool.ts";
 import { ToolSession } from "../tools/tool-session.ts";
 import type { FilterAnswer } from "./kernel-filter.ts";
+import { type ListedElement, splitListing } from "./nft-listing.ts";
+
+type TableContent = ReturnType<typeof splitListing>;
 
 /** Loading may wait behind other users of nftables; it has a process of its own and holds nobody up. */
 const LOAD_TIMEOUT_MS = 2_000;
@@ -14,20 +17,23 @@ function complaintAt(text: string, mark: string): number | undefined {
   return text.slice(start, word).includes("Error: syntax error") ? start : undefined;
 }
 
-/** nftables through one `nft -i` that is kept open. */
+/** nftables through an `nft -i` that is kept open. */
 export class NftTool {
   readonly #context: HostContext;
   readonly #session: ToolSession;
+  /** `--terse` cannot be switched within a session. This one starts only when `listWithout` is used. */
+  readonly #terse: ToolSession;
   readonly #answerTimeoutMs: number;
 
   constructor(context: HostContext, answerTimeoutMs: number) {
     this.#context = context;
     this.#answerTimeoutMs = answerTimeoutMs;
     this.#session = new ToolSession(context, { tool: "nft", arguments: ["-i"], complaintAt });
+    this.#terse = new ToolSession(context, { tool: "nft", arguments: ["-t", "-i"], complaintAt });
   }
 
   get starts(): number {
-    return this.#session.starts;
+    return this.#session.starts + this.#terse.starts;
   }
 
   /** One line is one transaction, however many commands are in it. */
@@ -46,15 +52,44 @@ export class NftTool {
   }
 
   /** What nft says of a table (`ip quorate`); undefined when there is none. */
-  async list(table: string): Promise<string | undefined> {
-    const answer = await this.#session.execute(`list table ${table}`, this.#answerTimeoutMs);
+  list(table: string): Promise<string | undefined> {
+    return this.#list(`table ${table}`);
+  }
+
+  /**
+   * Lists a table without reading the elements of the `skipped` sets, which may be tens of thousands. nft 1.0.6 fetches
+   * them even for a terse `list table` or `list chain`, but not for a terse `list ruleset`. So the table is taken from
+   * that, and its other sets are listed one by one.
+   */
+  async listWithout(table: string, skipped: readonly string[]): Promise<TableContent | undefined> {
+    const [family] = table.split(" ");
+    const answer = await this.#terse.execute(`list ruleset ${family}`, this.#answerTimeoutMs);
+    if (answer.kind === "lost") throw toolFailed("nft", answer.message);
+    const terse = new RegExp(`^table ${table} \\{.*?^\\}`, "ms").exec(answer.text)?.[0];
+    if (terse === undefined) {
+      // Other tables' text may contain any words, so nft is asked again whether ours is missing or cannot be read.
+      const text = await this.list(table);
+      return text === undefined ? undefined : splitListing(text);
+    }
+    const sets = new Map<string, readonly ListedElement[]>();
+    for (const [, name = ""] of terse.matchAll(/^\tset (\w+) \{$/gm)) {
+      if (skipped.includes(name)) continue;
+      const text = await this.#list(`set ${table} ${name}`);
+      if (text === undefined) return undefined;
+      sets.set(name, splitListing(text).sets.get(name) ?? []);
+    }
+    return { lines: splitListing(terse).lines, sets };
+  }
+
+  async #list(what: string): Promise<string | undefined> {
+    const answer = await this.#session.execute(`list ${what}`, this.#answerTimeoutMs);
     if (answer.kind === "lost") throw toolFailed("nft", answer.message);
     if (answer.text.includes("No such file or directory")) return undefined;
     if (answer.text.includes("Error:")) throw toolFailed("nft", answer.text);
     return answer.text;
   }
 
-  close(): Promise<void> {
-    return this.#session.close();
+  async close(): Promise<void> {
+    await Promise.all([this.#session.close(), this.#terse.close()]);
   }
 }

@@ -10,6 +10,9 @@ import { BARE_FIN_RULES } from "./network-ruleset.ts";
  */
 const FLOW_TIMEOUT = "10m";
 
+/** Only the kernel reads these. Listing them would hold up renewals: 10,000 entries take more than half a second. */
+export const FLOW_SETS: readonly string[] = ["flow4", "flow6"];
+
 function flowSet(name: string, type: string): readonly string[] {
   const options = ["size 65535", "flags dynamic,timeout", `timeout ${FLOW_TIMEOUT}`];
   return [`set ${name} {`, `type ${type} . inet_service`, ...options, "}"];

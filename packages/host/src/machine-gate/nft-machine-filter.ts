@@ -4,7 +4,7 @@ import { type ListedElement, splitListing } from "../gate/nft-listing.ts";
 import { NftTool } from "../gate/nft-tool.ts";
 import { TableForms } from "../gate/table-forms.ts";
 import type { HostContext } from "../tools/host-context.ts";
-import { type LeasedUsers, renderLeaseAddition, renderLeaseChange } from "./lease-ruleset.ts";
+import { FLOW_SETS, type LeasedUsers, renderLeaseAddition, renderLeaseChange } from "./lease-ruleset.ts";
 import {
   confinedUsersOf,
   ENDLESS_DAYS,
@@ -231,10 +231,12 @@ export class NftMachineFilter implements MachineFilter {
   }
 
   async #list(table: MachineTable): Promise<Listing | undefined> {
-    const text = await this.#nft.list(`${table} quorate_machines`);
-    if (text === undefined) return undefined;
-    const { lines, sets } = splitListing(text);
-    return { skeleton: lines.join("\n"), sets };
+    const name = `${table} quorate_machines`;
+    const content =
+      table === "inet"
+        ? await this.#nft.listWithout(name, FLOW_SETS)
+        : await this.#nft.list(name).then((text) => (text === undefined ? undefined : splitListing(text)));
+    return content === undefined ? undefined : { skeleton: content.lines.join("\n"), sets: content.sets };
   }
 }
 
