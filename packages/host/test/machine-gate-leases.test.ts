@@ -140,6 +140,37 @@ describe("the gate on this kernel", () => {
     expect(readFileSync(log, "utf8")).not.toMatch(/10\.77\.0\.1|fd77::1/);
   });
 
+  test.each([
+    ["its tables", BETA],
+    ["the hooks of a port", { ...BETA, hookedNics: [0] }],
+  ])("renews the VMs that it had when a load fails at %s", async (_where, added) => {
+    const broken = scratchFile();
+    const next = gateBehind(`[[ -e ${broken} && "$*" == *"nft -f"* ]] && exit 1`);
+    await next.load([LEASED], []);
+    writeFileSync(broken, "");
+    const load = (first = LEASED) => next.load([first, added], added === BETA ? STORAGE : []);
+    await expect(load()).rejects.toMatchObject({ code: "TOOL_FAILED" });
+    expect(await open(world, next)).toMatchObject({ outcome: "open" });
+    await next.shut(["alpha"]);
+    expect((await next.inspect()).open).toEqual([]);
+
+    // Under another number it was never loaded.
+    await expect(load({ ...LEASED, number: 77 })).rejects.toMatchObject({ code: "TOOL_FAILED" });
+    await expect(open(world, next)).rejects.toMatchObject({ code: "USAGE" });
+  });
+
+  test("renews nothing when it cannot repair its tables", async () => {
+    const broken = scratchFile();
+    const next = gateBehind(
+      `if [[ -e ${broken} && "$*" == *"nft -f"* ]]; then text=$(cat); [[ $text == *quorate_machines* ]] && exit 1; exec "$@" <<< "$text"; fi`,
+    );
+    await next.load([LEASED], []);
+    writeFileSync(broken, "");
+    world.cable.inHost("nft", "flush chain inet quorate_machines output");
+    await expect(next.load([LEASED], [])).rejects.toMatchObject({ code: "TOOL_FAILED" });
+    expect(await open(world, next)).toMatchObject({ outcome: "refused", refusal: "not-loaded" });
+  });
+
   test.each(["10.9.0.2", "fd00:9::2"])("passes UDP to %s only under the lease", async (address) => {
     const server = world.talk([
       ...inPeer(),

@@ -92,12 +92,19 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     return this.loadInTurn(held);
   }
 
-  /** As `load`, but a renewal that is under way is completed first, with what was held before. */
-  loadInTurn(held: Held): Promise<void> {
+  /**
+   * As `load`, but a renewal that is under way is completed first, with what was held before. If the load fails,
+   * `afterFailure` says what can still be renewed; without it nothing can.
+   */
+  loadInTurn(held: Held, afterFailure?: (before: Held) => Held | undefined): Promise<void> {
     return this.#inTurn(async () => {
-      this.#held = undefined;
-      await this.#filter.load(held);
-      this.#held = held;
+      try {
+        await this.#filter.load(held);
+        this.#held = held;
+      } catch (error) {
+        if (this.#held !== undefined) this.#held = afterFailure?.(this.#held);
+        throw error;
+      }
     });
   }
 

@@ -31,6 +31,7 @@ class FakeMachineFilter implements MachineFilter {
   readonly #beforeTransaction: () => Promise<void> | void;
   #held: HeldMachines = NOTHING_HELD;
   readonly toolStarts = 1;
+  readonly isDamaged = false;
   found: MachineReading["open"] | null = null;
 
   constructor(kernel: FakeMachineKernel, beforeTransaction: () => Promise<void> | void) {

@@ -49,9 +49,12 @@ export class LeaseMachineGate implements MachineGate {
     const lifetime = this.#lifetime;
     const outsiders = await this.#sockets.outsiders(wanted);
     if (lifetime !== this.#lifetime) return null;
-    this.#held = { ...wanted, outsiders };
+    const held = { ...wanted, outsiders };
+    this.#held = held;
     // Adding one VM must not void the renewal of the others.
-    await this.#rule.loadInTurn(this.#held);
+    await this.#rule.loadInTurn(held, (before) =>
+      this.#filter.isDamaged ? undefined : inBoth(before, held),
+    );
     return this.#filter.found;
   }
 
@@ -122,6 +125,12 @@ export class LeaseMachineGate implements MachineGate {
     if (why === undefined) return;
     throw new QuorateError("GATE_OPEN", `${vm} may connect to its storage: ${why}`, "Close the gate first.");
   }
+}
+
+/** The VMs that a failed load leaves renewable: the kernel holds them already, and `shut` still knows them. */
+function inBoth(before: HeldMachines, wanted: HeldMachines): HeldMachines {
+  const numbers = new Map(before.machines.map(({ vm, number }) => [vm, number]));
+  return { ...wanted, machines: wanted.machines.filter(({ vm, number }) => numbers.get(vm) === number) };
 }
 
 function stillOpen({ open, strangers }: MachineReading, vms?: readonly string[]): string | undefined {

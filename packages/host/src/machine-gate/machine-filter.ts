@@ -37,6 +37,8 @@ export interface MachineReading {
 export interface MachineFilter extends LeaseFilter<HeldMachines, SelectedOpening, MachineReading> {
   /** What the last `load` found open; null when it had something to change. */
   readonly found: MachineReading["open"] | null;
+  /** Whether a `load` found the tables missing or changed, and could not write them again. */
+  readonly isDamaged: boolean;
 }
 
 /** What one tap or one user has left. */

@@ -49,7 +49,8 @@ export interface MachineGate {
   /**
    * Makes the tables, or changes what they hold without touching what is open: found as they must be they are adopted,
    * with what a predecessor left open, which runs out. Answers what was open; null when something had to be changed.
-   * Throws CONFIG_INVALID, NOT_ROOT, TOOL_MISSING, TOOL_FAILED.
+   * Throws CONFIG_INVALID, NOT_ROOT, TOOL_MISSING, TOOL_FAILED. After a failure, the VMs that were loaded before can still
+   * be renewed, unless the tables were found damaged.
    */
   load(
     machines: readonly GatedMachine[],

@@ -52,6 +52,7 @@ export class NftMachineFilter implements MachineFilter {
   readonly #hooks: PortHooks;
   #held: HeldMachines = NOTHING_HELD;
   #found: MachineReading["open"] | null = null;
+  #isDamaged = false;
   readonly #forms: Readonly<Record<TableForm, TableForms<MachineTable>>>;
 
   constructor(context: HostContext, answerTimeoutMs: number) {
@@ -70,6 +71,10 @@ export class NftMachineFilter implements MachineFilter {
 
   get found(): MachineReading["open"] | null {
     return this.#found;
+  }
+
+  get isDamaged(): boolean {
+    return this.#isDamaged;
   }
 
   async warmUp(): Promise<void> {
@@ -92,12 +97,14 @@ export class NftMachineFilter implements MachineFilter {
     const form = formFor(networks, leased);
     const bridge = await this.#list("bridge");
     const inet = await this.#list("inet");
-    if (!(await this.#isOurs("bridge", bridge)) || !(await this.#isOurs("inet", inet))) {
+    this.#isDamaged = !(await this.#isOurs("bridge", bridge)) || !(await this.#isOurs("inet", inet));
+    if (this.#isDamaged) {
       // Both, so that a machine is never open in one table by an older word than in the other.
       const tables = renderMachineTables(held.storage, networks, form);
       await this.#nft.run(
         `${[tables, ...renderLeaseChange([], leased), ...this.#letThrough()].join("\n")}\n`,
       );
+      this.#isDamaged = false;
       return;
     }
     const lines = [...renderStorageChange(storageIn(inet), storageKeys(held.storage))];
