@@ -21,7 +21,9 @@ describe("the document of the console's API", () => {
     const file = "../../../packages/contracts/test/released/7f31c106/surface/openapi.json";
     // A VM's name may have blanks now. Every name that was allowed still is.
     const text = readFileSync(join(import.meta.dirname, file), "utf8");
-    const released = JSON.parse(text.replaceAll("[A-Za-z0-9_.+-]{0,62}$", "(?:[A-Za-z0-9_.+ -]{0,61}[A-Za-z0-9_.+-])?$$"));
+    const released = JSON.parse(
+      text.replaceAll("[A-Za-z0-9_.+-]{0,62}$", "(?:[A-Za-z0-9_.+ -]{0,61}[A-Za-z0-9_.+-])?$$"),
+    );
     const now = JSON.parse(JSON.stringify(apiDocument()));
     expect(brokenPromises(released, now, new Set(["description", "title", "summary"]))).toEqual([]);
   });
