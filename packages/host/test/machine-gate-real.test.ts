@@ -201,7 +201,7 @@ describe("the gate of machines on this kernel", () => {
   test("is adopted open where nft prints rules as 1.1 does, and seen through when they are others", async () => {
     const folder = mkdtempSync(join(tmpdir(), "quorate-nft-"));
     const [old, now] = ["tcp flags rst / fin,syn,rst", "tcp flags \\& (fin | syn | rst) == rst"];
-    const script = `#!/bin/sh\n[ "$1" = -i ] || exec /usr/sbin/nft "$@"\n/usr/sbin/nft -i 2>&1 | sed -u 's#${old}#${now}#'\n`;
+    const script = `#!/bin/sh\n[ "$1" = -f ] && exec /usr/sbin/nft "$@"\n/usr/sbin/nft "$@" 2>&1 | sed -u 's#${old}#${now}#'\n`;
     writeFileSync(join(folder, "nft"), script, { mode: 0o755 });
     const { context } = world.cable;
     const environment = ["env", `PATH=${folder}:${process.env["PATH"]}`];
