@@ -182,6 +182,15 @@ describe("the master, during a live migration", () => {
     expect([desk.orderTo(2)?.kind, receivers(desk)]).toEqual(["run", []]);
   });
 
+  it("does not restart a VM whose source cancelled by itself, and lets a drain try again", () => {
+    const desk = standing({ move: "live-or-restart" });
+    drain(desk, [2]);
+    fail(desk, begin(desk), "VM_MOVE_CANCELLED");
+    desk.go(ALL, 10 * SECOND_US);
+    expect(desk.codes).not.toContain("VM_RESTARTING");
+    expect(receivers(desk)).toHaveLength(1);
+  });
+
   it("lets the VM run on the target if the cancellation came too late", () => {
     const desk = standing();
     desk.input({ kind: "move", vm: "a", to: 3 });

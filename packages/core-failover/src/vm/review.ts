@@ -259,6 +259,8 @@ function refuseMove(
     return;
   }
   breakOff(turn, entry, failure.message.replace(/\.$/, ""), failure.hint);
+  // The source also cancels by itself, for example when it loses its lease. That says nothing against another attempt.
+  if (failure.code === "VM_MOVE_CANCELLED") return;
   if (isLeaving(turn, owner)) {
     // The guest would be as busy on its way to any other host.
     if (isStalled) entry.moveBroken = true;
