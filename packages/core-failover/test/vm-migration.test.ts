@@ -302,6 +302,20 @@ describe("a VM that uses its host's processor as it is", () => {
       expect(desk.state.blocked["a"]?.message).toContain("node 1 lacks the processor features avx");
   });
 
+  it.each([
+    ["start", "run"],
+    ["live", "stop"],
+  ] as const)("is restarted on an unlike one by what its next start needs: a lack for %s", (only, order) => {
+    for (const isAsked of [false, true]) {
+      const desk = cluster(fewerFeatures, otherModel, { move: "live-or-restart" });
+      desk.input({ kind: "lacks", lacks: { a: [{ what: "a bridge", nodes: [1, 3], only }] } });
+      if (isAsked) desk.input({ kind: "move", vm: "a", to: 3 });
+      else drain(desk, [2]);
+      desk.go(ALL, 5 * SECOND_US);
+      expect(desk.orderTo(2)?.kind).toBe(order);
+    }
+  });
+
   it("is refused an operator's move to an unlike one, unless it may be restarted", () => {
     for (const [move, order] of [
       ["live", "run"],

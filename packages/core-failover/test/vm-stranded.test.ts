@@ -56,6 +56,18 @@ describe("a master", () => {
     return desk;
   }
 
+  it.each([
+    ["start", "run"],
+    ["live", "destroy"],
+  ] as const)("ends a stranded VM by what its next start needs: a lack for %s", (only, order) => {
+    const desk = stranded([1, 2], { stranded: undefined });
+    desk.input({ kind: "lacks", lacks: { a: [{ what: "a bridge", nodes: [3], only }] } });
+    const host = desk.hosts.get(2);
+    if (host !== undefined) host.copies = [copy({ stranded: true })];
+    desk.go([1, 2, 3]);
+    expect(desk.orderTo(2)?.kind).toBe(order);
+  });
+
   it("has a stranded machine ended, and starts it where its storage answers when nothing is left of it", () => {
     const desk = stranded([1, 2]);
     expect(desk.orderTo(2)).toMatchObject({ kind: "destroy", owner: 3, forget: false });

@@ -15,7 +15,7 @@ export function leaveStorages(turn: RelocatorTurn): void {
   if (stranded.length === 0) return;
   // All at once, those that are on their way too: the room of one is not the next one's.
   const vms = stranded.map(({ entry, newest }) => {
-    const vm = planVmOf(turn, entry, newest);
+    const vm = planVmOf(turn, entry, newest, true);
     const only = (vm.only ?? turn.nodes).filter((node) => isSteady(turn, node, newest.record));
     return { ...vm, only };
   });

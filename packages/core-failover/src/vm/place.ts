@@ -126,7 +126,8 @@ function fixedVms(turn: RelocatorTurn, waiting: readonly PlanVm[]): PlanVm[] {
   return fixed;
 }
 
-export function planVmOf(turn: RelocatorTurn, entry: Entry, newest: Kept): PlanVm {
+/** `isRestart`: the caller knows that the VM will be restarted, although its policy allows a live migration. */
+export function planVmOf(turn: RelocatorTurn, entry: Entry, newest: Kept, isRestart = false): PlanVm {
   const { record } = newest;
   const { nodes } = turn;
   const reach = nodes.filter(
@@ -138,7 +139,11 @@ export function planVmOf(turn: RelocatorTurn, entry: Entry, newest: Kept): PlanV
   const only = record.storage === "local" ? reach.filter((node) => node === newest.node) : reach;
   // A live migration takes along what was added at run time; a restart does not.
   const isLive =
-    entry.owner !== null && !isFenced(turn, entry.owner) && record.move !== "restart" && !entry.moveBroken;
+    !isRestart &&
+    entry.owner !== null &&
+    !isFenced(turn, entry.owner) &&
+    record.move !== "restart" &&
+    !entry.moveBroken;
   const size = (isLive ? record.started?.size : undefined) ?? record;
   const vm: PlanVm = {
     lacks: lacksOf(turn, entry.vm, isLive),

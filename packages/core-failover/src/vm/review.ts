@@ -406,7 +406,7 @@ function whyNotMoved(turn: RelocatorTurn, entry: Owned, newest: Kept, to: NodeId
   if (difference !== undefined && !restartsForProcessor(turn, entry, newest, to))
     return `${whyUnlike([[to, difference]])} (${restartHint(entry)})`;
   const { policy } = turn.state.config;
-  const vm = planVmOf(turn, { ...entry, tries: [], leavingFor: null }, newest);
+  const vm = planVmOf(turn, { ...entry, tries: [], leavingFor: null }, newest, difference !== undefined);
   // The operator may part what belongs together: room is what counts.
   const reason = planFor(turn, [vm], nodes, { ...policy, together: [], apart: [] }).left.get(entry.vm);
   if (reason !== undefined) return reason.message;
@@ -441,7 +441,7 @@ export function targetOf(
   newest: Kept,
   isLive = goesLive(entry, newest.record),
 ): NodeId | null {
-  const own = planVmOf(turn, entry, newest);
+  const own = planVmOf(turn, entry, newest, !isLive);
   const leaving = [isLive ? forLiveMigration(turn, entry, own) : own, ...companionsOf(turn, entry)];
   const nodes = candidateNodes(turn).filter(({ node }) => node !== entry.owner);
   const result = planFor(turn, leaving, nodes);
