@@ -14,6 +14,8 @@ export const HostOfferSchema = z.object({
   digest: z.string(),
   has: z.array(z.string()),
   lacks: z.array(z.object({ key: z.string(), ...LACK })),
+  /** The bridge that each libvirt network uses on this host. */
+  bridges: z.array(z.object({ network: z.string(), bridge: z.string() })).optional(),
 });
 export type HostOffer = z.infer<typeof HostOfferSchema>;
 

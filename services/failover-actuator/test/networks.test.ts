@@ -44,6 +44,25 @@ describe("a host's networks", () => {
     expect(machines.host.network).toEqual({ gone: [], cutOff: {}, used: ["vmbr0"] });
   });
 
+  it.each([
+    ["the same bridge", "vmbr0", { vm1: ["vmbr0"] }],
+    ["another bridge", "vmbr1", {}],
+    ["an unknown bridge", undefined, {}],
+  ])("are compared for a VM on a libvirt network that the others map to %s", (_name, theirs, cutOff) => {
+    const machines = idleLoop([recordOf("vm1")]);
+    const xml = definitionOf("vm1", 1);
+    const meaning = readDefinition(xml, "vm1", []);
+    const nics = meaning.nics.map((nic) => ({ ...nic, network: "lan" }));
+    new Networks({
+      machines,
+      definitions: { peek: () => ({ digest: "", xml, meaning: { ...meaning, nics } }) },
+      config: () => configFor([2, 4, 8]),
+      bridgeOf: (_network, node) => ([4, 8].includes(node) ? theirs : "vmbr0"),
+      watch: () => {},
+    }).take(peersWith([network([[4, 8], [2]])]));
+    expect(machines.host.network.cutOff).toEqual(cutOff);
+  });
+
   it("are watched where any host has a machine on them and no cluster address is, until membership does", () => {
     const watched: string[][] = [];
     const { machines, networks: seen } = networks(watched);

@@ -1,6 +1,8 @@
-import type { HostOffer } from "@quorate/contracts";
+import { type HostOffer, HostOfferSchema } from "@quorate/contracts";
+import type { HostResources, Verdict } from "@quorate/host/resources";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { indexOffer, summariseOffers } from "../src/machines/offer-summary.ts";
+import { OwnOffer } from "../src/machines/own-offer.ts";
 import { configFor, definitionOf, type MachineHost, MachineSite, until } from "./machine-site.ts";
 
 describe("three hosts", () => {
@@ -43,6 +45,31 @@ describe("three hosts", () => {
     const body = { xml: definitionOf("vm1", 1) };
     const { offers } = await four.bus.request("failover-actuator", "machine-needs", 4, body, 5000);
     expect(offers).toMatchObject({ lacking: [{ nodes: [2], vms: ["vm1"] }], unchecked: [] });
+  });
+});
+
+describe("the bridge of a libvirt network", () => {
+  it("is offered while it exists, and remembered when it is deleted", async () => {
+    let verdict: Verdict = { has: true, bridge: "br7" };
+    const none = async () => null;
+    const resources: HostResources = {
+      ...{ network: none, pool: none, volumePath: none, mark: async () => "" },
+      check: async () => new Map([["key", verdict]]),
+    };
+    const own = new OwnOffer(resources);
+    own.add(new Map([["key", { kind: "network", name: "lan", resolvedAs: "bridge", portgroup: "" }]]));
+    const known = async () => {
+      own.linksChanged();
+      await own.refresh();
+      return [own.bridgeOf("lan"), indexOffer(HostOfferSchema.parse(own.offer)).bridges.get("lan")];
+    };
+    expect(await known()).toEqual(["br7", "br7"]);
+    const { digest } = own.offer;
+    verdict = { has: true, bridge: "br8" };
+    expect(await known()).toEqual(["br8", "br8"]);
+    expect(own.offer.digest).not.toBe(digest);
+    verdict = { has: false, what: "the bridge br8", remedy: "" };
+    expect(await known()).toEqual(["br8", undefined]);
   });
 });
 

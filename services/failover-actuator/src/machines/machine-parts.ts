@@ -207,7 +207,7 @@ export function assembleParts(
     complain: (error) => complain(error, "what the hosts have for VMs is not known"),
   });
   const networks = new Networks({
-    bridgeOf: (network) => offers.own.bridgeOf(network),
+    bridgeOf: (network, node) => offers.bridgeOf(network, node),
     ...{ machines, definitions, config },
     watch: (devices) => bus.publishLocal("bridges", { stampUs: monotonicUs(), devices: [...devices] }),
   });

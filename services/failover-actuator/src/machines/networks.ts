@@ -2,6 +2,7 @@ import {
   betterPlaced,
   BRIDGES_MAX,
   type ClusterConfig,
+  type Network,
   type NodeId,
   type PeersMessage,
 } from "@quorate/contracts";
@@ -12,8 +13,8 @@ export interface NetworksOptions {
   readonly machines: Pick<MachinesLoop, "host" | "relocator" | "toHost">;
   readonly definitions: Pick<Definitions, "peek">;
   config(): ClusterConfig;
-  /** The bridge that a libvirt network uses on this host, if that is known. */
-  bridgeOf?(network: string): string | undefined;
+  /** The bridge that a libvirt network uses on a host, if that is known. */
+  bridgeOf?(network: string, node: NodeId): string | undefined;
   /** Has membership find out who reaches whom on these bridges too, and on no others. */
   watch(devices: readonly string[]): void;
 }
@@ -37,10 +38,9 @@ export class Networks {
       if (ring !== undefined) this.#rings.set(node, ring);
     }
     const { machines } = this.#options;
-    const gone = (networks ?? []).flatMap((network) =>
-      betterPlaced(network, machines.host.config.node) === null ? [] : network.device,
-    );
-    const { cutOff, used } = this.#bridges(gone);
+    const lost = (networks ?? []).filter((each) => betterPlaced(each, machines.host.config.node) !== null);
+    const gone = lost.map(({ device }) => device);
+    const { cutOff, used } = this.#bridges(lost);
     // Membership of an earlier version knows none.
     if (networks !== undefined) this.#watch(networks, used);
     const told = JSON.stringify([gone, cutOff, used]);
@@ -70,23 +70,35 @@ export class Networks {
     return address === undefined || machines === undefined ? null : { address, port: machines.migrationPort };
   }
 
-  #bridges(gone: readonly string[]): { cutOff: Record<string, string[]>; used: string[] } {
+  #bridges(lost: readonly Network[]): { cutOff: Record<string, string[]>; used: string[] } {
     const { machines, definitions, bridgeOf } = this.#options;
     const cutOff: Record<string, string[]> = {};
     const used = new Set<string>();
     for (const { vm, record } of Object.values(machines.host.vms)) {
       if (record === null || record.released !== null) continue;
       const nics = definitions.peek(record.started?.definition ?? record.definition)?.meaning.nics ?? [];
-      const bridges = new Set(
-        nics.flatMap(({ kind, source, network }) => {
-          if (kind !== "bridge") return [];
-          return network === undefined ? source : (bridgeOf?.(network) ?? []);
-        }),
-      );
-      for (const bridge of bridges) used.add(bridge);
-      const lost = [...bridges].filter((bridge) => gone.includes(bridge));
-      if (lost.length > 0) cutOff[vm] = lost;
+      const unreached = new Set<string>();
+      for (const { kind, source, network } of nics) {
+        const bridge = network === undefined ? source : bridgeOf?.(network, machines.host.config.node);
+        if (kind !== "bridge" || bridge === undefined) continue;
+        used.add(bridge);
+        const seen = lost.find(({ device }) => device === bridge);
+        if (seen !== undefined && (network === undefined || this.#isLostFor(network, seen)))
+          unreached.add(bridge);
+      }
+      if (unreached.size > 0) cutOff[vm] = [...unreached];
     }
     return { cutOff, used: [...used].sort() };
+  }
+
+  /**
+   * Reachability is measured by device name. On a host that maps the libvirt network to another bridge, a device of this
+   * name may lead anywhere, so only hosts that are known to use the same bridge count as better placed.
+   */
+  #isLostFor(network: string, seen: Network): boolean {
+    const { machines, bridgeOf } = this.#options;
+    const [largest = [], ...rest] = seen.sides;
+    const alike = largest.filter((node) => bridgeOf?.(network, node) === seen.device);
+    return betterPlaced({ ...seen, sides: [alike, ...rest] }, machines.host.config.node) !== null;
   }
 }

@@ -6,6 +6,8 @@ export interface IndexedOffer {
   readonly digest: string;
   readonly has: ReadonlySet<string>;
   readonly lacks: ReadonlyMap<string, HostOffer["lacks"][number]>;
+  /** By libvirt network. */
+  readonly bridges: ReadonlyMap<string, string>;
 }
 
 export interface VmNeeds {
@@ -21,8 +23,13 @@ export interface VmNeeds {
 /** A host without an offer has not sent one. */
 export type Offers = ReadonlyMap<NodeId, IndexedOffer | undefined>;
 
-export function indexOffer({ digest, has, lacks }: HostOffer): IndexedOffer {
-  return { digest, has: new Set(has), lacks: new Map(lacks.map((lack) => [lack.key, lack])) };
+export function indexOffer({ digest, has, lacks, bridges = [] }: HostOffer): IndexedOffer {
+  return {
+    digest,
+    has: new Set(has),
+    lacks: new Map(lacks.map((lack) => [lack.key, lack])),
+    bridges: new Map(bridges.map(({ network, bridge }) => [network, bridge])),
+  };
 }
 
 export function summariseOffers(vms: readonly VmNeeds[], offers: Offers): OfferSummary {

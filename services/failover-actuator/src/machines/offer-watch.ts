@@ -80,6 +80,11 @@ export class OfferWatch {
     if (performance.now() >= (this.#fetchAtMs.get(node) ?? 0)) void this.#fetch(node);
   }
 
+  /** The bridge that a libvirt network uses on a host, if that is known. */
+  bridgeOf(network: string, node: NodeId): string | undefined {
+    return node === this.#node ? this.own.bridgeOf(network) : this.#offers.get(node)?.bridges.get(network);
+  }
+
   /** This host's offer, once it includes what `xml` needs. Throws QuorateError DEFINITION_BROKEN. */
   async offerFor(xml: string | undefined): Promise<HostOffer> {
     if (xml !== undefined && this.#takesVms) await this.own.refresh(this.#watchForAWhile(xml));

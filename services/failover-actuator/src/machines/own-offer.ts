@@ -12,6 +12,8 @@ const LINK_KINDS: ReadonlySet<Requirement["kind"]> = new Set(["bridge", "interfa
 interface Checked {
   readonly requirement: Requirement;
   verdict: Verdict | undefined;
+  /** A libvirt network's bridge when it last had one. */
+  bridge?: string | undefined;
   /** When its last check began; negative infinity if it is due at once. */
   atMs: number;
 }
@@ -32,12 +34,15 @@ export class OwnOffer {
     return this.#offer;
   }
 
-  /** The bridge that a libvirt network uses on this host, if that is known. */
+  /** The bridge that a libvirt network uses on this host, or last used: its VMs are cut off if that was deleted. */
   bridgeOf(network: string): string | undefined {
-    for (const { requirement, verdict } of this.#checked.values())
-      if (requirement.kind === "network" && requirement.name === network && verdict?.has === true)
-        return verdict.bridge;
-    return undefined;
+    let last: string | undefined;
+    for (const { requirement, verdict, bridge } of this.#checked.values()) {
+      if (requirement.kind !== "network" || requirement.name !== network) continue;
+      if (verdict?.has === true) return verdict.bridge;
+      last ??= bridge;
+    }
+    return last;
   }
 
   add(requirements: ReadonlyMap<string, Requirement>): void {
@@ -89,7 +94,10 @@ export class OwnOffer {
     const verdicts = await this.#resources.check(
       new Map(due.map(([key, { requirement }]) => [key, requirement])),
     );
-    for (const [key, checked] of due) checked.verdict = verdicts.get(key);
+    for (const [key, checked] of due) {
+      checked.verdict = verdicts.get(key);
+      if (checked.verdict?.has === true) checked.bridge = checked.verdict.bridge;
+    }
     this.#offer = offerOf(this.#checked);
   }
 }
@@ -100,9 +108,14 @@ function offerOf(checked: ReadonlyMap<string, Checked>): HostOffer {
   const lacks = all.flatMap(([key, { requirement, verdict }]) =>
     verdict?.has === false ? { key, kind: requirement.kind, what: verdict.what, remedy: verdict.remedy } : [],
   );
+  const bridges = all.flatMap(([, { requirement, verdict }]) =>
+    verdict?.has === true && verdict.bridge !== undefined
+      ? { network: requirement.name, bridge: verdict.bridge }
+      : [],
+  );
   const digest = createHash("sha256")
-    .update(JSON.stringify([has, lacks]))
+    .update(JSON.stringify([has, lacks, bridges]))
     .digest("base64url")
     .slice(0, 10);
-  return { digest, has, lacks };
+  return { digest, has, lacks, ...(bridges.length === 0 ? {} : { bridges }) };
 }
