@@ -74,7 +74,7 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
     const pid = await pidOn(from);
     const { master } = await product.whole();
     const moving = move(third, to, "--bandwidth", "1");
-    await expect.poll(async () => (await busy()).migration?.round, POLL).toBeGreaterThan(0);
+    await untilInProgress(moving);
     await succeeds(third, "master", "move", String(master === to ? from : to));
     await expect.poll(async () => (await busy()).migration?.throttlePercent, POLL).toBeGreaterThan(30);
     const { code, stdout, stderr } = await moving;
@@ -88,7 +88,7 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
   it("is cancelled from any host, and the VM runs on", async () => {
     const { from, to, third } = await hosts();
     const moving = move(to, to, "--bandwidth", "1");
-    await expect.poll(async () => (await busy()).migration?.round, POLL).toBeGreaterThan(0);
+    await untilInProgress(moving);
     expect(await succeeds(third, "vm", "list")).toMatch(/^busy: migrating .* MiB left/m);
     await succeeds(third, "vm", "cancel", "busy");
     expect((await moving).stderr).toContain("an operator cancelled it");
@@ -150,6 +150,14 @@ async function succeeds(host: number, ...args: string[]): Promise<string> {
 function move(host: number, to: number, ...options: string[]) {
   const argv = ["quorate", "vm", "move", "busy", String(to), ...options];
   return product.lab.exec(host, argv, 150_000);
+}
+
+/** Fails with the command's own words if it ends before the migration has made progress. */
+async function untilInProgress(moving: ReturnType<typeof move>): Promise<void> {
+  let ended: unknown = null;
+  void moving.then((result) => (ended = result));
+  await vi.waitUntil(async () => ended !== null || ((await busy()).migration?.round ?? 0) > 0, POLL);
+  expect(ended).toBeNull();
 }
 
 async function list() {

@@ -54,6 +54,8 @@ describe.runIf(process.arch === "x64")("Debian 13, set up by one command", () =>
 
     await added.boot();
     await addService(added);
+    // Without the files that the VM boots, the new host would be reported as lacking them.
+    await copyGuestImage([added]);
     await first.run(`quorate node replace 8 ${NEW.address} --package ~/quorate.deb --yes`);
     await untilWhole([first, second, added]);
     // It has all that it had, but no place and no valid key.
