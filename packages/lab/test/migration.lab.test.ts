@@ -171,6 +171,9 @@ async function busy() {
 }
 
 async function hosts(): Promise<{ from: number; to: number; third: number }> {
+  // A new move is refused while the target of an abandoned one still has its copy.
+  const show = async () => JSON.parse(await succeeds(product.ids[0] ?? 0, "vm", "show", "busy", "--json"));
+  await expect.poll(async () => (await show()).copies, POLL).toHaveLength(1);
   const from = (await busy()).node ?? 0;
   const [to = 0, third = 0] = product.ids.filter((id) => id !== from);
   return { from, to, third };
