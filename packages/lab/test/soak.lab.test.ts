@@ -1,0 +1,24 @@
+import { expect, it } from "vitest";
+import { runRound } from "../src/soak/round.ts";
+import { drawSteps, HEAL } from "../src/soak/steps.ts";
+import { testLabName } from "./stand-in-plan.ts";
+
+const LIMIT_MS = 420_000;
+
+// The guests' kernel is Debian's for x86-64.
+it.runIf(process.arch === "x64")(
+  "a short, fixed round of the soak test finds nothing",
+  async () => {
+    const log: string[] = [];
+    const { commands, violations } = await runRound([...drawSteps(1, 22), HEAL], {
+      lab: testLabName("soak"),
+      release: null,
+      settleMs: 90_000,
+      hasTime: () => true,
+      log: (line) => log.push(line),
+    });
+    expect(violations, log.join("\n")).toEqual([]);
+    expect(commands.length).toBeGreaterThan(20);
+  },
+  LIMIT_MS,
+);
