@@ -48,7 +48,7 @@ describe("a packet filter beside a bridge, on the real kernel", () => {
   /** Whether a UDP datagram gets from one port of the bridge to the other. */
   function passes(): boolean {
     guest.inPeer("nft", `flush ruleset; ${COUNTER}`);
-    cable.inPeer("bash", "-c", "echo > /dev/udp/10.9.0.2/9");
+    cable.inPeer("bash", "--norc", "-c", "echo > /dev/udp/10.9.0.2/9");
     return guest.inPeer("nft", "list", "ruleset").includes("packets 1 ");
   }
 

@@ -113,7 +113,15 @@ describe("the gate on this kernel", () => {
   /** A gate whose tools are started by a shell, which first runs `script` with the command line in "$*". */
   const gateBehind = (script: string) => {
     const { context } = world.cable;
-    const commandPrefix = [...(context.commandPrefix ?? []), "bash", "-c", `${script}\nexec "$@"`, "bash"];
+    // With a socket as its input, bash would otherwise run ~/.bashrc.
+    const commandPrefix = [
+      ...(context.commandPrefix ?? []),
+      "bash",
+      "--norc",
+      "-c",
+      `${script}\nexec "$@"`,
+      "bash",
+    ];
     const behind = createRealMachineGate({ ...context, commandPrefix }, { answerTimeoutMs: 2_000 });
     onTestFinished(() => behind.close());
     return behind;
@@ -180,7 +188,13 @@ describe("the gate on this kernel", () => {
     await server.hear("listening");
     const send = (user: number, text: string) =>
       world
-        .talk([...world.asUser(user), "bash", "-c", `exec 2>&-; echo ${text} >/dev/udp/${address}/53`])
+        .talk([
+          ...world.asUser(user),
+          "bash",
+          "--norc",
+          "-c",
+          `exec 2>&-; echo ${text} >/dev/udp/${address}/53`,
+        ])
         .closed();
     await send(ALPHA_USER, "without");
     await open(world, gate);
@@ -198,9 +212,9 @@ describe("the gate on this kernel", () => {
     ]);
     await display.hear("listening");
     const viewer = "exec 3<>/dev/tcp/10.9.0.1/5900 && head -1 <&3";
-    expect(world.cable.peerSucceeds("timeout", "0.5", "bash", "-c", viewer)).toBe(false);
+    expect(world.cable.peerSucceeds("timeout", "0.5", "bash", "--norc", "-c", viewer)).toBe(false);
     await open(world, gate);
-    await world.talk([...inPeer(), "bash", "-c", `${viewer} && exec cat`]).hear("hello");
+    await world.talk([...inPeer(), "bash", "--norc", "-c", `${viewer} && exec cat`]).hear("hello");
     expect([...(await gate.unheldPeers())]).toEqual([]);
   });
 
