@@ -9,7 +9,7 @@ import { ASSETS } from "./paths.ts";
 import {
   firstChildApart,
   type HostProcess,
-  isStopped,
+  isFrozen,
   nameProcess,
   processesOfHost,
   type ProcessName,
@@ -136,12 +136,12 @@ export type Spared = (process: HostProcess) => boolean;
 
 /** SIGSTOP to everything in the host, until nothing new appears: the kernel goes on, and so does what is spared. */
 export async function freezeHost(initPid: number, spared?: Spared): Promise<void> {
-  const isFrozen = () => {
-    const running = othersOf(initPid, spared).filter((pid) => !isStopped(pid));
+  const stopAll = () => {
+    const running = othersOf(initPid, spared).filter((pid) => !isFrozen(pid));
     for (const pid of running) signalPid(pid, "SIGSTOP");
     return running.length === 0;
   };
-  if (!(await waitUntil(isFrozen, 5000, 1))) {
+  if (!(await waitUntil(stopAll, 5000, 1))) {
     throw new QuorateError("TOOL_FAILED", "the host would not freeze", "Try again.");
   }
 }

@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "@quorate/contracts";
 import { z } from "zod";
@@ -32,9 +33,19 @@ export function isAlive(process: ProcessName): boolean {
   return nameProcess(process.pid)?.startTime === process.startTime;
 }
 
-/** True while the process is stopped (SIGSTOP). */
-export function isStopped(pid: number): boolean {
-  return readStat(pid)?.state === "T";
+/**
+ * True when the process runs none of its code before a SIGCONT. Two kinds never show as stopped: a zombie whose parent
+ * was stopped first, and a parent that waits in vfork for a stopped child, with its own SIGSTOP pending.
+ */
+export function isFrozen(pid: number): boolean {
+  const state = readStat(pid)?.state;
+  if (state === "D") return hasPendingStop(pid);
+  return state === undefined || state === "T" || state === "Z";
+}
+
+function hasPendingStop(pid: number): boolean {
+  const mask = /^ShdPnd:\s*(\w+)$/m.exec(readProc(pid, "status") ?? "")?.[1] ?? "0";
+  return ((BigInt(`0x${mask}`) >> BigInt(constants.signals.SIGSTOP - 1)) & 1n) === 1n;
 }
 
 export function childrenOf(pid: number): number[] {

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { Lab } from "../src/index.ts";
-import { isStopped, nameProcess, processesOfHost, waitUntil } from "../src/processes.ts";
+import { isFrozen, nameProcess, processesOfHost, readProc, waitUntil } from "../src/processes.ts";
 import { readLinks } from "../src/switch.ts";
 import { idlePlan, sweepAbandonedTestLabs, testLabName } from "./stand-in-plan.ts";
 
@@ -93,10 +93,25 @@ describe("a host", () => {
     // Its command may be between two lives.
     expect(await waitUntil(() => others().length > 0, 5000)).toBe(true);
     await lab.freeze(2);
-    expect(others().every((process) => isStopped(process.pid))).toBe(true);
+    expect(others().every((process) => isFrozen(process.pid))).toBe(true);
     expect(await reaches(4, 2)).toBe(true);
     await lab.thaw(2);
-    expect(others().some((process) => isStopped(process.pid))).toBe(false);
+    expect(others().some((process) => isFrozen(process.pid))).toBe(false);
+  });
+
+  it("freezes with a zombie, and with a parent that waits in vfork", async () => {
+    const initPid = lab.host(2).init?.pid ?? 0;
+    await out(2, "(true & exec sleep 1000) > /dev/null 2>&1 &");
+    // The child blocks on the pipe before its exec, as one does that is stopped there.
+    const spawn =
+      'os.posix_spawn("/bin/true", ["true"], {}, file_actions=[(os.POSIX_SPAWN_OPEN, 0, "/tmp/pipe", 0, 0)])';
+    await out(2, `mkfifo /tmp/pipe; /usr/bin/python3 -c 'import os; ${spawn}' > /dev/null 2>&1 &`);
+    const states = () =>
+      processesOfHost(initPid).map(({ pid }) => /^State:\s(.)/m.exec(readProc(pid, "status") ?? "")?.[1]);
+    expect(await waitUntil(() => states().includes("Z") && states().includes("D"), 5000)).toBe(true);
+    await lab.freeze(2);
+    expect(new Set(states())).toEqual(new Set(["S", "T", "Z", "D"]));
+    expect(states().filter((state) => state === "S")).toHaveLength(1);
   });
 });
 
