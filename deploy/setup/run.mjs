@@ -48,6 +48,7 @@ async function main() {
     hosts: isRootTest && asksFor("hosts", args),
     containers: isRootTest && asksFor("containers", args),
     browser: name === "bench:console" || (isRootTest && asksFor("lab", args)),
+    firmware: machines && isRootTest && asksFor("lab", args),
     ceph: isRootTest && asksFor("ceph", args, false),
     alerts: name === "test" && asksFor("alerts", args),
     packaging: command.packaging === true,

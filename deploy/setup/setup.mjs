@@ -9,6 +9,7 @@ import {
   cephPackages,
   containerPackages,
   debianPackages,
+  firmwarePackages,
   hostPackages,
   machinePackages,
   packagingPackages,
@@ -30,14 +31,15 @@ export const root = dirname(dirname(dirname(realpathSync(fileURLToPath(import.me
  * lab's virtual machines need, with `hosts` the Debian systems that the tests boot whole hosts from and the package for
  * them, with `containers` what the tests on containers need, with `browser` what opens the console, with `ceph` what the
  * test on Ceph runs, with `alerts` what judges our alert rules. With `onlyBuild` it leaves out the Debian packages of all
- * else: bundles are made without them, and with `packaging` our own package.
- * @param {{ machines?: boolean, hosts?: boolean, containers?: boolean, browser?: boolean, ceph?: boolean, alerts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
+ * else: bundles are made without them, and with `packaging` our own package. `firmware` adds UEFI and a TPM for guests.
+ * @param {{ machines?: boolean, hosts?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, alerts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
  */
 export async function setup({
   machines = false,
   hosts = false,
   containers = false,
   browser = false,
+  firmware = false,
   ceph = false,
   alerts = false,
   packaging = false,
@@ -52,6 +54,7 @@ export async function setup({
     ...(hosts || packaging ? packagingPackages : []),
     ...(machines ? machinePackages : []),
     ...(browser ? browserPackages : []),
+    ...(firmware ? firmwarePackages : []),
     ...(ceph ? cephPackages : []),
     ...(hosts ? hostPackages : []),
     ...(containers ? containerPackages : []),

@@ -65,6 +65,13 @@ export const containerPackages = [
   mmdebstrap,
 ];
 
+/** What the test of UEFI variables and TPM state needs on this machine. */
+export const firmwarePackages = [
+  { name: "ovmf", why: "the UEFI firmware of a test's guest" },
+  { name: "swtpm", why: "that guest's TPM" },
+  { name: "swtpm-tools", why: "libvirt creates a TPM's first state with swtpm_setup" },
+];
+
 /** What the tests of the console need on this machine. */
 export const browserPackages = [{ name: "chromium", why: "opens the console's page as people do" }];
 
