@@ -15,7 +15,7 @@ import { ROOT } from "./paths.ts";
 import { type Release, RELEASES } from "./releases.ts";
 import { type Round, type RoundOptions, runRound } from "./soak/round.ts";
 import { shrink } from "./soak/shrink.ts";
-import { drawSteps, HEAL, type Step, STEP_KINDS, type StepKind } from "./soak/steps.ts";
+import { drawKinds, drawSteps, HEAL, type Step, STEP_KINDS, type StepKind } from "./soak/steps.ts";
 
 const options = new Command("soak")
   .description("a random administrator on real libvirt hosts, checked from outside after every step")
@@ -25,7 +25,7 @@ const options = new Command("soak")
     wholeNumber,
   )
   .option("--minutes <number>", "for how long steps are begun", wholeNumber, 30)
-  .option("--steps <number>", "in a round", wholeNumber, 60)
+  .option("--steps <number>", "in a round", wholeNumber, 40)
   .option("--settle <seconds>", "how long the cluster may take to settle after a step", wholeNumber, 90)
   .option("--shrink-minutes <number>", "for how long a failed round is shrunk", wholeNumber, 10)
   .addOption(new Option("--without <kinds...>", "leave out these kinds of steps").choices(STEP_KINDS))
@@ -54,7 +54,7 @@ function timer(minutes: number): () => boolean {
 
 async function main(): Promise<number> {
   takeDownOnSignal(options.lab);
-  const kinds = STEP_KINDS.filter((kind) => options.without?.includes(kind) !== true);
+  const allowed = STEP_KINDS.filter((kind) => options.without?.includes(kind) !== true);
   const hasTime = timer(options.minutes);
   const common = {
     lab: options.lab,
@@ -64,7 +64,8 @@ async function main(): Promise<number> {
   };
   const totals = { rounds: 0, failed: 0, actions: 0 };
   for (let seed = options.seed ?? randomInt(1e9); hasTime(); seed += 1) {
-    common.log(`# seed ${seed}`);
+    const kinds = drawKinds(seed, allowed);
+    common.log(`# seed ${seed}: ${kinds.join(" ")}`);
     const logs = join(ROOT, ".lab", "soak-evidence", String(seed));
     const steps = [...drawSteps(seed, options.steps, kinds), HEAL];
     const round = await runRound(steps, { ...common, hasTime, onFailure: (lab) => keepLogs(lab, logs) });

@@ -8,7 +8,7 @@ import {
   stateViolations,
 } from "../src/soak/checks.ts";
 import { shrink } from "../src/soak/shrink.ts";
-import { drawSteps, HEAL, STEP_KINDS } from "../src/soak/steps.ts";
+import { drawKinds, drawSteps, HEAL, STEP_KINDS } from "../src/soak/steps.ts";
 import type { HostView, ListedVm, Model, View } from "../src/soak/world.ts";
 import { GuestTally } from "../src/watch/guest-tally.ts";
 
@@ -80,6 +80,14 @@ describe("the soak test's administrator", () => {
     expect(drawSteps(7, 500)).toEqual(drawSteps(7, 500));
     expect(drawSteps(7, 20)).not.toEqual(drawSteps(8, 20));
     expect(new Set(drawSteps(7, 500).map(({ kind }) => kind))).toEqual(new Set(STEP_KINDS));
+  });
+
+  it("leaves other kinds out of each round, but never the healing", () => {
+    const rounds = Array.from({ length: 30 }, (_, seed) => drawKinds(seed, STEP_KINDS));
+    for (const kind of STEP_KINDS) {
+      const count = rounds.filter((kinds) => kinds.includes(kind)).length;
+      expect([kind, count > 0, count === rounds.length]).toEqual([kind, true, kind === "heal"]);
+    }
   });
 
   it("never names the bystander, types on no failed host, and undoes everything when it heals", () => {

@@ -6,6 +6,7 @@ import {
   type Fault,
   guestOf,
   type Hold,
+  type ListedVm,
   listedVms,
   type Model,
   type View,
@@ -24,7 +25,15 @@ export type CommandAction = {
   ends?: Hold;
 };
 
-export type Action = CommandAction | Fault | { kind: "blip"; host: number } | { kind: "heal"; fault: Fault };
+/** A live migration that is begun just before an action and not waited for, so that the action hits it. */
+type Migration = { host: number; line: string; guest: string };
+
+export type Action = { during?: Migration } & (
+  | CommandAction
+  | Fault
+  | { kind: "blip"; host: number }
+  | { kind: "heal"; fault: Fault }
+);
 
 /** No command names it, so nothing but its own host's failure may restart or stall it. */
 export const BYSTANDER = "vm1";
@@ -47,6 +56,9 @@ const MISTAKES = [
   `head -c 400 ${DEFINITION_FOLDER}/vm2.xml > /tmp/cut.xml && quorate vm define /tmp/cut.xml`,
   applying("s/^machines {/&\\n\\tshutdown_grace: soon/"),
 ];
+
+/** From before the migration's first byte to after its last. */
+const MIGRATION_DELAYS_S = [0.5, 0.8, 1.1, 1.5, 2, 2.5, 3];
 
 const CRASHES = [
   "kill -KILL $(cut -d' ' -f1 /run/quorate/pids/failover-actuator.pid)",
@@ -92,6 +104,10 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
       });
     case "move":
       return command(`quorate vm move ${vm} ${target}`, { affects: [guest] });
+    case "interrupted-move":
+      return listed === undefined ? [] : interruptedMove(step, model, listed);
+    case "backup":
+      return command("rm -f /tmp/backup && quorate backup /tmp/backup && quorate restore /tmp/backup");
     case "policy":
       return command(
         `quorate vm policy ${vm} ${pick(["--prio 0", "--prio 9", "--move restart", "--move live"], step.variant)}`,
@@ -109,6 +125,7 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
           command(`virsh destroy ${vm}`, { host: home, affects: [guest] }),
           command(`virsh shutdown ${vm}`, { host: home, affects: [guest] }),
           command(`virsh suspend ${vm}`, { host: home, affects: [guest], begins: pause }),
+          command(`virsh save ${vm} /tmp/saved; rm -f /tmp/saved`, { host: home, affects: [guest] }),
           command(`virsh create ${DEFINITION_FOLDER}/${guest}.xml`),
         ],
         step.variant,
@@ -141,6 +158,27 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
         }),
       ];
   }
+}
+
+/** The source or the target of a live migration fails, or the migration is cancelled. */
+function interruptedMove(step: Step, model: Model, { vm, node, state }: ListedVm): Action[] {
+  if (node === null || state !== "running" || model.fault !== null) return [];
+  const target = pick(
+    model.hosts.filter((id) => id !== node),
+    step.target,
+  );
+  const delayS = pick(MIGRATION_DELAYS_S, step.guest >> 1);
+  const line = `quorate vm move ${vm} ${target} > /dev/null 2>&1 & sleep ${delayS}`;
+  const during = { host: pick(model.hosts, step.host), line, guest: guestOf(vm) ?? vm };
+  const host = pick([node, target], step.target >> 1);
+  const interruptions: Action[] = [
+    { kind: "power-cut", host },
+    { kind: "partition", host },
+    { kind: "blip", host },
+    { kind: "command", host, line: `quorate vm cancel ${vm}` },
+    ...CRASHES.map((crash): Action => ({ kind: "command", host, line: crash })),
+  ];
+  return [{ ...pick(interruptions, step.variant), during }];
 }
 
 /** The guest's own definition, or a copy under another name, with the same UUID or without any. */
@@ -180,7 +218,7 @@ function unmanaged(step: Step, host: number, model: Model, view: View): Action {
 export function modelAfter(model: Model, action: Action, isDone: boolean): Model {
   if (action.kind === "blip") return model;
   if (action.kind === "heal") return { ...model, fault: null };
-  if (action.kind !== "command") return { ...model, fault: action };
+  if (action.kind !== "command") return { ...model, fault: { kind: action.kind, host: action.host } };
   const holds = model.holds.filter((hold) => hold !== action.ends);
   if (!isDone) return { ...model, holds };
   const entries = Object.entries({ ...model.wanted, ...action.sets });
@@ -189,7 +227,8 @@ export function modelAfter(model: Model, action: Action, isDone: boolean): Model
 }
 
 /** As it is typed in the checkout, with a lab from `quorate-lab up`. */
-export function commandLine(action: Action): string {
+export function commandLine({ during, ...action }: Action): string {
+  if (during !== undefined) return `${commandLine({ kind: "command", ...during })}; ${commandLine(action)}`;
   const lab = "npx quorate-lab";
   switch (action.kind) {
     case "command": {

@@ -136,8 +136,11 @@ class Administrator {
     const [modelBefore, viewBefore, startMs] = [this.#model, this.#view, Date.now()];
     const runsBefore = new Map(this.#lastAnswers);
     const answers = this.#watchers.guests.observe();
-    const prediction =
-      action.kind === "power-cut" || action.kind === "partition" ? await this.#predict(action.host) : null;
+    const { during } = action;
+    const isPredictable =
+      during === undefined && (action.kind === "power-cut" || action.kind === "partition");
+    const prediction = isPredictable ? await this.#predict(action.host) : null;
+    if (during !== undefined) await this.#act({ kind: "command", ...during });
     const { code, stdout, stderr } = await this.#act(action);
     const isRefused = code !== 0 && action.kind === "command" && action.line.includes("quorate ");
     this.#model = modelAfter(modelBefore, action, code === 0);
@@ -147,14 +150,14 @@ class Administrator {
         : await this.#settle((view) =>
             prediction === null ? [] : planViolations(prediction, this.#model, view),
           );
-    if (isRefused)
+    if (isRefused && during === undefined)
       violations.push(
         ...refusalViolations(factsOf(modelBefore, viewBefore), factsOf(this.#model, this.#view)),
       );
     const bystanders = listedVms(modelBefore, viewBefore).flatMap(({ vm, node, state }): Bystander[] => {
       const guest = guestOf(vm) ?? "";
       const run = runsBefore.get(guest)?.run;
-      if (run === undefined || state !== "running") return [];
+      if (run === undefined || state !== "running" || guest === during?.guest) return [];
       if (action.kind === "command" && code === 0 && action.affects?.includes(guest) === true) return [];
       if (node === this.#model.fault?.host) return [];
       return [{ guest, run, mayStall: action.kind === "blip" && node === action.host }];

@@ -9,6 +9,7 @@ const WEIGHTS = {
   forget: 4,
   rename: 2,
   move: 3,
+  "interrupted-move": 3,
   policy: 2,
   mistake: 2,
   unmanaged: 6,
@@ -16,6 +17,7 @@ const WEIGHTS = {
   limit: 2,
   drain: 1,
   "master-move": 1,
+  backup: 1,
   crash: 2,
   "power-cut": 3,
   partition: 1,
@@ -33,6 +35,16 @@ export const STEP_KINDS = Object.keys(WEIGHTS) as StepKind[];
 export type Step = { kind: StepKind; host: number; target: number; guest: number; variant: number };
 
 export const HEAL: Step = { kind: "heal", host: 0, target: 0, guest: 0, variant: 0 };
+
+/**
+ * The kinds of steps in one round: about half of them (swarm testing). With all kinds in every round, the commonest
+ * fault ends each round before a rarer one can show, and steps that undo each other never build up a deep state.
+ */
+export function drawKinds(seed: number, allowed: readonly StepKind[]): StepKind[] {
+  const isDrawn = (kind: StepKind) =>
+    createHash("sha256").update(`${seed} ${kind}`).digest().readUInt8() < 128;
+  return allowed.filter((kind) => kind === "heal" || isDrawn(kind));
+}
 
 export function drawSteps(seed: number, count: number, kinds: readonly StepKind[] = STEP_KINDS): Step[] {
   const weighted = kinds.flatMap((kind) => Array.from({ length: WEIGHTS[kind] }, () => kind));
