@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { machineUser } from "../src/hypervisor/machine-number.ts";
+import { machineUser, tapName } from "../src/hypervisor/machine-number.ts";
 import type { MachineGate } from "../src/machine-gate/machine-gate.ts";
 import { createRealMachineGate } from "../src/machine-gate/real-machine-gate.ts";
 import {
@@ -148,15 +148,12 @@ describe("the gate on this kernel", () => {
     expect(readFileSync(log, "utf8")).not.toMatch(/10\.77\.0\.1|fd77::1/);
   });
 
-  test.each([
-    ["its tables", BETA],
-    ["the hooks of a port", { ...BETA, hookedNics: [0] }],
-  ])("renews the VMs that it had when a load fails at %s", async (_where, added) => {
+  test("renews the VMs that it had when a load fails", async () => {
     const broken = scratchFile();
     const next = gateBehind(`[[ -e ${broken} && "$*" == *"nft -f"* ]] && exit 1`);
     await next.load([LEASED], []);
     writeFileSync(broken, "");
-    const load = (first = LEASED) => next.load([first, added], added === BETA ? STORAGE : []);
+    const load = (first = LEASED) => next.load([first, BETA], STORAGE);
     await expect(load()).rejects.toMatchObject({ code: "TOOL_FAILED" });
     expect(await open(world, next)).toMatchObject({ outcome: "open" });
     await next.shut(["alpha"]);
@@ -166,6 +163,37 @@ describe("the gate on this kernel", () => {
     await expect(load({ ...LEASED, number: 77 })).rejects.toMatchObject({ code: "TOOL_FAILED" });
     await expect(open(world, next)).rejects.toMatchObject({ code: "USAGE" });
   });
+
+  test("hooks the ports that it can, names the VMs whose ports it cannot, and renews all", async () => {
+    const [good, bad] = [
+      { vm: "good", number: 71, nicCount: 1, hookedNics: [0] },
+      { vm: "bad", number: 72, nicCount: 1, hookedNics: [0] },
+    ];
+    for (const { number } of [good, bad])
+      world.cable.inHost("ip", "tuntap", "add", tapName(number, 0), "mode", "tap");
+    const refused = scratchFile();
+    const next = gateBehind(
+      `if [[ "$*" == *"nft -f"* ]]; then text=$(cat); grep -qf ${refused} <<< "$text" && exit 1; exec "$@" <<< "$text"; fi
+      [[ "$*" == *"ip -j link"* ]] && grep -qx ip ${refused} && exit 1`,
+    );
+    const unhookedWhenRefusing = async (what: string) => {
+      writeFileSync(refused, `${what}\n`);
+      await next.load([LEASED, good, bad], []);
+      const unhooked = await next.hookPorts([LEASED, good, bad]);
+      const openings = ["alpha", "good"].map((vm) => ({ vm, network: true, storage: true }));
+      const lease = { leaseEndUs: world.nowUs() + 60_000_000, permitUs: 2_000_000 };
+      expect(await next.renew({ open: openings, ...lease })).toMatchObject({ outcome: "open" });
+      expect(await next.shut(["alpha"])).toEqual({ outcome: "confirmed" });
+      return [...unhooked.keys()];
+    };
+    expect(await unhookedWhenRefusing("netdev")).toEqual(["good", "bad"]);
+    expect(await unhookedWhenRefusing(tapName(72, 0))).toEqual(["bad"]);
+    expect(world.cable.inHost("nft", "list set netdev quorate_machines tap")).toContain(tapName(71, 0));
+    expect(await unhookedWhenRefusing("ip")).toEqual(["bad"]);
+    world.cable.inHost("nft", "delete table netdev quorate_machines");
+    expect(await unhookedWhenRefusing("netdev")).toEqual(["good", "bad"]);
+    expect(await unhookedWhenRefusing("nothing")).toEqual([]);
+  }, 30_000);
 
   test("renews nothing when it cannot repair its tables", async () => {
     const broken = scratchFile();

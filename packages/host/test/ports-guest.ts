@@ -66,6 +66,11 @@ const [OPEN, CLOSED] = [
   { out: false, in: false },
 ];
 const gate = createRealMachineGate(context, { answerTimeoutMs: 10_000 });
+const load = () =>
+  retried(async () => {
+    await gate.load([VM], []);
+    deepEqual([...(await gate.hookPorts([VM]))], []);
+  });
 const open = async (forUs: number) => {
   const request = { open: [{ vm: "a", network: true, storage: true }], permitUs: 2_000_000 };
   await retried(async () =>
@@ -88,10 +93,10 @@ see("an Open vSwitch port that is plugged in again, in its VLAN");
 
 await retried(() => gate.load([{ ...VM, hookedNics: [] }], []));
 deepEqual(passes(), OPEN);
-await retried(() => gate.load([VM], []));
+await load();
 deepEqual(passes(), CLOSED);
 await open(300_000_000);
-await retried(() => gate.load([VM], []));
+await load();
 deepEqual(passes(), OPEN);
 equal((await gate.shut(["a"])).outcome, "confirmed");
 deepEqual(passes(), CLOSED);
@@ -105,7 +110,7 @@ see("none after the lease has expired");
 run(`ovs-vsctl del-port ${TAP}; ip link delete ${TAP}`);
 createTap();
 run(`ovs-vsctl add-port ovs0 ${TAP} tag=7`);
-await retried(() => gate.load([VM], []));
+await load();
 deepEqual(passes(), CLOSED);
 await open(300_000_000);
 deepEqual(passes(), OPEN);

@@ -1,5 +1,6 @@
+import { machineNumber, tapName } from "@quorate/host";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { configFor, definitionOf, type MachineHost, MachineSite, until } from "./machine-site.ts";
+import { configFor, definitionOf, type MachineHost, MachineSite, until, uuidOf } from "./machine-site.ts";
 
 let site: MachineSite;
 beforeEach(async () => {
@@ -13,6 +14,8 @@ const ON_OVS = definitionOf("vm1", 1).replace(
   "ovs0'/><virtualport type='openvswitch' gated='yes'/>",
 );
 
+const TAP = tapName(machineNumber(uuidOf(1)), 0);
+
 async function hostWith(bridges: string[], nodes = [4]): Promise<MachineHost> {
   const host = await site.host(4, configFor(nodes));
   for (const bridge of bridges) host.machines.openVswitchBridges.add(bridge);
@@ -24,11 +27,11 @@ describe("a VM on Open vSwitch", () => {
   it("counts as held on the kernel datapath, and its guest waits until its tap has been given to the gate", async () => {
     const host = await hostWith(["ovs0"]);
     const { gate } = host.room;
-    const load = gate.load.bind(gate);
+    const hookPorts = gate.hookPorts.bind(gate);
     const statesAtLoad: string[] = [];
-    vi.spyOn(gate, "load").mockImplementation((machines, ...rest) => {
+    vi.spyOn(gate, "hookPorts").mockImplementation((machines) => {
       if (machines[0]?.hookedNics?.[0] === 0) statesAtLoad.push(host.state("vm1"));
-      return load(machines, ...rest);
+      return hookPorts(machines);
     });
     expect((await host.define("vm1", 1, ON_OVS)).obstacles).toEqual([]);
     await until("it runs", () => host.isOpen(1) && host.state("vm1") === "running");
@@ -43,6 +46,32 @@ describe("a VM on Open vSwitch", () => {
     host.machines.openVswitchBridges.add("ovs0");
     await host.part.configure(configFor([4, 8]));
     expect((await host.define("vm1", 1, ON_OVS)).obstacles).toHaveLength(1);
+  });
+
+  it("runs on but does not count as held while its port cannot be hooked, and holds up no other VM", async () => {
+    const host = await hostWith(["ovs0"]);
+    const isHeld = () => host.room.machines.host.vms["vm1"]?.saved?.started?.gated !== false;
+    await host.define("vm1", 1, ON_OVS);
+    await until("it runs", () => host.isOpen(1) && host.state("vm1") === "running");
+    host.kernel.unhookable.add(TAP);
+    host.kernel.flushRuleset();
+    await host.restart();
+    await host.define("vm2", 2);
+    await until("the other VM runs", () => host.isOpen(2) && host.state("vm2") === "running");
+    await until("it does not count as held", () => !isHeld() && host.state("vm1") === "running");
+    expect(host.room.running.portProblems).toMatchObject([{ facts: { subject: "ports/vm1" } }]);
+    host.kernel.unhookable.clear();
+    host.room.running.look();
+    await until("it counts as held again", () => isHeld() && host.isOpen(1));
+    expect(host.room.running.portProblems).toEqual([]);
+  });
+
+  it("does not get to run when its port cannot be hooked", async () => {
+    const host = await hostWith(["ovs0"]);
+    host.kernel.unhookable.add(TAP);
+    await host.define("vm1", 1, ON_OVS);
+    await until("its start fails", () => host.logged.some((line) => line.includes("cannot be cut off")));
+    expect(host.state("vm1")).not.toBe("running");
   });
 
   it("is not started where a port that counts as held would bypass the gate", async () => {

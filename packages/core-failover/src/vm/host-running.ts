@@ -52,5 +52,11 @@ function consequence(before: VmRecord, after: VmRecord): string {
       ? "it has the memory and CPUs of its definition again."
       : `it has more memory or CPUs than its definition says (${size.memoryMib} MiB, CPUs: ${size.vcpus}), which is counted until it ends.`;
   }
+  const { definition, gated } = before.started ?? before;
+  if (definition === after.started?.definition && gated !== after.started.gated) {
+    return gated
+      ? "Quorate cannot cut it off now if its host falls silent."
+      : "Quorate can cut it off again.";
+  }
   return "it has other disks now, and will be started with them from now on.";
 }

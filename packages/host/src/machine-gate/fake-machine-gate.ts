@@ -1,3 +1,4 @@
+import { QuorateError } from "@quorate/contracts";
 import type { FilterAnswer, NewPermit } from "../gate/kernel-filter.ts";
 import type { LeaseGateOptions } from "../gate/lease-gate.ts";
 import type { HostContext } from "../tools/host-context.ts";
@@ -49,6 +50,11 @@ class FakeMachineFilter implements MachineFilter {
     this.#kernel.lease(leasedUsersOf(held.machines));
     this.#kernel.letThrough(held.outsiders);
     this.found = isAsItWas ? this.#openings().open : null;
+  }
+
+  async hook(taps: readonly string[]): Promise<ReadonlyMap<string, QuorateError>> {
+    const error = new QuorateError("TOOL_FAILED", "nft failed: Operation not supported.", "Try again.");
+    return new Map(taps.filter((tap) => this.#kernel.unhookable.has(tap)).map((tap) => [tap, error]));
   }
 
   async permit({ number, timeoutMs }: NewPermit): Promise<FilterAnswer> {

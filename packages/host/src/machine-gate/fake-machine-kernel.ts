@@ -36,6 +36,8 @@ export class FakeMachineKernel {
   #letThrough: readonly number[] = [];
   /** Users of machines that libvirt started by itself. */
   readonly strangers = new Set<number>();
+  /** Taps to which no netdev chain can be attached. */
+  readonly unhookable = new Set<string>();
 
   constructor(nowUs: () => number) {
     this.#nowUs = nowUs;

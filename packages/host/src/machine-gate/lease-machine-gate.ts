@@ -6,6 +6,7 @@ import { machineUser } from "../hypervisor/machine-number.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import {
   type HeldMachines,
+  hookedTapsOf,
   type MachineFilter,
   type MachineReading,
   NOTHING_HELD,
@@ -56,6 +57,16 @@ export class LeaseMachineGate implements MachineGate {
       this.#filter.isDamaged ? undefined : inBoth(before, held),
     );
     return this.#filter.found;
+  }
+
+  async hookPorts(machines: readonly GatedMachine[]): Promise<ReadonlyMap<string, QuorateError>> {
+    const failures = await this.#filter.hook(machines.flatMap(hookedTapsOf));
+    return new Map(
+      machines.flatMap((machine) => {
+        const [error] = hookedTapsOf(machine).flatMap((tap) => failures.get(tap) ?? []);
+        return error === undefined ? [] : [[machine.vm, error] as const];
+      }),
+    );
   }
 
   get hasOutsiders(): boolean {

@@ -1,3 +1,4 @@
+import type { QuorateError } from "@quorate/contracts";
 import type { LeaseFilter } from "../gate/kernel-filter.ts";
 import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
 import { machineUser, tapName } from "../hypervisor/machine-number.ts";
@@ -39,6 +40,8 @@ export interface MachineFilter extends LeaseFilter<HeldMachines, SelectedOpening
   readonly found: MachineReading["open"] | null;
   /** Whether a `load` found the tables missing or changed, and could not write them again. */
   readonly isDamaged: boolean;
+  /** Attaches the gate to those of these taps that exist, and returns those for which that failed. */
+  hook(taps: readonly string[]): Promise<ReadonlyMap<string, QuorateError>>;
 }
 
 /** What one tap or one user has left. */
@@ -74,6 +77,10 @@ export function readOpenings(
 
 export function tapsOf({ number, nicCount }: GatedMachine): readonly string[] {
   return Array.from({ length: nicCount }, (_, nic) => tapName(number, nic));
+}
+
+export function hookedTapsOf({ number, hookedNics = [] }: GatedMachine): readonly string[] {
+  return hookedNics.map((nic) => tapName(number, nic));
 }
 
 export function confinedUsersOf(machines: readonly GatedMachine[]): number[] {

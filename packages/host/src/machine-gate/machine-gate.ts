@@ -1,3 +1,4 @@
+import type { QuorateError } from "@quorate/contracts";
 import type { GateRenewal, GateShut, GateStats } from "../gate/gate.ts";
 import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
 
@@ -8,7 +9,7 @@ export interface GatedMachine {
   readonly number: number;
   /** Its taps are `tapName(number, 0)` to `tapName(number, nicCount - 1)`. */
   readonly nicCount: number;
-  /** Those of its NICs, by number, that are Open vSwitch ports. Each is held from the first `load` after its tap was created. */
+  /** Those of its NICs, by number, that are Open vSwitch ports. Each is held from the first `hookPorts` after its tap was created. */
   readonly hookedNics?: readonly number[];
   /** Its process begins connections only to what the gate holds: storage and networks. */
   readonly confined?: true;
@@ -57,6 +58,11 @@ export interface MachineGate {
     storage: readonly StorageEndpoint[],
     networks?: readonly StorageNetwork[],
   ): Promise<MachineGateInspection["open"] | null>;
+  /**
+   * Puts the Open vSwitch ports of these VMs behind the gate, as far as their taps exist. Returns the VMs for which that
+   * failed. Renewals neither wait for it nor depend on it. One call at a time.
+   */
+  hookPorts(machines: readonly GatedMachine[]): Promise<ReadonlyMap<string, QuorateError>>;
   /** Whether a machine that nobody has taken under care was let through at the last `load`: the next one looks again. */
   readonly hasOutsiders: boolean;
   /** Leaves open exactly these until the lease's end, in one transaction; all others shut with it. */

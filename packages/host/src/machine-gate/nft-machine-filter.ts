@@ -1,5 +1,6 @@
+import type { QuorateError } from "@quorate/contracts";
 import type { FilterAnswer, NewPermit } from "../gate/kernel-filter.ts";
-import { isMachineUser, tapName } from "../hypervisor/machine-number.ts";
+import { isMachineUser } from "../hypervisor/machine-number.ts";
 import { type ListedElement, splitListing } from "../gate/nft-listing.ts";
 import { NftTool } from "../gate/nft-tool.ts";
 import { TableForms } from "../gate/table-forms.ts";
@@ -9,6 +10,7 @@ import {
   confinedUsersOf,
   ENDLESS_DAYS,
   type HeldMachines,
+  hookedTapsOf,
   leasedUsersOf,
   type MachineFilter,
   type MachineReading,
@@ -84,9 +86,11 @@ export class NftMachineFilter implements MachineFilter {
 
   async load(held: HeldMachines): Promise<void> {
     await this.#loadTables(held);
-    await this.#hooks.load(
-      held.machines.flatMap(({ number, hookedNics = [] }) => hookedNics.map((nic) => tapName(number, nic))),
-    );
+    await this.#hooks.adopt(held.machines.flatMap(hookedTapsOf));
+  }
+
+  hook(taps: readonly string[]): Promise<ReadonlyMap<string, QuorateError>> {
+    return this.#hooks.attach(taps);
   }
 
   async #loadTables(held: HeldMachines): Promise<void> {

@@ -2,6 +2,7 @@
  * The gate of Open vSwitch ports. Their frames pass no hook of the bridge family, so each such tap gets an ingress and an
  * egress chain of the netdev family. See docs/adr/0049-live-migration-is-safe-and-ends.md.
  */
+import { QuorateError } from "@quorate/contracts";
 import { type ListedElement, splitListing } from "../gate/nft-listing.ts";
 import type { NftTool } from "../gate/nft-tool.ts";
 import type { HostContext } from "../tools/host-context.ts";
@@ -24,19 +25,43 @@ export class PortHooks {
   readonly #context: HostContext;
   readonly #nft: NftTool;
   /** The taps that are to be gated here. While there are none, the table is neither created nor read. */
-  #taps: ReadonlySet<string> = new Set();
+  readonly #taps = new Set<string>();
+  /** A transaction that names a missing table fails as a whole, and would take the other VMs' renewal with it. */
+  #hasTable = false;
 
   constructor(context: HostContext, nft: NftTool) {
     this.#context = context;
     this.#nft = nft;
   }
 
-  /** Gives each of these taps that exists its chains, and leaves open what is open. Throws TOOL_FAILED. */
-  async load(taps: readonly string[]): Promise<void> {
-    if (taps.length === 0) return;
-    // A tap may vanish between the listing and the transaction, because its VM has ended.
-    await this.#attach(taps).catch(() => this.#attach(taps));
-    this.#taps = new Set([...this.#taps, ...taps]);
+  /** Includes these taps in renewals from now on, if the table is there. Changes nothing in the kernel. */
+  async adopt(taps: readonly string[]): Promise<void> {
+    for (const tap of taps) this.#taps.add(tap);
+    if (this.#taps.size > 0) this.#hasTable = (await this.#list())?.isOurs === true;
+  }
+
+  /** Gives each of these taps that exists its chains, and leaves open what is open. Returns the taps that may lack them. */
+  async attach(taps: readonly string[]): Promise<Map<string, QuorateError>> {
+    const failures = new Map<string, QuorateError>();
+    for (const tap of taps) this.#taps.add(tap);
+    if (taps.length === 0 || (await this.#tryAttach(taps)) === null) return failures;
+    // One tap fails the whole transaction, even if it has only vanished since the listing because its VM ended.
+    const attached = (await this.#list().catch(() => undefined))?.attached ?? [];
+    for (const tap of taps.filter((each) => !attached.includes(each))) {
+      const error = await this.#tryAttach([tap]);
+      if (error !== null) failures.set(tap, error);
+    }
+    return failures;
+  }
+
+  async #tryAttach(taps: readonly string[]): Promise<QuorateError | null> {
+    try {
+      await this.#attach(taps);
+      return null;
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      return error;
+    }
   }
 
   async #attach(taps: readonly string[]): Promise<void> {
@@ -57,11 +82,12 @@ export class PortHooks {
     }
     for (const chain of found) lines.push(`flush chain ${TABLE} ${chain}`, `delete chain ${TABLE} ${chain}`);
     if (lines.length > 0) await this.#nft.run(`${lines.join("\n")}\n`);
+    this.#hasTable = true;
   }
 
   /** The commands that close all of these taps, for a transaction of the other tables. */
   flush(): string[] {
-    return this.#taps.size === 0 ? [] : [`flush set ${TABLE} tap`];
+    return this.#hasTable ? [`flush set ${TABLE} tap`] : [];
   }
 
   open(taps: readonly string[], timeout: string): string[] {
@@ -78,19 +104,20 @@ export class PortHooks {
   }
 
   async read(): Promise<{ differences: string[]; open: readonly ListedElement[] }> {
-    if (this.#taps.size === 0) return { differences: [], open: [] };
+    if (!this.#hasTable) return { differences: [], open: [] };
     const table = await this.#list();
     const differences = table?.isOurs === true ? [] : [`table ${TABLE} is missing, or not as it was written`];
     return { differences, open: table?.open ?? [] };
   }
 
   async unload(): Promise<void> {
-    this.#taps = new Set();
+    this.#taps.clear();
+    this.#hasTable = false;
     if ((await this.#nft.list(TABLE)) !== undefined) await this.#nft.run(REMOVE_PORT_HOOKS);
   }
 
   #among(taps: readonly string[]): string[] {
-    return taps.filter((tap) => this.#taps.has(tap)).map((tap) => `"${tap}"`);
+    return taps.filter((tap) => this.#hasTable && this.#taps.has(tap)).map((tap) => `"${tap}"`);
   }
 
   async #list() {
@@ -98,19 +125,25 @@ export class PortHooks {
     if (text === undefined) return undefined;
     const { lines, sets } = splitListing(text);
     const chains: string[] = [];
+    const heads: string[][] = [];
     let rest = lines.join("\n");
     for (const { hook, rule } of DIRECTIONS) {
       const chain = new RegExp(
-        `chain (${hook}\\d+) \\{\\ntype filter hook ${hook} [^\\n]*policy accept;\\n${rule}\\n\\}\\n`,
+        `chain (${hook}\\d+) \\{\\ntype filter hook ${hook} ([^\\n]*)policy accept;\\n${rule}\\n\\}\\n`,
         "g",
       );
-      rest = rest.replace(chain, (_whole, name: string) => {
+      const ofHook: string[] = [];
+      heads.push(ofHook);
+      rest = rest.replace(chain, (_whole, name: string, head: string) => {
+        ofHook.push(head);
         chains.push(name);
         return "";
       });
     }
     const open = sets.get("tap") ?? [];
     const isOurs = rest === SKELETON && open.every(({ remainingUs }) => Number.isFinite(remainingUs));
-    return { isOurs, chains, open };
+    const hasChains = (tap: string) =>
+      heads.every((ofHook) => ofHook.some((head) => head.split(/[\s"]+/).includes(tap)));
+    return { isOurs, chains, open, attached: isOurs ? [...this.#taps].filter(hasChains) : [] };
   }
 }

@@ -124,6 +124,8 @@ async function perform(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
       await hypervisor.pause(step.vm);
       return DONE;
     case "resume-copy":
+      // The guest's memory is here alone, so it runs on. Its record then says that no gate holds it.
+      await holder.hookPorts(step.vm).catch((error: unknown) => doors.complain(error, "a port is not gated"));
       await resume(step.vm, doors);
       return DONE;
     case "destroy-copy":
@@ -215,12 +217,13 @@ async function start(
   if (paused) doors.pauses.add(step.vm);
   else doors.pauses.delete(step.vm);
   await doors.hypervisor.start(step.vm, own, { paused });
-  if (paused) await resume(step.vm, doors);
+  if (!paused) return DONE;
+  await doors.holder.hookPorts(step.vm);
+  await resume(step.vm, doors);
   return DONE;
 }
 
-async function resume(vm: string, { holder, hypervisor, pauses }: MachineDoors): Promise<void> {
-  await holder.hookPorts(vm);
+async function resume(vm: string, { hypervisor, pauses }: MachineDoors): Promise<void> {
   await hypervisor.resume(vm);
   pauses.delete(vm);
 }

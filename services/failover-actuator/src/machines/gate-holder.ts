@@ -36,7 +36,10 @@ export class GateHolder {
   readonly #hooked = new Map<number, number[]>();
   #configured: readonly StorageEndpoint[] = [];
   #loaded = "";
-  #portReviews = 0;
+  /** The VMs with such ports at the last attempt to hook them; empty when another attempt is due. */
+  #hookedLast = "";
+  #unhooked: ReadonlyMap<string, QuorateError> = new Map();
+  #hooking: Promise<void> = Promise.resolve();
   /** The VMs of the last successful load; null when the tables may be gone. */
   #inKernel: ReadonlyMap<string, GatedMachine> | null = null;
   #found: { readonly open: OpenGates; readonly atMs: number } | null = null;
@@ -125,22 +128,49 @@ export class GateHolder {
     if (this.#gate.hasOutsiders) this.#loaded = "";
   }
 
-  /** A tap may have been created. An Open vSwitch port gets its hooks with the next load, which this makes sure of. */
+  /** A tap may have been created. An Open vSwitch port gets its hooks after the next load, which this makes sure of. */
   reviewPorts(): void {
-    if (this.#hooked.size > 0) this.#portReviews += 1;
+    this.#hookedLast = "";
   }
 
   /** Resolves when the VM's Open vSwitch ports, if it has any, are behind the gate. Throws QuorateError. */
   async hookPorts(vm: string): Promise<void> {
     if (!this.#hooked.has(this.#machines.get(vm)?.number ?? -1)) return;
     this.reviewPorts();
-    await this.load();
+    const problem = (await this.unhookedPorts()).get(vm);
+    if (problem !== undefined) throw problem;
+  }
+
+  /** The VMs with an Open vSwitch port that is not behind the gate. Tries again where that failed before. */
+  async unhookedPorts(): Promise<ReadonlyMap<string, QuorateError>> {
+    if (this.#unhooked.size > 0) this.reviewPorts();
+    await this.#hook();
+    return this.#unhooked;
+  }
+
+  #hook(): Promise<void> {
+    const turn = this.#hooking.then(() => this.#hookNow());
+    this.#hooking = turn.catch(() => this.reviewPorts());
+    return turn;
+  }
+
+  async #hookNow(): Promise<void> {
+    const machines = [...this.#machines.values()].flatMap((machine) => {
+      const hookedNics = this.#hooked.get(machine.number);
+      return hookedNics === undefined ? [] : { ...machine, hookedNics };
+    });
+    const wanted = JSON.stringify(machines);
+    if (wanted === this.#hookedLast) return;
+    this.#hookedLast = wanted;
+    const failures = [...(await this.#gate.hookPorts(machines))];
+    this.#unhooked = new Map(failures.map(([vm, error]) => [vm, unhookedError(vm, error)]));
   }
 
   /** The tables may not be there any more. */
   invalidate(): void {
     this.#loaded = "";
     this.#inKernel = null;
+    this.reviewPorts();
   }
 
   /**
@@ -157,10 +187,14 @@ export class GateHolder {
       .filter(({ remainingUs }) => remainingUs > 0);
   }
 
-  /** Makes the kernel hold all that is known; costs nothing when it does already. Throws QuorateError. */
+  /**
+   * Makes the kernel hold all that is known; costs nothing when it does already. Throws QuorateError. Open vSwitch ports
+   * are hooked afterwards, so that no renewal or start waits for the port of another VM.
+   */
   load(): Promise<void> {
     const turn = this.#loading.then(() => this.#loadNow());
     this.#loading = turn.catch(() => undefined);
+    if (this.#hooked.size > 0) void turn.then(() => this.#hook()).catch(() => undefined);
     return turn;
   }
 
@@ -181,7 +215,7 @@ export class GateHolder {
       .flatMap((key) => storage.get(key) ?? [])
       // Held with its network, which is not the machines' alone.
       .filter((endpoint) => !isWithin(endpoint, networks));
-    const wanted = JSON.stringify([machines, endpoints, networks, this.#portReviews]);
+    const wanted = JSON.stringify([machines, endpoints, networks]);
     if (wanted === this.#loaded) return;
     const atMs = performance.now();
     const open = await this.#gate.load(machines, endpoints, networks);
@@ -189,4 +223,12 @@ export class GateHolder {
     this.#loaded = wanted;
     this.#inKernel = new Map(machines.map((machine) => [machine.vm, machine]));
   }
+}
+
+function unhookedError(vm: string, { code, message, hint }: QuorateError): QuorateError {
+  return new QuorateError(
+    code,
+    `The Open vSwitch port of ${vm} cannot be cut off on this host: ${message}`,
+    hint,
+  );
 }

@@ -50,6 +50,7 @@ export async function loadGates({ stateDir, configFile, gate, logger }: LoadGate
     }
   }
   await holder.load();
+  for (const [vm, { code, message }] of await holder.unhookedPorts()) logger.warn({ code, vm }, message);
   const { open, differences } = await gate.inspect();
   const [difference] = differences;
   if (difference !== undefined) {

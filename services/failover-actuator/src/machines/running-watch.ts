@@ -4,6 +4,7 @@ import type { RunningMachine, VmHostState } from "@quorate/core-failover";
 import { followDisks, givenDevices, type Hypervisor, runningDisks } from "@quorate/host";
 import { type Definitions, relocatabilityOf, storagesOf } from "./definitions.ts";
 import type { GateHolder } from "./gate-holder.ts";
+import { hasGatedPorts } from "./open-vswitch.ts";
 
 export interface RunningWatchOptions {
   readonly hypervisor: Hypervisor;
@@ -42,6 +43,8 @@ export class RunningWatch {
   readonly #problems = new Map<string, QuorateError>();
   /** Whose NICs were looked at since a bridge of this host may have been made anew. */
   #plugged = new Set<string>();
+  /** The running VMs with an Open vSwitch port that is not behind the gate. */
+  #unhooked: ReadonlyMap<string, QuorateError> = new Map();
   #closed = false;
 
   constructor(options: RunningWatchOptions) {
@@ -55,6 +58,14 @@ export class RunningWatch {
 
   get problem(): QuorateError | null {
     return this.#problem ?? [...this.#problems.values()][0] ?? null;
+  }
+
+  get portProblems(): Reason[] {
+    return [...this.#unhooked].map(([vm, { code, message }]) => ({
+      code,
+      message: `${message} The VM keeps running, but a failover waits for a proof that this host is off. It is tried again automatically.`,
+      facts: { subject: `ports/${vm}`, vm },
+    }));
   }
 
   /** Something may have changed. One look at a time; what changes during one gets another. */
@@ -97,8 +108,11 @@ export class RunningWatch {
   }
 
   async #lookOnce(): Promise<void> {
-    const { hypervisor, host } = this.#options;
+    const { hypervisor, host, holder } = this.#options;
+    const unhooked = await holder.unhookedPorts();
     const records = runningRecords(host());
+    for (const vm of records.keys()) if (unhooked.has(vm) !== this.#unhooked.has(vm)) this.#looked.delete(vm);
+    this.#unhooked = new Map([...unhooked].filter(([vm]) => records.has(vm)));
     for (const each of [this.#looked, this.#problems])
       for (const vm of each.keys()) if (!records.has(vm)) each.delete(vm);
     const marks = new Map<string, string | null>();
@@ -172,7 +186,9 @@ export class RunningWatch {
       given.names.join() === (record.started?.given ?? []).join() &&
       JSON.stringify(given.size) === JSON.stringify(record.started?.size);
     const isBound = record.started?.gated === false;
-    if (runs === null && starts === null && isGiven) return next.meaning === null ? next.problem : null;
+    const hasPorts = ran.meaning !== null && hasGatedPorts(ran.meaning);
+    if (runs === null && starts === null && isGiven && !hasPorts)
+      return next.meaning === null ? next.problem : null;
     const [running, following] = [
       runs === null ? ran : await definitions.follow(runs),
       starts === null ? next : await definitions.follow(starts),
@@ -182,7 +198,10 @@ export class RunningWatch {
     const problem = following.meaning === null ? following.problem : null;
     // The same in other words: a storage that is called by its name there, say.
     const isSame = held.digest === ran.digest && following.digest === next.digest;
-    if (isGiven && isSame && (running.meaning !== null || isBound)) return problem;
+    const isBypassed = given.passesBy || this.#unhooked.has(record.vm);
+    const gated = running.meaning !== null && relocatabilityOf(running.meaning).gated && !isBypassed;
+    const isGatedAsBefore = !hasPorts || gated === (record.started?.gated ?? record.gated);
+    if (isGiven && isSame && isGatedAsBefore && (running.meaning !== null || isBound)) return problem;
     // The next renewal of a lease loads them.
     for (const { meaning } of [running, following]) if (meaning !== null) holder.holdStorage(meaning);
     const { meaning } = following;
@@ -196,7 +215,7 @@ export class RunningWatch {
       next: { definition: following.digest, ...fit },
       started: {
         definition: held.digest,
-        gated: running.meaning !== null && relocatabilityOf(running.meaning).gated && !given.passesBy,
+        gated,
         ...(given.names.length === 0 ? {} : { given: [...given.names] }),
         ...(given.size === undefined ? {} : { size: given.size }),
       },
