@@ -132,11 +132,11 @@ describe("the gate on this kernel", () => {
     return join(directory, "file");
   };
 
-  test("reads everything but the noted connections, beside other tables", async () => {
+  test("reads neither the noted connections nor the rules of other tables", async () => {
     const nft = (command: string) => world.cable.inHost("nft", command);
     nft("add element inet quorate_machines flow4 { 10.77.0.1 . 1 }");
     nft("add element inet quorate_machines flow6 { fd77::1 . 1 }");
-    nft('add table inet other { comment "Error: No such file or directory"; }');
+    for (const family of ["inet", "arp"]) nft(`add table ${family} other { chain foreign { counter; }; }`);
     await open(world, gate);
     const log = scratchFile();
     const next = gateBehind(`exec > >(tee -a ${log})`);
@@ -145,7 +145,7 @@ describe("the gate on this kernel", () => {
     nft("flush chain inet quorate_machines orphan");
     expect((await next.inspect()).intact).toBe(false);
     expect(readFileSync(log, "utf8")).toContain("set flow4");
-    expect(readFileSync(log, "utf8")).not.toMatch(/10\.77\.0\.1|fd77::1/);
+    expect(readFileSync(log, "utf8")).not.toMatch(/10\.77\.0\.1|fd77::1|foreign/);
   });
 
   test("renews the VMs that it had when a load fails", async () => {

@@ -57,17 +57,18 @@ export class NftTool {
   }
 
   /**
-   * Lists a table without reading the elements of the `skipped` sets, which may be tens of thousands. nft 1.0.6 fetches
-   * them even for a terse `list table` or `list chain`, but not for a terse `list ruleset`. So the table is taken from
-   * that, and its other sets are listed one by one.
+   * Lists a table without reading the elements of the `skipped` sets, which may be tens of thousands. Its other sets are
+   * listed one by one.
+   *
+   * nft 1.0.6 fetches all elements even for a terse `list table`, and the rules of all tables for any `list ruleset`. In
+   * one line the two share what is fetched: the first leaves out the elements, and the second the other tables.
    */
   async listWithout(table: string, skipped: readonly string[]): Promise<TableContent | undefined> {
-    const [family] = table.split(" ");
-    const answer = await this.#terse.execute(`list ruleset ${family}`, this.#answerTimeoutMs);
+    const answer = await this.#terse.execute(`list ruleset arp; list table ${table}`, this.#answerTimeoutMs);
     if (answer.kind === "lost") throw toolFailed("nft", answer.message);
     const terse = new RegExp(`^table ${table} \\{.*?^\\}`, "ms").exec(answer.text)?.[0];
     if (terse === undefined) {
-      // Other tables' text may contain any words, so nft is asked again whether ours is missing or cannot be read.
+      // A plain listing tells whether the table is missing or cannot be read.
       const text = await this.list(table);
       return text === undefined ? undefined : splitListing(text);
     }
