@@ -1,4 +1,4 @@
-import type { DesiredVm, VmRecord } from "@quorate/contracts";
+import { type DesiredVm, VM_FEATURES, type VmRecord } from "@quorate/contracts";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
@@ -31,6 +31,21 @@ function created(
 
 function give(desk: Desk, ...changed: DesiredVm[]): void {
   desk.input({ kind: "desired", changed, isComplete: false, term: desk.term });
+}
+
+/** The record of the host that starts the VM after its keeper, node 2, has died. */
+function placedAfterFailover(kept: ReturnType<typeof at>, entry: DesiredVm | undefined) {
+  const desk = new Desk();
+  for (const node of [1, 3])
+    desk.hosts.set(node, { copies: [], records: [], change: { features: [...VM_FEATURES] } });
+  desk.fence(2);
+  desk.replica([kept]);
+  give(desk, ...(entry === undefined ? [] : [entry]));
+  desk.go([1, 3], 2_000_000);
+  const [node = 0] = desk.runsAt();
+  const order = desk.orderTo(node);
+  if (order?.kind !== "run") throw new Error("the VM was not started");
+  return { node, record: { ...order.record, placement: order.placement } };
 }
 
 describe("the master", () => {
@@ -84,6 +99,26 @@ describe("the master", () => {
     give(desk, created({ wanted: "stopped" }, [], at(2), command({ wanted: "undefined" })));
     desk.go([1, 2, 3]);
     expect(desk.orderTo(2)?.kind).toBe("destroy");
+  });
+
+  it.each([
+    ["has no entry yet", false],
+    ["has an entry", true],
+  ])("places a VM of an earlier version that %s so that it cannot undo a later stop", (_, hasEntry) => {
+    const taken = followingRecord(at(2), undefined, () => false) ?? undefined;
+    const entry = hasEntry ? taken : undefined;
+    const unheard = placedAfterFailover(at(2), entry);
+    // The old host is back and confirms the stop, while nobody hears the host with the newer placement.
+    const done = at(2, { applied: 1, revision: 2, wanted: "stopped" });
+    const stop = followingRecord(done, command({ wanted: "stopped" }, at(2), entry), () => false);
+    expect(stop?.isConfirmed).toBe(true);
+    expect(stop && withDesired(unheard, stop).record.wanted).toBe("stopped");
+  });
+
+  it("places a VM so that what an earlier version has written since the last command stands", () => {
+    const entry = followingRecord(at(2, { applied: 1, prio: 3 }), command({ prio: 3 }), () => false);
+    const placed = placedAfterFailover(at(2, { revision: 5, prio: 9 }), entry ?? undefined);
+    expect(entry && withDesired(placed, entry).record.prio).toBe(9);
   });
 
   it("leaves a running VM alone whose record an earlier version has written since", () => {

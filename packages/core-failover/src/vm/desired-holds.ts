@@ -1,14 +1,29 @@
 /** What the master must not start or resume because of the cluster's records (ADR 51). */
-import { desiredOf, isOfPredecessor } from "./desired.ts";
+import { desiredOf, isOfPredecessor, lacksCommands } from "./desired.ts";
 import { block, type RelocatorTurn } from "./relocator-state.ts";
 import { hindrances, newestRecord } from "./survey.ts";
 import { comparePlacements, isGivenUp } from "./words.ts";
-import type { VmId } from "@quorate/contracts";
+import type { VmId, VmRecord } from "@quorate/contracts";
 import { waitsUntil } from "../turn.ts";
 
 /** Until then the master may lack a command that was acknowledged under its predecessor. */
 export function isDesiredRead({ state, reign }: RelocatorTurn): boolean {
   return state.desired === undefined || state.desired.term >= reign.term;
+}
+
+/**
+ * The record for an order, which says what commands it contains. Without `applied` a new placement would pass for the work
+ * of an earlier version, and would outrank a command that the previous owner confirms while the new one is not heard.
+ */
+export function recordToOrder(turn: RelocatorTurn, vm: VmId): VmRecord | undefined {
+  const { desired, reports } = turn.state;
+  const record = newestRecord(turn, vm)?.record;
+  if (record === undefined || record.applied !== undefined || desired === undefined) return record;
+  const entry = desiredOf(desired.vms, vm);
+  if (entry !== undefined) return { ...record, applied: lacksCommands(record, entry) ? 0 : entry.serial };
+  // Beside an earlier version the records cannot be read, so there may be an entry whose commands are outdated.
+  const isKnown = Object.values(reports).every(({ features }) => features?.includes("cluster-records"));
+  return desired.term > 0 && isKnown ? { ...record, applied: 0 } : record;
 }
 
 /** Forgotten VMs that may still run somewhere, although this one has their UUID or their disks. */

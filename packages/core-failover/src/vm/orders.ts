@@ -1,4 +1,5 @@
 import { compareViews, type NodeId, type VmId, type VmOrder } from "@quorate/contracts";
+import { recordToOrder } from "./desired-holds.ts";
 import { isMarkedEverywhere, marksFor } from "./marks.ts";
 import type { Entry, Given, RelocatorTurn, Told } from "./relocator-state.ts";
 import {
@@ -94,7 +95,7 @@ function orderFor(turn: RelocatorTurn, node: NodeId, vm: VmId): VmOrder | null {
   if (entry.owner === node) return ownerOrder(turn, node, entry);
   const { moving } = entry;
   if (moving?.to === node) {
-    const record = newestRecord(turn, vm)?.record;
+    const record = recordToOrder(turn, vm);
     if (record === undefined || entry.owner === null || moving.awaitsTarget === true) return null;
     return { kind: "incoming", vm, placement: moving.target, from: entry.owner, record };
   }
@@ -119,7 +120,7 @@ function isLeftAlone(turn: RelocatorTurn, vm: VmId): boolean {
 
 function ownerOrder(turn: RelocatorTurn, node: NodeId, entry: Entry): VmOrder | null {
   const { vm, placement, moving } = entry;
-  const record = newestRecord(turn, vm)?.record;
+  const record = recordToOrder(turn, vm);
   if (record === undefined) return null;
   if (isSpent(turn, node, vm, placement)) return null;
   // As one that is another's: gate, copy and connections are gone before the host says that the placement is over.

@@ -189,7 +189,7 @@ export class ClusterRecords {
   get #mayExist(): boolean {
     if (this.#ref !== null || this.#isStoredHere) return true;
     const reports = Object.values(this.#options.machines.relocator.reports);
-    return reports.some(({ records }) => records.some(({ applied }) => applied !== undefined));
+    return reports.some(({ records }) => records.some(({ applied = 0 }) => applied > 0));
   }
 
   async #follow(): Promise<void> {
