@@ -32,6 +32,8 @@ export interface ShowOptions {
 export interface Shown {
   json: unknown;
   text: string;
+  /** For the standard error, beside a result. */
+  complaint?: string;
   exit?: number;
 }
 
@@ -58,6 +60,7 @@ export async function show(
       if (options.watch === true && output.isTerminal) output.write("\u001b[H\u001b[2J");
       output.write(shown.text);
     }
+    if (shown.complaint !== undefined) output.complain(shown.complaint);
     if (options.watch !== true) return shown.exit ?? EXIT_CODES.ok;
     await new Promise((resolve) => setTimeout(resolve, WATCH_EVERY_MS));
   }

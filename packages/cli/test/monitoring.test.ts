@@ -28,10 +28,11 @@ describe("for who has a monitoring already", () => {
     );
   });
 
-  it("a host where no node has run since the boot reports all services as down", async () => {
+  it("a host where no node has run since the boot reports all services as down, and fails as the released versions do", async () => {
     const missing = join(root, "no-such-directory");
-    const { text, exit } = await showMetrics({ runDir: missing, stateDir: missing });
-    expect([text.match(/^quorate_up\{.*\} 0$/gm)?.length, exit]).toEqual([5, undefined]);
+    const { text, exit, json } = await showMetrics({ runDir: missing, stateDir: missing });
+    expect([text.match(/^quorate_up\{.*\} 0$/gm)?.length, exit]).toEqual([5, 69]);
+    expect(json).toMatchObject({ error: { code: expect.any(String) } });
   });
 
   it("a plug-in's line says how bad it is, in one line", () => {

@@ -1,7 +1,7 @@
-import { locateNode, type Places } from "@quorate/answers";
+import { failureJson, locateNode, type Places } from "@quorate/answers";
 import { EXIT_CODES, HEALTH_PORTS, QuorateError } from "@quorate/contracts";
 import { DEFAULT_HEALTH_BASE, DEFAULT_RUN_DIR, readNodeFile } from "@quorate/runtime";
-import type { Shown } from "../output.ts";
+import { failureText, type Shown } from "../output.ts";
 
 const ANSWER_LIMIT_MS = 2000;
 
@@ -10,7 +10,11 @@ const ANSWER_LIMIT_MS = 2000;
  * metric's description once. A service that does not answer is missing, and `quorate_up` says so.
  */
 export async function showMetrics(places: Places): Promise<Shown> {
-  const { healthBase, nodeId, clusterName } = nodeOf(places);
+  const running = orMissing(() => readNodeFile(places.runDir ?? DEFAULT_RUN_DIR));
+  const isDown = running instanceof QuorateError;
+  const node = isDown ? orMissing(() => locateNode(places)) : running;
+  const { nodeId = "", clusterName = "" } = node instanceof QuorateError ? {} : node;
+  const healthBase = isDown ? null : running.healthBase;
   if (healthBase === 0) {
     const hint = "Start the node with --health-base PORT.";
     throw new QuorateError(
@@ -27,34 +31,23 @@ export async function showMetrics(places: Places): Promise<Shown> {
   );
   const up = services.map(
     ([service], index) =>
-      `quorate_up{service="${service}",node="${nodeId ?? ""}"} ${texts[index] === null ? 0 : 1}`,
+      `quorate_up{service="${service}",node="${nodeId}"} ${texts[index] === null ? 0 : 1}`,
   );
   const own = ["# HELP quorate_up 1 while the service answers", "# TYPE quorate_up gauge", ...up, ""].join(
     "\n",
   );
   const text = mergedMetrics([own, ...texts.flatMap((each) => each ?? [])], clusterName);
-  return { json: { text }, text };
+  if (!isDown) return { json: { text }, text };
+  // Scripts rely on the error and its exit code, and a textfile collector on a text that replaces the one from before the boot.
+  const complaint = failureText(running);
+  return { json: { text, ...failureJson(running) }, text, complaint, exit: running.exitCode };
 }
 
-/**
- * `healthBase` is null where no node has run since the boot. That is a result and not an error: after an error, the cron job
- * of the manual would leave the file from before the boot in place.
- */
-function nodeOf(places: Places): { healthBase: number | null; nodeId: number | null; clusterName: string } {
-  const running = unlessMissing(() => readNodeFile(places.runDir ?? DEFAULT_RUN_DIR));
-  const stored = running ?? unlessMissing(() => locateNode(places));
-  return {
-    healthBase: running?.healthBase ?? null,
-    nodeId: stored?.nodeId ?? null,
-    clusterName: stored?.clusterName ?? "",
-  };
-}
-
-function unlessMissing<Value>(read: () => Value): Value | null {
+function orMissing<Value>(read: () => Value): Value | QuorateError {
   try {
     return read();
   } catch (error) {
-    if (error instanceof QuorateError && error.exitCode === EXIT_CODES.unreachable) return null;
+    if (error instanceof QuorateError && error.exitCode === EXIT_CODES.unreachable) return error;
     throw error;
   }
 }
