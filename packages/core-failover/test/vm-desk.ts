@@ -29,6 +29,8 @@ export class Desk {
   effects: string[] = [];
   /** Of power devices. */
   asked: { node: NodeId; attempt: number }[] = [];
+  /** The same, for their hosts' state alone. */
+  askedForStatus: { node: NodeId; attempt: number }[] = [];
   codes: string[] = [];
   messages: string[] = [];
   told: Reason[] = [];
@@ -75,6 +77,8 @@ export class Desk {
     for (const effect of result.effects) {
       this.effects.push(effect.kind);
       if (effect.kind === "power-off") this.asked.push({ node: effect.node, attempt: effect.attempt });
+      if (effect.kind === "power-status")
+        this.askedForStatus.push({ node: effect.node, attempt: effect.attempt });
       if (effect.kind === "statement") this.statements.set(effect.statement.to, effect.statement);
     }
   }

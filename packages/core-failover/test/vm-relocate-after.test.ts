@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { type Judgement, planWithout, type RelocatorConfig, type VmRecord } from "../src/index.ts";
+import { isOffWanted } from "../src/vm/power-device.ts";
 import { copy, Desk, OLD, record, standing } from "./vm-desk.ts";
 
 const SECOND_US = 1_000_000;
@@ -104,6 +105,45 @@ describe("a VM of a lost host", () => {
     expect([desk.asked, desk.blockedFor()]).toEqual([[], "VM_WAITS_FOR_HOST"]);
     desk.go([1, 3], 100_000);
     expect(desk.asked).toMatchObject([{ node: 2 }]);
+  });
+
+  describe.each([true, false])("with a power device (gated: %s)", (gated) => {
+    function asking() {
+      const desk = lost({ gated }, { devices: [2] });
+      const answer = (failure: string | null, index = -1) => {
+        const { node = 0, attempt = 0 } = desk.askedForStatus.at(index) ?? {};
+        desk.input({ kind: "power-off", node, attempt, failure });
+      };
+      return { desk, answer };
+    }
+
+    it("does not wait once the device says that the host is off", () => {
+      const { desk, answer } = asking();
+      expect(desk.askedForStatus).toMatchObject([{ node: 2 }]);
+      expect(isOffWanted(desk.state, 2, desk.askedForStatus[0]?.attempt ?? 0, desk.nowUs)).toBe(false);
+      answer(null);
+      desk.go([1, 3], 100_000);
+      expect([isPlaced(desk), desk.asked]).toEqual([true, []]);
+    });
+
+    it("goes on waiting while the host is on, reports no failure, and asks again", () => {
+      const { desk, answer } = asking();
+      answer("It is on.");
+      desk.go([1, 3], 2 * SECOND_US);
+      expect([isPlaced(desk), desk.askedForStatus.length]).toEqual([false, 2]);
+      expect(desk.codes.filter((code) => code.startsWith("HOST_OFF"))).toEqual([]);
+      answer(null);
+      desk.go([1, 3], 100_000);
+      expect(isPlaced(desk)).toBe(true);
+    });
+
+    it("takes no answer from before the host was heard again", () => {
+      const { desk, answer } = asking();
+      desk.input({ kind: "heard", hosts: [{ node: 2, atUs: desk.nowUs }] });
+      desk.go([1, 3], 2 * SECOND_US);
+      answer(null, 0);
+      expect(desk.codes).not.toContain("HOST_OFF_PROVED");
+    });
   });
 
   it("is not switched off with its host for the sake of a VM that waits less", () => {

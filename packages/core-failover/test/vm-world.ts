@@ -340,6 +340,7 @@ export class VmWorld {
           }
           case "relocated":
           case "power-off":
+          case "power-status":
             break;
         }
       }

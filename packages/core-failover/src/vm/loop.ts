@@ -62,7 +62,7 @@ export interface MachinesWorld extends Pick<LeaseWorld, "nowUs" | "suspendedUs">
   publishStatement(statement: VmStatement): void;
   /** The newest replica of all inventories; null when none can be reached. */
   loadReplica(answer: (records: Kept[] | null) => void): void;
-  /** Has a host's power device switch it off, as long as that is wanted; null when it is off, else what went wrong. */
+  /** Asks a host's power device, and has it switch the host off if that is still wanted then. Null: it is off. Else why not. */
   switchOff(node: NodeId, isWanted: () => boolean, answer: (failure: string | null) => void): void;
   /** For people. */
   tell(reasons: readonly Reason[]): void;
@@ -221,7 +221,8 @@ export class MachinesLoop {
       if (effect.kind === "statement") this.#world.publishStatement(effect.statement);
       else if (effect.kind === "load-replica")
         this.#world.loadReplica((records) => this.toMaster({ kind: "replica", term: effect.term, records }));
-      else if (effect.kind === "power-off") this.#switchOff(effect.node, effect.attempt);
+      else if (effect.kind === "power-off" || effect.kind === "power-status")
+        this.#switchOff(effect.node, effect.attempt);
       else this.#moved(effect.term);
     }
     if (result.reasons.length > 0) this.#world.tell(result.reasons);

@@ -27,26 +27,35 @@ const UNTRIED: OffAttempt = { id: null, failures: 0, retryAtUs: 0, why: null };
 
 /** Whether this very attempt is still to be gone on with: asked before anything is switched off. */
 export function isOffWanted(state: RelocatorState, node: NodeId, attempt: number, nowUs: number): boolean {
-  return state.reign?.attempts[node]?.id === attempt && whyNotOff(state, node, nowUs) === null;
+  const known = state.reign?.attempts[node];
+  return known?.id === attempt && known.isStatusOnly !== true && whyNotOff(state, node, nowUs) === null;
 }
 
-/** Has hosts switched off for which a machine waits that has a place elsewhere. What is heard is never among them. */
+/**
+ * Has hosts switched off for which a machine waits that has a place elsewhere. What is heard is never among them. While a VM
+ * waits for a host to return, its device is only asked for the host's state: if it is off, there is nothing to wait for.
+ */
 export function askDevices(turn: RelocatorTurn): void {
   const { reign, state, effects } = turn;
   const wanted = state.config.devices.length === 0 ? new Map<NodeId, VmId[]>() : hostsInTheWay(turn);
   for (const node of state.config.devices) {
-    const vms = wanted.get(node);
+    const mayAsk = mayBeAsked(turn, node);
+    const isStatusOnly = mayAsk && awaitedHosts(turn).has(node);
+    const vms = wanted.get(node) ?? [];
     // An attempt that is no longer wanted ends with its entry: its answer names nothing any more.
-    if (vms === undefined || !mayBeSwitchedOff(turn, node)) {
+    if (!mayAsk || (!isStatusOnly && vms.length === 0)) {
       delete reign.attempts[node];
       continue;
     }
-    const known = reign.attempts[node] ?? UNTRIED;
+    // A device that is slow to tell the state must not delay the switching off once the wait has ended.
+    const before = reign.attempts[node];
+    const isSameKind = before !== undefined && (before.isStatusOnly === true) === isStatusOnly;
+    const known = isSameKind ? before : { ...UNTRIED, ...(isStatusOnly ? { isStatusOnly } : {}) };
     if (known.id !== null || waitsUntil(turn, known.retryAtUs)) continue;
     reign.counter += 1;
     reign.attempts[node] = { ...known, id: reign.counter };
-    effects.push({ kind: "power-off", node, attempt: reign.counter });
-    if (known.failures > 0) continue;
+    effects.push({ kind: isStatusOnly ? "power-status" : "power-off", node, attempt: reign.counter });
+    if (isStatusOnly || known.failures > 0) continue;
     const message = `Node ${node} is being switched off by its power device, because ${vms.join(", ")} may still run there.`;
     turn.say("HOST_OFF_ORDERED", message, { node, vms: joinVmNames(vms) });
   }
@@ -69,19 +78,19 @@ export function takeAttempt(
   const failures = known.failures + 1;
   const waitUs = backOffUs(RETRY_FIRST_US, RETRY_MOST_US, known.failures);
   const why = failure ?? "The host was heard meanwhile.";
-  reign.attempts[node] = { id: null, failures, retryAtUs: nowUs + waitUs, why };
+  reign.attempts[node] = { ...known, id: null, failures, retryAtUs: nowUs + waitUs, why };
   wakeAt(turn, nowUs + waitUs);
-  if (known.why === why) return;
+  if (known.isStatusOnly === true || known.why === why) return;
   const message = `The power device of node ${node} failed: ${why} It is tried again.`;
   turn.say("HOST_OFF_FAILED", message, { node, failures });
 }
 
-function mayBeSwitchedOff(turn: RelocatorTurn, node: NodeId): boolean {
+function mayBeAsked(turn: RelocatorTurn, node: NodeId): boolean {
   const { state, judgement, nowUs } = turn;
   if (judgement.disarmed || turn.reign.proofs[node] !== undefined) return false;
   // What is unprotected there would go with it, and that host may be silent on purpose.
   if (whyNotOff(state, node, nowUs) !== null || hasUnprotected(turn, node)) return false;
-  return !mayBeBooting(turn, node) && !awaitedHosts(turn).has(node);
+  return !mayBeBooting(turn, node);
 }
 
 /** Hosts whose being off would let a machine start, and which: those that only lack the proof, and fit elsewhere. */

@@ -148,6 +148,8 @@ export interface OffAttempt {
   retryAtUs: number;
   /** What the device said when it failed last. */
   why: string | null;
+  /** The device is only asked for the host's state, because a VM still waits for that host. */
+  isStatusOnly?: true;
 }
 
 /** One mastership, as long as the process lives. Nothing of it is durable: it is asked together anew. */
@@ -222,6 +224,8 @@ export type RelocatorEffect =
   | { kind: "load-replica"; term: number }
   /** Have the host's device switch it off, while `isOffWanted` says so; answered by `power-off`. */
   | { kind: "power-off"; node: NodeId; attempt: number }
+  /** Ask the host's device whether it is off, and switch nothing; answered by `power-off`. */
+  | { kind: "power-status"; node: NodeId; attempt: number }
   /** Everything that the move of the mastership asked for was ordered: write the marker. */
   | { kind: "relocated"; term: number };
 

@@ -52,11 +52,9 @@ export function describe(room: MachineParts) {
       witness,
       agoMs: agoMs(atUs),
     })),
-    offAttempts: Object.entries(relocator.reign?.attempts ?? {}).map(([node, { failures, why }]) => ({
-      node: Number(node),
-      failures,
-      why,
-    })),
+    offAttempts: Object.entries(relocator.reign?.attempts ?? {})
+      .filter(([, { isStatusOnly }]) => isStatusOnly !== true)
+      .map(([node, { failures, why }]) => ({ node: Number(node), failures, why })),
     watchdog: watchdogOf(room),
     fencingNotes: room.portals.notes,
     featuresInUse: [...blanksInUse(room.inventory), ...recordsInUse(room), ...gatedPortsInUse(room)],
