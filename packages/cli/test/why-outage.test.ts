@@ -61,7 +61,7 @@ const death = [
   { node: 4, rows: rowsOf([...decisions(MASTER), ...decisions(REBOOTED, "fedcba9876543210")]) },
 ] as const;
 
-function askedOnEach(journals: typeof blip | typeof death, about: string | undefined) {
+function askedOnEach(journals: Parameters<typeof incidentsOf>[1], about: string | undefined) {
   return Promise.all(
     journals.map(({ node, rows }) => {
       const others = journals.filter((other) => other.node !== node);
@@ -94,6 +94,50 @@ it("quorate why NAME names the wait, and the lost host as its cause", async () =
     ]);
     expect(awayText(away)).toContain("web resumed with its memory");
   }
+});
+
+const FOUND_OUT = (ms: number): Told[] => [
+  [ms, Q, "VIEW_ADOPTED_OUT", "This node is not a member.", { event: "quorum.view_changed" }],
+  [ms + 1000, Q, "SLAVE", "Node 2 is master.", role("suspended", "slave", 2)],
+];
+
+describe.each([undefined, "node:4"])("quorate why %s, long after the removal", (about) => {
+  it("tells of the outage, not that the host has learnt of its removal", async () => {
+    const back: Told[] = [...FOUND_OUT(79_000), [80_500, A, "VM_REACHABLE", "web is connected.", VM]];
+    const rows = rowsOf(decisions([...CUT_OFF.slice(0, -1), ...back]));
+    for (const { away } of await askedOnEach([successor([]), { node: 4, rows }], about))
+      expect(away).toEqual([ADDRESS, { what: "vm", name: "web", ms: 20_500, resumed: true }]);
+  });
+
+  it("gives the times of a host that was cut off, switched off by its device, and started again", async () => {
+    const off: Told = [70_050, A, "HOST_OFF_PROVED", "Node 4 is off.", { facts: { node: 4 } }];
+    const cutOff: Told[] = [...CUT_OFF.slice(0, -1), [66_000, A, "STORAGE_GONE", "No answer."]];
+    const boot = decisions([...REBOOTED, ...FOUND_OUT(91_000)], "fedcba9876543210");
+    const journals = [successor([off, STARTED]), { node: 4, rows: rowsOf([...decisions(cutOff), ...boot]) }];
+    for (const { away } of await askedOnEach(journals, about))
+      expect(away).toEqual([ADDRESS, { what: "vm", name: "web", ms: 10_100 }]);
+  });
+});
+
+describe("a VM whose second host is lost too, with its journal", () => {
+  const AT_8 = { facts: { vm: "web", node: 8 } };
+  const survivor = successor([
+    [70_000, A, "VM_PLACED", "web is started on node 8.", AT_8],
+    [86_000, M, "silent", "Silent.", peer(8, "failed", { silentMs: 1000 })],
+    [86_030, Q, "NODE_SILENT", "Not heard.", { event: "quorum.node_removed", facts: { peer: 8 } }],
+    [86_040, A, "VM_OWNER_NOT_FENCED", "web waits.", AT_8],
+    [87_000, A, "VM_STARTED", "web is being started here.", VM],
+  ]);
+
+  it("was away since the second loss", async () => {
+    const [answer] = await askedOnEach([survivor], "web");
+    expect(answer?.away).toEqual([{ what: "vm", name: "web", ms: 2000 }]);
+  });
+
+  it("has no time for the first loss", () => {
+    const [first] = incidentsOf(survivor, [], 10).filter(({ cause }) => cause === "peer-silent");
+    expect(first?.away).toEqual([ADDRESS]);
+  });
 });
 
 describe("quorate incident", () => {

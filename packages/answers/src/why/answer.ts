@@ -6,7 +6,7 @@ import { type locateNode, takeSnapshot } from "../snapshot.ts";
 import { statusOf } from "../status.ts";
 import { advise, beganMs, hostsBehind, toldByAll } from "./accounts.ts";
 import { accountsOf, asJournal, type Testimony, testimonies, type TimeSpan } from "./ask-hosts.ts";
-import { awayBeforeBoot, awayIn } from "./away.ts";
+import { awayIn, awaySinceRemoval } from "./away.ts";
 import { choose, NEAR_MS } from "./choose.ts";
 import { type Explanation, explain } from "./explain.ts";
 import type { Account, Away, WhyJson } from "./form.ts";
@@ -91,8 +91,8 @@ export async function whyFrom(source: WhySource, about: string | undefined): Pro
   );
   const explanation = toldByAll(explained, accounts);
   const journals = [rows, ...others.map((journal) => journal.rows)];
-  const beforeBoot = awayBeforeBoot(explanation, journals);
-  const away = beforeBoot.length > 0 ? beforeBoot : awayIn(explanation, journals);
+  const sinceRemoval = awaySinceRemoval(explanation, journals);
+  const away = sinceRemoval.length > 0 ? sinceRemoval : awayIn(explanation, journals);
   const notes = [...incomplete(rows, problem, nowMs), ...unasked(told, accounts)];
   return { explanation, accounts, away, advice: advise(explanation, accounts), wrongNow: [], notes };
 }

@@ -8,7 +8,16 @@ import type { Cause } from "./cause.ts";
 import { causeOf, WAITS_FOR_LOST_HOST } from "./causes.ts";
 import type { Explanation } from "./explain.ts";
 import type { Away } from "./form.ts";
-import { durationUs, isFirstOfBoot, machinesOf, peerOf, roleAfter, STORY_US } from "./rows.ts";
+import {
+  durationUs,
+  isFirstOfBoot,
+  machinesOf,
+  peerOf,
+  removalsIn,
+  removalsOfUnasked,
+  roleAfter,
+  STORY_US,
+} from "./rows.ts";
 
 type Journals = readonly (readonly JournalRow[])[];
 
@@ -29,6 +38,12 @@ const VM_LOST: readonly ReasonCode[] = [
 ];
 /** A start that follows one of these is not due to a lost host. */
 const VM_OTHER_CAUSE: readonly ReasonCode[] = ["VM_ORDERED", "VM_RESTARTING", "VM_MOVING", "VM_FAILED"];
+const OF_POWER: readonly ReasonCode[] = [
+  "HOST_OFF_ORDERED",
+  "HOST_OFF_PROVED",
+  "HOST_OFF_CONFIRMED",
+  "HOST_OFF_VOID",
+];
 
 /** Empty where nothing was away. */
 export function awayIn(
@@ -54,20 +69,28 @@ export function awayIn(
   return [...away, ...vmOutages(rows, journals, atMs, silentMs)];
 }
 
-/** A host that lost its power tells only of its boot. The outage is in the journals of those that lost it. */
-export function awayBeforeBoot({ decision, cause }: Explanation, journals: Journals): Away[] {
-  const own = journalOf(journals, decision);
-  if (cause?.kind !== "host-went-down" || !isFirstOfBoot(own, decision)) return [];
-  const lastMs = own.findLast(
-    ({ bootId, wallMs }) => bootId !== decision.bootId && wallMs < decision.wallMs,
-  )?.wallMs;
-  const [removal] = journals
-    .flat()
-    .filter((row) => row.event === "quorum.node_removed" && peerOf(row) === decision.node)
-    .filter(({ wallMs }) => wallMs > (lastMs ?? 0) && wallMs < decision.wallMs)
-    .toSorted((left, right) => left.wallMs - right.wallMs);
+/**
+ * A host's boot, and what its power device did, may come long after its removal and are stories of their own. Their outage is the
+ * one that began with that removal. Empty for any other decision.
+ */
+export function awaySinceRemoval(explanation: Explanation, journals: Journals): Away[] {
+  const removal = removalBehind(explanation, journals);
   if (removal === undefined) return [];
   return awayIn({ decision: removal, cause: causeOf(journalOf(journals, removal), removal) }, journals);
+}
+
+function removalBehind({ decision, cause }: Explanation, journals: Journals): JournalRow | undefined {
+  const before = removalsIn(journals).filter(({ wallMs }) => wallMs < decision.wallMs);
+  if (OF_POWER.includes(decision.code)) return before.findLast((row) => peerOf(row) === peerOf(decision));
+  const own = journalOf(journals, decision);
+  const isBoot = cause?.kind === "host-went-down" && isFirstOfBoot(own, decision);
+  if (!isBoot && decision.code !== "HOST_WENT_DOWN") return undefined;
+  const earlier = own.filter(({ bootId, wallMs }) => bootId !== decision.bootId && wallMs < decision.wallMs);
+  // A host that was cut off first went on writing its journal after its removal.
+  const lastRole = earlier.findLast((row) => roleAfter(row) !== null);
+  const isCutOff = lastRole !== undefined && roleAfter(lastRole) === "suspended";
+  const lastMs = isCutOff ? lastRole.wallMs - TOLD_LATE_MS : (earlier.at(-1)?.wallMs ?? 0);
+  return before.find((row) => peerOf(row) === decision.node && row.wallMs > lastMs);
 }
 
 function addressOutage(rows: readonly JournalRow[], journals: Journals, atMs: number, told: Cause | null) {
@@ -111,6 +134,7 @@ function vmOutages(
   const hostLostMs = new Map<number | null, number | null>();
   const lostMsOf = (wait: JournalRow) =>
     hostLostMs.get(peerOf(wait)) ?? silentSinceMs(causeOf(journalOf(journals, wait), wait)) ?? toldMs;
+  const laterLosses = removalsOfUnasked(journals).filter(({ wallMs }) => wallMs > atMs + STORY_US / 1000);
   return [...byVm].flatMap(([name, entries]): Away[] => {
     const about = entries
       .map(({ row }) => row)
@@ -122,7 +146,12 @@ function vmOutages(
     const story = about.slice(from);
     const end = story.findIndex(({ code }) => code === "VM_STARTED" || code === "VM_REACHABLE");
     if (end === -1) return [];
-    const wait = story.slice(0, end).find(({ code }) => WAITS_FOR_LOST_HOST.includes(code));
+    const waits = story.slice(0, end).filter(({ code }) => WAITS_FOR_LOST_HOST.includes(code));
+    // It may have run in between, on a host that was lost later and cannot be asked.
+    const isOfLaterLoss = (row: JournalRow) =>
+      laterLosses.some((loss) => peerOf(loss) === peerOf(row) && row.wallMs > loss.wallMs - TOLD_LATE_MS);
+    if (waits.some(isOfLaterLoss)) return [];
+    const [wait] = waits;
     const lostMs = wait === undefined ? toldMs : lostMsOf(wait);
     if (wait !== undefined) hostLostMs.set(peerOf(wait), lostMs);
     if (lostMs === null) return [];

@@ -47,8 +47,10 @@ export function severitiesOf(rows: readonly JournalRow[]): Severities {
   let isSuspended = true;
   let led: { by: NodeId; term: unknown } | null = null;
   let resumed: JournalRow | null = null;
+  let foundOut: JournalRow[] = [];
   for (const row of rows) {
     if (row.bootId !== boot) {
+      foundOut = [];
       boot = row.bootId;
       served = false;
       isSuspended = true;
@@ -64,8 +66,11 @@ export function severitiesOf(rows: readonly JournalRow[]): Severities {
     found.set(row, goesOn && role === "master" ? 40 : severityOf(row, returns));
     if (leader !== null && typeof row.facts["term"] === "number")
       led = { by: leader, term: row.facts["term"] };
+    if (row.code === "VIEW_ADOPTED_OUT" && isSuspended) foundOut.push(row);
     if (role === null) continue;
     isSuspended = role === "suspended";
+    // A host that boots after its removal finds that it is out. That is news only until it is admitted.
+    if (!isSuspended) for (const earlier of foundOut.splice(0)) found.set(earlier, 40);
     served ||= !isSuspended;
   }
   return found;
@@ -81,6 +86,8 @@ function severityOf(row: JournalRow, returns: boolean): number {
     if (role === "suspended") return row.old === "master" ? 100 : 95;
     return row.old === "master" ? 100 : 40;
   }
+  // To learn of one's removal when one is back is no news.
+  if (returns && row.code === "VIEW_ADOPTED_OUT") return 40;
   switch (row.event) {
     case "quorum.master_changed":
       if (typeof row.new !== "number" || row.new === row.node) return 44;
@@ -99,8 +106,7 @@ function severityOf(row: JournalRow, returns: boolean): number {
       if (STALLS.includes(row.code) && durationUs(row) < SHORT_STALL_US) return SHORT_STALL_SEVERITY;
       // The link that is back is what the trouble ended with.
       if (row.code === "CARRIER" && row.message.endsWith("up.")) return 30;
-      // To learn of one's removal when one is back is no news either.
-      return returns && row.code === "VIEW_ADOPTED_OUT" ? 40 : ofCode;
+      return ofCode;
     default:
       return Math.max(BY_EVENT[row.event] ?? 0, ofCode);
   }

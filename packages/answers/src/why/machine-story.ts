@@ -5,7 +5,7 @@ import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { nameAsTyped } from "../configuration-file.ts";
 import { clock, nodeNamed, seconds } from "./phrases.ts";
-import { machinesOf, textFact } from "./rows.ts";
+import { machinesOf, peerOf, removalsOfUnasked, textFact } from "./rows.ts";
 import type { Journal, Telling } from "./journal.ts";
 
 /** What follows from something else: a start, a place, gates that open. */
@@ -26,6 +26,9 @@ const WELL: readonly ReasonCode[] = ["VM_REACHABLE", "VM_PAUSED", "STORAGE_BACK"
 
 const HOST_LOST: readonly ReasonCode[] = ["VM_LEASE_LAPSED", "VM_WAITS_FOR_ANSWER", "VM_OWNER_NOT_FENCED"];
 
+/** The service that acts on a removal may record that before the one that decided it. */
+const NOTICED_EARLY_MS = 1000;
+
 interface Told extends Journal {
   row: JournalRow;
 }
@@ -39,7 +42,7 @@ export function machineStory(journals: readonly Journal[], wanted: string): Tell
   if (name === undefined) return null;
   const about = aboutMachine(journals, name).filter((_, index, all) => !isRollCall(all, index));
   const notable = about.filter(({ row }) => row.weight !== "detail");
-  const story = lastStory(notable.length > 0 ? notable : about);
+  const story = sinceLastLoss(lastStory(notable.length > 0 ? notable : about), journals);
   const causes = story.filter(({ row }) => !isConsequence(row));
   // Of a move that failed the failure is the news.
   const first = causes.find(({ row }) => row.code !== "VM_MOVING") ?? causes[0] ?? story[0];
@@ -89,6 +92,25 @@ function lastStory(about: readonly Told[]): readonly Told[] {
   let from = about.findLastIndex(({ row }) => !isConsequence(row));
   while (from > 0 && !isWell(about[from - 1]?.row)) from -= 1;
   return about.slice(Math.max(0, from));
+}
+
+/** The row that says that a VM was well is in its host's journal. If that is missing, the loss of that host begins the story. */
+function sinceLastLoss(story: readonly Told[], journals: readonly Journal[]): readonly Told[] {
+  for (const removal of removalsOfUnasked(journals.map(({ rows }) => rows)).toReversed()) {
+    const isOfLoss = ({ row }: Told) =>
+      peerOf(row) === peerOf(removal) &&
+      row.wallMs > removal.wallMs - NOTICED_EARLY_MS &&
+      !isConsequence(row);
+    const from = story.findIndex(isOfLoss);
+    if (from === -1) continue;
+    const before = story[from - 1]?.row;
+    // A VM that has no host waits for every lost host too, and its story goes on.
+    const wasThere =
+      (before !== undefined && isConsequence(before)) ||
+      story.some((told) => isOfLoss(told) && told.row.code === "VM_WAITS_FOR_HOST");
+    if (wasThere) return story.slice(from);
+  }
+  return story;
 }
 
 function isWell(row: JournalRow | undefined): boolean {

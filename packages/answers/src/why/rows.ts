@@ -73,6 +73,19 @@ export function isFirstOfBoot(rows: readonly JournalRow[], row: JournalRow): boo
     );
 }
 
+/** The removals of hosts from the view, oldest first. */
+export function removalsIn(journals: readonly (readonly JournalRow[])[]): JournalRow[] {
+  return journals
+    .flatMap((rows) => rows.filter(({ event }) => event === "quorum.node_removed"))
+    .toSorted((left, right) => left.wallMs - right.wallMs);
+}
+
+/** The removals of hosts whose own journal is missing. Nobody else has recorded whether a VM ran there before. */
+export function removalsOfUnasked(journals: readonly (readonly JournalRow[])[]): JournalRow[] {
+  const asked = new Set(journals.map((rows) => rows[0]?.node ?? null));
+  return removalsIn(journals).filter((row) => !asked.has(peerOf(row)));
+}
+
 /** Whom this node took for master before that row; itself included. */
 export function masterBefore(rows: readonly JournalRow[], row: JournalRow): NodeId | null {
   const index = rows.indexOf(row);
