@@ -116,6 +116,10 @@ importers:
       zod:
         specifier: 'catalog:'
         version: 4.6.7
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
 
   packages/console:
     dependencies:
@@ -160,6 +164,10 @@ importers:
       '@quorate/contracts':
         specifier: workspace:*
         version: link:../contracts
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
 
   packages/core-membership:
     dependencies:
@@ -254,6 +262,10 @@ importers:
       zod:
         specifier: 'catalog:'
         version: 4.6.7
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
 
   packages/setup:
     dependencies:
@@ -296,6 +308,12 @@ importers:
       zod:
         specifier: 'catalog:'
         version: 4.6.7
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../testing
+
+  packages/testing: {}
 
   services/config-distributor:
     dependencies:
@@ -317,6 +335,10 @@ importers:
       zod:
         specifier: 'catalog:'
         version: 4.6.7
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../../packages/testing
 
   services/failover-actuator:
     dependencies:
@@ -335,6 +357,10 @@ importers:
       '@quorate/runtime':
         specifier: workspace:*
         version: link:../../packages/runtime
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../../packages/testing
 
   services/journal:
     dependencies:
@@ -357,6 +383,9 @@ importers:
         specifier: 'catalog:'
         version: 4.6.7
     devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../../packages/testing
       '@seriousme/openapi-schema-validator':
         specifier: 2.11.0
         version: 2.11.0
@@ -390,6 +419,10 @@ importers:
       zod:
         specifier: 'catalog:'
         version: 4.6.7
+    devDependencies:
+      '@quorate/testing':
+        specifier: workspace:*
+        version: link:../../packages/testing
 
   services/quorum-evaluator:
     dependencies:

@@ -1,72 +1,62 @@
+// A test file's suffix decides which project runs it: NAME.test.ts is a unit test, and NAME.PROJECT.test.ts belongs to PROJECT.
 import { availableParallelism } from "node:os";
-import { defineConfig } from "vitest/config";
+import { join } from "node:path";
+import { defineConfig, type TestUserConfig } from "vitest/config";
 
-const rooms = ["packages", "services", "deploy"];
-const testFiles = rooms.flatMap((room) => [`${room}/*/test/**/*.test.ts`]);
-const labTestFiles = rooms.flatMap((room) => [`${room}/*/test/**/*.lab.test.ts`]);
-const hostTestFiles = rooms.flatMap((room) => [`${room}/*/test/**/*.hosts.test.ts`]);
-const cephTestFiles = rooms.flatMap((room) => [`${room}/*/test/**/*.ceph.test.ts`]);
-const containerTestFiles = rooms.flatMap((room) => [`${room}/*/test/**/*.containers.test.ts`]);
+const setupFile = (name: string) => join(import.meta.dirname, "packages/testing/src", name);
+const testFiles = (suffix: string) => [`{packages,services,deploy}/*/test/**/*${suffix}.test.ts`];
+
+/** These mostly wait for a lease to end or a process to start, so there are more workers than cores. */
+const parallel = {
+  maxWorkers: availableParallelism() + 1,
+  testTimeout: 60_000,
+  hookTimeout: 20_000,
+  setupFiles: [setupFile("fixed-seed.ts")],
+};
+
+/** These measure time, so each file has the machine to itself. */
+const serial = (timeoutMs: number) => ({
+  fileParallelism: false,
+  testTimeout: timeoutMs,
+  hookTimeout: timeoutMs,
+});
+
+/** These start no process, open no socket and need no root. pure-setup.ts fails a test that tries. */
+const pure = {
+  maxWorkers: availableParallelism(),
+  // Files share a process, so that a module is loaded and optimised once.
+  isolate: false,
+  // Node runs the TypeScript itself. Vite's module runner turns each use of an import into a call, which slows simulations.
+  experimental: { viteModuleRunner: false, nodeLoader: false },
+  setupFiles: [setupFile("fixed-seed.ts"), setupFile("pure-setup.ts")],
+  testTimeout: 120_000,
+  hookTimeout: 60_000,
+};
+
+const suffixed: Record<string, TestUserConfig> = {
+  simulation: { ...pure, testTimeout: 300_000 },
+  integration: parallel,
+  privileged: parallel,
+  smoke: serial(120_000),
+  lab: serial(120_000),
+  hosts: serial(240_000),
+  containers: serial(240_000),
+  ceph: serial(240_000),
+};
+
+/** vitest.package.config.ts runs the same for one package. */
+export const unit = {
+  ...pure,
+  exclude: ["**/node_modules/**", ...Object.keys(suffixed).map((name) => `**/*.${name}.test.ts`)],
+};
 
 export default defineConfig({
   test: {
     projects: [
-      {
-        test: {
-          name: "unit",
-          include: testFiles,
-          exclude: [...labTestFiles, ...hostTestFiles, ...cephTestFiles, ...containerTestFiles],
-          // Many wait for a lease to end or a process to start, not for a processor.
-          maxWorkers: availableParallelism() + 1,
-          // Property tests on a busy machine; a test that waits for an event sets its own, shorter one.
-          testTimeout: 60_000,
-          hookTimeout: 20_000,
-        },
-      },
-      {
-        // Real hosts made of namespaces: needs root, and one at a time, for they measure time.
-        test: {
-          name: "lab",
-          include: labTestFiles,
-          testTimeout: 120_000,
-          hookTimeout: 120_000,
-          fileParallelism: false,
-          sequence: { groupOrder: 1 },
-        },
-      },
-      {
-        // Debian systems with systemd as PID 1 (packages/lab/src/debian): needs root, and one bed of them at a time.
-        test: {
-          name: "hosts",
-          include: hostTestFiles,
-          testTimeout: 240_000,
-          hookTimeout: 240_000,
-          fileParallelism: false,
-          sequence: { groupOrder: 2 },
-        },
-      },
-      {
-        // The lab's hosts beside a real Ceph, whose packages nothing else needs: run when asked for.
-        test: {
-          name: "ceph",
-          include: cephTestFiles,
-          testTimeout: 240_000,
-          hookTimeout: 240_000,
-          fileParallelism: false,
-          sequence: { groupOrder: 4 },
-        },
-      },
-      {
-        // Hosts with a Docker of their own (packages/lab/src/docker): needs root.
-        test: {
-          name: "containers",
-          include: containerTestFiles,
-          testTimeout: 240_000,
-          hookTimeout: 240_000,
-          fileParallelism: false,
-          sequence: { groupOrder: 3 },
-        },
-      },
+      { test: { ...unit, name: "unit", include: testFiles("") } },
+      ...Object.entries(suffixed).map(([name, options], index) => ({
+        test: { ...options, name, include: testFiles(`.${name}`), sequence: { groupOrder: index + 1 } },
+      })),
     ],
   },
 });

@@ -33,6 +33,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   "packages/lab": [...own("contracts", "corosync-conf", "runtime"), "commander", "tinyexec", "zod"],
   "packages/setup": [...own("contracts", "corosync-conf"), "zod"],
   "packages/sim": [...own("contracts", "core-witness", "corosync-conf", "host"), ...cores, "zod"],
+  "packages/testing": [],
   "services/config-distributor": [...serviceKit, ...own("core-config", "journal-file")],
   "services/failover-actuator": [...serviceKit, ...own("core-failover")],
   // Serves the console.
@@ -56,9 +57,9 @@ for (const group of ["packages", "services"]) {
       continue;
     }
     const { dependencies = {}, devDependencies = {} } = JSON.parse(readFileSync(file, "utf8")) as Manifest;
-    // A test may use any tool from the registry, and no other rooms than the code that it tests.
-    const ownOfTests = Object.keys(devDependencies).filter((dependency) =>
-      dependency.startsWith("@quorate/"),
+    // A test may use any tool from the registry, and no other rooms than the code that it tests and the test helpers.
+    const ownOfTests = Object.keys(devDependencies).filter(
+      (dependency) => dependency.startsWith("@quorate/") && dependency !== "@quorate/testing",
     );
     for (const dependency of [...Object.keys(dependencies), ...ownOfTests].sort()) {
       if (

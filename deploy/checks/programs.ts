@@ -49,11 +49,12 @@ function send(pid: number, signal: NodeJS.Signals): void {
 /** Runs with our own stdout and stderr. A program that cannot be started counts as exit 127. */
 export async function runProgram(
   command: readonly [string, ...string[]],
-  place: { readonly cwd: string; readonly timeoutMs: number },
+  place: { readonly cwd: string; readonly timeoutMs: number; readonly env?: NodeJS.ProcessEnv | undefined },
 ): Promise<ProgramEnd> {
   const [file, ...args] = command;
   const child = spawn(file, args, {
     cwd: place.cwd,
+    env: { ...process.env, ...place.env },
     stdio: ["ignore", "inherit", "inherit"],
     detached: true,
   });

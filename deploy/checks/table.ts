@@ -1,25 +1,50 @@
-// The checks of `npm test`, in the order in which they run: what is quick and often wrong comes first.
+// Every check, in the order in which they run. Checks without prerequisites come first, because they run while the
+// set-up for the others is still under way.
+import { join } from "node:path";
 
-/** A program that judges the whole checkout by its exit code. */
-export type ProgramCheck = {
-  readonly kind: "program";
+/** `npm run test:quick` runs "quick", `npm test` adds "standard", and `npm run test:system` runs "system". */
+export const SUITES = ["quick", "standard", "system"] as const;
+
+/**
+ * What a check needs besides Node and the workspace's dependencies. "programs" are the Debian packages that the product
+ * and the lab call; the others, except "root", are options of `setup` in deploy/setup/setup.mjs.
+ */
+export type Prerequisite =
+  | "root"
+  | "programs"
+  | "alerts"
+  | "machines"
+  | "browser"
+  | "firmware"
+  | "hosts"
+  | "containers"
+  | "ceph";
+
+type CheckBase = {
   readonly name: string;
+  /** A check "on request" runs only when `--only` names it. */
+  readonly suite: (typeof SUITES)[number] | "on request";
+  readonly needs?: readonly Prerequisite[];
   readonly judges: string;
-  readonly command: readonly [string, ...string[]];
-  /** What usually repairs it; shown when it fails. */
-  readonly remedy?: string;
   readonly timeoutMs: number;
 };
 
+/** A program that judges the whole checkout by its exit code. */
+export type ProgramCheck = CheckBase & {
+  readonly kind: "program";
+  readonly command: readonly [string, ...string[]];
+  /** What usually repairs it; shown when it fails. */
+  readonly remedy?: string;
+};
+
 /** A vitest project; each of its tests counts as one check. */
-export type TestCheck = {
+export type TestCheck = CheckBase & {
   readonly kind: "tests";
-  readonly name: string;
-  readonly judges: string;
-  readonly needsRoot: boolean;
-  readonly timeoutMs: number;
-  /** Too long for every run: it runs where `--only` names it. */
-  readonly isOnRequest?: true;
+  /** The project in vitest.config.ts, if its name is not the check's. */
+  readonly project?: string;
+  readonly env?: Readonly<Record<string, string>>;
+  /** A full run goes through each package's `test` script, which turbo caches. */
+  readonly isCached?: true;
 };
 
 export type Check = ProgramCheck | TestCheck;
@@ -27,25 +52,31 @@ export type Check = ProgramCheck | TestCheck;
 const minuteMs = 60_000;
 const typesFile = ".toolchain/types.tsbuildinfo";
 
+/** Node then strips the types of a source file once, not once in each process. */
+const compileCache = { NODE_COMPILE_CACHE: join(import.meta.dirname, "../../.toolchain/test-compile-cache") };
+
 export const checks: readonly Check[] = [
   {
     kind: "program",
     name: "format",
+    suite: "quick",
     judges: "biome: two blanks, double quotes, 110 columns",
     command: ["biome", "format", "--max-diagnostics=20", "."],
     remedy: "npx biome format --write .",
-    timeoutMs: minuteMs,
-  },
-  {
-    kind: "program",
-    name: "lint",
-    judges: "oxlint with types: promises, imports, the purity of the cores",
-    command: ["oxlint", "--type-aware", "--format=stylish"],
     timeoutMs: 2 * minuteMs,
   },
   {
     kind: "program",
+    name: "lint",
+    suite: "quick",
+    judges: "oxlint with types: promises, imports, the purity of the cores",
+    command: ["oxlint", "--type-aware", "--format=stylish"],
+    timeoutMs: 5 * minuteMs,
+  },
+  {
+    kind: "program",
     name: "types",
+    suite: "quick",
     judges: "tsc over every package, service and test",
     // What has not changed since the last time is not judged anew.
     command: [
@@ -53,82 +84,134 @@ export const checks: readonly Check[] = [
       "-c",
       `tsc -p tsconfig.json --noEmit --incremental --tsBuildInfoFile ${typesFile} && tsc -p packages/console --noEmit`,
     ],
-    timeoutMs: 2 * minuteMs,
+    timeoutMs: 5 * minuteMs,
+  },
+  {
+    kind: "tests",
+    name: "unit",
+    suite: "quick",
+    judges: "pure tests, package by package; turbo skips a package whose inputs have not changed",
+    isCached: true,
+    env: compileCache,
+    timeoutMs: 10 * minuteMs,
   },
   {
     kind: "program",
     name: "boundaries",
+    suite: "standard",
     judges: "turbo boundaries: what is imported is a dependency",
     command: ["turbo", "boundaries"],
-    timeoutMs: minuteMs,
+    timeoutMs: 2 * minuteMs,
   },
   {
     kind: "program",
     name: "dependencies",
+    suite: "standard",
     judges: "who may import whom: each package.json against one table",
     command: ["node", "deploy/checks/dependencies.ts"],
-    timeoutMs: minuteMs,
+    timeoutMs: 2 * minuteMs,
   },
   {
     kind: "program",
     name: "dead-code",
+    suite: "standard",
     judges: "knip: unused files, exports and dependencies",
     command: ["knip", "--no-config-hints"],
-    timeoutMs: minuteMs,
+    timeoutMs: 2 * minuteMs,
   },
   {
     kind: "program",
     name: "generated",
+    suite: "standard",
     judges: "documents and schemas are what their generators write",
     command: ["node", "deploy/checks/generated.ts"],
     remedy: "node deploy/checks/generated.ts --write",
-    timeoutMs: minuteMs,
+    timeoutMs: 2 * minuteMs,
+  },
+  {
+    kind: "tests",
+    name: "simulation",
+    suite: "standard",
+    judges: "simulated clusters: the scenarios, and random faults with fixed seeds",
+    env: compileCache,
+    timeoutMs: 12 * minuteMs,
   },
   {
     kind: "program",
     name: "alerts",
+    suite: "standard",
+    needs: ["alerts"],
     judges: "promtool: the alert rules for Prometheus, and their tests",
     command: [
       "sh",
       "-c",
       "cd deploy/monitoring && tool=../../.toolchain/promtool && $tool check rules quorate.rules.yml && $tool test rules quorate.rules.test.yml",
     ],
-    timeoutMs: minuteMs,
+    timeoutMs: 2 * minuteMs,
   },
   {
     kind: "tests",
-    name: "unit",
-    judges: "tests that need no lab, in parallel",
-    needsRoot: false,
-    timeoutMs: 18 * minuteMs,
+    name: "integration",
+    suite: "standard",
+    needs: ["programs"],
+    judges: "tests with real processes and sockets, in parallel",
+    timeoutMs: 12 * minuteMs,
+  },
+  {
+    kind: "tests",
+    name: "kernel",
+    suite: "standard",
+    needs: ["root", "programs", "machines"],
+    judges: "tests on this machine's kernel, in namespaces and mounts of their own, in parallel",
+    timeoutMs: 8 * minuteMs,
+  },
+  {
+    kind: "tests",
+    name: "smoke",
+    suite: "standard",
+    needs: ["root", "programs", "machines"],
+    judges: "one real failover of the address and of a VM",
+    timeoutMs: 6 * minuteMs,
   },
   {
     kind: "tests",
     name: "lab",
+    suite: "system",
+    needs: ["root", "programs", "machines", "browser", "firmware"],
     judges: "tests on real hosts made of namespaces, one after the other",
-    needsRoot: true,
-    timeoutMs: 36 * minuteMs,
+    timeoutMs: 40 * minuteMs,
   },
   {
     kind: "tests",
     name: "hosts",
+    suite: "system",
+    needs: ["root", "programs", "machines", "hosts"],
     judges: "the manual's steps and stock hosts' troubles on whole Debian systems",
-    needsRoot: true,
     timeoutMs: 24 * minuteMs,
   },
   {
     kind: "tests",
     name: "containers",
+    suite: "system",
+    needs: ["root", "programs", "machines", "containers"],
     judges: "deploy/compose as its page says, on three hosts with Debian's Docker",
-    needsRoot: true,
     timeoutMs: 12 * minuteMs,
   },
   {
     kind: "tests",
-    name: "ceph",
-    judges: "virtual machines whose disks are in a real Ceph, on the lab's hosts",
-    needsRoot: true,
+    name: "series",
+    suite: "on request",
+    judges: "the simulations with every series of seeds at its full length",
+    project: "simulation",
+    env: { ...compileCache, QUORATE_TEST_SERIES: "long" },
     timeoutMs: 20 * minuteMs,
-    isOnRequest: true,
+  },
+  {
+    kind: "tests",
+    name: "ceph",
+    suite: "on request",
+    needs: ["root", "programs", "machines", "ceph"],
+    judges: "virtual machines whose disks are in a real Ceph, on the lab's hosts",
+    timeoutMs: 20 * minuteMs,
   },
 ];

@@ -8,12 +8,11 @@ export type TestFailure = {
   readonly reason: string;
   /** What the message says beyond that, and where it was thrown; for the summary, which may be all that is kept of a run. */
   readonly details: readonly string[];
-  /** When its file ran, milliseconds of the wall clock; 0 when that is not known. */
-  readonly fromMs: number;
-  readonly untilMs: number;
 };
 
-type Report = {
+export type FileDuration = { readonly file: string; readonly seconds: number };
+
+export type Report = {
   readonly testResults: readonly {
     readonly name: string;
     readonly status: string;
@@ -49,10 +48,8 @@ export function countReport(
 ): TestCount {
   let passed = 0;
   const failures: TestFailure[] = [];
-  const never = { fromMs: 0, untilMs: 0 };
   for (const file of report.testResults) {
     let failedHere = 0;
-    const when = { fromMs: file.startTime ?? 0, untilMs: file.endTime ?? 0 };
     for (const test of file.assertionResults) {
       // As `vitest -t` wants it.
       const name = [...test.ancestorTitles, test.title].join(" > ");
@@ -60,25 +57,31 @@ export function countReport(
         passed += 1;
       } else if (test.status === "failed" || !run.isPartial) {
         const message = test.status === "failed" ? test.failureMessages?.[0] : `was not run (${test.status})`;
-        failures.push({ file: file.name, name, ...readMessage(message), ...when });
+        failures.push({ file: file.name, name, ...readMessage(message) });
         failedHere += 1;
       }
     }
     if (file.status === "failed" && failedHere === 0) {
-      failures.push({ file: file.name, name: undefined, ...readMessage(file.message), ...when });
+      failures.push({ file: file.name, name: undefined, ...readMessage(file.message) });
     }
   }
   if (passed + failures.length === 0) {
-    failures.push({ file: "", name: undefined, ...readMessage("no test ran"), ...never });
+    failures.push({ file: "", name: undefined, ...readMessage("no test ran") });
   } else if (run.exitCode !== 0 && failures.length === 0) {
     failures.push({
       file: "",
       name: undefined,
       ...readMessage(`vitest ended with ${run.exitCode}: see its output above`),
-      ...never,
     });
   }
   return { passed, failures };
+}
+
+/** Seconds from the start of each file's first test to the end of its last one, the slowest file first. */
+export function fileDurations(report: Report): FileDuration[] {
+  return report.testResults
+    .map(({ name, startTime = 0, endTime = 0 }) => ({ file: name, seconds: (endTime - startTime) / 1000 }))
+    .toSorted((left, right) => right.seconds - left.seconds);
 }
 
 const DETAILS_MOST = 100;

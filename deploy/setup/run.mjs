@@ -2,7 +2,7 @@
 // stdout belongs to the command alone, so that its last line is the last line.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { root, setup } from "./setup.mjs";
+import { root, setup, setupTools } from "./setup.mjs";
 import { explainStop, SetupStop } from "./steps/report.mjs";
 import { runToEnd } from "./steps/run-to-end.mjs";
 import { toolchainEnvironment, toolchainNode } from "./steps/toolchain.mjs";
@@ -12,7 +12,7 @@ import { toolchainEnvironment, toolchainNode } from "./steps/toolchain.mjs";
 const commands = {
   lab: { file: "packages/lab/src/start.ts", needsRoot: true },
   package: { file: "deploy/package/main.ts", needsRoot: false, packaging: true },
-  test: { file: "deploy/checks/main.ts", needsRoot: false, machines: true },
+  test: { file: "deploy/checks/main.ts", needsRoot: false },
   chaos: { file: "packages/lab/src/chaos.ts", needsRoot: true },
   soak: { file: "packages/lab/src/soak.ts", needsRoot: true, machines: true },
   "sim:mutations": { file: "packages/sim/src/mutations/main.ts", needsRoot: false },
@@ -40,20 +40,19 @@ async function main() {
       "Is the checkout complete? `git status` tells.",
     );
   }
-  // Guests are for x64; elsewhere the tests do without them.
-  const machines = command.machines === true && process.arch === "x64";
-  const isRootTest = name === "test" && process.getuid?.() === 0;
-  await setup({
-    machines: machines || args.some((word) => /^--vms(=|$)/.test(word)),
-    hosts: isRootTest && asksFor("hosts", args),
-    containers: isRootTest && asksFor("containers", args),
-    browser: name === "bench:console" || (isRootTest && asksFor("lab", args)),
-    firmware: machines && isRootTest && asksFor("lab", args),
-    ceph: isRootTest && asksFor("ceph", args, false),
-    alerts: name === "test" && asksFor("alerts", args),
-    packaging: command.packaging === true,
-    onlyBuild: command.packaging === true,
-  });
+  if (name === "test") {
+    // The test runner sets up the rest, because it knows which checks will run.
+    await setupTools();
+  } else {
+    // Guests are for x64; elsewhere the commands do without them.
+    const machines = command.machines === true && process.arch === "x64";
+    await setup({
+      machines: machines || args.some((word) => /^--vms(=|$)/.test(word)),
+      browser: name === "bench:console",
+      packaging: command.packaging === true,
+      onlyBuild: command.packaging === true,
+    });
+  }
   if (command.needsRoot && process.getuid?.() !== 0) {
     throw new SetupStop(
       "this makes network namespaces, which only root may.",
@@ -62,12 +61,6 @@ async function main() {
   }
   const nodeArgs = ["--disable-warning=ExperimentalWarning", join(root, command.file), ...args];
   return await runToEnd(toolchainNode(root), nodeArgs, toolchainEnvironment(root));
-}
-
-/** Whether `npm test` with these arguments runs this check. @param {string} check @param {readonly string[]} args */
-function asksFor(check, args, isUsual = true) {
-  const only = /(?:^| )--only[= ](\S+)/.exec(args.join(" "))?.[1];
-  return only === undefined ? isUsual : only.split(",").includes(check);
 }
 
 try {

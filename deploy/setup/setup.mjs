@@ -18,9 +18,9 @@ import { ensureDebianTrees } from "./steps/debian-trees.mjs";
 import { ensureGuestKernel } from "./steps/guest-kernel.mjs";
 import { ensureImageBases } from "./steps/image-bases.mjs";
 import { ensurePromtool } from "./steps/promtool.mjs";
-import { withLock } from "./steps/process.mjs";
+import { ask, withLock } from "./steps/process.mjs";
 import { explainStop, SetupStop, say } from "./steps/report.mjs";
-import { ensureToolchain } from "./steps/toolchain.mjs";
+import { ensureToolchain, toolchainNode } from "./steps/toolchain.mjs";
 import { ensureBuild, ensureDependencies, ensurePackage, linkCommands } from "./steps/workspace.mjs";
 
 /** The checkout. */
@@ -45,9 +45,7 @@ export async function setup({
   packaging = false,
   onlyBuild = false,
 } = {}) {
-  if (Number.parseInt(process.versions.node, 10) < 18) {
-    throw new SetupStop(`this is Node ${process.versions.node}; the set-up needs 18 or later.`);
-  }
+  checkNode();
   checkDebian();
   const packages = new Set([
     ...(onlyBuild ? [] : debianPackages),
@@ -60,23 +58,45 @@ export async function setup({
     ...(containers ? containerPackages : []),
   ]);
   if (packages.size > 0) await ensureDebianPackages([...packages]);
+  await withCheckoutLock(async () => {
+    await ensureToolchain(root);
+    if (alerts) await ensurePromtool(root);
+    if (machines) await ensureGuestKernel(root);
+    // Side by side: each waits for a mirror or a disk now and then.
+    const ends = await Promise.allSettled([
+      ensureWorkspace({ hosts }),
+      hosts && ensureDebianTrees(root),
+      containers && ensureImageBases(root),
+    ]);
+    for (const end of ends) if (end.status === "rejected") throw end.reason;
+  });
+}
+
+/** Only Node, pnpm and the workspace's dependencies, which is all that the quick checks need. It builds nothing. */
+export async function setupTools() {
+  checkNode();
+  await withCheckoutLock(async () => {
+    await ensureToolchain(root);
+    if (ask(toolchainNode(root), ["--version"]) === undefined) {
+      // A minimal Debian lacks a library that Node links against.
+      checkDebian();
+      await ensureDebianPackages(debianPackages.filter(({ name }) => name === "libatomic1"));
+    }
+    await ensureDependencies(root);
+  });
+}
+
+function checkNode() {
+  if (Number.parseInt(process.versions.node, 10) < 18) {
+    throw new SetupStop(`this is Node ${process.versions.node}; the set-up needs 18 or later.`);
+  }
+}
+
+/** @param {() => Promise<void>} work */
+async function withCheckoutLock(work) {
   mkdirSync(join(root, ".toolchain"), { recursive: true });
-  await withLock(
-    join(root, ".toolchain/setup.lock"),
-    () => say("waiting for another set-up in this checkout"),
-    async () => {
-      await ensureToolchain(root);
-      if (alerts) await ensurePromtool(root);
-      if (machines) await ensureGuestKernel(root);
-      // Side by side: each waits for a mirror or a disk now and then.
-      const ends = await Promise.allSettled([
-        ensureWorkspace({ hosts }),
-        hosts && ensureDebianTrees(root),
-        containers && ensureImageBases(root),
-      ]);
-      for (const end of ends) if (end.status === "rejected") throw end.reason;
-    },
-  );
+  const onWait = () => say("waiting for another set-up in this checkout");
+  await withLock(join(root, ".toolchain/setup.lock"), onWait, work);
 }
 
 /** @param {{ hosts: boolean }} wanted */

@@ -1,6 +1,6 @@
 // The count is what people and machines trust: nothing that went wrong may count as passed, or vanish.
 import { expect, test } from "vitest";
-import { countReport, parseReport } from "../test-report.ts";
+import { countReport, fileDurations, parseReport } from "../test-report.ts";
 
 type TestLine = { ancestorTitles: string[]; title: string; status: string; failureMessages?: string[] };
 
@@ -10,7 +10,7 @@ function reportOf(...files: readonly { status: string; message?: string; tests: 
     status: file.status,
     message: file.message ?? "",
     startTime: 1000 + index,
-    endTime: 2000 + index,
+    endTime: 2000 + 1001 * index,
     assertionResults: file.tests,
   }));
   return parseReport(JSON.stringify({ testResults }));
@@ -40,8 +40,6 @@ test("each test counts as one", () => {
         name: "suite > inner > bad",
         reason: "expected 1 to be 2",
         details: ["node 1: down", "    at x", "    at y", "    at z", "    at runner"],
-        fromMs: 1000,
-        untilMs: 2000,
       },
     ],
   });
@@ -75,4 +73,12 @@ test("an error outside of any test counts as failed", () => {
 test("a run without a test counts as failed", () => {
   expect(countReport(reportOf(), whole).failures).toMatchObject([{ reason: "no test ran" }]);
   expect(countReport(reportOf(), { ...whole, isPartial: true }).failures).toHaveLength(1);
+});
+
+test("the slowest file comes first", () => {
+  const file = { status: "passed", tests: [good] };
+  expect(fileDurations(reportOf(file, file))).toEqual([
+    { file: "/repository/1.test.ts", seconds: 2 },
+    { file: "/repository/0.test.ts", seconds: 1 },
+  ]);
 });

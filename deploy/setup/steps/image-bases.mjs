@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { proxies, sources } from "./debian-trees.mjs";
 import { ask, lastLines, runQuietly, withLock } from "./process.mjs";
 import { SetupStop, say } from "./report.mjs";
-import { toolchainNode } from "./toolchain.mjs";
+import { machineEnvironment, toolchainNode } from "./toolchain.mjs";
 
 const cache = "/var/cache/quorate";
 const script = join(dirname(fileURLToPath(import.meta.url)), "image-bases.sh");
@@ -15,8 +15,7 @@ const script = join(dirname(fileURLToPath(import.meta.url)), "image-bases.sh");
 /** Makes .toolchain/image-bases lead to the archives, made if the cache has none for this Dockerfile. @param {string} root */
 export async function ensureImageBases(root) {
   const packages = packagesOf(readFileSync(join(root, "deploy/compose/Dockerfile"), "utf8"));
-  const node = toolchainNode(root);
-  const version = ask(node, ["--version"]) ?? "";
+  const version = ask(toolchainNode(root), ["--version"]) ?? "";
   const hash = createHash("sha256").update(`${packages} ${version}`).update(readFileSync(script));
   const place = join(cache, `image-bases-${hash.digest("hex").slice(0, 12)}`);
   if (!existsSync(place)) {
@@ -25,7 +24,7 @@ export async function ensureImageBases(root) {
       join(cache, "image-bases.lock"),
       () => say("waiting for another set-up that makes the images' bases"),
       async () => {
-        if (!existsSync(place)) await make(place, packages, node);
+        if (!existsSync(place)) await make(root, place, packages);
       },
     );
   }
@@ -41,16 +40,20 @@ function packagesOf(dockerfile) {
   return lines.flatMap(([, names = ""]) => names.trim().split(/ +/)).join(",");
 }
 
-/** Whole or not at all: what was interrupted has another name. @param {string} place @param {string} packages @param {string} node */
-async function make(place, packages, node) {
+/** Whole or not at all: what was interrupted has another name. @param {string} root @param {string} place @param {string} packages */
+async function make(root, place, packages) {
   say(`making the images' bases in ${cache}: a minute or two, once on this machine`);
   const next = `${place}.next`;
   rmSync(next, { recursive: true, force: true });
   // Its own mounts, which end with it.
-  const result = await runQuietly("unshare", [
-    ...["--mount", "--fork", "--kill-child", "sh", script],
-    ...[next, packages, sources("bookworm"), proxies(), node],
-  ]);
+  const result = await runQuietly(
+    "unshare",
+    [
+      ...["--mount", "--fork", "--kill-child", "sh", script],
+      ...[next, packages, sources("bookworm"), proxies(), toolchainNode(root)],
+    ],
+    { env: machineEnvironment(root) },
+  );
   if (result.exitCode !== 0) {
     rmSync(next, { recursive: true, force: true });
     throw new SetupStop(

@@ -139,6 +139,16 @@ export function toolchainNode(root) {
 }
 
 /**
+ * The environment without our tools in PATH, for the machine's npm: Debian's finds its modules only under Debian's Node.
+ * @param {string} root
+ * @returns {NodeJS.ProcessEnv}
+ */
+export function machineEnvironment(root) {
+  const path = (process.env.PATH ?? "").split(delimiter).filter((entry) => entry !== places(root).bin);
+  return { ...process.env, PATH: path.join(delimiter) };
+}
+
+/**
  * The environment for every tool: ours first in PATH, and none of them reports home.
  * @param {string} root
  * @returns {NodeJS.ProcessEnv}

@@ -6,12 +6,13 @@ import { type ConfigRef, type EventEnvelope, QuorateError, type QuorumMessage } 
 import { documentDigest, readClusterConfig, setConfigVersion, printDocument } from "@quorate/corosync-conf";
 import { Bus, createLogger, EventPublisher, readBusCredentials } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
+import { until } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { eventLine } from "../src/commands/events.ts";
 import { initNode } from "../src/commands/init.ts";
 import { logLine } from "../src/commands/log.ts";
 import { lackWithout } from "../src/commands/drain.ts";
-import { CLUSTER_CONF, temporaryFolder, until } from "./fixture.ts";
+import { CLUSTER_CONF, temporaryFolder } from "./fixture.ts";
 import { runProgramAs } from "./run-program.ts";
 
 const MAIN = join(import.meta.dirname, "../src/main.ts");
@@ -283,7 +284,7 @@ describe("commands on a node whose membership and actuator are down", () => {
         });
         return out.includes("\n");
       },
-      60_000,
+      { timeoutMs: 60_000 },
     );
     child.kill("SIGTERM");
     expect(out).toMatch(/^\S+Z node 4 config\.armed: Automatic failover is on again\. \(operator_arm\)\n/);
@@ -448,7 +449,7 @@ describe("quorate log", () => {
     child.stdout.setEncoding("utf8").on("data", (part: string) => {
       out += part;
     });
-    await until("the first line", () => out.includes("first"), 60_000);
+    await until("the first line", () => out.includes("first"), { timeoutMs: 60_000 });
     writeFileSync(`${path}.1`, raw("first") + raw("second"));
     writeFileSync(path, "");
     await until("the line before the rotation", () => out.includes("second"));

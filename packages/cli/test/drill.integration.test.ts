@@ -2,11 +2,12 @@ import { appendFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { type Drill, keepDrill, keptDrills } from "@quorate/answers";
+import { until } from "@quorate/testing";
 import { afterEach, describe, expect, it } from "vitest";
 import { handOverLine } from "../src/drill/drill-text.ts";
 import { Reach } from "../src/drill/reach.ts";
 import { Silence } from "../src/drill/silence.ts";
-import { temporaryFolder, until } from "./fixture.ts";
+import { temporaryFolder } from "./fixture.ts";
 
 function heardAt(...times: number[]): Silence {
   const silence = new Silence();

@@ -41,11 +41,3 @@ nodelist {
 export function temporaryFolder(): string {
   return mkdtempSync(join(tmpdir(), "quorate-cli-"));
 }
-
-export async function until(what: string, condition: () => boolean, limitMs = 10_000): Promise<void> {
-  const end = performance.now() + limitMs;
-  while (!condition()) {
-    if (performance.now() > end) throw new Error(`waited too long for: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-}

@@ -7,12 +7,13 @@ import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { documentDigest } from "@quorate/corosync-conf";
 import { Bus, createLogger } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
+import { until } from "@quorate/testing";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { DOMAINS, HUGE_DOMAIN, RUNNING_DOMAINS } from "./domains.ts";
 import { person } from "../src/issuer.ts";
 import { confirmOff } from "../src/commands/confirm-off.ts";
 import { initNode } from "../src/commands/init.ts";
-import { CLUSTER_CONF, temporaryFolder, until } from "./fixture.ts";
+import { CLUSTER_CONF, temporaryFolder } from "./fixture.ts";
 import { GIVEN, known, record, report, WAITS } from "./machine-fixture.ts";
 import { runProgram } from "./run-program.ts";
 

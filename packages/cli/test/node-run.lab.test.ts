@@ -5,9 +5,10 @@ import { join } from "node:path";
 import type { Status } from "@quorate/answers";
 import { SERVICES } from "@quorate/contracts";
 import { pidFilePath, readPidFile } from "@quorate/runtime";
+import { until } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { initNode } from "../src/commands/init.ts";
-import { temporaryFolder, until } from "./fixture.ts";
+import { temporaryFolder } from "./fixture.ts";
 
 /** As systemd starts it: the supervisor is another program than the rest of the command line. */
 const QUORATE = join(import.meta.dirname, "../bin/quorate");
@@ -165,8 +166,8 @@ describe("quorate node run", () => {
 
   it("brings the node up; another on the same run directory is refused", async () => {
     run();
-    await until("all processes", () => pids().every((pid) => pid !== undefined), 20_000);
-    await until("master", () => status().role === "master", 30_000);
+    await until("all processes", () => pids().every((pid) => pid !== undefined));
+    await until("master", () => status().role === "master");
     expect(status()).toMatchObject({ quorate: "yes", leader: 2, clusterIp: { state: "present" } });
     const second = await refused();
     expect(second).toMatchObject({ code: 1, said: expect.stringContaining("runs this node already") });
@@ -194,7 +195,7 @@ describe("quorate node run", () => {
         before.filter((_pid, other) => other !== index),
       );
     }
-    await until("master", () => status().role === "master", 20_000);
+    await until("master", () => status().role === "master");
   });
 
   it("ends at once for a restart, and the next one renews what ran on", async () => {
@@ -206,8 +207,8 @@ describe("quorate node run", () => {
     run();
     const isRenewed = (name: string, index: number) =>
       name === "nats-server" || pids()[index] !== before[index];
-    await until("all renewed", () => NAMES.every(isRenewed), 60_000);
-    await until("master", () => status().role === "master", 20_000);
+    await until("all renewed", () => NAMES.every(isRenewed), { timeoutMs: 60_000 });
+    await until("master", () => status().role === "master");
   });
 
   it("leaves everything running when it is killed with -9; the next one adopts it", async () => {
@@ -218,7 +219,7 @@ describe("quorate node run", () => {
     // A file broken meanwhile is no reason to give up what runs.
     writeFileSync(config, CONF.replace("prio: 100", "prio: much"));
     const { said } = run();
-    await until("adopted", () => said().split("node.process_adopted").length > NAMES.length, 20_000);
+    await until("adopted", () => said().split("node.process_adopted").length > NAMES.length);
     expect(said()).toContain("cluster.conf:");
     expect(pids()).toEqual(before);
     const killed = before.at(-1) ?? 0;
@@ -242,10 +243,10 @@ describe("quorate node run", () => {
   it("starts again with what was committed while somebody has the operator's file half edited", async () => {
     writeFileSync(config, CONF.replace("prio: 100", "prio: much"));
     const { child, said } = run();
-    await until("all processes", () => pids().every((pid) => pid !== undefined), 20_000);
+    await until("all processes", () => pids().every((pid) => pid !== undefined));
     expect(said()).toMatch(/cluster\.conf:\d+:\d+: /);
-    await until("master", () => status().role === "master", 30_000);
-    await until("the note", () => status().degraded.some(({ code }) => code === "file_differs"), 10_000);
+    await until("master", () => status().role === "master");
+    await until("the note", () => status().degraded.some(({ code }) => code === "file_differs"));
     child.kill("SIGTERM");
     await once(child, "exit");
     writeFileSync(config, CONF);

@@ -11,11 +11,12 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { isAlive, type ProcessIdentity, pidFilePath, readPidFile } from "@quorate/runtime";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { lastWords, LOG_KEPT, openLog, rotateLog, rotateLogs } from "../src/node-run/log-file.ts";
 import type { Program } from "../src/node-run/programs.ts";
 import { findRunning, SupervisedProcess } from "../src/node-run/supervised-process.ts";
-import { temporaryFolder, until } from "./fixture.ts";
+import { temporaryFolder } from "./fixture.ts";
 
 let folder: string;
 let places: { runDir: string; stateDir: string };
@@ -78,16 +79,15 @@ describe("supervised process", () => {
     const one = supervise(napper());
     const first = current(one);
     expect(readPidFile(pidFilePath(places.runDir, "napper"))).toEqual(first);
-    const killedMs = performance.now();
     process.kill(first.pid, "SIGKILL");
     await until("a second one", () => one.current !== null && one.current.pid !== first.pid);
-    expect(performance.now() - killedMs).toBeLessThan(500);
+    expect(seen.waits).toEqual([0]);
     expect(seen.ended).toEqual(["killed by SIGKILL"]);
     expect(readPidFile(pidFilePath(places.runDir, "napper"))).toEqual(current(one));
   });
 
   // Only root may say so for another process.
-  it.runIf(process.getuid?.() === 0)("has the slack for its timers that its program asks for", () => {
+  it("has the slack for its timers that its program asks for", () => {
     const { pid } = current(supervise({ ...napper(), timerSlackUs: 5000 }));
     expect(readFileSync(`/proc/${pid}/timerslack_ns`, "utf8")).toBe("5000000\n");
   });
@@ -193,12 +193,12 @@ describe("supervised process", () => {
   it("is succeeded by one that was loaded beforehand and begins when it is gone", async () => {
     const one = supervise(service());
     const first = current(one);
-    await until("the first", () => said(one)[0] === `${first.pid} alone`, START_LIMIT_MS);
+    await until("the first", () => said(one)[0] === `${first.pid} alone`, { timeoutMs: START_LIMIT_MS });
     await one.renew(await one.load(signal));
     const second = current(one);
     expect(isAlive(first)).toBe(false);
     expect(readPidFile(pidFilePath(places.runDir, "napper"))).toEqual(second);
-    await until("the second", () => said(one)[1] === `${second.pid} alone`, START_LIMIT_MS);
+    await until("the second", () => said(one)[1] === `${second.pid} alone`, { timeoutMs: START_LIMIT_MS });
     expect(seen.renewed).toEqual([[first.pid, second.pid]]);
     expect(seen.ended).toEqual([]);
     process.kill(second.pid, "SIGKILL");
@@ -209,7 +209,7 @@ describe("supervised process", () => {
   it("runs on when its successor cannot load, or is broken off", async () => {
     const one = supervise(service());
     const first = current(one);
-    await until("the first", () => said(one)[0] === `${first.pid} alone`, START_LIMIT_MS);
+    await until("the first", () => said(one)[0] === `${first.pid} alone`, { timeoutMs: START_LIMIT_MS });
     service('console.log("a part is missing"); process.exit(3);');
     await expect(one.load(signal)).rejects.toThrow("exit 3: a part is missing");
     service("await new Promise(() => setInterval(() => {}, 1000));");

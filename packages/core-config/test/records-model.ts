@@ -235,3 +235,12 @@ export class RecordsModel {
     this.#send(id, store, () => ended(null));
   }
 }
+
+export const write = (key: string, expected = 0, value = key) => ({ key, expected, value, documents: [] });
+
+export function running(hosts: number, hasWitness = false): RecordsModel {
+  const model = new RecordsModel(hosts, hasWitness);
+  model.elect(1);
+  model.settle();
+  return model;
+}

@@ -216,6 +216,6 @@ describe("a record", () => {
           expect(withDesired(kept, desired).record).toMatchObject(expected);
       }
     };
-    fc.assert(fc.property(steps, check), { seed: 51, numRuns: 50 });
+    fc.assert(fc.property(steps, check), { numRuns: 50 });
   });
 });

@@ -1,3 +1,4 @@
+import { seriesLength } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { runningAt } from "./vm-invariants.ts";
 import { mulberry, recordOf } from "./vm-model.ts";
@@ -5,7 +6,7 @@ import { blockedReasons, hasConverged } from "./vm-schedule.ts";
 import { VmWorld } from "./vm-world.ts";
 
 const VMS = ["a", "b", "c"];
-const SEEDS = 24;
+const SEEDS = seriesLength({ short: 12, long: 24 });
 
 function started(seed: number): VmWorld {
   const world = new VmWorld(seed);
@@ -26,7 +27,7 @@ function expectWhole(world: VmWorld, seed: number): void {
   expect(hasConverged(world), `seed ${seed}: ${blockedReasons(world)}`).toBe(true);
 }
 
-describe("live migrations while the master changes", { timeout: 120_000 }, () => {
+describe("live migrations while the master changes", () => {
   it("arrive with their memory, at whatever step it changes, once they have begun", () => {
     let takenOver = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {

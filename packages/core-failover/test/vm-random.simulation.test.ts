@@ -1,3 +1,4 @@
+import { seriesLength } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import {
   blockedReasons,
@@ -9,7 +10,7 @@ import {
   runWatchdogSchedule,
 } from "./vm-schedule.ts";
 
-const SEEDS = 120;
+const SEEDS = seriesLength({ short: 30, long: 120 });
 
 describe("machines under random faults", () => {
   it(`never reach network or storage twice (INV-3), start twice (INV-4) or too early (INV-7), and all run in the end: ${SEEDS} seeds`, () => {
@@ -25,10 +26,10 @@ describe("machines under random faults", () => {
     expect(total.resumes).toBeGreaterThan(SEEDS);
     expect(total.moves).toBeGreaterThan(SEEDS / 2);
     expect(total.suspends).toBeGreaterThan(SEEDS);
-  }, 120_000);
+  });
 
   it("never run twice where no gate holds them, on a word that a host is off, and run again on it", () => {
-    const seeds = 40;
+    const seeds = seriesLength({ short: 10, long: 40 });
     let placed = 0;
     for (let seed = 1; seed <= seeds; seed += 1) {
       const world = runProofSchedule(seed);
@@ -37,10 +38,10 @@ describe("machines under random faults", () => {
       placed += world.log.filter((line) => line.includes("HOST_OFF_CONFIRMED")).length;
     }
     expect(placed).toBeGreaterThan(2 * seeds);
-  }, 60_000);
+  });
 
   it("never run twice where only a watchdog ends them with the lease, and run again when it must have", () => {
-    const seeds = 30;
+    const seeds = seriesLength({ short: 10, long: 30 });
     const total = { resets: 0, takeOvers: 0 };
     for (let seed = 1; seed <= seeds; seed += 1) {
       const world = runWatchdogSchedule(seed);
@@ -52,10 +53,10 @@ describe("machines under random faults", () => {
     expect(total.resets).toBeGreaterThan(seeds);
     // Some of them after its host was reset and is back: twice as many, and most are by time alone.
     expect(total.takeOvers).toBeGreaterThan(2 * seeds);
-  }, 120_000);
+  });
 
   it("are never cut short when somebody stops their host, any two or all, and run again in the end", () => {
-    const seeds = 24;
+    const seeds = seriesLength({ short: 12, long: 24 });
     const total = { departures: 0, moves: 0 };
     for (let seed = 1; seed <= seeds; seed += 1) {
       const world = runStopSchedule(seed);
@@ -71,10 +72,10 @@ describe("machines under random faults", () => {
     }
     expect(total.departures).toBeGreaterThan(3 * seeds);
     expect(total.moves).toBeGreaterThan(seeds);
-  }, 120_000);
+  });
 
   it("never go back in time behind a snapshot that somebody made past us, and all run in the end", () => {
-    const seeds = 60;
+    const seeds = seriesLength({ short: 15, long: 60 });
     let snapshots = 0;
     for (let seed = 1; seed <= seeds; seed += 1) {
       const world = runSnapshotSchedule(seed);
@@ -83,5 +84,5 @@ describe("machines under random faults", () => {
       snapshots += world.counts.snapshots;
     }
     expect(snapshots).toBeGreaterThan(seeds);
-  }, 60_000);
+  });
 });

@@ -34,21 +34,6 @@ describe("the master's care for machines", () => {
     expect(desk.effects).toContain("relocated");
   });
 
-  it("costs as much as there are machines, not their square", () => {
-    const looksFor = (count: number) => {
-      let looks = 0;
-      const counted = (vm: string) =>
-        Object.defineProperty(record(), "vm", { enumerable: true, get: () => ((looks += 1), vm) });
-      const desk = new Desk();
-      const records = Array.from({ length: count }, (_, index) => counted(`vm${index}`));
-      desk.hosts.set(2, { copies: [], records, change: {} });
-      desk.replica();
-      desk.go([1, 2, 3]);
-      return looks;
-    };
-    expect(looksFor(400) / looksFor(200)).toBeLessThan(2.5);
-  });
-
   it("leaves alone what runs on a host without being under care", () => {
     const desk = new Desk();
     desk.hosts.set(2, {

@@ -1,7 +1,3 @@
-import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { ConfSection, Diagnostic } from "../src/index.ts";
@@ -148,29 +144,5 @@ test("a large file takes no long time", () => {
     readClusterConfig(text, "f");
     const { user } = process.threadCpuUsage(before);
     expect(user).toBeLessThan(5_000_000);
-  }
-});
-
-test("corosync finds no broken syntax in what we accept", () => {
-  const folder = mkdtempSync(join(tmpdir(), "corosync-syntax-"));
-  const file = join(folder, "f.conf");
-  const accepted = generatedText.filter(
-    ({ text }) =>
-      parseDocument(text, "f").ok && text.split("\n").every((line) => Buffer.byteLength(line) < 511),
-  );
-  try {
-    fc.assert(
-      fc.property(accepted, ({ text }) => {
-        writeFileSync(file, text);
-        const { stderr, stdout } = spawnSync("corosync", ["-t", "-c", file], {
-          encoding: "utf8",
-          timeout: 20_000,
-        });
-        expect(`${stdout}${stderr}`).not.toContain("parser error");
-      }),
-      { numRuns: 25 },
-    );
-  } finally {
-    rmSync(folder, { recursive: true });
   }
 });

@@ -1,4 +1,4 @@
-// Run by gate-real.test.ts: renews once and stops itself (SIGSTOP) between calculating the timeout and committing it.
+// Run by gate-real.privileged.test.ts: renews once and stops itself (SIGSTOP) between calculating the timeout and committing it.
 // Arguments: network namespace, lease in microseconds, permit in microseconds. Prints the result as JSON.
 import { createRealGate } from "../src/gate/real-gate.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";

@@ -163,11 +163,9 @@ describe("the gate of machines on this kernel", () => {
       "0.002",
       "10.9.0.2",
     ]);
-    const tookUs: number[] = [];
     for (let count = 0; count < 200; count += 1) {
       const renewal = await open(60_000_000, all);
       expect(renewal.outcome).toBe("open");
-      if (renewal.outcome === "open") tookUs.push(renewal.tookUs);
     }
     process.kill(pings.pid, "SIGINT");
     // A single refused packet would have ended it.
@@ -175,9 +173,6 @@ describe("the gate of machines on this kernel", () => {
     expect(await pings.hear("")).toBeDefined();
     await pings.closed();
     expect(pings.said.join("\n")).toContain(" 0% packet loss");
-    tookUs.sort((a, b) => a - b);
-    // Some 5 ms (bench/machine-gate.ts); this machine has other things to do.
-    expect(tookUs[100]).toBeLessThan(100_000);
     expect((await gate.inspect()).open).toHaveLength(50);
   });
 

@@ -207,9 +207,8 @@ describe("a command as managed service", () => {
   test("one that ends at SIGTERM does not wait for the grace", async () => {
     const service = command("exec sleep 600");
     await service.start();
-    const startUs = monotonicNowUs();
-    await service.stop(30_000_000);
-    expect(monotonicNowUs() - startUs).toBeLessThan(5_000_000);
+    // The grace period is longer than the test may take.
+    await service.stop(500_000_000);
   });
 
   test("what a dead one left behind is ended before the next start", async () => {

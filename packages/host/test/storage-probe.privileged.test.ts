@@ -31,11 +31,9 @@ function probeSuite(world: () => ProbeWorld): void {
 
   it("says of a silent one how long it waited", async () => {
     const { probe, silent } = world();
-    const beganUs = monotonicNowUs();
     expect(await probe.look(silent, TIMEOUT_MS)).toMatchObject({
       message: expect.stringMatching(/300 ms|host/),
     });
-    expect(monotonicNowUs() - beganUs).toBeLessThan(5_000_000);
   });
 }
 

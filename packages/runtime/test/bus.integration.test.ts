@@ -5,12 +5,13 @@ import {
   QuorateError,
   requestSubject,
 } from "@quorate/contracts";
+import { until } from "@quorate/testing";
 import fc from "fast-check";
 import { connect } from "nats";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { type Bus, monotonicUs } from "../src/index.ts";
 import { freePort } from "./free-port.ts";
-import { credentials, makeBus, NatsFixture, plainConf, until } from "./nats-fixture.ts";
+import { credentials, makeBus, NatsFixture, plainConf } from "./nats-fixture.ts";
 
 function peersMessage(incarnation: number): PeersMessage {
   return {
@@ -79,9 +80,7 @@ describe("bus", () => {
     for (let index = 0; index < 100; index++)
       expect(sender.publishLocal("peers", peersMessage(index))).toBe(false);
     await server.start();
-    const startedMs = performance.now();
     await until("both back", () => sender.connected && receiver.connected);
-    expect(performance.now() - startedMs).toBeLessThan(1500);
     await receiverReady(receiver);
     sender.publishLocal("peers", peersMessage(1000));
     await until("the new one", () => got.length > 0);

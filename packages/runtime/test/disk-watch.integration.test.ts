@@ -1,8 +1,9 @@
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { type DiskAnswer, DiskWatch } from "../src/index.ts";
-import { temporaryFolder, until } from "./nats-fixture.ts";
+import { temporaryFolder } from "./nats-fixture.ts";
 
 let parent: string;
 let watch: DiskWatch | undefined;

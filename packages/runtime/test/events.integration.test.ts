@@ -10,11 +10,12 @@ import {
   eventDataSchema,
   eventSubject,
 } from "@quorate/contracts";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { type Bus, createLogger, EventPublisher } from "../src/index.ts";
 import { SharedSequence } from "../src/event-publisher.ts";
 import { freePort } from "./free-port.ts";
-import { makeBus, NatsFixture, plainConf, temporaryFolder, until } from "./nats-fixture.ts";
+import { makeBus, NatsFixture, plainConf, temporaryFolder } from "./nats-fixture.ts";
 
 let server: NatsFixture;
 let folder: string;

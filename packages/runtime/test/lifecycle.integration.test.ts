@@ -2,8 +2,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { temporaryFolder, until } from "./nats-fixture.ts";
+import { temporaryFolder } from "./nats-fixture.ts";
 
 let folder: string;
 let children: ChildProcess[];

@@ -4,19 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ClusterConfig, quorumOf } from "@quorate/contracts";
+import { until } from "@quorate/testing";
 import { createLogger, Bus } from "../src/index.ts";
 import type { BusCredentials } from "../src/bus-credentials.ts";
-
-const LIMIT_MS = 10_000;
-
-/** `said`: what explains it if it never comes, such as a server's log. */
-export async function until(what: string, condition: () => boolean, said = () => ""): Promise<void> {
-  const end = performance.now() + LIMIT_MS;
-  while (!condition()) {
-    if (performance.now() > end) throw new Error(`waited too long for: ${what}\n${said()}`);
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-}
 
 export function temporaryFolder(): string {
   return mkdtempSync(join(tmpdir(), "quorate-runtime-"));

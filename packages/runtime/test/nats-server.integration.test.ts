@@ -2,13 +2,14 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventSubject, localSubject, requestSubject } from "@quorate/contracts";
+import { until } from "@quorate/testing";
 import { connect, type NatsConnection } from "nats";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { breakRoute, makeHostKey } from "../src/index.ts";
 import { type NatsServerCredentials, renderNatsServerConf } from "../src/nats-server.ts";
 import { type MessageIdentity, messageIdentity } from "../src/message-identity.ts";
 import { freePort } from "./free-port.ts";
-import { makeConfig, NatsFixture, temporaryFolder, until } from "./nats-fixture.ts";
+import { makeConfig, NatsFixture, temporaryFolder } from "./nats-fixture.ts";
 
 const secrets: NatsServerCredentials = {
   service: { user: "service", password: "secret-1" },
@@ -245,7 +246,7 @@ describe("nats-server of a node", () => {
       sender.publish("quorate.v1.x.1.quorum.y", "{}");
       return got > 0;
     };
-    await until("crossed", crosses, () => `${server.log}\n${other.log}`);
+    await until("crossed", crosses, { details: () => `${server.log}\n${other.log}` });
     expect(receiver.isClosed()).toBe(false);
     expect(receiver.stats().inMsgs).toBe(got);
   });

@@ -46,6 +46,6 @@ it("answers as if it had read everything", () => {
       const { take } = reader();
       for (const text of parts.map((each) => each.join(""))) expect(take("one", text)).toEqual(parsed(text));
     }),
-    { seed: 1, numRuns: 300 },
+    { numRuns: 300 },
   );
 });

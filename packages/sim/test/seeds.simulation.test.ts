@@ -1,7 +1,8 @@
+import { SEED, seriesLength } from "@quorate/testing";
 import { describe, expect, test } from "vitest";
 import { GENERATORS, runSeed, runText, shrink } from "../src/index.ts";
 
-const FRESH_LIMIT_MS = 6_000;
+const SEEDS = seriesLength({ short: 5, long: 200 });
 
 async function mustHold(options: Parameters<typeof runSeed>[0]): Promise<void> {
   const result = await runSeed(options);
@@ -22,11 +23,7 @@ describe("the whole cluster under faults", () => {
       mustHold({ seed: nodes, nodes, generator: "mixed", faultUs: 8_000_000, healUs: 10_000_000 }));
   }
 
-  test("seeds that nobody has seen before", async () => {
-    const startedMs = performance.now();
-    const from = Math.floor(Math.random() * 2 ** 30);
-    let seed = from;
-    for (; performance.now() - startedMs < FRESH_LIMIT_MS; seed += 1) await mustHold({ seed });
-    process.stdout.write(`fresh seeds ${from} to ${seed - 1}\n`);
+  test(`${SEEDS} seeds from ${SEED} on, which choose their own generators`, async () => {
+    for (let seed = SEED; seed < SEED + SEEDS; seed += 1) await mustHold({ seed });
   });
 });

@@ -9,8 +9,9 @@ import {
   setNodePrio,
   setValue,
 } from "@quorate/corosync-conf";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { CLUSTER, ORIGINAL, TestCluster, type TestNode, until } from "./fixture.ts";
+import { CLUSTER, ORIGINAL, TestCluster, type TestNode } from "./fixture.ts";
 
 const operator = { code: "operator", message: "The operator wants it so." };
 

@@ -23,6 +23,7 @@ import {
   writePidFile,
 } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
+import { until } from "@quorate/testing";
 import { startDistributor } from "../src/app.ts";
 
 export const CLUSTER = "VMmanager";
@@ -62,14 +63,6 @@ nodelist {
 	}
 }
 `;
-
-export async function until(what: string, condition: () => boolean, limitMs = 10_000): Promise<void> {
-  const end = performance.now() + limitMs;
-  while (!condition()) {
-    if (performance.now() > end) throw new Error(`waited too long for: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
-}
 
 /** One node of the test: its own nats-server, its folders, a distributor, and a scripted evaluator. */
 export class TestNode {

@@ -9,8 +9,9 @@ import {
   VmReportSchema,
 } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
+import { until } from "@quorate/testing";
 import { afterEach, expect, it } from "vitest";
-import { CLUSTER, ORIGINAL, TestCluster, type TestNode, until } from "./fixture.ts";
+import { CLUSTER, ORIGINAL, TestCluster, type TestNode } from "./fixture.ts";
 
 const WITH_MACHINES = `${ORIGINAL}machines {\n}\n`;
 const XML = "<domain><name>vm1</name></domain>";

@@ -2,8 +2,9 @@ import { join } from "node:path";
 import { type Decision, JOURNAL_FILE } from "@quorate/contracts";
 import { JournalStore } from "@quorate/journal-file";
 import { decisionOf } from "@quorate/journal-file/test/decision";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { TestCluster, until } from "./fixture.ts";
+import { TestCluster } from "./fixture.ts";
 
 let cluster: TestCluster;
 beforeEach(async () => {
@@ -25,9 +26,11 @@ it("who asks is told what was decided here in that time, the newest that fit int
   store.insert([1, 2, 3, 4].map((seq) => decision(seq)));
   store.insert(Array.from({ length: 1200 }, (_, index) => decision(100 + index, "x".repeat(4000))));
   store.close();
+  const askedMs = Date.now();
   const { decisions, nowMs } = await ask(2000, 3000);
   expect(decisions).toEqual([decision(2), decision(3)]);
-  expect(Math.abs(nowMs - Date.now())).toBeLessThan(5000);
+  expect(nowMs).toBeGreaterThanOrEqual(askedMs);
+  expect(nowMs).toBeLessThanOrEqual(Date.now());
   const many = (await ask(0, 10_000_000)).decisions;
   expect(many.length).toBeGreaterThan(800);
   expect(many.length).toBeLessThan(1000);

@@ -48,7 +48,7 @@ describe("the actuator on fakes", () => {
       () => host.events.filter((e) => e.name === "address_announced").length >= 5,
     );
     const from = host.reports.length;
-    await host.until("ten reports came", () => host.reports.length >= from + 10, 5000);
+    await host.until("ten reports came", () => host.reports.length >= from + 10);
     const stamps = host.reports.slice(from, from + 10).map(({ stampUs }) => stampUs);
     // T is 400 ms: nine gaps of 80 ms, some shorter when something was found; a busy machine makes them longer.
     expect((stamps.at(-1) ?? 0) - (stamps[0] ?? 0)).toBeGreaterThan(300_000);

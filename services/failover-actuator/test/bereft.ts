@@ -1,6 +1,7 @@
 import type { ClusterConfig } from "@quorate/contracts";
+import { until } from "@quorate/testing";
 import { expect } from "vitest";
-import { configFor, definitionOf, type MachineHost, type MachineSite, until } from "./machine-site.ts";
+import { configFor, definitionOf, type MachineHost, type MachineSite } from "./machine-site.ts";
 
 /** Its NIC passes by every gate. */
 const UNGATED = definitionOf("vm1", 1).replace(

@@ -1,8 +1,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { machineSubject, VmReportSchema } from "@quorate/contracts";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { configFor, definitionOf, type MachineHost, MachineSite, until, uuidOf } from "./machine-site.ts";
+import { configFor, definitionOf, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
 
 const NAME = "Home Server 1";
 let site: MachineSite;

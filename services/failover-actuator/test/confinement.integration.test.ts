@@ -1,15 +1,8 @@
 import { machineSubject, VmReportSchema } from "@quorate/contracts";
 import { machineNumber, machineUser } from "@quorate/host";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import {
-  configFor,
-  definitionOf,
-  MACHINES,
-  type MachineHost,
-  MachineSite,
-  until,
-  uuidOf,
-} from "./machine-site.ts";
+import { configFor, definitionOf, MACHINES, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
 
 let site: MachineSite;
 beforeEach(async () => {

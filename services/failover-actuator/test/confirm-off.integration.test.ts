@@ -1,8 +1,9 @@
 import type { Peer } from "@quorate/contracts";
 import { monotonicUs } from "@quorate/runtime";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { bereft } from "./bereft.ts";
-import { configFor, type MachineHost, MachineSite, TOKEN_MS, until } from "./machine-site.ts";
+import { configFor, type MachineHost, MachineSite, TOKEN_MS } from "./machine-site.ts";
 
 let site: MachineSite;
 beforeEach(async () => {

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DEFINITION_LIMIT_BYTES } from "@quorate/contracts";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
   configFor,
@@ -9,7 +10,6 @@ import {
   MACHINES,
   type MachineHost,
   MachineSite,
-  until,
   uuidOf,
 } from "./machine-site.ts";
 import { definitionDigest } from "../src/machines/record-store.ts";

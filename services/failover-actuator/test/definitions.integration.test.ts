@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { machineNumber, machineUser } from "@quorate/host";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
   configFor,
@@ -9,7 +10,6 @@ import {
   MACHINES,
   type MachineHost,
   MachineSite,
-  until,
   uuidOf,
 } from "./machine-site.ts";
 

@@ -1,5 +1,6 @@
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { configFor, MachineSite, until, uuidOf } from "./machine-site.ts";
+import { configFor, MachineSite, uuidOf } from "./machine-site.ts";
 
 let site: MachineSite;
 beforeEach(async () => {

@@ -24,6 +24,7 @@ import {
   FakeTables,
 } from "@quorate/host/fakes";
 import { createLogger, monotonicUs } from "@quorate/runtime";
+import { until } from "@quorate/testing";
 import { Actuator } from "../src/actuator.ts";
 import type { Drivers } from "../src/drivers.ts";
 
@@ -162,13 +163,8 @@ export class FakeHost {
     this.#granting = setInterval(send, TOKEN_MS / 10);
   }
 
-  async until(what: string, condition: () => boolean, limitMs = 20_000): Promise<void> {
-    const end = performance.now() + limitMs;
-    while (!condition()) {
-      if (performance.now() > end)
-        throw new Error(`waited too long until ${what}\n${JSON.stringify(this.report)}`);
-      await new Promise((resolve) => setTimeout(resolve, 2));
-    }
+  until(what: string, condition: () => boolean): Promise<void> {
+    return until(what, condition, { details: () => JSON.stringify(this.report) });
   }
 
   async stop(): Promise<void> {

@@ -2,16 +2,9 @@ import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { createFakeHypervisor } from "@quorate/host/fakes";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import {
-  configFor,
-  definitionOf,
-  type MachineHost,
-  MachineSite,
-  TOKEN_MS,
-  until,
-  uuidOf,
-} from "./machine-site.ts";
+import { configFor, definitionOf, type MachineHost, MachineSite, TOKEN_MS, uuidOf } from "./machine-site.ts";
 
 let site: MachineSite;
 beforeEach(async () => {

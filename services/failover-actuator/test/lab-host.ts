@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ReportMessage } from "@quorate/contracts";
+import { until } from "@quorate/testing";
 import type { GrantOrder, Order } from "./stand-in.ts";
 
 const NODE = 4;
@@ -236,15 +237,10 @@ export class LabHost {
     return execFileSync("nsenter", [`--net=/run/netns/${this.client}`, ...command], { encoding: "utf8" });
   }
 
-  async until(what: string, condition: () => boolean, limitMs = 20_000): Promise<void> {
-    const end = performance.now() + limitMs;
-    while (!condition()) {
-      if (performance.now() > end) {
-        const tail = [...this.logs.slice(-12), JSON.stringify(this.report)].join("\n");
-        throw new Error(`waited too long until ${what}\n${tail}`);
-      }
-      await new Promise((resolve) => setTimeout(resolve, 2));
-    }
+  until(what: string, condition: () => boolean): Promise<void> {
+    return until(what, condition, {
+      details: () => [...this.logs.slice(-12), JSON.stringify(this.report)].join("\n"),
+    });
   }
 
   async down(): Promise<void> {

@@ -3,9 +3,10 @@ import { join } from "node:path";
 import { machineNumber, machineUser } from "@quorate/host";
 import { createFakeMachineGate, FakeMachineKernel } from "@quorate/host/fakes";
 import { createLogger, monotonicUs } from "@quorate/runtime";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { loadGates } from "../src/machines/load-gates.ts";
-import { configFor, definitionOf, type MachineHost, MachineSite, until } from "./machine-site.ts";
+import { configFor, definitionOf, type MachineHost, MachineSite } from "./machine-site.ts";
 
 const CONF = `totem {
 	config_version: 1

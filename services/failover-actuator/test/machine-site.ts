@@ -26,6 +26,7 @@ import {
 } from "@quorate/host/fakes";
 import { Bus, createLogger, type Logger, monotonicUs } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
+import { until } from "@quorate/testing";
 import type { MachineParts } from "../src/machines/machine-parts.ts";
 import { MachinesPart } from "../src/machines/machines-part.ts";
 
@@ -88,14 +89,6 @@ export function definitionOf(name: string, index: number): string {
 export function localDefinitionOf(name: string, index: number): string {
   const disk = `<disk type='file' device='disk'><source file='/var/lib/vm/${name}'/><target dev='vda'/></disk>`;
   return definitionOf(name, index).replace(/<disk [^]*<\/disk>/, disk);
-}
-
-export async function until(what: string, condition: () => boolean, limitMs = 20_000): Promise<void> {
-  const end = performance.now() + limitMs;
-  while (!condition()) {
-    if (performance.now() > end) throw new Error(`waited too long until ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 2));
-  }
 }
 
 /** What a node's evaluator says. */

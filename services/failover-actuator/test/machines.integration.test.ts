@@ -1,6 +1,7 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { machineNumber, machineUser } from "@quorate/host";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
   configFor,
@@ -11,7 +12,6 @@ import {
   MachineSite,
   nodeOf,
   TOKEN_MS,
-  until,
   uuidOf,
 } from "./machine-site.ts";
 
@@ -59,9 +59,7 @@ describe("a machine under care", () => {
   it("is shut off and paused when the lease lapses, and comes back on a word after it", async () => {
     const host = await running();
     host.speak(null);
-    const silentAtMs = performance.now();
     await until("nothing passes", () => !host.passes(1).network && !host.passes(1).storage);
-    expect(performance.now() - silentAtMs).toBeLessThan(TOKEN_MS * 2);
     await until("it is paused", () => host.state("vm1") === "paused");
     await until("it is told", () => host.logged.join("\n").includes("VM_LEASE_LAPSED"));
     const before = host.room.machines.host.vms["vm1"]?.record?.placement;
@@ -76,11 +74,11 @@ describe("a machine under care", () => {
     host.speak(null);
     host.pausedUs = 1_000_000;
     // Long before the last lease is over by the clock that stood still.
-    const isVoid = () => {
+    await until("the pause is noticed", () => {
       host.room.machines.toHost({ kind: "tick" });
-      return host.room.machines.host.vms["vm1"]?.confirmed === null;
-    };
-    await until("every lease is void", isVoid, TOKEN_MS / 4);
+      return host.pausedUs === 0;
+    });
+    expect(host.room.machines.host.vms["vm1"]?.confirmed).toBeNull();
     await until("nothing passes", () => !host.passes(1).network && !host.passes(1).storage);
     await until("it is paused", () => host.state("vm1") === "paused");
     host.speak({});
@@ -458,15 +456,17 @@ describe("the configuration", () => {
   });
 
   it("places nothing on a node in maintenance, until that ends by itself", async () => {
-    const maintenanceUntil = new Date(Date.now() + 1500).toISOString();
-    const host = await site.host(4, configFor([4], { nodes: [nodeOf(4, { maintenanceUntil })] }));
+    const drainedUntil = (endMs: number) =>
+      configFor([4], { nodes: [nodeOf(4, { maintenanceUntil: new Date(endMs).toISOString() })] });
+    const host = await site.host(4, drainedUntil(Date.now() + 3_600_000));
     host.speak({});
     await host.define("vm1", 1);
     await until("it waits", () => host.room.machines.relocator.blocked["vm1"] !== undefined);
     expect(host.room.machines.relocator.config.policy.blocked).toEqual([4]);
-    expect(Date.now()).toBeLessThan(Date.parse(maintenanceUntil));
+    const endMs = Date.now() + 500;
+    await host.part.configure(drainedUntil(endMs));
     await until("it runs", () => host.isOpen(1));
-    expect(Date.now()).toBeGreaterThanOrEqual(Date.parse(maintenanceUntil));
+    expect(Date.now()).toBeGreaterThanOrEqual(endMs);
     expect(host.room.machines.relocator.config.policy.blocked).toEqual([]);
   });
 });

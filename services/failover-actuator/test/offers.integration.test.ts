@@ -1,9 +1,10 @@
 import { type HostOffer, HostOfferSchema } from "@quorate/contracts";
 import type { HostResources, Verdict } from "@quorate/host/resources";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { indexOffer, summariseOffers } from "../src/machines/offer-summary.ts";
 import { OwnOffer } from "../src/machines/own-offer.ts";
-import { configFor, definitionOf, type MachineHost, MachineSite, until } from "./machine-site.ts";
+import { configFor, definitionOf, type MachineHost, MachineSite } from "./machine-site.ts";
 
 describe("three hosts", () => {
   let site: MachineSite;

@@ -1,6 +1,7 @@
 import { machineNumber, tapName } from "@quorate/host";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { configFor, definitionOf, type MachineHost, MachineSite, until, uuidOf } from "./machine-site.ts";
+import { configFor, definitionOf, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
 
 let site: MachineSite;
 beforeEach(async () => {

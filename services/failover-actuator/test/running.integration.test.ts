@@ -1,5 +1,6 @@
 import { mkdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
   configFor,
@@ -8,7 +9,6 @@ import {
   MACHINES,
   type MachineHost,
   MachineSite,
-  until,
 } from "./machine-site.ts";
 
 let site: MachineSite;

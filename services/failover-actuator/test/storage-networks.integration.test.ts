@@ -1,14 +1,7 @@
 import { machineNumber, machineUser } from "@quorate/host";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import {
-  configFor,
-  definitionOf,
-  MACHINES,
-  type MachineHost,
-  MachineSite,
-  until,
-  uuidOf,
-} from "./machine-site.ts";
+import { configFor, definitionOf, MACHINES, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
 
 let site: MachineSite;
 beforeEach(async () => {

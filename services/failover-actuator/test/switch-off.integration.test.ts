@@ -3,10 +3,11 @@ import { join } from "node:path";
 import { createFenceAgent } from "@quorate/host";
 import { AgentFixture } from "@quorate/host/test/fence-agent";
 import { monotonicUs } from "@quorate/runtime";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { switchOff } from "../src/machines/switch-off.ts";
 import { bereft } from "./bereft.ts";
-import { MachineSite, until } from "./machine-site.ts";
+import { MachineSite } from "./machine-site.ts";
 
 let site: MachineSite;
 let fixture: AgentFixture;

@@ -1,15 +1,8 @@
 import { OUTSIDE_PROCESS } from "@quorate/contracts";
 import { machineNumber, prepareDefinition } from "@quorate/host";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import {
-  configFor,
-  definitionOf,
-  MACHINES,
-  type MachineHost,
-  MachineSite,
-  until,
-  uuidOf,
-} from "./machine-site.ts";
+import { configFor, definitionOf, MACHINES, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
 
 const STORAGE = { address: "10.99.0.1", port: 10_809 };
 const LIBVIRTS = 64_055;

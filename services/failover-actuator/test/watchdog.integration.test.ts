@@ -1,5 +1,6 @@
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { configFor, definitionOf, type MachineHost, MachineSite, until } from "./machine-site.ts";
+import { configFor, definitionOf, type MachineHost, MachineSite } from "./machine-site.ts";
 
 const TIMEOUT_MS = 2000;
 const CONFIG = configFor([4], {

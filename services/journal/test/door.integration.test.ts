@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { JOURNAL_LINE_LIMIT_BYTES, JOURNAL_SOCKET } from "@quorate/contracts";
 import { JournalStore, readJournal } from "@quorate/journal-file";
 import { bootId, createLogger, DecisionRecorder, REMEMBERED_DECISIONS } from "@quorate/runtime";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { Door } from "../src/door.ts";
 import { Intake } from "../src/intake.ts";
@@ -50,14 +51,6 @@ function recorder(service = "membership"): DecisionRecorder {
 const say = (from: DecisionRecorder, message: string) => from.record({ reason: { code: "silent", message } });
 const messages = () => readJournal(path, { limit: 100_000 }).map(({ message }) => message);
 
-async function until(isThere: () => boolean): Promise<void> {
-  const limitMs = performance.now() + 10_000;
-  while (!isThere()) {
-    if (performance.now() > limitMs) throw new Error("it did not come");
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
-}
-
 describe("from a process to its journal", () => {
   it("what is decided is written, and a reason that is an event too is one decision", async () => {
     const { close } = await openDoor();
@@ -69,7 +62,7 @@ describe("from a process to its journal", () => {
       reason: { ...reason, facts: { node: 2, peer: 2 } },
       event: { name: "membership.peer_state_changed", id: "x", old: "joined", new: "failed", causeId: null },
     });
-    await until(() => messages().length === 1);
+    await until("the journal has them", () => messages().length === 1);
     expect(readJournal(path, { limit: 9 })[0]).toMatchObject({
       event: "membership.peer_state_changed",
       term: 3,
@@ -83,13 +76,13 @@ describe("from a process to its journal", () => {
     const from = recorder();
     for (let count = 1; count <= 5; count++) say(from, `early ${count}`);
     const first = await openDoor();
-    await until(() => messages().length === 5);
+    await until("the journal has them", () => messages().length === 5);
     await first.close();
     for (let count = 1; count <= 5; count++) say(from, `between ${count}`);
     const second = await openDoor();
-    await until(() => messages().length === 10);
+    await until("the journal has them", () => messages().length === 10);
     say(from, "late");
-    await until(() => messages().length === 11);
+    await until("the journal has them", () => messages().length === 11);
     expect(new Set(messages()).size).toBe(11);
     expect(gaps).toEqual([]);
     await second.close();
@@ -99,7 +92,7 @@ describe("from a process to its journal", () => {
     const from = recorder();
     for (let count = 1; count <= REMEMBERED_DECISIONS + 7; count++) say(from, `${count}`);
     const { close } = await openDoor();
-    await until(() => messages().length === REMEMBERED_DECISIONS);
+    await until("the journal has them", () => messages().length === REMEMBERED_DECISIONS);
     expect(gaps).toEqual(["membership 1-7"]);
     await close();
   });
@@ -109,7 +102,7 @@ describe("from a process to its journal", () => {
     const from = recorder();
     for (let count = 0; count < 50; count++) say(from, "again and again");
     say(from, "other");
-    await until(() => messages().includes("other"));
+    await until("the journal has them", () => messages().includes("other"));
     expect(messages()).toEqual(["again and again", "other"]);
     await close();
   });

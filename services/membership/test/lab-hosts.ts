@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { PeersMessage, PeerState } from "@quorate/contracts";
+import { until } from "@quorate/testing";
 import type { Order } from "./stand-in.ts";
 
 export const NODES = [2, 4, 8] as const;
@@ -194,15 +195,11 @@ export class LabHost {
     return answer?.counters ?? {};
   }
 
-  async until(what: string, condition: () => boolean, limitMs = 30_000): Promise<void> {
-    const end = performance.now() + limitMs;
-    while (!condition()) {
-      if (performance.now() > end) {
-        const tail = [...this.logs.slice(-8), JSON.stringify(this.lastPeers)].join("\n");
-        throw new Error(`node ${this.node}: waited too long until ${what}\n${tail}`);
-      }
-      await new Promise((resolve) => setTimeout(resolve, 5));
-    }
+  until(what: string, condition: () => boolean, timeoutMs?: number): Promise<void> {
+    return until(`node ${this.node}: ${what}`, condition, {
+      timeoutMs,
+      details: () => [...this.logs.slice(-8), JSON.stringify(this.lastPeers)].join("\n"),
+    });
   }
 
   async stop(): Promise<void> {

@@ -13,7 +13,7 @@ export function indexPage(folder = SCENARIOS_FOLDER): string {
 const HEAD = `# Scenarios: what happens when …
 
 Each folder is one story that the real cores live through in the simulator (packages/sim): a cluster, what is done to it,
-and the log that follows, to the hundredth of a second. The logs are checked by \`packages/sim/test/scenarios.test.ts\`,
+and the log that follows, to the hundredth of a second. The logs are checked by \`packages/sim/test/scenarios.simulation.test.ts\`,
 together with INV-1 to INV-7 at every instant, and that the cluster settles when everything is mended.
 
 Read a folder's README.md first, then its log.expect. \`quorate sim --scenario NAME --trace\` tells the same story with

@@ -1,0 +1,32 @@
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { parseDocument } from "../src/index.ts";
+import { generatedText } from "./arbitrary-text.ts";
+
+test("corosync finds no broken syntax in what we accept", () => {
+  const folder = mkdtempSync(join(tmpdir(), "corosync-syntax-"));
+  const file = join(folder, "f.conf");
+  const accepted = generatedText.filter(
+    ({ text }) =>
+      parseDocument(text, "f").ok && text.split("\n").every((line) => Buffer.byteLength(line) < 511),
+  );
+  try {
+    fc.assert(
+      fc.property(accepted, ({ text }) => {
+        writeFileSync(file, text);
+        const { stderr, stdout } = spawnSync("corosync", ["-t", "-c", file], {
+          encoding: "utf8",
+          timeout: 20_000,
+        });
+        expect(`${stdout}${stderr}`).not.toContain("parser error");
+      }),
+      { numRuns: 25 },
+    );
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});

@@ -1,0 +1,21 @@
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { describe, expect, it } from "vitest";
+import type { Order, Tally } from "../src/adaptive/run-rule.ts";
+
+const RUN_RULE = join(import.meta.dirname, "../src/adaptive/run-rule.ts");
+
+function tallyOf(order: Order): Tally {
+  const argv = ["--disable-warning=ExperimentalWarning", RUN_RULE, JSON.stringify(order)];
+  return JSON.parse(execFileSync(process.execPath, argv, { encoding: "utf8" })) as Tally;
+}
+
+describe("adaptive rules", () => {
+  it("a flapping node makes fewer views in quarantine, and no invariant breaks", { timeout: 180_000 }, () => {
+    const without = tallyOf({ name: "quarantine", withRule: false, seeds: 1 });
+    const kept = tallyOf({ name: "quarantine", withRule: true, seeds: 1 });
+    expect(without.filesLoaded).toBe(1);
+    expect(kept.viewChanges).toBeLessThan(without.viewChanges / 2);
+    expect([without.violations, kept.violations]).toEqual([0, 0]);
+  });
+});

@@ -1,0 +1,2 @@
+export { SEED, seriesLength } from "./series.ts";
+export { until } from "./until.ts";

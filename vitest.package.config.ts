@@ -1,0 +1,13 @@
+// The `test` script of a package: its unit tests, with a report for deploy/checks/run-check.ts.
+import { defineConfig } from "vitest/config";
+import { unit } from "./vitest.config.ts";
+
+export default defineConfig({
+  test: {
+    ...unit,
+    include: ["**/test/**/*.test.ts"],
+    // turbo runs one package on each core.
+    maxWorkers: 1,
+    reporters: ["default", ["json", { outputFile: "test-report.json" }]],
+  },
+});
