@@ -37,6 +37,8 @@ services:
       - /run/libvirt:/run/libvirt:ro
       # Each VM's process has a user of its own, and Debian's libvirt lets only its own one through here.
       - /var/lib/libvirt/qemu:/var/lib/libvirt/qemu
+      # The state of the VMs' TPMs, which is copied to the other hosts, as their UEFI variables in the directory above are.
+      - /var/lib/libvirt/swtpm:/var/lib/libvirt/swtpm
       # VMs that libvirt runs by itself keep their storage: whose they are stands here. Nothing can be signalled through it.
       - /proc:/host/proc:ro
     # On a busy host it is served before others, and goes last when memory runs out: it holds the leases of the rest.

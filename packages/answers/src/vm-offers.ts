@@ -49,7 +49,7 @@ export function lackWithRemedy(lack: HostLack): string {
 }
 
 function uncheckedText(nodes: readonly NodeId[]): string {
-  return `it is not known whether ${nodesText(nodes)} can start it (an older version, or not checked yet)`;
+  return `it is not known whether ${nodesText(nodes)} can start it (an older version, not checked yet, or its UEFI variables or TPM state are not copied yet)`;
 }
 
 /** The lines below the table of `vm list`. */

@@ -1,7 +1,7 @@
 /** A backup: one line with the format, the length and the SHA-256 of the rest, and then JSON. */
 import { createHash } from "node:crypto";
 import { closeSync, existsSync, openSync, readFileSync, readSync, statSync } from "node:fs";
-import { QuorateError, VmIdSchema, VmRecordSchema } from "@quorate/contracts";
+import { FirmwareContentsSchema, QuorateError, VmIdSchema, VmRecordSchema } from "@quorate/contracts";
 import { writeFileDurably } from "@quorate/runtime";
 import { z } from "zod";
 
@@ -16,6 +16,8 @@ const SavedVmSchema = VmRecordSchema.pick({ prio: true, move: true, relocateAfte
   /** The address of the host that has its disks. Missing: they are on shared storage. */
   disksOn: z.string().optional(),
   xml: z.string(),
+  /** Its UEFI variables and TPM state. */
+  firmware: FirmwareContentsSchema.optional(),
 });
 export type SavedVm = z.infer<typeof SavedVmSchema>;
 

@@ -63,6 +63,7 @@ const REMEDIES: Record<ErrorCode, string> = {
   MACHINE_BUSY: "Wait until `quorate vm show NAME` says that it runs or is stopped.",
   DEFINITION_BROKEN:
     "Correct the XML at the place named; `virsh dumpxml NAME` gives what libvirt itself has.",
+  FIRMWARE_STATE_UNAVAILABLE: "Check the file or the node that the message names.",
   DEFINITION_MISSING: "Bring back a node that has it, or define it again: `quorate vm define FILE`.",
   HYPERVISOR_DOWN: "Check libvirtd with `virsh list` on the host. It is tried again automatically.",
   STORAGE_UNREACHABLE:

@@ -99,6 +99,10 @@ export const ERROR_TABLE = {
     meaning: "The VM is being moved or started and cannot be changed now.",
   },
   DEFINITION_BROKEN: { exit: EXIT_CODES.configuration, meaning: "A VM's definition cannot be used." },
+  FIRMWARE_STATE_UNAVAILABLE: {
+    exit: EXIT_CODES.error,
+    meaning: "A VM's UEFI variables or TPM state cannot be read, written or fetched.",
+  },
   DEFINITION_MISSING: {
     exit: EXIT_CODES.error,
     meaning: "None of the reachable nodes has the VM's definition.",

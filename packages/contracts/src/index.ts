@@ -19,6 +19,7 @@ export * from "./same-json.ts";
 export * from "./subjects.ts";
 export * from "./timing.ts";
 export * from "./vm-features.ts";
+export * from "./vm-firmware.ts";
 export * from "./vm-offers.ts";
 export * from "./vm-portals.ts";
 export * from "./voters.ts";

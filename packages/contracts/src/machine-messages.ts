@@ -144,7 +144,11 @@ export const VmInventoryFileSchema = z.object({
 });
 export type VmInventory = z.infer<typeof VmInventoryFileSchema>;
 /** The number of the newest life of the process that keeps it. */
-export const VmLifeFileSchema = z.object({ incarnation: z.int().min(0) });
+export const VmLifeFileSchema = z.object({
+  incarnation: z.int().min(0),
+  /** The host's newest placement under a version that did not save firmware state. Such a version drops this field. */
+  firmwareUnsavedUntil: PlacementNameSchema.optional(),
+});
 /** The watchdog that this host armed and has not taken down. */
 export const ArmedWatchdogFileSchema = z.object({ watchdog: WatchdogConfigSchema.nullable() });
 
@@ -261,6 +265,8 @@ export const VmReportSchema = z.object({
   features: z.array(z.string()).optional(),
   /** The digest of its `HostOffer`. Missing: by a version that makes none. */
   offer: z.string().optional(),
+  /** The revision of its `FirmwareIndex`. Missing: that is empty. */
+  firmware: z.string().optional(),
 });
 export type VmReport = z.infer<typeof VmReportSchema>;
 

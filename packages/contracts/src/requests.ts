@@ -30,6 +30,13 @@ import {
   VmReportSchema,
 } from "./machine-messages.ts";
 import { FeatureInUseSchema } from "./vm-features.ts";
+import {
+  FirmwareContentsSchema,
+  FirmwareIndexSchema,
+  FirmwareStateSchema,
+  FirmwareVersionSchema,
+  VmUuidSchema,
+} from "./vm-firmware.ts";
 import { HostOfferSchema, OfferSummarySchema } from "./vm-offers.ts";
 import { FencingNoteSchema } from "./vm-portals.ts";
 import { MigrationBandwidthSchema } from "./vm-migration.ts";
@@ -89,7 +96,7 @@ const WISH = z.enum(["running", "stopped", "undefined"]);
 /** Who asks, where it is something that people do. Missing: by a version that does not say. */
 const BY = IssuerSchema.optional();
 
-/** What is otherwise with a machine once another host starts it: a CD, UEFI variables. Only those with something. */
+/** What is otherwise with a machine once another host starts it: a CD, a USB device. Only those with something. */
 const ELSEWHERE = z.array(z.object({ vm: VmIdSchema, notes: z.array(z.string()) })).optional();
 
 /** Of a command that a quorum has stored. Missing: the cluster's records are not in use, and the VM's host took it. */
@@ -253,6 +260,20 @@ export const REQUESTS = {
       request: z.object({ xml: z.string().max(DEFINITION_LIMIT_BYTES).optional() }),
       answer: answer({ offer: HostOfferSchema }),
     })),
+    /** This host's UEFI variables and TPM state of a VM, if they are newer than `after`. The answer is a secret. */
+    "machine-firmware": verb(() => ({
+      request: z.object({ uuid: VmUuidSchema, after: FirmwareVersionSchema.nullable() }),
+      answer: answer({ state: FirmwareStateSchema.nullable() }),
+    })),
+    "machine-firmware-index": verb(() => ({
+      request: z.object({}),
+      answer: answer({ index: FirmwareIndexSchema }),
+    })),
+    /** That node's firmware index has a new revision. */
+    "machine-firmware-changed": verb(() => ({
+      request: z.object({ node: NodeIdSchema, revision: z.string() }),
+      answer: answer({}),
+    })),
     /** Which hosts could start a VM that is defined with this XML on this node; nothing is changed. */
     "machine-needs": verb(() => ({
       request: z.object({ xml: z.string().max(DEFINITION_LIMIT_BYTES) }),
@@ -272,6 +293,8 @@ export const REQUESTS = {
         node: NodeIdSchema.optional(),
         /** From a backup: the VM must be new, and gets these policies. Needs the cluster's records. */
         restored: VmRecordSchema.pick({ move: true, relocateAfterMs: true }).optional(),
+        /** With `restored`: its UEFI variables and TPM state. */
+        firmware: FirmwareContentsSchema.optional(),
         by: BY,
       }),
       answer: answer({
@@ -355,11 +378,13 @@ export const REQUESTS = {
     })),
     /** The newest record of any host's VM, and the text of its definition. */
     "machine-export": verb(() => ({
-      request: z.object({ vm: VmIdSchema }),
+      request: z.object({ vm: VmIdSchema, withFirmware: z.boolean().optional() }),
       answer: answer({
         node: NodeIdSchema,
         record: VmRecordSchema,
         xml: z.string(),
+        /** Its UEFI variables and TPM state, if they were asked for and it has any. */
+        firmware: FirmwareContentsSchema.optional(),
         /** Its UUID and each disk that it writes to. Two parts with a common key are the same. */
         parts: z.array(z.object({ name: z.string(), keys: z.array(z.string()) })).optional(),
       }),

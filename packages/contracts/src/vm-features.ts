@@ -14,6 +14,7 @@ export const VM_FEATURES = [
   "names-with-blanks",
   "confinement",
   "boot-file-copies",
+  "firmware-state",
 ] as const;
 export type VmFeature = (typeof VM_FEATURES)[number];
 

@@ -45,6 +45,7 @@ const NO_DECISIONS: Record<string, string[]> = {
     "HYPERVISOR_DOWN",
     "DEFINITION_BROKEN",
     "DEFINITION_MISSING",
+    "FIRMWARE_STATE_UNAVAILABLE",
     "GATE_OPEN",
     "NOT_QUORATE",
   ],

@@ -56,7 +56,7 @@ export {
   type RelocatorConfig,
   type RelocatorState,
 } from "./vm/relocator-state.ts";
-export { compareRecords, isGivenUp } from "./vm/words.ts";
+export { comparePlacements, compareRecords, FIRST_PLACEMENT, isGivenUp, samePlacement } from "./vm/words.ts";
 export type {
   CopyFailure,
   CopyReport,

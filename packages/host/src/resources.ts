@@ -6,5 +6,7 @@ export {
   resolveDefinition,
   withLibvirtNetworks,
 } from "./hypervisor/resolve-definition.ts";
+export { FirmwareDisk, firmwareFileError } from "./hypervisor/firmware-disk.ts";
+export { firmwareOf, type VmFirmware, withoutSharedFiles } from "./hypervisor/firmware-files.ts";
 export { requirementsOf } from "./offers/requirements.ts";
 export type { Requirement, Verdict } from "./offers/types.ts";

@@ -111,15 +111,13 @@ describe("what a machine has from one host alone", () => {
     expect(started("").match(/startupPolicy/g)).toBeNull();
   });
 
-  it("is named where it is made anew: UEFI variables, the state of a TPM", () => {
+  it("is not named for UEFI variables in a file or for a TPM, which are copied", () => {
     const efi = '<os firmware="efi"><type arch="x86_64" machine="q35">hvm</type></os>';
-    expect(noted({ os: efi })).toEqual([expect.stringContaining("its UEFI variables are new there")]);
-    const kept = (path: string) =>
-      `<os><type>hvm</type><loader type="pflash">/usr/share/OVMF/OVMF_CODE.fd</loader><nvram>${path}</nvram></os>`;
-    expect(noted({ os: kept("/var/lib/libvirt/qemu/nvram/web1_VARS.fd") })).toHaveLength(1);
-    expect(noted({ os: kept("/srv/all/web1_VARS.fd") })).toEqual([]);
+    expect(noted({ os: efi })).toEqual([]);
+    const onDevice = '<os firmware="efi"><nvram type="block"><source dev="/dev/sdb"/></nvram></os>';
+    expect(noted({ os: onDevice })).toHaveLength(1);
     const tpm = '<tpm model="tpm-crb"><backend type="emulator" version="2.0"/></tpm>';
-    expect(noted({ devices: tpm })).toEqual([expect.stringContaining("its TPM is empty there")]);
+    expect(noted({ devices: tpm })).toEqual([]);
     const emulated = installed({ devices: tpm }).replace('type="kvm"', 'type="qemu"');
     expect(prepareDefinition(emulated, { number: 1 })).toContain(":kvm</label>");
     // Libvirt would throw the state away with the domain, which it forgets at each end.

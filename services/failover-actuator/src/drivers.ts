@@ -21,11 +21,13 @@ import type {
   StorageProbe,
   Watchdog,
 } from "@quorate/host";
+import type { FirmwareDisk } from "@quorate/host/resources";
 
 /** Made only where machines are under care. */
 export interface MachineDrivers {
   hypervisor(config: MachinesConfig): Hypervisor;
   gate(): MachineGate;
+  firmwareDisk(): FirmwareDisk;
   powerDevice(config: PowerDeviceConfig): PowerDevice;
   storageProbe(): StorageProbe;
   watchdog(config: WatchdogConfig): Watchdog;

@@ -21,6 +21,7 @@ import {
   type MachineGate,
   type ManagedService,
 } from "@quorate/host";
+import { FirmwareDisk } from "@quorate/host/resources";
 import { monotonicUs } from "@quorate/runtime";
 import type { Drivers } from "./drivers.ts";
 
@@ -51,6 +52,7 @@ export function createRealDrivers(options: RealDriversOptions, machineGate?: Mac
         return gate;
       },
       powerDevice: (config) => createFenceAgent(context, config),
+      firmwareDisk: () => new FirmwareDisk(context),
       storageProbe: () => createRealStorageProbe(context),
       watchdog: (config) => createRealWatchdog(context, config),
     },

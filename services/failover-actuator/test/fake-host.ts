@@ -23,6 +23,7 @@ import {
   FakeWatchdogDevice,
   FakeTables,
 } from "@quorate/host/fakes";
+import { FirmwareDisk } from "@quorate/host/resources";
 import { createLogger, monotonicUs } from "@quorate/runtime";
 import { until } from "@quorate/testing";
 import { Actuator } from "../src/actuator.ts";
@@ -81,6 +82,7 @@ export class FakeHost {
         gate: () => createFakeMachineGate(context, { kernel: this.machineKernel }),
         powerDevice: (config) => createFenceAgent(context, config),
         watchdog: () => createFakeWatchdog(new FakeWatchdogDevice()),
+        firmwareDisk: () => new FirmwareDisk({ nowUs: monotonicUs }, "/nonexistent"),
         storageProbe: () => createFakeStorageProbe(new FakeStorages()),
       },
       readiness: createFakeReadinessProbe(({ address }) => this.answers(address)),

@@ -24,6 +24,7 @@ import {
   FakeStorages,
   FakeWatchdogDevice,
 } from "@quorate/host/fakes";
+import { FirmwareDisk } from "@quorate/host/resources";
 import { Bus, createLogger, type Logger, monotonicUs } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { until } from "@quorate/testing";
@@ -150,6 +151,8 @@ export class MachineHost {
   readonly watchdog = new FakeWatchdogDevice();
   readonly bus: Bus;
   readonly stateDir: string;
+  /** Stands for `/` in the paths of libvirt's files. */
+  readonly root: string;
   readonly logged: string[] = [];
   readonly id: NodeId;
   config: ClusterConfig;
@@ -163,6 +166,7 @@ export class MachineHost {
   constructor(id: NodeId, config: ClusterConfig, folder: string, url: string) {
     this.id = id;
     this.config = config;
+    this.root = join(folder, "root");
     this.stateDir = join(folder, "state");
     mkdirSync(this.stateDir, { recursive: true });
     this.bus = new Bus({
@@ -181,6 +185,7 @@ export class MachineHost {
       hypervisor: () => createFakeHypervisor(this.machines),
       gate: () => createFakeMachineGate({ nowUs: monotonicUs }, { kernel: this.kernel }),
       powerDevice: (config: PowerDeviceConfig) => createFenceAgent({ nowUs: monotonicUs }, config),
+      firmwareDisk: () => new FirmwareDisk({ nowUs: monotonicUs }, this.root),
       storageProbe: () => createFakeStorageProbe(this.storages),
       watchdog: () => createFakeWatchdog(this.watchdog),
     };

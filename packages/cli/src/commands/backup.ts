@@ -6,7 +6,7 @@ import type { Shown } from "../output.ts";
 import { withBus } from "./change.ts";
 import { COMMAND_LIMIT_MS } from "./recorded.ts";
 
-/** Saves the configuration and every VM's definition and policies. An incomplete backup never replaces the file. */
+/** Saves the configuration and every VM's definition, policies, UEFI variables and TPM state. An incomplete backup never replaces the file. */
 export async function backUp(places: Places, file: string, isForced: boolean): Promise<Shown> {
   return withBus(places, async (bus, { nodeId }) => {
     const { text, committed } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
@@ -38,17 +38,17 @@ export async function backUp(places: Places, file: string, isForced: boolean): P
 /** Null: it was forgotten meanwhile. */
 async function savedVm(bus: Bus, { nodes }: ClusterConfig, vm: string): Promise<SavedVm | null> {
   try {
-    const { node, record, xml } = await bus.request(
+    const { node, record, xml, firmware } = await bus.request(
       "failover-actuator",
       "machine-export",
       bus.nodeId,
-      { vm },
+      { vm, withFirmware: true },
       COMMAND_LIMIT_MS,
     );
     const { prio, move, relocateAfterMs, wanted, storage } = record;
     const disksOn =
       storage === "local" ? (nodes.find(({ id }) => id === node)?.addresses[0] ?? `node ${node}`) : undefined;
-    return { vm, prio, move, relocateAfterMs, wasRunning: wanted === "running", disksOn, xml };
+    return { vm, prio, move, relocateAfterMs, wasRunning: wanted === "running", disksOn, xml, firmware };
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     if (error.code === "MACHINE_UNKNOWN") return null;

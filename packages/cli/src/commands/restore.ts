@@ -160,7 +160,7 @@ function hostWithDisks(
 /** Says whether its host has confirmed it. */
 async function restoreVm(
   bus: Bus,
-  { xml, prio, move, relocateAfterMs }: SavedVm,
+  { xml, prio, move, relocateAfterMs, firmware }: SavedVm,
   node: NodeId,
 ): Promise<boolean> {
   const body = {
@@ -169,6 +169,7 @@ async function restoreVm(
     wanted: "stopped" as const,
     node,
     restored: { move, relocateAfterMs },
+    firmware,
     by: issuer(),
   };
   const { recorded } = await bus.request(

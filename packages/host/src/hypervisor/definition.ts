@@ -414,7 +414,7 @@ export function isOfThisHost({ kind, standsOn }: MachineDisk): boolean {
   return kind === "local" || standsOn !== undefined;
 }
 
-function isBelow(mounts: readonly string[], path: string): boolean {
+export function isBelow(mounts: readonly string[], path: string): boolean {
   return mounts.some((mount) => posix.normalize(path).startsWith(`${mount}/`));
 }
 

@@ -13,7 +13,7 @@ const EVERY_HOSTS = /^(127\.|0\.0\.0\.0$|::1?$|localhost$)/;
  */
 export function differencesElsewhere(domain: Element, isShared: (path: string) => boolean): string[] {
   const devices = child(domain, "devices");
-  if (devices === null) return variablesOf(domain, isShared);
+  if (devices === null) return variablesOf(domain);
   const media = children(devices, "disk").flatMap((disk) => {
     const path = mediumOf(disk);
     const target = targetOf(disk);
@@ -24,10 +24,6 @@ export function differencesElsewhere(domain: Element, isShared: (path: string) =
         : `a host without ${path} cannot start it (${target})`,
     ];
   });
-  const hasTpm = children(devices, "tpm").some(isEmulated);
-  const tpm = hasTpm
-    ? ["its TPM is empty there, so disk encryption that uses it (BitLocker, LUKS) asks for the recovery key"]
-    : [];
   const cards = children(devices, "interface").filter((nic) => nic.getAttribute("type") === "hostdev");
   const given = [...children(devices, "hostdev"), ...cards].map(
     (device) => `it needs ${nameOfDevice(device)} there too, at the same address`,
@@ -39,8 +35,7 @@ export function differencesElsewhere(domain: Element, isShared: (path: string) =
   });
   return [
     ...media,
-    ...variablesOf(domain, isShared),
-    ...tpm,
+    ...variablesOf(domain),
     ...given,
     ...folders,
     ...networkNotes(domain),
@@ -79,20 +74,11 @@ export function isEmulated(tpm: Element): boolean {
   return child(tpm, "backend")?.getAttribute("type") === "emulator";
 }
 
-/** UEFI's are a file of the host, made from a template where it is not there. */
-function variablesOf(domain: Element, isShared: (path: string) => boolean): string[] {
+/** UEFI variables in a file are copied between hosts. Those on a block device are not. */
+function variablesOf(domain: Element): string[] {
   const os = child(domain, "os");
-  if (os === null) return [];
-  const [loader, variables] = [child(os, "loader"), child(os, "nvram")];
-  const isUefi = os.getAttribute("firmware") === "efi" || loader?.getAttribute("type") === "pflash";
-  if (!isUefi && variables === null) return [];
-  if (variables?.getAttribute("type") === "network") return [];
-  const source = variables === null ? null : child(variables, "source");
-  const path = source?.getAttribute("file") ?? variables?.textContent?.trim() ?? "";
-  if (path !== "" && isShared(path)) return [];
-  return [
-    "its UEFI variables are new there, so it boots EFI/BOOT/BOOTX64.EFI (on a Debian guest, create that with grub-install --force-extra-removable)",
-  ];
+  const isOnDevice = os !== null && child(os, "nvram")?.getAttribute("type") === "block";
+  return isOnDevice ? ["its UEFI variables are on a block device, which is not copied"] : [];
 }
 
 export function nameOfDevice(device: Element): string {

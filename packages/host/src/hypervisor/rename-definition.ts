@@ -1,29 +1,30 @@
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
 import { parseDomain } from "./definition.ts";
 import { child } from "./disk-layers.ts";
+import { nvramOf } from "./firmware-files.ts";
 
-const NVRAM_DIRECTORY = "/var/lib/libvirt/qemu/nvram";
-
-/** The same definition under another name. Throws QuorateError DEFINITION_BROKEN. */
-export function renameDefinition(xml: string, to: string): string {
+/**
+ * The same definition under another name. With `movesVariables`, a file of UEFI variables that is named after the VM gets
+ * the new name too; otherwise the definition names the old file. Throws QuorateError DEFINITION_BROKEN.
+ */
+export function renameDefinition(xml: string, to: string, { movesVariables = false } = {}): string {
   const domain = parseDomain(xml, "the definition");
   const name = child(domain, "name");
   if (name === null) return xml;
-  pinVariables(domain, name.textContent?.trim() ?? "");
+  const file = nvramOf(domain, name.textContent?.trim() ?? "");
+  if (file !== null && file.slot !== file.path)
+    setVariables(domain, movesVariables ? file.slot.replace("*", to) : file.path);
   name.textContent = to;
   return new XMLSerializer().serializeToString(domain);
 }
 
-/** Where a definition names no file for the UEFI variables, libvirt derives one from the VM's name. */
-function pinVariables(domain: Element, name: string): void {
+function setVariables(domain: Element, path: string): void {
   const os = child(domain, "os");
   if (os === null) return;
-  const loader = child(os, "loader");
-  const isUefi = os.getAttribute("firmware") === "efi" || loader?.getAttribute("type") === "pflash";
-  if (!isUefi || loader?.getAttribute("stateless") === "yes") return;
   const nvram = child(os, "nvram") ?? domain.ownerDocument?.createElement("nvram");
-  if (nvram === undefined || child(nvram, "source") !== null || nvram.textContent?.trim()) return;
-  const ending = nvram.getAttribute("format") === "qcow2" ? "qcow2" : "fd";
-  nvram.textContent = `${NVRAM_DIRECTORY}/${name}_VARS.${ending}`;
+  if (nvram === undefined) return;
+  const source = child(nvram, "source");
+  if (source === null) nvram.textContent = path;
+  else source.setAttribute("file", path);
   if (nvram.parentNode === null) os.appendChild(nvram);
 }

@@ -4,6 +4,7 @@ import { type Hypervisor, type MachineGate, machineNumber, prepareDefinition } f
 import { refuseUngatedNetworks } from "@quorate/host/resources";
 import { type Definitions, holdRecord } from "./definitions.ts";
 import type { ConfiguredWatchdog } from "./configured-watchdog.ts";
+import type { FirmwareSync } from "./firmware/firmware-sync.ts";
 import type { GateHolder } from "./gate-holder.ts";
 import type { OwnPauses } from "./own-pauses.ts";
 import type { Migrations } from "./migrations.ts";
@@ -19,6 +20,7 @@ export interface MachineDoors {
   readonly watchdog: ConfiguredWatchdog;
   readonly pauses: OwnPauses;
   readonly migrations: Pick<Migrations, "send" | "checkArrival" | "cancel">;
+  firmware(): Pick<FirmwareSync, "install" | "captureLast">;
   /** Nodes that may have what a record names, the likeliest first. */
   likelyHolders(): readonly NodeId[];
   /** A machine's record, wherever it is known from. */
@@ -130,6 +132,7 @@ async function perform(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
       return DONE;
     case "destroy-copy":
       await hypervisor.destroy(step.vm);
+      await doors.firmware().captureLast(step.vm);
       return DONE;
     case "shutdown-copy": {
       const isInTime = await hypervisor.shutDown(step.vm, Math.round(step.graceUs / 1000));
@@ -209,6 +212,7 @@ async function start(
   const { xml, meaning } = await doors.definitions.get(step.record.definition, doors.likelyHolders());
   await refuseUngatedNetworks(xml, resources);
   await refuseBypassedPorts(meaning, doors.hypervisor);
+  await doors.firmware().install(xml, step.record.placement);
   const number = machineNumber(meaning.uuid);
   const prepared = prepareDefinition(xml, { number });
   const own = doors.allCopyBootFiles() ? await doors.hypervisor.copyBootFiles(step.vm, prepared) : prepared;

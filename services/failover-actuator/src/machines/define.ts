@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promises";
-import { QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
+import { type FirmwareContent, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
 import { desiredOf } from "@quorate/core-failover";
 import {
   completeDefinition,
@@ -24,6 +24,7 @@ const ENDED_POLL_MS = 20;
 
 interface Asked extends DefinitionCommand {
   readonly running?: boolean | undefined;
+  readonly firmware?: readonly FirmwareContent[] | undefined;
 }
 
 /** What is asked of others for a definition, before its turn. */
@@ -114,6 +115,10 @@ export class Definer {
       room.holder.check(vm, known.meaning);
       // A host whose packet filter does not work accepts no VM.
       await room.holder.load();
+      // Before the record, because the VM may be started on another host at once.
+      if (asked.restored !== undefined) await room.firmware.restore(known.xml, asked.firmware ?? []);
+      else if (isNew && write.desired.node === room.machines.host.config.node)
+        await room.firmware.adopt(known.xml);
       // Before the record, or a crash in between would leave a managed VM that libvirt starts at boot.
       isAutostartOff ||= hasAutostart;
       if (hasAutostart) await room.hypervisor.setAutostart(vm, false);
@@ -229,6 +234,7 @@ async function takeIn(
   room.holder.check(vm, meaning);
   // A host whose packet filter does not work accepts no VM.
   await room.holder.load();
+  if (known === null && !isTaken) await room.firmware.adopt(xml);
   const running = isTaken ? await startedOutside(room, vm, { digest, xml }) : undefined;
   const hasAutostart = autostarting.includes(vm);
   await restoringAutostart(room, vm, hasAutostart, async () => {

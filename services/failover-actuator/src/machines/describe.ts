@@ -3,6 +3,7 @@ import { silentHosts, vmsDownWithHost } from "@quorate/core-failover";
 import { monotonicUs } from "@quorate/runtime";
 import { blanksInUse } from "./blank-names.ts";
 import { recordedVms, recordsInUse } from "./describe-records.ts";
+import { firmwareInUse } from "./firmware/commands.ts";
 import type { MachineParts } from "./machine-parts.ts";
 import { gatedPortsInUse } from "./port-marks.ts";
 
@@ -57,11 +58,17 @@ export function describe(room: MachineParts) {
       .map(([node, { failures, why }]) => ({ node: Number(node), failures, why })),
     watchdog: watchdogOf(room),
     fencingNotes: room.portals.notes,
-    featuresInUse: [...blanksInUse(room.inventory), ...recordsInUse(room), ...gatedPortsInUse(room)],
+    featuresInUse: [
+      ...blanksInUse(room.inventory),
+      ...recordsInUse(room),
+      ...gatedPortsInUse(room),
+      ...firmwareInUse(room.firmware, room.inventory),
+    ],
     problems: [
       ...problemsOf(room),
       ...watchdogProblems(room),
       ...room.storages.problems,
+      ...room.firmware.problems,
       ...room.portals.problems(),
       ...runningProblems(room),
       ...deviceProblems(room),

@@ -1,11 +1,12 @@
 import { QuorateError, type VmId } from "@quorate/contracts";
 import type { MachineDefinition } from "@quorate/host";
 import { withLibvirtNetworks } from "@quorate/host/resources";
+import { exportFirmware } from "./firmware/commands.ts";
 import type { MachineParts } from "./machine-parts.ts";
 import { replicaIfNeeded } from "./record-command.ts";
 
 /** A VM's newest record and the text of its definition, whichever host keeps them, and even if that host is dead. */
-export async function exportVm(room: MachineParts, vm: VmId) {
+export async function exportVm(room: MachineParts, vm: VmId, withFirmware = false) {
   const replica = await replicaIfNeeded(room);
   const kept = room.inventory.all(replica).find(({ record }) => record.vm === vm);
   if (kept === undefined || kept.record.wanted === "undefined")
@@ -18,6 +19,7 @@ export async function exportVm(room: MachineParts, vm: VmId) {
     node,
     record,
     xml: withLibvirtNetworks(xml),
+    ...(withFirmware && meaning !== null ? { firmware: await exportFirmware(room.firmware, xml) } : {}),
     ...(meaning === null ? {} : { parts: partsOf(meaning) }),
   };
 }

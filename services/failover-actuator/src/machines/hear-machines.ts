@@ -6,12 +6,24 @@ import type { MachineParts } from "./machine-parts.ts";
 export function hearMachines(
   bus: Bus,
   { node, clusterName }: { node: NodeId; clusterName: string },
-  { machines, hypervisor, holder, running, networks, offers, upkeep, records, desired }: MachineParts,
+  {
+    machines,
+    hypervisor,
+    holder,
+    running,
+    networks,
+    offers,
+    firmware,
+    upkeep,
+    records,
+    desired,
+  }: MachineParts,
 ): BusSubscription[] {
   hypervisor.onChange((what) => {
     if (what === "state") {
       machines.toHost({ kind: "changed" });
       holder.reviewOutsiders();
+      firmware.poll();
     }
     running.look();
   });
@@ -29,6 +41,7 @@ export function hearMachines(
       machines.toMaster({ kind: "report", report });
       desired.onReport(report);
       offers.hear(report);
+      firmware.hear(report);
     }),
     bus.subscribeRepeated(machineSubject(clusterName, node, "statement"), VmStatementSchema, (statement) => {
       upkeep.fetchFor(statement);

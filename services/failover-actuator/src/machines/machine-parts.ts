@@ -3,6 +3,7 @@ import {
   hostsWithout,
   machineSubject,
   type NodeId,
+  type PlacementName,
   QuorateError,
   type Reason,
   compiled,
@@ -22,6 +23,7 @@ import { ConfiguredWatchdog } from "./configured-watchdog.ts";
 import { Definitions } from "./definitions.ts";
 import { commandReason } from "./command-reason.ts";
 import { DesiredUpkeep } from "./desired-upkeep.ts";
+import { FirmwareSync } from "./firmware/firmware-sync.ts";
 import { GateHolder } from "./gate-holder.ts";
 import { Inventory } from "./inventory.ts";
 import { RealMachinesWorld } from "./machines-world.ts";
@@ -58,6 +60,7 @@ interface MachineStart {
   readonly gate: MachineGate;
   readonly store: RecordStore;
   readonly incarnation: number;
+  readonly firmwareUnsavedUntil: PlacementName;
 }
 
 /** What a node has for its machines. */
@@ -67,7 +70,7 @@ export type MachineParts = ReturnType<typeof assembleParts>;
 export function assembleParts(
   options: MachineRoomOptions,
   config: () => ClusterConfig,
-  { settings, gate, store, incarnation }: MachineStart,
+  { settings, gate, store, incarnation, firmwareUnsavedUntil }: MachineStart,
 ) {
   const { context, bus, drivers, logger } = options;
   const { nodeId } = context;
@@ -131,6 +134,7 @@ export function assembleParts(
     ...{ hypervisor, gate, holder, store, definitions, watchdog },
     pauses: new OwnPauses(context.runDir),
     migrations,
+    firmware: () => firmware,
     likelyHolders: otherNodes,
     recordOf: (vm) => inventory.recordOf(vm),
     mayHaveMachines: () =>
@@ -157,6 +161,7 @@ export function assembleParts(
         ...(lost ? { recordsLost: true } : {}),
         ...portals.reported,
         offer: offers.own.offer.digest,
+        firmware: firmware.revision,
         ...report,
       };
       bus.publish(machineSubject(clusterName, nodeId, "report"), compiled(VmReportSchema), said);
@@ -195,8 +200,14 @@ export function assembleParts(
   const desired = new DesiredUpkeep({
     ...{ machines, inventory, records, definitions, holder, hypervisor, otherNodes, complain },
   });
+  const firmware: FirmwareSync = new FirmwareSync({
+    ...{ bus, machines, config, stateDir: context.stateDir, unsavedUntil: firmwareUnsavedUntil },
+    disk: drivers.firmwareDisk(),
+    definitions: () => offers.firmware,
+    complain: (error) => complain(error, "UEFI variables or TPM state could not be saved"),
+  });
   const offers: OfferWatch = new OfferWatch({
-    ...{ machines, inventory, resources: hypervisor.resources },
+    ...{ machines, inventory, firmware, resources: hypervisor.resources },
     definition: async (digest, keeper) =>
       definitions.peek(digest)?.xml ??
       (await store.readDefinition(digest)) ??
@@ -258,6 +269,7 @@ export function assembleParts(
     ...{ machines, world, inventory, replicas, definitions, hypervisor, gate, holder, networks, upkeep },
     ...{
       offers,
+      firmware,
       running,
       served,
       portals,

@@ -36,8 +36,8 @@ export class MachineRoom {
     const settings = settingsOf(config, context.nodeId, Date.now());
     if (settings === null) throw new Error("a machine room without the section machines");
     const store = new RecordStore(context.stateDir);
-    const { incarnation, written } = store.beginLife(logger);
-    const start = { settings, gate: options.drivers.gate(), store, incarnation };
+    const { written, ...life } = store.beginLife(logger);
+    const start = { settings, gate: options.drivers.gate(), store, ...life };
     const room = new MachineRoom(config, (newest) => assembleParts(options, newest, start));
     // The gates are loaded while the disk writes: a predecessor's leases are running out.
     const held = room.parts.upkeep.holdKnown();
@@ -86,6 +86,7 @@ export class MachineRoom {
     const { machines, storages, running, devices, hypervisor, complain } = this.parts;
     storages.start();
     this.parts.offers.start();
+    this.parts.firmware.start();
     running.start();
     this.parts.portals.start();
     devices.start();
@@ -128,6 +129,7 @@ export class MachineRoom {
     this.#stopping.abort();
     inForce.close();
     this.parts.offers.close();
+    this.parts.firmware.close();
     for (const each of this.#subscriptions.splice(0)) each.unsubscribe();
     devices.close();
     served.close();

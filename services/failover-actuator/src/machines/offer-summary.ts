@@ -18,6 +18,8 @@ export interface VmNeeds {
   readonly home: NodeId | null;
   /** The host that runs it, whose hugepages it uses itself. */
   readonly runsOn: NodeId | null;
+  /** Its UEFI variables or TPM state are not on a majority of the hosts. */
+  readonly isUnsaved?: boolean;
 }
 
 /** A host without an offer has not sent one. */
@@ -37,7 +39,7 @@ export function summariseOffers(vms: readonly VmNeeds[], offers: Offers): OfferS
   const byKey = new Map<string, { lacking: HostLack[]; unchecked: NodeId[] }>();
   const lacking = new Map<HostLack | string, OfferSummary["lacking"][number]>();
   const unchecked = new Map<string, OfferSummary["unchecked"][number]>();
-  for (const { vm, keys, home, runsOn } of vms) {
+  for (const { vm, keys, home, runsOn, isUnsaved = false } of vms) {
     const found = (keys ?? []).map((key) => {
       const known = byKey.get(key) ?? hostsOn(key, hosts, offers);
       byKey.set(key, known);
@@ -54,7 +56,9 @@ export function summariseOffers(vms: readonly VmNeeds[], offers: Offers): OfferS
       if (nodes.length > 0) addTo(lacking, `${lack.what} ${nodes.join()}`, { ...lack, nodes }, vm);
     }
     const doubts =
-      keys === null ? [hosts] : found.map((each) => each.unchecked).filter(({ length }) => length > 0);
+      keys === null || isUnsaved
+        ? [hosts]
+        : found.map((each) => each.unchecked).filter(({ length }) => length > 0);
     if (home !== null || doubts.length === 0) continue;
     const nodes = hosts.filter(
       (node) =>

@@ -7,7 +7,8 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import type { MachinesLoop } from "@quorate/core-failover";
-import { type HostResources, requirementsOf } from "@quorate/host/resources";
+import { firmwareOf, type HostResources, requirementsOf, type VmFirmware } from "@quorate/host/resources";
+import type { FirmwareSync } from "./firmware/firmware-sync.ts";
 import type { Inventory, KeptRecord } from "./inventory.ts";
 import {
   type IndexedOffer,
@@ -22,6 +23,7 @@ export interface OfferWatchOptions {
   readonly machines: Pick<MachinesLoop, "host" | "relocator" | "toMaster">;
   readonly inventory: Pick<Inventory, "all">;
   readonly resources: HostResources;
+  readonly firmware: Pick<FirmwareSync, "isSaved" | "olderHosts">;
   /** A definition's text, without keeping it in memory; null if nobody has it. `keeper` probably does. */
   definition(digest: string, keeper: NodeId): Promise<string | null>;
   /** Another host's offer, after it has checked what `xml` needs. Throws QuorateError. */
@@ -29,6 +31,9 @@ export interface OfferWatchOptions {
   complain(error: unknown): void;
 }
 
+type Lack = { what: string; nodes: NodeId[]; only?: "start" | "live" };
+
+const NEWER_VERSION = "a version of Quorate that installs UEFI variables and TPM state";
 const POLL_MS = 1000;
 /** A definition or an offer that could not be fetched is asked for again after this time. */
 const FETCH_AGAIN_MS = 5000;
@@ -41,6 +46,8 @@ const ASKED_FOR_MS = 120_000;
  */
 export class OfferWatch {
   readonly own: OwnOffer;
+  /** The firmware files of the managed definitions that have some, by digest. */
+  readonly firmware = new Map<string, VmFirmware>();
   readonly #options: OfferWatchOptions;
   /** The keys of each definition's requirements, by its digest. */
   readonly #keys = new Map<string, readonly string[]>();
@@ -104,7 +111,10 @@ export class OfferWatch {
 
   /** Which hosts could start each managed VM by its newest definition. */
   summary(): OfferSummary {
-    const needs = this.#managed().map((kept) => this.#needsOf(kept, kept.record.definition));
+    const needs = this.#managed().map((kept) => ({
+      ...this.#needsOf(kept, kept.record.definition),
+      isUnsaved: !this.#options.firmware.isSaved(kept),
+    }));
     const offers = this.#hostOffers();
     // The console and monitoring ask every few seconds, and mostly nothing has changed.
     const basis = basisOf(offers, needs);
@@ -187,6 +197,7 @@ export class OfferWatch {
         await this.#read(digest, keeper);
     }
     for (const digest of this.#missing.keys()) if (!keepers.has(digest)) this.#missing.delete(digest);
+    for (const digest of this.firmware.keys()) if (!keepers.has(digest)) this.firmware.delete(digest);
     for (const digest of this.#keys.keys())
       if (!keepers.has(digest) && this.#keys.delete(digest)) isChanged = true;
     for (const [key, untilMs] of this.#asked)
@@ -202,6 +213,8 @@ export class OfferWatch {
       await nextTurn();
       if (xml !== null) {
         const requirements = requirementsOf(xml);
+        const firmware = firmwareOf(xml);
+        if (firmware !== null) this.firmware.set(digest, firmware);
         this.own.add(requirements);
         this.#keys.set(digest, [...requirements.keys()]);
       }
@@ -224,10 +237,16 @@ export class OfferWatch {
       needs[runsBy === definition ? "both" : "start"].push(this.#needsOf(kept, definition));
       if (runsBy !== definition) needs.live.push(this.#needsOf(kept, runsBy));
     }
-    const basis = basisOf(offers, needs);
+    const outdated = managed.flatMap(({ record }) => {
+      const nodes = this.#options.firmware.olderHosts(record);
+      return nodes.length === 0
+        ? []
+        : [[record.vm, [{ what: NEWER_VERSION, nodes, only: "start" as const }]] as [string, Lack[]]];
+    });
+    const basis = basisOf(offers, [needs, outdated]);
     if (basis === this.#basis) return;
     this.#basis = basis;
-    const lacks = new Map<string, { what: string; nodes: NodeId[]; only?: "start" | "live" }[]>();
+    const lacks = new Map(outdated);
     for (const use of ["both", "start", "live"] as const) {
       for (const { what, nodes, vms } of summariseOffers(needs[use], offers).lacking) {
         const lack = { what, nodes, ...(use === "both" ? {} : { only: use }) };

@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import {
   ArmedWatchdogFileSchema,
+  type PlacementName,
   QuorateError,
   type VmInventory,
   VmInventoryFileSchema,
@@ -11,6 +12,7 @@ import {
   type VmRecord,
   type WatchdogConfig,
 } from "@quorate/contracts";
+import { comparePlacements, FIRST_PLACEMENT } from "@quorate/core-failover";
 import {
   type Logger,
   readStateFile,
@@ -42,12 +44,24 @@ export class RecordStore {
    * Begins a life: a number higher than that of every earlier one. Nothing is done under it before it is `written`, which
    * throws QuorateError DISK_FULL. A lost file is made up for by the clock, as for a heartbeat's incarnation.
    */
-  beginLife(logger: Logger): { readonly incarnation: number; readonly written: Promise<void> } {
+  beginLife(logger: Logger): {
+    readonly incarnation: number;
+    readonly firmwareUnsavedUntil: PlacementName;
+    readonly written: Promise<void>;
+  } {
     const path = join(this.#folder, "life.state");
     const { state, refused } = takeStateFile(path, VmLifeFileSchema);
     if (refused !== null) logger.error({ code: refused.code, hint: refused.hint }, refused.message);
     const incarnation = Math.max((state?.incarnation ?? 0) + 1, Math.floor(Date.now() / 1000));
-    return { incarnation, written: writeStateFile(path, { incarnation }) };
+    const firmwareUnsavedUntil =
+      state?.firmwareUnsavedUntil ??
+      this.peekRecords(logger)
+        .map(({ placement }) => placement)
+        .sort(comparePlacements)
+        .at(-1) ??
+      FIRST_PLACEMENT;
+    const life = { incarnation, firmwareUnsavedUntil };
+    return { ...life, written: writeStateFile(path, life) };
   }
 
   /** A file that cannot be trusted counts as none (`lost`): what runs here is then a copy that nobody ordered. */

@@ -3,6 +3,7 @@ import { afterCommand, afterCreation } from "@quorate/core-failover";
 import { renameDefinition } from "@quorate/host";
 import { isShuttingDown, refuseTaken } from "./cluster-define.ts";
 import { settingsOfDefinition } from "./definitions.ts";
+import { canMoveVariables } from "./firmware/commands.ts";
 import type { KeptRecord } from "./inventory.ts";
 import type { MachineParts } from "./machine-parts.ts";
 import { basisOf, confirmation, recordCommand, replicaIfNeeded, requireRecords } from "./record-command.ts";
@@ -25,7 +26,8 @@ export async function renameVm(room: MachineParts, asked: { vm: VmId; to: VmId; 
     const { node, record } = old.current;
     refuseRunning(room, old.current);
     const before = await room.definitions.get(record.definition, [node, ...room.otherNodes()]);
-    const xml = renameDefinition(before.xml, to);
+    const movesVariables = await canMoveVariables(room.firmware, before.xml);
+    const xml = renameDefinition(before.xml, to, { movesVariables });
     const meaning = room.definitions.read(xml, `the definition of ${to}`);
     if ((room.machines.host.vms[to]?.copy ?? null) !== null && isGone(to))
       throw new QuorateError(

@@ -6,6 +6,7 @@ import { Definer } from "./define.ts";
 import { describe } from "./describe.ts";
 import { discover } from "./discover.ts";
 import { exportVm } from "./export-vm.ts";
+import { serveFirmware } from "./firmware/commands.ts";
 import type { MachineParts } from "./machine-parts.ts";
 import { serveOffers } from "./serve-offers.ts";
 import { renameVm } from "./rename.ts";
@@ -19,13 +20,14 @@ export function serveMachines(bus: Bus, room: MachineParts): BusSubscription[] {
   return [
     bus.serve(service, "machines", () => describe(room)),
     ...serveOffers(bus, room),
+    ...serveFirmware(bus, room.firmware),
     bus.serve(service, "machine-discover", () => discover(room)),
     bus.serve(service, "machine-define", (asked) => definer.define(asked)),
     bus.serve(service, "machine-wish", ({ vm, ...wishes }) => wish(room, vm, wishes)),
     bus.serve(service, "machine-protection", (asked) => protect(room, asked)),
     bus.serve(service, "machine-move", (asked) => move(room, asked)),
     bus.serve(service, "machine-rename", (asked) => renameVm(room, asked)),
-    bus.serve(service, "machine-export", ({ vm }) => exportVm(room, vm)),
+    bus.serve(service, "machine-export", ({ vm, withFirmware }) => exportVm(room, vm, withFirmware)),
     bus.serve(service, "machine-cancel-move", (asked) => cancelMove(room, asked)),
     bus.serve(service, "machine-definition", async ({ digest }) => {
       const { xml } = await room.definitions.get(digest, []);

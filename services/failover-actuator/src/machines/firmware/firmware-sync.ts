@@ -1,0 +1,373 @@
+import {
+  type ClusterConfig,
+  type FirmwareContent,
+  type FirmwareIndex,
+  type FirmwareState,
+  type FirmwareVersion,
+  hostsWithout,
+  type NodeId,
+  type PlacementName,
+  QuorateError,
+  type Reason,
+  type VmRecord,
+  type VmReport,
+} from "@quorate/contracts";
+import { FIRST_PLACEMENT, type MachinesLoop, samePlacement } from "@quorate/core-failover";
+import { type FirmwareDisk, firmwareOf, type VmFirmware, withoutSharedFiles } from "@quorate/host/resources";
+import type { Bus } from "@quorate/runtime";
+import type { KeptRecord } from "../inventory.ts";
+import { LocalFiles } from "./local-files.ts";
+import { FirmwarePeers } from "./peers.ts";
+import { isMajority, isNewer, isSaved, type KnownIndex, knownIndex, roleOfFiles } from "./rules.ts";
+import { FirmwareStore } from "./store.ts";
+
+export const FIRMWARE_FEATURE = "firmware-state";
+const POLL_MS = 1000;
+const NOTICE_DELAY_MS = 20;
+/** Firmware writes its variables for seconds on end while it boots, which is no problem to report. */
+const BUSY_LIMIT_MS = 60_000;
+
+export interface FirmwareSyncOptions {
+  readonly bus: Bus;
+  readonly disk: FirmwareDisk;
+  readonly stateDir: string;
+  readonly machines: Pick<MachinesLoop, "host" | "relocator">;
+  /** Up to this placement, the host ran a version that did not save firmware state. */
+  readonly unsavedUntil: PlacementName;
+  config(): ClusterConfig;
+  /** The files of each managed definition that has some, by its digest. */
+  definitions(): ReadonlyMap<string, VmFirmware>;
+  complain(error: unknown): void;
+}
+
+/** The files of a VM that this host has to save. */
+interface Source {
+  readonly firmware: VmFirmware;
+  readonly placement: PlacementName;
+  readonly role: "running" | "stopped";
+}
+
+/**
+ * Saves the UEFI variables and TPM state of this host's VMs, fetches those of the others, and installs the newest before a
+ * start. See docs/adr/0053-firmware-state-travels-with-the-vm.md.
+ */
+export class FirmwareSync {
+  readonly store: FirmwareStore;
+  readonly #options: FirmwareSyncOptions;
+  readonly #peers: FirmwarePeers;
+  readonly #files: LocalFiles;
+  readonly #turns = new Map<string, Promise<unknown>>();
+  /** How often in a row each VM's files were read with the same stamps, placement and stored version. */
+  readonly #read = new Map<string, { basis: string; times: number }>();
+  readonly #failing = new Map<string, { vm: string; error: QuorateError; reportAtMs: number }>();
+  #fetchProblem: QuorateError | null = null;
+  #changes = 0;
+  #own: KnownIndex | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  readonly #poll = serially(() => this.#pollOnce());
+  readonly #fetch = serially(() => this.#fetchNewer());
+
+  constructor(options: FirmwareSyncOptions) {
+    const { bus, disk, stateDir, complain } = options;
+    this.#options = options;
+    this.store = new FirmwareStore(stateDir, () => this.#changed(), complain);
+    this.#peers = new FirmwarePeers(bus, this.store, () => this.#run(this.#fetch));
+    this.#files = new LocalFiles(bus.nodeId, disk, this.store);
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => this.poll(), POLL_MS);
+    this.poll();
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+
+  poll(): void {
+    this.#run(this.#poll);
+    this.#run(this.#fetch);
+  }
+
+  /** For this host's report. Undefined: its index is empty. */
+  get revision(): string | undefined {
+    return this.#changes === 0 ? undefined : `${this.#options.machines.host.incarnation}.${this.#changes}`;
+  }
+
+  get index(): FirmwareIndex {
+    return { revision: this.revision ?? "", entries: this.store.entries, failing: [...this.#failing.keys()] };
+  }
+
+  get problems(): Reason[] {
+    const due = [...this.#failing.values()].filter(({ reportAtMs }) => reportAtMs <= performance.now());
+    const failing = due.map(({ vm, error }) => ({
+      code: "FIRMWARE_STATE_UNAVAILABLE",
+      message: `${vm} would lose changes of its UEFI variables or TPM in a failover. ${error.message} ${error.hint}`,
+      facts: { subject: `firmware/${vm}` },
+    }));
+    if (this.#fetchProblem === null) return failing;
+    const { code, message, hint } = this.#fetchProblem;
+    const text = `This host cannot store the UEFI variables and TPM state of other hosts' VMs. ${message} ${hint}`;
+    return [...failing, { code, message: text, facts: { subject: "firmware" } }];
+  }
+
+  hear({ node, features, firmware }: Pick<VmReport, "node" | "features" | "firmware">): void {
+    if (features?.includes(FIRMWARE_FEATURE) === true) this.hearRevision(node, firmware ?? "");
+    else this.#peers.indexes.delete(node);
+  }
+
+  hearRevision(node: NodeId, revision: string): void {
+    if (node !== this.#options.bus.nodeId) this.#peers.hear(node, revision);
+  }
+
+  /** The files of this definition that have to be copied between hosts. Throws QuorateError DEFINITION_BROKEN. */
+  of(xml: string): VmFirmware | null {
+    return this.#unshared(firmwareOf(xml));
+  }
+
+  /** The same for a managed definition, by its digest. Null also while it has not been read. */
+  ofDigest(digest: string): VmFirmware | null {
+    return this.#unshared(this.#options.definitions().get(digest) ?? null);
+  }
+
+  /** False while a failover could lose the VM's present state. */
+  isSaved({ node, record }: KeptRecord): boolean {
+    const uuid = this.ofDigest(record.started?.definition ?? record.definition)?.uuid;
+    if (uuid === undefined) return true;
+    if (this.#own?.revision !== (this.revision ?? "")) this.#own = knownIndex(this.index);
+    const hosts = this.#hosts();
+    const indexes = new Map([...this.#peers.indexes].filter(([host]) => hosts.includes(host)));
+    return isSaved({ uuid, node, record }, indexes.set(this.#options.bus.nodeId, this.#own), hosts);
+  }
+
+  /** The hosts that would start this VM without its stored state, because they run an older version. */
+  olderHosts({ definition }: VmRecord): NodeId[] {
+    const uuid = this.ofDigest(definition)?.uuid;
+    return uuid === undefined || this.store.header(uuid) === undefined ? [] : this.#olderHosts();
+  }
+
+  /** This host's state of a VM, including its last writes here, if that is newer than `after`. */
+  async stateAfter(uuid: string, after: FirmwareVersion | null): Promise<FirmwareState | null> {
+    await this.#capture(uuid);
+    return isNewer(this.store.header(uuid)?.version, after ?? undefined) ? this.store.read(uuid) : null;
+  }
+
+  /**
+   * Fetches the newest state from all members. `isCertain`: no host can have files that it lacks. Throws QuorateError if too
+   * few answer, because a VM that starts with an empty TPM would replace the good state everywhere.
+   */
+  async collect({ uuid, vm }: VmFirmware): Promise<{ state: FirmwareState | null; isCertain: boolean }> {
+    await this.#capture(uuid);
+    // A damaged copy must be found now, or the others would be asked only for newer ones.
+    this.store.read(uuid);
+    const asked = this.#members();
+    const answered = await Promise.all(asked.map((node) => this.#peers.fetch(node, uuid)));
+    const silent = asked.filter((_, index) => answered[index] !== true);
+    const count = 1 + asked.length - silent.length;
+    if (silent.length > 0 && !isMajority(count, this.#hosts()))
+      throw new QuorateError(
+        "FIRMWARE_STATE_UNAVAILABLE",
+        `Node ${silent.join(", node ")} may have newer UEFI variables or TPM state of ${vm}, and does not answer.`,
+        "Run quorate status there.",
+      );
+    const isFailing = [...this.#peers.indexes.values(), this.#failing].some((each) =>
+      ("failing" in each ? each.failing : each).has(uuid),
+    );
+    return { state: this.store.read(uuid), isCertain: count === this.#hosts().length && !isFailing };
+  }
+
+  /** Before a start. Throws QuorateError. */
+  async install(xml: string, placement: PlacementName): Promise<void> {
+    const firmware = this.of(xml);
+    if (firmware === null) return;
+    await this.collect(firmware);
+    const isActive = (vm: string) => (this.#options.machines.host.vms[vm]?.copy ?? null) !== null;
+    await this.#inTurn(firmware.uuid, () => this.#files.install(firmware, placement, isActive));
+  }
+
+  /** After a VM has ended: reads its files before the record says that it may start elsewhere, or be forgotten. */
+  async captureLast(vm: string): Promise<void> {
+    const record = this.#options.machines.host.vms[vm]?.record ?? null;
+    const firmware = record === null ? null : this.ofDigest(record.started?.definition ?? record.definition);
+    if (firmware !== null) await this.#capture(firmware.uuid);
+  }
+
+  /** For a VM that is being defined anew: takes over its files on this host. Throws QuorateError. */
+  async adopt(xml: string): Promise<void> {
+    const firmware = this.of(xml);
+    if (firmware === null) return;
+    await this.collect(firmware);
+    await this.#inTurn(firmware.uuid, () => this.#files.adopt(firmware));
+  }
+
+  /** Stores the files of a backup, unless the cluster still has a state of the VM. Throws QuorateError. */
+  async restore(xml: string, files: readonly FirmwareContent[]): Promise<void> {
+    const firmware = this.of(xml);
+    if (firmware === null || files.length === 0 || (await this.collect(firmware)).state !== null) return;
+    const version = { placement: FIRST_PLACEMENT, sequence: 0, node: this.#options.bus.nodeId };
+    await this.store.put({ uuid: firmware.uuid, vm: null, version, files: [...files] });
+  }
+
+  #unshared(firmware: VmFirmware | null): VmFirmware | null {
+    return withoutSharedFiles(firmware, this.#options.config().machines?.sharedMounts ?? []);
+  }
+
+  #hosts(): NodeId[] {
+    return this.#options.config().nodes.map(({ id }) => id);
+  }
+
+  #olderHosts(): NodeId[] {
+    const { reports } = this.#options.machines.relocator;
+    const heard = this.#hosts().filter((node) => node in reports);
+    return hostsWithout(FIRMWARE_FEATURE, heard, reports);
+  }
+
+  /** The other hosts in the view, except those that are known to run an older version. */
+  #members(): NodeId[] {
+    const { bus, machines } = this.#options;
+    const [members, older] = [machines.relocator.judgement?.members ?? this.#hosts(), this.#olderHosts()];
+    return this.#hosts().filter(
+      (node) => node !== bus.nodeId && members.includes(node) && !older.includes(node),
+    );
+  }
+
+  #sources(): Source[] {
+    const { machines, unsavedUntil, definitions } = this.#options;
+    if (machines.host.copiesSeenAtUs === null || definitions().size === 0) return [];
+    return Object.values(machines.host.vms).flatMap(({ record, copy }) => {
+      const defined = record === null ? null : this.ofDigest(record.started?.definition ?? record.definition);
+      if (record === null || defined === null) return [];
+      const { placement } = record;
+      const [claim, stored] = [this.store.claim(defined.uuid), this.store.header(defined.uuid)?.version];
+      const role = roleOfFiles({ record, copy, claimed: claim?.placement ?? null, stored, unsavedUntil });
+      if (role === null) return [];
+      // The definition of a stopped VM may name other files by now.
+      const ran = role === "stopped" && samePlacement(claim?.placement, placement) ? claim : undefined;
+      return [{ firmware: ran ?? defined, placement, role }];
+    });
+  }
+
+  async #pollOnce(): Promise<void> {
+    await this.store.load();
+    const sources = this.#sources();
+    for (const uuid of this.#read.keys()) {
+      if (sources.some(({ firmware }) => firmware.uuid === uuid)) continue;
+      this.#read.delete(uuid);
+      if (this.#failing.delete(uuid)) this.#changed();
+    }
+    // If one file hangs, each VM is tried by itself.
+    const stamps = await this.#options.disk
+      .stamps(sources.flatMap(({ firmware }) => firmware.files))
+      .catch(() => null);
+    for (const source of sources) {
+      const own = stamps?.splice(0, source.firmware.files.length) ?? null;
+      if (this.#timer !== undefined && (own === null || !this.#isSettled(source, own)))
+        await this.#capture(source.firmware.uuid);
+    }
+  }
+
+  #basisOf({ firmware, placement, role }: Source, stamps: readonly string[]): string {
+    return JSON.stringify([stamps, placement, role, this.store.header(firmware.uuid)?.version]);
+  }
+
+  /** Files are read once more after a change, because a second write within the same clock tick leaves the same stamp. */
+  #isSettled(source: Source, stamps: readonly string[]): boolean {
+    const read = this.#read.get(source.firmware.uuid);
+    return read?.basis === this.#basisOf(source, stamps) && read.times > 1;
+  }
+
+  /** A failure is reported as a problem, and never stops the VM or its host. */
+  #capture(uuid: string): Promise<void> {
+    const find = () => this.#sources().find(({ firmware }) => firmware.uuid === uuid);
+    return this.#inTurn(uuid, async () => {
+      const source = find();
+      if (source === undefined) return;
+      try {
+        const stamps = await this.#options.disk.stamps(source.firmware.files);
+        if (this.#isSettled(source, stamps)) return;
+        await this.#files.capture(source.firmware, source.placement, source.role);
+        const [basis, before] = [this.#basisOf(source, stamps), this.#read.get(uuid)];
+        this.#read.set(uuid, { basis, times: before?.basis === basis ? before.times + 1 : 1 });
+        if (this.#failing.delete(uuid)) this.#changed();
+      } catch (error) {
+        if (!(error instanceof QuorateError)) throw error;
+        this.#read.set(uuid, { basis: "", times: 0 });
+        // libvirt may have deleted the files of a VM that has just left.
+        if (source.role !== find()?.role || this.#failing.get(uuid)?.error.message === error.message) return;
+        const isBusy = error.code === "MACHINE_BUSY";
+        this.#failing.set(uuid, {
+          vm: source.firmware.vm,
+          error,
+          reportAtMs: isBusy ? performance.now() + BUSY_LIMIT_MS : 0,
+        });
+        if (!isBusy) this.#options.complain(error);
+        this.#changed();
+      }
+    });
+  }
+
+  /** Only managed VMs are fetched, so that the state of a forgotten one can be deleted. */
+  async #fetchNewer(): Promise<void> {
+    await this.store.load();
+    const members = this.#members();
+    const silent = new Set<NodeId>();
+    try {
+      for (const uuid of new Set(
+        this.#options
+          .definitions()
+          .values()
+          .map((each) => each.uuid),
+      )) {
+        const node = this.#peers.ahead(uuid, members).find((each) => !silent.has(each));
+        if (node !== undefined && this.#timer !== undefined && !(await this.#peers.fetch(node, uuid)))
+          silent.add(node);
+      }
+      this.#fetchProblem = null;
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      this.#fetchProblem = error;
+    }
+  }
+
+  #changed(): void {
+    this.#changes += 1;
+    const changes = this.#changes;
+    // Many changes in a row, as at the start of the process, make one notice.
+    setTimeout(() => {
+      if (changes === this.#changes && this.#timer !== undefined)
+        this.#peers.notify(this.#members(), this.revision ?? "");
+    }, NOTICE_DELAY_MS).unref();
+  }
+
+  #run(job: () => Promise<void>): void {
+    if (this.#timer !== undefined) job().catch((error: unknown) => this.#options.complain(error));
+  }
+
+  #inTurn(uuid: string, act: () => Promise<void>): Promise<void> {
+    const turn = (this.#turns.get(uuid) ?? this.store.load()).then(act);
+    this.#turns.set(
+      uuid,
+      turn.catch(() => null),
+    );
+    return turn;
+  }
+}
+
+/** One run at a time. A call during a run causes one more. */
+function serially(job: () => Promise<void>): () => Promise<void> {
+  let [isRunning, isDue] = [false, false];
+  return async () => {
+    isDue = true;
+    if (isRunning) return;
+    isRunning = true;
+    try {
+      while (isDue) {
+        isDue = false;
+        await job();
+      }
+    } finally {
+      isRunning = false;
+    }
+  };
+}

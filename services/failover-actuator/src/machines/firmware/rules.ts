@@ -1,0 +1,124 @@
+/** The decisions on a VM's UEFI variables and TPM state. Pure. */
+import type {
+  FirmwareContent,
+  FirmwareFile,
+  FirmwareIndex,
+  FirmwareVersion,
+  NodeId,
+  PlacementName,
+  VmRecord,
+} from "@quorate/contracts";
+import {
+  comparePlacements,
+  FIRST_PLACEMENT,
+  isGivenUp,
+  samePlacement,
+  type VmHostState,
+} from "@quorate/core-failover";
+
+type Copy = VmHostState["vms"][string]["copy"];
+
+/** A missing version is older than any. */
+export function isNewer(left: FirmwareVersion | undefined, right: FirmwareVersion | undefined): boolean {
+  if (left === undefined || right === undefined) return left !== undefined;
+  const order = comparePlacements(left.placement, right.placement);
+  return (order || left.sequence - right.sequence || left.node - right.node) > 0;
+}
+
+/** The version for files that were read under `placement`. Null: the VM has run under a later placement since. */
+export function nextVersion(
+  stored: FirmwareVersion | undefined,
+  placement: PlacementName,
+  node: NodeId,
+): FirmwareVersion | null {
+  const order = comparePlacements(placement, stored?.placement ?? FIRST_PLACEMENT);
+  if (order < 0) return null;
+  return { placement, sequence: order > 0 || stored === undefined ? 0 : stored.sequence + 1, node };
+}
+
+/**
+ * What this host's files are to the VM of its record. `running`: the VM uses them now. `stopped`: it has left them here,
+ * or is leaving, so libvirt may delete them.
+ * Null: they may be left over from an earlier run, or half written by a start or an incoming migration.
+ */
+export function roleOfFiles(facts: {
+  readonly record: VmRecord;
+  readonly copy: Copy;
+  /** The placement for which this host has last installed or read them. */
+  readonly claimed: PlacementName | null;
+  readonly stored: FirmwareVersion | undefined;
+  /** Up to this placement, the host ran a version that did not save firmware state. */
+  readonly unsavedUntil: PlacementName;
+}): "running" | "stopped" | null {
+  const { record, copy, claimed, stored, unsavedUntil } = facts;
+  const { placement } = record;
+  if (isGivenUp(record) || (copy !== null && !samePlacement(copy.placement, placement))) return null;
+  if (copy?.state === "running" || copy?.state === "paused") return "running";
+  if (copy !== null && !["migrating", "moved-out", "ended"].includes(copy.state)) return null;
+  if (samePlacement(claimed, placement)) return "stopped";
+  const isUnsaved = stored === undefined || comparePlacements(stored.placement, placement) < 0;
+  return isUnsaved && comparePlacements(placement, unsavedUntil) <= 0 ? "stopped" : null;
+}
+
+/** A definition that names another file starts with that file, as it does under plain libvirt. */
+export function contentFor<Stored extends FirmwareFile>(
+  file: FirmwareFile,
+  stored: readonly Stored[] = [],
+): Stored | undefined {
+  return stored.find(
+    ({ kind, path, slot }) => kind === file.kind && (path === file.path || slot === file.slot),
+  );
+}
+
+/** A file that is missing now keeps its stored content: libvirt deletes the TPM state of a VM that has migrated away. */
+export function merged(
+  stored: readonly FirmwareContent[],
+  read: readonly FirmwareContent[],
+): FirmwareContent[] {
+  return [...stored.filter(({ kind }) => !read.some((each) => each.kind === kind)), ...read];
+}
+
+export function isMajority(count: number, hosts: readonly NodeId[]): boolean {
+  return 2 * count > hosts.length;
+}
+
+/** A host's index, for lookups by UUID. */
+export interface KnownIndex {
+  readonly revision: string;
+  readonly versions: ReadonlyMap<string, FirmwareVersion>;
+  readonly failing: ReadonlySet<string>;
+}
+
+export function knownIndex({ revision, entries, failing }: FirmwareIndex): KnownIndex {
+  const versions = new Map(entries.map(({ uuid, version }) => [uuid, version]));
+  return { revision, versions, failing: new Set(failing) };
+}
+
+/** The newest version that a host has, and the hosts that have it. */
+export function newestOf(uuid: string, indexes: ReadonlyMap<NodeId, KnownIndex>) {
+  let newest: FirmwareVersion | undefined;
+  for (const { versions } of indexes.values())
+    if (isNewer(versions.get(uuid), newest)) newest = versions.get(uuid);
+  const holders = [...indexes].flatMap(([node, { versions }]) =>
+    versions.has(uuid) && !isNewer(newest, versions.get(uuid)) ? [node] : [],
+  );
+  return { newest, holders };
+}
+
+/**
+ * Whether another host would start the VM with its present state: a majority has the newest version, and that is from the
+ * present run. `indexes` has an entry for each host whose version saves firmware state.
+ */
+export function isSaved(
+  { uuid, node, record }: { readonly uuid: string; readonly node: NodeId; readonly record: VmRecord },
+  indexes: ReadonlyMap<NodeId, KnownIndex>,
+  hosts: readonly NodeId[],
+): boolean {
+  if (indexes.get(node)?.failing.has(uuid) === true) return false;
+  const { newest, holders } = newestOf(uuid, indexes);
+  const isRunning = record.released === null;
+  // A VM that has never run has no files yet.
+  if (newest === undefined) return !isRunning && indexes.has(node);
+  if (isRunning && comparePlacements(newest.placement, record.placement) < 0) return false;
+  return isMajority(holders.length, hosts);
+}

@@ -1,0 +1,133 @@
+import { mkdir, readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import {
+  type FirmwareClaim,
+  FirmwareClaimSchema,
+  type FirmwareContent,
+  type FirmwareEntry,
+  type FirmwareState,
+  FirmwareStateSchema,
+  QuorateError,
+} from "@quorate/contracts";
+import { readStateFile, sweepTemporaries, writeStateFile } from "@quorate/runtime";
+import { isNewer } from "./rules.ts";
+
+type Header = FirmwareEntry & { readonly files: readonly Omit<FirmwareContent, "gzip">[] };
+
+const readState = (path: string) => readStateFile(path, FirmwareStateSchema);
+const readClaim = (path: string) => readStateFile(path, FirmwareClaimSchema);
+
+/** This host's copy of every VM's firmware state, and its claims. Contents stay on disk. Writes throw QuorateError DISK_FULL. */
+export class FirmwareStore {
+  readonly #directory: string;
+  readonly #changed: () => void;
+  readonly #complain: (error: unknown) => void;
+  readonly #headers = new Map<string, Header>();
+  readonly #claims = new Map<string, FirmwareClaim>();
+  #loaded: Promise<void> | undefined;
+  #writing: Promise<unknown> = Promise.resolve();
+
+  constructor(stateDir: string, changed: () => void, complain: (error: unknown) => void) {
+    this.#directory = join(stateDir, "machines", "firmware");
+    this.#changed = changed;
+    this.#complain = complain;
+  }
+
+  /** Nothing else may be called before this has resolved. */
+  load(): Promise<void> {
+    this.#loaded ??= this.#load();
+    return this.#loaded;
+  }
+
+  get entries(): FirmwareEntry[] {
+    return [...this.#headers.values()].map(({ uuid, vm, version }) => ({ uuid, vm, version }));
+  }
+
+  header(uuid: string): Header | undefined {
+    return this.#headers.get(uuid);
+  }
+
+  /** A file that is gone or damaged leaves the index, so that it is fetched again. */
+  read(uuid: string): FirmwareState | null {
+    if (!this.#headers.has(uuid)) return null;
+    const state = this.#readFile(`${uuid}.state`, readState);
+    if (state === null && this.#headers.delete(uuid)) this.#changed();
+    return state;
+  }
+
+  /** Stores the state durably, unless this host has that version or a newer one. */
+  put(state: FirmwareState): Promise<void> {
+    return this.#inTurn(async () => {
+      if (!isNewer(state.version, this.#headers.get(state.uuid)?.version)) return;
+      await this.#write(`${state.uuid}.state`, state);
+      this.#note(state);
+    });
+  }
+
+  claim(uuid: string): FirmwareClaim | undefined {
+    return this.#claims.get(uuid);
+  }
+
+  /** The claim of another VM to this file. */
+  rivalClaim(uuid: string, path: string): FirmwareClaim | undefined {
+    return this.#claims
+      .values()
+      .find((each) => each.uuid !== uuid && each.files.some((file) => file.path === path));
+  }
+
+  /** Takes effect at once, and takes the files out of the claims of other VMs. */
+  setClaim(claim: FirmwareClaim): Promise<void> {
+    const changed = [claim];
+    for (const { path } of claim.files) {
+      const rival = this.rivalClaim(claim.uuid, path);
+      if (rival !== undefined)
+        changed.unshift({ ...rival, files: rival.files.filter((file) => file.path !== path) });
+    }
+    for (const each of changed) this.#claims.set(each.uuid, each);
+    return this.#inTurn(async () => {
+      for (const each of changed) await this.#write(`${each.uuid}.claim`, each);
+    });
+  }
+
+  async #load(): Promise<void> {
+    const names = await readdir(this.#directory).catch(() => []);
+    if (names.length > 0) sweepTemporaries(this.#directory);
+    for (const name of names) {
+      const state = name.endsWith(".state") ? this.#readFile(name, readState) : null;
+      const claim = name.endsWith(".claim") ? this.#readFile(name, readClaim) : null;
+      if (state !== null) this.#note(state);
+      if (claim !== null) this.#claims.set(claim.uuid, claim);
+      // This process renews the gates, so files are parsed one at a time.
+      await nextTurn();
+    }
+  }
+
+  #note({ files, ...entry }: FirmwareState): void {
+    this.#headers.set(entry.uuid, { ...entry, files: files.map(({ gzip: _content, ...file }) => file) });
+    this.#changed();
+  }
+
+  #readFile<Content>(name: string, read: (path: string) => Content | null): Content | null {
+    try {
+      return read(join(this.#directory, name));
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      // The original message could quote the file.
+      this.#complain(new QuorateError(error.code, `${name} is damaged.`, "It is replaced automatically."));
+      return null;
+    }
+  }
+
+  async #write(name: string, content: unknown): Promise<void> {
+    // If this fails, the write says why.
+    await mkdir(this.#directory, { recursive: true, mode: 0o700 }).catch(() => null);
+    await writeStateFile(join(this.#directory, name), content);
+  }
+
+  #inTurn(write: () => Promise<void>): Promise<void> {
+    const turn = this.#writing.then(write);
+    this.#writing = turn.catch(() => null);
+    return turn;
+  }
+}

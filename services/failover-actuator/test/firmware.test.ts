@@ -1,0 +1,138 @@
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { configFor, definitionOf, type MachineHost, MachineSite, until, uuidOf } from "./machine-site.ts";
+
+const NVRAM = "/var/lib/libvirt/qemu/nvram/vm1_VARS.fd";
+const TPM = `/var/lib/libvirt/swtpm/${uuidOf(1)}/tpm2/tpm2-00.permall`;
+const POLL = { timeout: 15_000 };
+
+const withFirmware = (index: number) =>
+  definitionOf("vm1", index).replace(
+    "<devices>",
+    "<os firmware='efi'/><devices><tpm><backend type='emulator'/></tpm>",
+  );
+
+function write({ root }: MachineHost, content: string): void {
+  for (const path of [NVRAM, TPM]) {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), content);
+  }
+}
+
+function filesOf({ root }: MachineHost): (string | null)[] {
+  return [NVRAM, TPM].map((path) =>
+    existsSync(join(root, path)) ? readFileSync(join(root, path), "utf8") : null,
+  );
+}
+
+describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
+  let site: MachineSite;
+  let [two, four, eight] = [] as unknown as [MachineHost, MachineHost, MachineHost];
+  const versionOn = ({ room }: MachineHost) => room.firmware.store.header(uuidOf(1))?.version;
+  const unchecked = async () => (await four.ask()).offers?.unchecked;
+
+  async function stop(host: MachineHost, wanted: "stopped" | "undefined"): Promise<void> {
+    await host.wish("vm1", wanted);
+    await until("it has ended", () => four.room.inventory.all()[0]?.record.released?.to === null);
+  }
+
+  beforeEach(async () => {
+    site = new MachineSite();
+    await site.start();
+    const config = configFor([2, 4, 8]);
+    [two, four, eight] = [await site.host(2, config), await site.host(4, config), await site.host(8, config)];
+    for (const host of [two, four, eight]) host.speak({ leader: 4, members: [2, 4, 8] });
+    await until("all have reported", () =>
+      [two, four, eight].every(
+        ({ room }) => room.inventory.reports.filter(({ memoryMib }) => memoryMib > 0).length === 3,
+      ),
+    );
+    write(two, "secret-1");
+    await two.define("vm1", 1, withFirmware(1));
+    await until("it runs", () => two.state("vm1") === "running");
+    await until("all have its state", () =>
+      [two, four, eight].every((host) => (versionOn(host)?.placement.term ?? 0) > 0),
+    );
+  });
+  afterEach(() => site.remove());
+
+  it("are installed after a failover, and the failed host's later writes never win", async () => {
+    write(two, "secret-2");
+    await until("the write is copied", () => [four, eight].every((host) => versionOn(host)?.sequence === 1));
+    // No config-distributor keeps the definition here.
+    for (const { room } of [four, eight])
+      await room.definitions.get(room.inventory.recordOf("vm1")?.definition ?? "", [2]);
+    two.speak(null);
+    await two.part.close();
+    write(two, "stale");
+    for (const host of [four, eight]) host.speak({ number: 2, members: [4, 8], fenced: [2] });
+    await until("it runs elsewhere", () => [four, eight].some((host) => host.state("vm1") === "running"));
+    const next = four.state("vm1") === "running" ? four : eight;
+    expect(filesOf(next)).toEqual(["secret-2", "secret-2"]);
+    await until("the new run is saved", () => versionOn(next)?.node === next.id);
+    two.machines.end("vm1");
+    await two.open();
+    for (const host of [two, four, eight])
+      host.speak({ leader: 4, number: 3, members: [2, 4, 8], fenced: [] });
+    await until("the returned host has it", () => versionOn(two)?.node === next.id);
+    expect(versionOn(next)?.node).toBe(next.id);
+    const directory = join(two.stateDir, "machines/firmware");
+    for (const name of readdirSync(directory).filter((each) => each.endsWith(".state")))
+      expect(statSync(join(directory, name)).mode & 0o777).toBe(0o600);
+    const { gzip = "" } = two.room.firmware.store.read(uuidOf(1))?.files[0] ?? {};
+    const shown = JSON.stringify([two.logged, four.logged, eight.logged, await next.ask()]);
+    expect([shown.includes(gzip), shown.includes("secret-")]).toEqual([false, false]);
+  });
+
+  it("keep the last write before a VM is forgotten, for when it is defined on another host", async () => {
+    two.room.firmware.close();
+    write(two, "last");
+    await stop(two, "undefined");
+    await eight.define("vm1", 1, withFirmware(1));
+    await until("it runs again", () => eight.state("vm1") === "running");
+    expect(filesOf(eight)).toEqual(["last", "last"]);
+  });
+
+  it("are taken from a host where the VM has run without Quorate since", async () => {
+    await stop(two, "undefined");
+    write(eight, "unmanaged");
+    await eight.define("vm1", 1, withFirmware(1));
+    await until("it runs again", () => eight.state("vm1") === "running");
+    expect(filesOf(eight)).toEqual(["unmanaged", "unmanaged"]);
+  });
+
+  it("are not inherited by another VM of the same name", async () => {
+    await stop(two, "undefined");
+    await two.define("vm1", 2, withFirmware(2));
+    await until("it runs", () => two.state("vm1") === "running");
+    expect(filesOf(two)[0]).toBeNull();
+  });
+
+  it("are saved after an upgrade for a VM that was stopped under the older version", async () => {
+    await stop(two, "stopped");
+    for (const host of [two, four, eight]) await host.part.close();
+    for (const { stateDir } of [two, four, eight])
+      for (const name of ["firmware", "life.state"])
+        rmSync(join(stateDir, "machines", name), { recursive: true });
+    for (const host of [two, four, eight]) await host.open();
+    await until("another host has them", () => versionOn(eight)?.node === 2);
+  });
+
+  it("make a failover unconfirmed while a file cannot be read", async () => {
+    await expect.poll(unchecked, POLL).toEqual([]);
+    rmSync(join(two.root, TPM));
+    await expect.poll(unchecked, POLL).toMatchObject([{ vms: ["vm1"] }]);
+    expect((await two.ask()).problems).toMatchObject([{ code: "FIRMWARE_STATE_UNAVAILABLE" }]);
+    write(two, "back");
+    await expect.poll(unchecked, POLL).toEqual([]);
+    expect((await two.ask()).problems).toEqual([]);
+  });
+
+  it("are not installed while most hosts, which may have newer ones, do not answer", async () => {
+    for (const host of [two, four]) await host.part.close();
+    const install = eight.room.firmware.install(withFirmware(1), { term: 1, number: 99 });
+    await expect(install).rejects.toMatchObject({ code: "FIRMWARE_STATE_UNAVAILABLE" });
+    expect(filesOf(eight)).toEqual([null, null]);
+  });
+});
