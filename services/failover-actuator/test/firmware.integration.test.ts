@@ -1,7 +1,8 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { configFor, definitionOf, type MachineHost, MachineSite, until, uuidOf } from "./machine-site.ts";
+import { configFor, definitionOf, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
 
 const NVRAM = "/var/lib/libvirt/qemu/nvram/vm1_VARS.fd";
 const TPM = `/var/lib/libvirt/swtpm/${uuidOf(1)}/tpm2/tpm2-00.permall`;
@@ -12,6 +13,12 @@ const withFirmware = (index: number) =>
     "<devices>",
     "<os firmware='efi'/><devices><tpm><backend type='emulator'/></tpm>",
   );
+
+/** It reads files and asks the other hosts, so it gets more time than `MachineHost.define` gives. */
+async function define({ bus, id }: MachineHost, index: number): Promise<void> {
+  const body = { xml: withFirmware(index), prio: null, wanted: null };
+  await bus.request("failover-actuator", "machine-define", id, body, 30_000);
+}
 
 function write({ root }: MachineHost, content: string): void {
   for (const path of [NVRAM, TPM]) {
@@ -49,7 +56,7 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
       ),
     );
     write(two, "secret-1");
-    await two.define("vm1", 1, withFirmware(1));
+    await define(two, 1);
     await until("it runs", () => two.state("vm1") === "running");
     await until("all have its state", () =>
       [two, four, eight].every((host) => (versionOn(host)?.placement.term ?? 0) > 0),
@@ -89,7 +96,7 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     two.room.firmware.close();
     write(two, "last");
     await stop(two, "undefined");
-    await eight.define("vm1", 1, withFirmware(1));
+    await define(eight, 1);
     await until("it runs again", () => eight.state("vm1") === "running");
     expect(filesOf(eight)).toEqual(["last", "last"]);
   });
@@ -97,14 +104,14 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
   it("are taken from a host where the VM has run without Quorate since", async () => {
     await stop(two, "undefined");
     write(eight, "unmanaged");
-    await eight.define("vm1", 1, withFirmware(1));
+    await define(eight, 1);
     await until("it runs again", () => eight.state("vm1") === "running");
     expect(filesOf(eight)).toEqual(["unmanaged", "unmanaged"]);
   });
 
   it("are not inherited by another VM of the same name", async () => {
     await stop(two, "undefined");
-    await two.define("vm1", 2, withFirmware(2));
+    await define(two, 2);
     await until("it runs", () => two.state("vm1") === "running");
     expect(filesOf(two)[0]).toBeNull();
   });
@@ -127,6 +134,20 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     write(two, "back");
     await expect.poll(unchecked, POLL).toEqual([]);
     expect((await two.ask()).problems).toEqual([]);
+  });
+
+  it("make a host with an older version the last choice for a start", async () => {
+    await eight.part.close();
+    const { machines } = four.room;
+    const last = machines.relocator.reports[8];
+    if (last === undefined) throw new Error("node 8 has not reported");
+    machines.toMaster({
+      kind: "report",
+      report: { ...last, incarnation: last.incarnation + 1, features: [] },
+    });
+    await expect
+      .poll(() => machines.relocator.lacks, POLL)
+      .toMatchObject({ vm1: [{ nodes: [8], only: "start" }] });
   });
 
   it("are not installed while most hosts, which may have newer ones, do not answer", async () => {
