@@ -5,7 +5,7 @@ import { Mark, type Mood } from "./mark.tsx";
 import { memo } from "./memo.ts";
 import { linkTo, whyBase, whyLink } from "./route.ts";
 import { ASKED_AT_ONCE, type Prospect, WhatIf } from "./what-if.tsx";
-import { gib, moment, moodOfMachine, moodOfNode, plural } from "./words.ts";
+import { fenceText, gib, moment, moodOfMachine, moodOfNode, plural } from "./words.ts";
 
 /** Of a long list of reasons. */
 const SHOWN = 10;
@@ -98,13 +98,7 @@ const Host = memo(
           <p>In maintenance until {moment(Date.parse(node.drainedUntil))}: it gets no VMs.</p>
         )}
         {isKnown && node.state !== "joined" && trouble !== null && <p>{trouble}</p>}
-        {isKnown && fence !== null && (
-          <p>
-            {fence === "yes"
-              ? "Fenced: it can certainly not serve or run VMs any more."
-              : "Not fenced yet: it may still run VMs."}
-          </p>
-        )}
+        {isKnown && fence !== null && <p>{fenceText(fence, lines)}</p>}
         {node.isMember && <Room node={node} lines={lines} />}
         <Machines lines={lines} here={node.id} isKnown={isKnown} base={base} />
         {isKnown && node.isMember && <WhatIf node={node.id} {...prospect} />}

@@ -17,6 +17,18 @@ export function moodOfNode({ state }: NodeLine): Mood {
   }
 }
 
+/** A fence closes the host's gates. It does not end a VM that no gate holds, or one that is unprotected. */
+export function fenceText(
+  fence: "yes" | "pending",
+  lines: readonly Pick<MachineLine, "vm" | "state">[],
+): string {
+  if (fence === "pending") return "Not fenced yet: it may still run VMs.";
+  const unknown = lines.filter(({ state }) => state === "unknown").map(({ vm }) => vm);
+  const fenced = "Fenced: its lease has expired, and its gates are closed.";
+  if (unknown.length === 0) return fenced;
+  return `${fenced} ${unknown.length > 3 ? `${unknown.length} VMs` : unknown.join(", ")} may still run there.`;
+}
+
 export function moodOfMachine({ state, wanted, movingTo, blocked, troubles }: MachineLine): Mood {
   if (state === "unknown") return "unknown";
   if (movingTo !== null || state === "migrating" || state === "starting") return "busy";
