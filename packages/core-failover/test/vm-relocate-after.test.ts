@@ -159,6 +159,13 @@ describe("a VM of a lost host", () => {
     expect(desk.asked).toMatchObject([{ node: 2 }]);
   });
 
+  it("is planned with the wait before its host is switched off", () => {
+    const desk = standing({ gated: false }, { ...WAIT, devices: [2] });
+    expect(planWithout(desk.state, [2], desk.nowUs).left).toMatchObject([
+      { reason: { code: "VM_WAITS_FOR_DEVICE", facts: { relocateAfterMs: 10_000 } } },
+    ]);
+  });
+
   it("is planned with its wait", () => {
     const desk = standing({ relocateAfterMs: 30_000 }, WAIT);
     expect(planWithout(desk.state, [2], desk.nowUs)).toMatchObject({

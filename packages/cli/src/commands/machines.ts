@@ -211,7 +211,9 @@ function planShown(plan: MachinePlan): Shown {
   const head =
     lines.length === 0
       ? `Without ${nodes(down)} no VM would have to move.`
-      : `Without ${nodes(down)}, VMs are started on other hosts within ${orderedWithinMs} ms of the failure:`;
+      : placed.length === 0
+        ? `Without ${nodes(down)}:`
+        : `Without ${nodes(down)}, VMs are started on other hosts within ${orderedWithinMs} ms of the failure:`;
   const notes = unreachable.map(
     ({ node, storage }) =>
       `Storage ${storage} does not answer node ${node}, so VMs that need it are not started there.`,

@@ -1,7 +1,7 @@
 import type { NodeId, Reason, VmId } from "@quorate/contracts";
 import { placeAll } from "./place.ts";
 import { relocateAfterUs } from "./relocate-after.ts";
-import type { Judgement, RelocatorState } from "./relocator-state.ts";
+import type { Judgement, RelocatorState, RelocatorTurn } from "./relocator-state.ts";
 import { newestRecord, supposedTurn } from "./survey.ts";
 import { sortedKeys, sortedValues } from "../turn.ts";
 
@@ -56,10 +56,23 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
   );
   const left = sortedKeys(turn.state.blocked).flatMap((vm) => {
     const reason = turn.state.blocked[vm];
-    return reason === undefined ? [] : [{ vm, reason }];
+    return reason === undefined ? [] : [{ vm, reason: withDeviceWait(turn, reason) }];
   });
   const unreachable = supposed.members.flatMap((node) =>
     (state.reports[node]?.storageGone ?? []).map((storage) => ({ node, storage })),
   );
   return { placed, left, unreachable, orderedWithinMs };
+}
+
+/** A host is switched off only after the longest `relocate_after` of its VMs. */
+function withDeviceWait(turn: RelocatorTurn, reason: Reason): Reason {
+  if (reason.code !== "VM_WAITS_FOR_DEVICE") return reason;
+  const waitsUs = sortedValues(turn.reign.table).flatMap(({ vm, owner }) => {
+    const record = owner === reason.facts?.["node"] ? newestRecord(turn, vm)?.record : undefined;
+    return record?.wanted === "running" ? [relocateAfterUs(turn.state.config, record)] : [];
+  });
+  const relocateAfterMs = Math.max(0, ...waitsUs) / 1000;
+  if (relocateAfterMs === 0) return reason;
+  const wait = `If it is still on, it is switched off ${relocateAfterMs / 1000} s after its last heartbeat (relocate_after).`;
+  return { ...reason, message: `${reason.message} ${wait}`, facts: { ...reason.facts, relocateAfterMs } };
 }
