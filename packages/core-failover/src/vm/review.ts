@@ -409,7 +409,7 @@ function whyNotMoved(turn: RelocatorTurn, entry: Owned, newest: Kept, to: NodeId
   const vm = planVmOf(turn, { ...entry, tries: [], leavingFor: null }, newest, difference !== undefined);
   // The operator may part what belongs together: room is what counts.
   const reason = planFor(turn, [vm], nodes, { ...policy, together: [], apart: [] }).left.get(entry.vm);
-  if (reason !== undefined) return reason.message;
+  if (reason !== undefined) return reason.message.replace(/\.$/, "");
   return canReceive(turn, entry, record, to)
     ? null
     : "another host has not reported yet whether it runs there";

@@ -174,5 +174,6 @@ export function meaningOf(command: string, words: string): QuorateError {
   const [, code, hint] = MEANINGS.find(([pattern]) => pattern.test(words)) ?? [];
   const line = words.split("\n").join(" ");
   if (code === undefined || hint === undefined) return toolFailed("virsh", `${command}: ${line}`);
-  return new QuorateError(code, `Libvirt refused "${command}": ${line}`, hint);
+  // Other sentences follow it in status and in the log.
+  return new QuorateError(code, `Libvirt refused "${command}": ${line.replace(/\.?\s*$/, ".")}`, hint);
 }
