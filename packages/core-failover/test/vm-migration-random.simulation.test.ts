@@ -1,4 +1,3 @@
-import { seriesLength } from "@quorate/testing";
 import { describe, expect, it } from "vitest";
 import { runningAt } from "./vm-invariants.ts";
 import { mulberry, recordOf } from "./vm-model.ts";
@@ -6,7 +5,7 @@ import { blockedReasons, hasConverged } from "./vm-schedule.ts";
 import { VmWorld } from "./vm-world.ts";
 
 const VMS = ["a", "b", "c"];
-const SEEDS = seriesLength({ short: 12, long: 24 });
+const SEEDS = 24;
 
 function started(seed: number): VmWorld {
   const world = new VmWorld(seed);
