@@ -154,7 +154,9 @@ export function machineEnvironment(root) {
  * @returns {NodeJS.ProcessEnv}
  */
 export function toolchainEnvironment(root) {
-  const path = [places(root).bin, join(root, "node_modules/.bin"), process.env.PATH ?? ""].join(delimiter);
+  const ours = [places(root).bin, join(root, "node_modules/.bin")];
+  // Debian puts nats-server and corosync in /usr/sbin, which only root has in PATH.
+  const path = [...ours, process.env.PATH ?? "", "/usr/sbin", "/sbin"].join(delimiter);
   return {
     ...process.env,
     PATH: path,
