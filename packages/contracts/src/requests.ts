@@ -378,7 +378,11 @@ export const REQUESTS = {
     })),
     /** The newest record of any host's VM, and the text of its definition. */
     "machine-export": verb(() => ({
-      request: z.object({ vm: VmIdSchema, withFirmware: z.boolean().optional() }),
+      request: z.object({
+        vm: VmIdSchema,
+        /** `newest`: of all members. `stored`: this host's copy, which needs no other host. */
+        withFirmware: z.enum(["newest", "stored"]).optional(),
+      }),
       answer: answer({
         node: NodeIdSchema,
         record: VmRecordSchema,

@@ -22,7 +22,7 @@ export async function backUp(places: Places, file: string, isForced: boolean): P
     }
     const vms: SavedVm[] = [];
     for (const { vm } of known === null ? [] : machineLines(known.own, known.master)) {
-      const saved = await savedVm(bus, config, vm);
+      const saved = await savedVm(bus, config, vm, isCurrent);
       if (saved !== null) vms.push(saved);
     }
     const { clusterName: cluster, configVersion } = config;
@@ -36,13 +36,18 @@ export async function backUp(places: Places, file: string, isForced: boolean): P
 }
 
 /** Null: it was forgotten meanwhile. */
-async function savedVm(bus: Bus, { nodes }: ClusterConfig, vm: string): Promise<SavedVm | null> {
+async function savedVm(
+  bus: Bus,
+  { nodes }: ClusterConfig,
+  vm: string,
+  isCurrent: boolean,
+): Promise<SavedVm | null> {
   try {
     const { node, record, xml, firmware } = await bus.request(
       "failover-actuator",
       "machine-export",
       bus.nodeId,
-      { vm, withFirmware: true },
+      { vm, withFirmware: isCurrent ? "newest" : "stored" },
       COMMAND_LIMIT_MS,
     );
     const { prio, move, relocateAfterMs, wanted, storage } = record;

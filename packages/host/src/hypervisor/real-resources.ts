@@ -72,7 +72,9 @@ async function readFacts(
   const paths = requirements.flatMap(({ kind, name }) => (kind === "file" && !isContainer ? name : []));
   return {
     links: await readIf(["bridge", "interface", "address", "network"], () => readLinkFacts(context)),
-    kernel: await readIf(["address", "secret", "hugepages", "pinned CPU"], () => readKernelFacts(context)),
+    kernel: await readIf(["address", "secret", "hugepages", "pinned CPU", "TPM"], () =>
+      readKernelFacts(context),
+    ),
     libvirt: await readLibvirtFacts(run, requirements).catch(() => null),
     emulators: await readEmulatorFacts(run, requirements).catch(() => null),
     files: await files.check(paths),

@@ -12,6 +12,7 @@ const FILES_LIMIT_MS = 2000;
 const KERNEL_SCRIPT = `grep -sH . /sys/kernel/mm/hugepages/*/free_hugepages /sys/devices/system/cpu/online \
 /sys/devices/system/cpu/possible /proc/sys/net/ipv[46]/ip_nonlocal_bind
 grep -s ^Hugepagesize: /proc/meminfo
+grep -qsE '^[[:space:]]*swtpm_group[[:space:]]*=[[:space:]]*.(kvm|[+])' /etc/libvirt/qemu.conf; echo "swtpm_group:$?"
 printf '%s\\n' /etc/libvirt/secrets/*`;
 
 /** Prints y, n or ? for each path. Only ENOENT and ENOTDIR mean that it is missing: NFS may refuse root. */
@@ -57,6 +58,8 @@ export async function readKernelFacts(context: HostContext): Promise<KernelFacts
     onlineCpus,
     possibleCpus,
     nonlocalBind: all(/ipv(\d)\/ip_nonlocal_bind:1/g).map(([family]) => Number(family)),
+    // grep exits with 2 where it cannot read the file, as in a container.
+    lacksTpmGroup: /^swtpm_group:1$/m.test(text),
     emptySecrets: new Set(secretFiles.map(([uuid]) => uuid)).difference(withValue),
   };
 }

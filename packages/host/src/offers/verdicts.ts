@@ -41,6 +41,8 @@ export interface KernelFacts {
   readonly nonlocalBind: readonly number[];
   /** UUIDs of the secrets that libvirt has stored without a value. */
   readonly emptySecrets: ReadonlySet<string>;
+  /** qemu.conf does not give swtpm's sockets to the group that managed VMs run in. */
+  readonly lacksTpmGroup: boolean;
 }
 
 /** Each part is null if it could not be read. */
@@ -118,9 +120,10 @@ export function verdictOn(requirement: Requirement, facts: HostFacts): Verdict |
     case "machine type":
     case "firmware":
     case "display":
-    case "TPM":
     case "CPU model":
       return emulators && onPlatform(requirement, emulators);
+    case "TPM":
+      return emulators && kernel && onTpm(onPlatform(requirement, emulators), kernel);
     default:
       return assertNever(requirement);
   }
@@ -276,6 +279,14 @@ const PLATFORM_LACKS = {
       "Give the VM a CPU model and features that every host has (virsh hypervisor-cpu-baseline), and define it again.",
     ),
 };
+
+function onTpm(emulator: Verdict | null, { lacksTpmGroup }: KernelFacts): Verdict | null {
+  if (emulator?.has !== true || !lacksTpmGroup) return emulator;
+  return lacks(
+    'the setting swtpm_group = "kvm"',
+    "Add it to /etc/libvirt/qemu.conf, then: systemctl restart libvirtd",
+  );
+}
 
 function onPlatform(
   requirement: Extract<Requirement, { platform: Platform }>,

@@ -6,7 +6,7 @@ import type { MachineParts } from "./machine-parts.ts";
 import { replicaIfNeeded } from "./record-command.ts";
 
 /** A VM's newest record and the text of its definition, whichever host keeps them, and even if that host is dead. */
-export async function exportVm(room: MachineParts, vm: VmId, withFirmware = false) {
+export async function exportVm(room: MachineParts, vm: VmId, withFirmware?: "newest" | "stored") {
   const replica = await replicaIfNeeded(room);
   const kept = room.inventory.all(replica).find(({ record }) => record.vm === vm);
   if (kept === undefined || kept.record.wanted === "undefined")
@@ -19,7 +19,9 @@ export async function exportVm(room: MachineParts, vm: VmId, withFirmware = fals
     node,
     record,
     xml: withLibvirtNetworks(xml),
-    ...(withFirmware && meaning !== null ? { firmware: await exportFirmware(room.firmware, xml) } : {}),
+    ...(withFirmware !== undefined && meaning !== null
+      ? { firmware: await exportFirmware(room.firmware, xml, withFirmware) }
+      : {}),
     ...(meaning === null ? {} : { parts: partsOf(meaning) }),
   };
 }

@@ -22,13 +22,17 @@ export function serveFirmware(bus: Bus, firmware: FirmwareSync): BusSubscription
   ];
 }
 
-/** The newest files of a VM, for a backup. Undefined: it has none. Throws QuorateError. */
+/** The files of a VM, for a backup. Undefined: it has none. Throws QuorateError. */
 export async function exportFirmware(
   firmware: FirmwareSync,
   xml: string,
+  which: "newest" | "stored",
 ): Promise<FirmwareContent[] | undefined> {
   const files = firmware.of(xml);
-  return files === null ? undefined : (await firmware.collect(files)).state?.files;
+  if (files === null) return undefined;
+  const state =
+    which === "newest" ? (await firmware.collect(files)).state : await firmware.stateAfter(files.uuid, null);
+  return state?.files;
 }
 
 /** Whether a rename may give the VM another file of UEFI variables: they are stored, or do not exist yet. */
