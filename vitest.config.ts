@@ -44,6 +44,8 @@ const suffixed: Record<string, TestUserConfig> = {
   ceph: serial(240_000),
 };
 
+export const projectNames = ["unit", ...Object.keys(suffixed)];
+
 /** vitest.package.config.ts runs the same for one package. */
 export const unit = {
   ...pure,

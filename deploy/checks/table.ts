@@ -159,10 +159,10 @@ export const checks: readonly Check[] = [
   },
   {
     kind: "tests",
-    name: "kernel",
+    name: "privileged",
     suite: "standard",
     needs: ["root", "programs", "machines"],
-    judges: "tests on this machine's kernel, in namespaces and mounts of their own, in parallel",
+    judges: "integration tests that need root for namespaces and mounts, in parallel",
     timeoutMs: 8 * minuteMs,
   },
   {

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { projectNames } from "../../../vitest.config.ts";
 import { readRequest, type Request } from "../request.ts";
 import { checks } from "../table.ts";
 
@@ -25,6 +26,11 @@ test("CI runs what `npm test` and `npm run test:system` run, and that is every c
     { name: "series" },
     { name: "ceph" },
   ]);
+});
+
+test("every vitest project has a check, and every test check has a project", () => {
+  const ofChecks = checks.flatMap((check) => (check.kind === "tests" ? (check.project ?? check.name) : []));
+  expect(new Set(ofChecks)).toEqual(new Set(projectNames));
 });
 
 test("--only overrides the suite, and the other arguments go to vitest", () => {

@@ -3,7 +3,7 @@ import { type Outcome, summarize } from "../summary.ts";
 
 const good: Outcome = { name: "unit", passed: 5, failures: [], files: [], seconds: 1 };
 const bad: Outcome = { name: "lab", passed: 2, failures: [{ what: "a" }, { what: "b" }], seconds: 1 };
-const leftOut: Outcome = { name: "kernel", obstacle: "needs root" };
+const leftOut: Outcome = { name: "privileged", obstacle: "needs root" };
 
 test.each<[string, Outcome[], boolean, string, boolean]>([
   ["checks that pass", [good, good], true, "10 passed, 0 failed", true],
