@@ -54,6 +54,10 @@ const MachineLineSchema = z
       .describe(
         "It is to run on without Quorate (`quorate vm unprotect`), so it is neither moved nor started elsewhere.",
       ),
+    unconfined: z
+      .boolean()
+      .optional()
+      .describe("True while its host runs an older version, which does not cut it off from a portal that nothing names."),
     pending: z
       .boolean()
       .optional()

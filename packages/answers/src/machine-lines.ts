@@ -76,6 +76,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
         unprotected: record.unprotected !== undefined,
         ...(typeof record.relocateAfterMs === "number" ? { relocateAfterMs: record.relocateAfterMs } : {}),
         ...(recorded.get(vm)?.isDone === false ? { pending: true } : {}),
+        ...(fencingNotes.get(vm)?.some((note) => note.isUnconfined) === true ? { unconfined: true } : {}),
         movingTo: entry?.movingTo ?? null,
         ...(migration === undefined ? {} : { migration }),
         ...(ends < REPEATED_ENDS ? {} : { ends }),
@@ -211,6 +212,7 @@ export function relocatable(line: MachineLine): string {
   if (storage === "local") return "no: local disk";
   const [lack] = lackedEverywhere(line);
   if (lack !== undefined) return `no: ${lack.kind} missing`;
+  if (obstacles.length === 0 && line.unconfined === true) return "not confined";
   if (obstacles.length === 0) return isUnconfirmed(line) ? "unknown" : "yes";
   if (hasDevice) return "by power device";
   return watchdogS === null ? "not by lease" : "by watchdog";

@@ -188,6 +188,10 @@ export const StatusSchema = z.object({
   ),
   disarmedUntil: z.string().nullable(),
   degraded: z.array(ReasonSchema),
+  warnings: z
+    .array(ReasonSchema)
+    .optional()
+    .describe("What an earlier version did not look for. It counts as degraded once the upgrade is over."),
   guarantees: z.array(z.object({ name: z.string(), inForce: z.boolean(), detail: z.string() })),
   reason: ReasonSchema.nullable(),
   ages: z

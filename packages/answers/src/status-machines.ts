@@ -85,13 +85,11 @@ export function vmsThatKeepEnding(said: Said<KnownAround> | null): Reason[] {
   });
 }
 
-/** Not while a host has an older version: a new problem would stop the upgrade that makes it visible. */
 export function hostsThatLack(said: Said<KnownAround> | null): Reason[] {
   const around = said?.value ?? null;
   if (around === null) return [];
-  const { offers, reports } = around.master ?? around.own;
+  const { offers } = around.master ?? around.own;
   if (offers === undefined || offers.lacking.length === 0) return [];
-  if (reports.some(({ node, offer }) => offer === undefined && offers.hosts.includes(node))) return [];
   return lackProblems(machineLines(around.own, around.master));
 }
 

@@ -5,6 +5,7 @@ import { enduranceOf, lossesOf } from "./losses.ts";
 import { type Snapshot, storedRef } from "./snapshot.ts";
 import { machineGuarantees, machinesStatus } from "./status-machines.ts";
 import type { NodeLine, Status } from "./status-form.ts";
+import { withUpgradeWarnings } from "./upgrade-warnings.ts";
 
 export function statusOf(snapshot: Snapshot): Status {
   const { config, nodeId, nowUs } = snapshot;
@@ -104,7 +105,7 @@ export function statusOf(snapshot: Snapshot): Status {
       evaluatorFile: snapshot.durable.ageMs,
     },
   };
-  status.degraded = degradation(snapshot, status);
+  Object.assign(status, withUpgradeWarnings(degradation(snapshot, status), snapshot.machines?.value ?? null));
   status.summary = summarize(status);
   return status;
 }

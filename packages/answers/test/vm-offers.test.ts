@@ -2,12 +2,13 @@ import type { OfferSummary, VmReport } from "@quorate/contracts";
 import { expect, it } from "vitest";
 import { type KnownMachines, machineLines, relocatable } from "../src/index.ts";
 import { hostsThatLack } from "../src/status-machines.ts";
+import { withUpgradeWarnings } from "../src/upgrade-warnings.ts";
 
 const PLACEMENT = { term: 1, number: 1 };
 const BRIDGE = { kind: "bridge", what: "the bridge br20", remedy: "Create it.", vms: ["web"] };
 
 /** `web` belongs to node 2, of the nodes 2, 4 and 8. */
-function known(offers: Partial<OfferSummary>, older: number[] = []): KnownMachines {
+function known(offers: Partial<OfferSummary>, upgrading: number[] = []): KnownMachines {
   const record = {
     ...{ vm: "web", placement: PLACEMENT, revision: 1, definition: "d", memoryMib: 96, vcpus: 1, prio: 0 },
     ...{ wanted: "running" as const, storage: "shared" as const, storages: [], gated: true, released: null },
@@ -16,7 +17,7 @@ function known(offers: Partial<OfferSummary>, older: number[] = []): KnownMachin
     (node): VmReport => ({
       ...{ node, incarnation: 1, sequence: 1, adopted: PLACEMENT, view: PLACEMENT, copies: [], failures: [] },
       ...{ records: node === 2 ? [record] : [], memoryMib: 1000, vcpus: 4, storageGone: [] },
-      ...(older.includes(node) ? {} : { offer: "digest" }),
+      upgrading: upgrading.includes(node),
     }),
   );
   return {
@@ -40,12 +41,28 @@ it.each([
   expect(machineLines(known(offers), null).map(relocatable)).toEqual([word]);
 });
 
-it("a host that lacks something degrades the cluster, but not during an upgrade", () => {
+it("a host that lacks something degrades the cluster", () => {
   const problems = (own: KnownMachines) =>
     hostsThatLack({ value: { own, master: own }, problem: "", ageMs: 0 });
   expect(problems(known(lacking(4)))).toMatchObject([
     { code: "host_lacks", facts: { nodes: "4", remedy: "Create it." } },
   ]);
   expect(problems(known(unchecked(4)))).toEqual([]);
-  expect(problems(known(lacking(4), [8]))).toEqual([]);
+});
+
+it("what an older version did not look for is a warning while any host that is heard reports an upgrade", () => {
+  const codes = ["peer_away", "group_broken", "host_lacks", "machine_keeps_ending", "BRIDGE_FILTERED"];
+  const found = codes.map((code) => ({ code, message: "" }));
+  const sorted = (own: KnownMachines) => withUpgradeWarnings(found, { own, master: own });
+  expect(sorted(known({}, [8]))).toEqual({ degraded: found.slice(0, 1), warnings: found.slice(1) });
+  expect(sorted(known({}))).toEqual({ degraded: found });
+  expect(sorted({ ...known({}, [8]), silent: [8] })).toEqual({ degraded: found });
+});
+
+it("RELOCATABLE is not yes for a VM that its host does not confine", () => {
+  const word = (isUnconfined: boolean) => {
+    const fencingNotes = [{ vm: "web", message: "", remedy: "", isUnconfined }];
+    return machineLines({ ...known({}), fencingNotes }, null).map(relocatable);
+  };
+  expect([word(true), word(false)]).toEqual([["not confined"], ["yes"]]);
 });

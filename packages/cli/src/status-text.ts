@@ -87,6 +87,7 @@ export function statusText(status: Status, paint: Paint = PLAIN): string {
     "Degraded",
     ...(status.degraded.length === 0 ? ["nothing"] : status.degraded.map(({ message }) => message)),
   );
+  part("Warnings", ...(status.warnings ?? []).map(({ message }) => message));
   part(
     "Guarantees",
     ...(status.guarantees.length === 0

@@ -190,6 +190,8 @@ export const CopyReportSchema = z.object({
   pausedBy: z.enum(["panic", "watchdog"]).optional(),
   /** Bridges of its NICs on which other hosts reach each other and not this one: nobody reaches it there. */
   cutOff: z.array(z.string()).optional(),
+  /** By node, the bridges that stand for those on a host which maps the VM's libvirt networks to others. */
+  cutOffAs: z.record(z.string(), z.array(z.string())).optional(),
   /** Its storage has not served it here for `storage_patience`: it may be ended, and started where that answers. */
   stranded: z.boolean().optional(),
   /** It runs on behind closed gates while its host's node is away for a moment. */
@@ -261,6 +263,8 @@ export const VmReportSchema = z.object({
   hostCpuVms: z.array(VmIdSchema).optional(),
   /** iSCSI portals that VMs here are connected to and that nothing names. */
   portals: z.array(UnnamedPortalSchema).optional(),
+  /** This host hears one of an earlier version, or did until a moment ago. */
+  upgrading: z.boolean().optional(),
   /** Those of VM_FEATURES that this host's version has. */
   features: z.array(z.string()).optional(),
   /** The digest of its `HostOffer`. Missing: by a version that makes none. */

@@ -9,5 +9,11 @@ export const UnnamedPortalSchema = z.object({
 });
 export type UnnamedPortal = z.infer<typeof UnnamedPortalSchema>;
 
-export const FencingNoteSchema = z.object({ vm: z.string(), message: z.string(), remedy: z.string() });
+export const FencingNoteSchema = z.object({
+  vm: z.string(),
+  message: z.string(),
+  remedy: z.string(),
+  /** The VM's host does not cut it off from every address, so a failover may not be safe. */
+  isUnconfined: z.boolean().optional(),
+});
 export type FencingNote = z.infer<typeof FencingNoteSchema>;

@@ -41,7 +41,7 @@ export { isWithin } from "./tools/subnets.ts";
 
 // A machine's definition: read, made ready for any host, compared with what runs.
 export { isOfThisHost, prepareDefinition, readDefinition } from "./hypervisor/definition.ts";
-export { completeDefinition } from "./hypervisor/complete-definition.ts";
+export { completeDefinition, needsConfinement } from "./hypervisor/complete-definition.ts";
 export { couldBePortal, hasUnnamedServers, usesIscsi } from "./hypervisor/iscsi-portals.ts";
 export { ownUserWarnings } from "./hypervisor/own-user-warnings.ts";
 export { givenDevices } from "./hypervisor/given-devices.ts";

@@ -1,7 +1,8 @@
-import { machineSubject, VmReportSchema } from "@quorate/contracts";
+import { machineSubject, type VmRecord, VmReportSchema } from "@quorate/contracts";
 import { machineNumber, machineUser } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { UpgradeWatch } from "../src/machines/upgrade-watch.ts";
 import { configFor, definitionOf, MACHINES, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
 
 let site: MachineSite;
@@ -22,6 +23,19 @@ async function running(xml: string): Promise<MachineHost> {
   await host.define("vm1", 1, xml);
   await until("vm1 is reachable", () => host.isOpen(1) && host.state("vm1") === "running");
   return host;
+}
+
+/** Node 2 joins with these features, and with this host's records unless others are given. */
+async function hearNode2(host: MachineHost, features: string[], records?: VmRecord[]): Promise<void> {
+  await until("this host has reported", () => host.room.inventory.reports.length === 1);
+  const [own] = host.room.inventory.reports;
+  if (own === undefined) throw new Error("no report");
+  await host.part.configure(configFor([2, 4]));
+  host.speak({ members: [2, 4], leader: 2 });
+  await until("node 2 is a member", () => host.room.machines.relocator.judgement?.members.length === 2);
+  const report = { ...own, node: 2, features, ...(records && { records, copies: [] }) };
+  host.bus.publish(machineSubject("VMmanager", 2, "report"), VmReportSchema, report);
+  await until("node 2 is heard", () => host.room.inventory.reports.length === 2);
 }
 
 async function loseLease(host: MachineHost): Promise<void> {
@@ -78,25 +92,39 @@ describe("an iSCSI portal that nothing names", () => {
     await host.define("vm2", 2);
     await until("both are reported", () => host.room.inventory.reports[0]?.records.length === 2);
     await until("both run", () => host.isOpen(2));
-    const [own] = host.room.inventory.reports;
-    if (own === undefined) throw new Error("no report");
-    await host.part.configure(configFor([2, 4]));
-    host.speak({ members: [2, 4], leader: 2 });
-    host.bus.publish(machineSubject("VMmanager", 2, "report"), VmReportSchema, {
-      ...own,
-      node: 2,
-      features: [],
-    });
-    await until(
-      "node 2 is heard",
-      () =>
-        host.room.inventory.reports.length === 2 &&
-        host.room.machines.relocator.judgement?.members.length === 2,
-    );
-    await host.room.portals.poll();
+    await hearNode2(host, []);
+    await until("it is warned of", () => host.room.portals.notes.length > 0);
     expect(host.room.portals.notes).toMatchObject([
-      { vm: "vm1", message: expect.stringContaining("node 2") },
+      { vm: "vm1", message: expect.stringContaining("node 2"), isUnconfined: true },
     ]);
+  });
+});
+
+describe("beside a host of an older version", () => {
+  it("a host reports an upgrade, and goes on for a while after that host has the new one", async () => {
+    const host = await running(ON_ISCSI);
+    const { relocator } = host.room.machines;
+    expect(relocator.reports[4]?.upgrading).toBeUndefined();
+    await hearNode2(host, []);
+    await until("it is reported", () => host.room.machines.relocator.reports[4]?.upgrading === true);
+    const watch = new UpgradeWatch();
+    watch.reported(host.room.machines.relocator, 0);
+    expect([100_000, 130_000].map((ms) => watch.reported(relocator, ms))).toEqual([{ upgrading: true }, {}]);
+  });
+
+  it("a web server is stored by address and port, and its name keeps the cluster from going back", async () => {
+    const cd = `<disk type='network' device='cdrom'><source protocol='http' name='/a.iso'><host name='localhost'/></source>
+      <target dev='sda'/><readonly/></disk>`;
+    const xml = definitionOf("vm1", 1).replace("</devices>", `${cd}</devices>`);
+    const host = await running(xml);
+    const stored = () => host.room.definitions.peek(host.room.inventory.recordOf("vm1")?.definition ?? "")?.xml;
+    expect(stored()).toContain("localhost");
+    expect((await host.ask()).featuresInUse).toMatchObject([{ feature: "confinement" }]);
+    await hearNode2(host, [], []);
+    await host.define("vm1", 1, xml);
+    await until("it is stored anew", () => stored()?.includes("localhost") === false);
+    expect(stored()).toMatch(/<host name="(127\.0\.0\.1|::1)" port="80"/);
+    expect((await host.ask()).featuresInUse).toEqual([]);
   });
 });
 

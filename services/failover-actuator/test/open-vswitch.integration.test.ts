@@ -60,11 +60,11 @@ describe("a VM on Open vSwitch", () => {
     await host.define("vm2", 2);
     await until("the other VM runs", () => host.isOpen(2) && host.state("vm2") === "running");
     await until("it does not count as held", () => !isHeld() && host.state("vm1") === "running");
-    expect(host.room.running.portProblems).toMatchObject([{ facts: { subject: "ports/vm1" } }]);
+    expect((await host.ask()).problems).toMatchObject([{ facts: { subject: "ports/vm1" } }]);
     host.kernel.unhookable.clear();
     host.room.running.look();
     await until("it counts as held again", () => isHeld() && host.isOpen(1));
-    expect(host.room.running.portProblems).toEqual([]);
+    expect((await host.ask()).problems).toEqual([]);
   });
 
   it("does not get to run when its port cannot be hooked", async () => {

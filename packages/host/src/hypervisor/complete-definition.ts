@@ -3,25 +3,32 @@ import { isIP } from "node:net";
 import { type Element, XMLSerializer } from "@xmldom/xmldom";
 import { parseDomain } from "./definition.ts";
 import { child, children, isOnWebServer } from "./disk-layers.ts";
+import { usesWebServer } from "./iscsi-portals.ts";
 
 const HOST_NAME = /<host\s[^>]*\bname\s*=\s*["']([^"']+)["']/g;
+const WEB_PORTS: Readonly<Record<string, string>> = { http: "80", https: "443", ftp: "21", ftps: "990" };
 
 /**
  * The definition as it is kept: with the UUID that libvirt would make up, and its storages by address, as the gates know
  * them. What lacks nothing stays as it is, to the byte. A name that nobody knows is left to whoever reads it next.
+ * `pinsWebServers`: a web or FTP server gets its address and port too, without which earlier versions refuse the VM.
  */
 export async function completeDefinition(
   xml: string,
   fileName: string,
   uuidOf: (name: string) => Promise<string>,
+  pinsWebServers = false,
 ): Promise<string> {
   const hasNames = [...xml.matchAll(HOST_NAME)].some(([, name = ""]) => isName(name));
+  const hasWebServers = pinsWebServers && needsConfinement(xml);
   // The usual form needs no parser.
-  if (/<uuid>\s*[^<\s]/.test(xml) && !hasNames) return xml;
+  if (/<uuid>\s*[^<\s]/.test(xml) && !hasNames && !hasWebServers) return xml;
   const domain = parseDomain(xml, fileName);
   const hasUuid = (child(domain, "uuid")?.textContent?.trim() ?? "") !== "";
-  const hosts = namedStorageHosts(domain);
-  if (hasUuid && hosts.length === 0) return xml;
+  const hosts = namedStorageHosts(domain, hasWebServers);
+  if (hasUuid && hosts.length === 0 && !hasWebServers) return xml;
+  for (const { source, host } of hasWebServers ? webHosts(domain) : [])
+    if (!host.hasAttribute("port")) host.setAttribute("port", WEB_PORTS[source.getAttribute("protocol") ?? ""] ?? "");
   if (!hasUuid) {
     const name = child(domain, "name")?.textContent?.trim() ?? "";
     for (const empty of children(domain, "uuid")) domain.removeChild(empty);
@@ -44,13 +51,28 @@ export async function completeDefinition(
   return new XMLSerializer().serializeToString(domain);
 }
 
+/** Whether it names a web or FTP server in a way that versions without confinement cannot read. */
+export function needsConfinement(xml: string): boolean {
+  return (
+    usesWebServer(xml) &&
+    webHosts(parseDomain(xml, "the definition")).some(
+      ({ host }) => isName(host.getAttribute("name") ?? "") || !host.hasAttribute("port"),
+    )
+  );
+}
+
+function webHosts(domain: Element) {
+  const sources = [...domain.getElementsByTagName("source")].filter(isOnWebServer);
+  return sources.flatMap((source) => children(source, "host").map((host) => ({ source, host })));
+}
+
 /** A network is no name. */
 function isName(host: string): boolean {
   return host !== "" && isIP(host) === 0 && !host.includes("/");
 }
 
-function namedStorageHosts(domain: Element) {
-  const sources = [...domain.getElementsByTagName("source")].filter((source) => !isOnWebServer(source));
+function namedStorageHosts(domain: Element, withWebServers: boolean) {
+  const sources = [...domain.getElementsByTagName("source")].filter((source) => withWebServers || !isOnWebServer(source));
   return sources.flatMap((source) =>
     children(source, "host").flatMap((host) => {
       const name = host.getAttribute("name") ?? "";

@@ -9,6 +9,10 @@ export function usesIscsi(xml: string): boolean {
   return ISCSI.test(xml);
 }
 
+export function usesWebServer(xml: string): boolean {
+  return WEB_MEDIUM.test(xml);
+}
+
 /** Whether its process may have to connect to servers whose addresses its definition does not give. */
 export function hasUnnamedServers(xml: string): boolean {
   return ISCSI.test(xml) || WEB_MEDIUM.test(xml);

@@ -3,7 +3,6 @@ import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promi
 import { type FirmwareContent, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
 import { desiredOf } from "@quorate/core-failover";
 import {
-  completeDefinition,
   givenDevices,
   keepSnapshots,
   type MachineDefinition,
@@ -142,7 +141,7 @@ export class Definer {
       await nextTurn();
       const resolved = await resolveDefinition(asked, "the definition", this.#room.hypervisor.resources);
       const marked = await withGatedPorts(resolved, this.#room, isRunning);
-      const complete = await completeDefinition(marked, "the definition", (name) => uuidOf(this.#room, name));
+      const complete = await definitions.complete(marked, "the definition", (name) => uuidOf(this.#room, name));
       const whole = definitions.fit(complete);
       const read = definitions.read(whole, "the definition");
       const followed = await withSnapshots(this.#room, read.name, whole);

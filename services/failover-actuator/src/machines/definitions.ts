@@ -50,7 +50,11 @@ export class Definitions {
   /** Definitions that have what is configured. */
   readonly #fit = new Set<string>();
 
-  constructor(store: RecordStore, ask: AskForDefinition) {
+  readonly #allConfine: () => boolean;
+
+  /** `allConfine` is false while a host of an earlier version is heard. */
+  constructor(store: RecordStore, ask: AskForDefinition, allConfine = () => true) {
+    this.#allConfine = allConfine;
     this.#store = store;
     this.#ask = ask;
   }
@@ -132,10 +136,15 @@ export class Definitions {
     return readDefinition(xml, name, this.#sharedMounts);
   }
 
+  /** As `completeDefinition`, in a form that every host can start. */
+  complete(xml: string, fileName: string, uuidOf: (name: string) => Promise<string>): Promise<string> {
+    return completeDefinition(xml, fileName, uuidOf, !this.#allConfine());
+  }
+
   /** Takes in what a running machine was led to, readable or not; from one that is not, nothing is started. */
   async follow(xml: string): Promise<KnownDefinition | UnreadableDefinition> {
     try {
-      return await this.add(await completeDefinition(xml, "the running VM", () => Promise.resolve("")));
+      return await this.add(await this.complete(xml, "the running VM", () => Promise.resolve("")));
     } catch (error) {
       if (!isBroken(error)) throw error;
       return this.#noteUnreadable(await this.#store.writeDefinition(xml), xml, error);

@@ -6,6 +6,7 @@ import { recordedVms, recordsInUse } from "./describe-records.ts";
 import { firmwareInUse } from "./firmware/commands.ts";
 import type { MachineParts } from "./machine-parts.ts";
 import { gatedPortsInUse } from "./port-marks.ts";
+import { webServersInUse } from "./web-servers.ts";
 
 /** What is asked for most: machines, who has them, and what is wrong with them here. */
 export function describe(room: MachineParts) {
@@ -61,7 +62,7 @@ export function describe(room: MachineParts) {
     featuresInUse: [
       ...blanksInUse(room.inventory),
       ...recordsInUse(room),
-      ...gatedPortsInUse(room),
+      ...gatedPortsInUse(room), ...webServersInUse(room),
       ...firmwareInUse(room.firmware, room.inventory),
     ],
     problems: [
@@ -71,6 +72,7 @@ export function describe(room: MachineParts) {
       ...room.firmware.problems,
       ...room.portals.problems(),
       ...runningProblems(room),
+      ...room.running.portProblems,
       ...deviceProblems(room),
     ],
   };

@@ -12,6 +12,7 @@ export function hearMachines(
     holder,
     running,
     networks,
+    portals,
     offers,
     firmware,
     upkeep,
@@ -40,6 +41,7 @@ export function hearMachines(
     bus.subscribeRepeated(machineSubject(clusterName, "*", "report"), VmReportSchema, (report) => {
       machines.toMaster({ kind: "report", report });
       desired.onReport(report);
+      portals.onReport(report);
       offers.hear(report);
       firmware.hear(report);
     }),

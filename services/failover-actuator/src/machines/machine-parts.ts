@@ -41,6 +41,7 @@ import { RunningWatch } from "./running-watch.ts";
 import { ServedWatch } from "./served-watch.ts";
 import { SettingsInForce } from "./settings.ts";
 import { StorageWatcher } from "./storage-watcher.ts";
+import { UpgradeWatch } from "./upgrade-watch.ts";
 import { Migrations } from "./migrations.ts";
 
 export interface MachineRoomOptions {
@@ -92,7 +93,7 @@ export function assembleParts(
   const definitions = new Definitions(store, async (digest, node): Promise<string | null> => {
     const recorded = node === null ? await records.definition(digest) : null;
     return recorded ?? (await replicas.definition(digest, node));
-  });
+  }, (): boolean => heardHostsHave("confinement"));
   const watchdog = new ConfiguredWatchdog(
     () => config().watchdog,
     (wanted) => drivers.watchdog(wanted),
@@ -147,6 +148,7 @@ export function assembleParts(
       logger.error({ step: step.kind, stack }, "a step failed in a way that nobody expected");
     },
   };
+  const upgrade = new UpgradeWatch();
   const boottime = new BoottimeJumpDetector();
   const { inventory: stored, lost } = store.readRecords(logger);
   const { clusterName } = config();
@@ -160,6 +162,7 @@ export function assembleParts(
         ...migrations.reported(report),
         ...(lost ? { recordsLost: true } : {}),
         ...portals.reported,
+        ...upgrade.reported(machines.relocator),
         offer: offers.own.offer.digest,
         firmware: firmware.revision,
         ...report,

@@ -1,15 +1,16 @@
 import {
   type FencingNote,
-  hostsWithout,
   type NodeId,
   type Reason,
   type UnnamedPortal,
   type VmRecord,
+  type VmReport,
 } from "@quorate/contracts";
 import type { MachinesLoop } from "@quorate/core-failover";
 import { couldBePortal, type MachineGate, usesIscsi } from "@quorate/host";
 import type { Definitions } from "./definitions.ts";
 import type { Inventory } from "./inventory.ts";
+import { olderMembers } from "./upgrade-watch.ts";
 
 export interface PortalWatchOptions {
   readonly machines: Pick<MachinesLoop, "host" | "relocator">;
@@ -61,6 +62,12 @@ export class PortalWatch {
     }
   }
 
+  /** A VM on a host of an earlier version must not pass for confined until the next poll. */
+  onReport({ features }: VmReport): void {
+    if (features?.includes("confinement") === true && this.#unconfined.length === 0) return;
+    void this.#findUnconfined().then((found) => (this.#unconfined = found));
+  }
+
   /** What this host's report says of them. */
   get reported(): { portals?: UnnamedPortal[] } {
     return this.#portals.length === 0 ? {} : { portals: [...this.#portals] };
@@ -108,9 +115,7 @@ export class PortalWatch {
 
   async #findUnconfined(): Promise<{ vm: string; node: NodeId }[]> {
     const { machines, inventory, definitions } = this.#options;
-    const { reports, judgement } = machines.relocator;
-    const heard = (judgement?.members ?? []).filter((node) => reports[node] !== undefined);
-    const older = hostsWithout("confinement", heard, reports);
+    const older = olderMembers(machines.relocator);
     if (older.length > 0) this.#upgradedSinceMs = performance.now();
     const found = [];
     for (const { node, records } of inventory.reports.filter((report) => older.includes(report.node))) {
@@ -141,5 +146,6 @@ function unconfinedNote({ vm, node }: { vm: string; node: NodeId }): FencingNote
     vm,
     message: `${vm} has an iSCSI disk and runs on node ${node}, whose older version cuts it off only from the portals that are named. If its target redirects it to another one, a failover can leave two writers.`,
     remedy: `Upgrade node ${node} (quorate upgrade), or name every portal under machines.storage.`,
+    isUnconfined: true,
   };
 }

@@ -1,0 +1,24 @@
+import { hostsWithout, type NodeId } from "@quorate/contracts";
+import type { RelocatorState } from "@quorate/core-failover";
+
+/** `quorate upgrade` waits this long for a host to be healthy. */
+const LAST_HOST_MS = 120_000;
+
+/** The members that run a released version from before confinement, group checks and host offers. */
+export function olderMembers({ reports, judgement }: Pick<RelocatorState, "reports" | "judgement">): NodeId[] {
+  const heard = (judgement?.members ?? []).filter((node) => reports[node] !== undefined);
+  return hostsWithout("confinement", heard, reports);
+}
+
+/**
+ * Says in this host's report that an upgrade is under way. The host that is upgraded last never hears an older one, so it
+ * learns that from the others, which go on saying it until `quorate upgrade` must have ended.
+ */
+export class UpgradeWatch {
+  #olderHeardMs = Number.NEGATIVE_INFINITY;
+
+  reported(cluster: Parameters<typeof olderMembers>[0], nowMs = performance.now()): { upgrading?: true } {
+    if (olderMembers(cluster).length > 0) this.#olderHeardMs = nowMs;
+    return nowMs < this.#olderHeardMs + LAST_HOST_MS ? { upgrading: true } : {};
+  }
+}
