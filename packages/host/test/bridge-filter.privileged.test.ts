@@ -52,7 +52,7 @@ describe("a packet filter beside a bridge, on the real kernel", () => {
     return guest.inPeer("nft", "list", "ruleset").includes("packets 1 ");
   }
 
-  it.each([
+  const CASES: [name: string, rules: string, chain: string | null][] = [
     ["no rules", "true", null],
     ["Docker's defaults", DOCKER, "ip filter FORWARD"],
     ["Docker, and bridged traffic bypasses it", `${DOCKER}; echo 0 > ${SETTING}`, null],
@@ -82,7 +82,23 @@ describe("a packet filter beside a bridge, on the real kernel", () => {
     ["a drop of another VM", nft("accept", "ip daddr 10.9.0.3 drop;"), null],
     ["a drop of all but another bridge", nft("accept", 'iifname != "vmbr1" drop;'), "inet own through"],
     ["a return before the drop", nft("accept", "udp dport 9 return; drop;"), null],
-  ])("%s", async (_name, rules, chain) => {
+    [
+      "iptables with a comment, a goto and a drop of all but one VM",
+      `iptables -N out; iptables -A out ! -d 10.9.0.2 -j DROP; iptables -A out -j ACCEPT; iptables -P FORWARD DROP
+       iptables -A FORWARD ! -i docker0 -m comment --comment 'not -j DROP' -g out`,
+      null,
+    ],
+  ];
+  const LEGACY = CASES.filter(([, rules]) => rules.includes("iptables ")).map(
+    ([name, rules, chain]): (typeof CASES)[number] => [
+      `iptables-legacy: ${name}`,
+      rules.replaceAll("iptables ", "iptables-legacy "),
+      chain && "FORWARD of iptables-legacy",
+    ],
+  );
+
+  it.each([...CASES, ...LEGACY])("%s", async (_name, rules, chain) => {
+    typed("iptables-legacy -P FORWARD ACCEPT; iptables-legacy -F; iptables-legacy -X");
     typed(`nft flush ruleset; echo 1 > ${SETTING}; ${rules}`);
     const drops = await createBridgeFilter(cable.context)(["vmbr0", "net0", "missing"]);
     expect({ drops, passes: passes() }).toEqual({

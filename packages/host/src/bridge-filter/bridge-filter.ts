@@ -1,12 +1,14 @@
+import { QuorateError } from "@quorate/contracts";
 import { z } from "zod";
 import type { HostContext } from "../tools/host-context.ts";
 import { runTool, runToolOrThrow, toolFailed } from "../tools/run-tool.ts";
-import { bridgesDroppedBy, forwardChains } from "./forward-rules.ts";
+import { bridgesDroppedBy, forwardChains, rulesIn } from "./forward-rules.ts";
+import { legacyTable } from "./legacy-rules.ts";
 
 /** A chain of the host's packet filter that drops the traffic between the ports of some bridges. */
 export interface BridgeDrop {
   readonly bridges: readonly string[];
-  /** As `nft list chain` takes it, for example `ip filter FORWARD`. */
+  /** As `nft list chain` takes it, for example `ip filter FORWARD`; or `FORWARD of iptables-legacy`. */
   readonly chain: string;
 }
 
@@ -14,11 +16,12 @@ export interface BridgeDrop {
 export type BridgeFilter = (bridges: readonly string[]) => Promise<BridgeDrop[]>;
 
 const SETTING = "/proc/sys/net/bridge/bridge-nf-call-iptables";
+const LEGACY_TABLES = "/proc/net/ip_tables_names";
 /** A firewall with many thousands of rules fits. */
 const LISTING = { outputLimitBytes: 8 * 1024 * 1024 };
 const LinksSchema = z.array(z.object({ ifname: z.string().optional() }));
 
-/** Sees what nftables has, which includes the rules of Debian's iptables but not those of iptables-legacy. */
+/** Sees what nftables has, which includes the rules of Debian's iptables, and the filter table of iptables-legacy. */
 export function createBridgeFilter(context: HostContext): BridgeFilter {
   const list = (...what: string[]) =>
     runToolOrThrow(context, ["nft", "--json", "--terse", "list", ...what], LISTING);
@@ -27,21 +30,40 @@ export function createBridgeFilter(context: HostContext): BridgeFilter {
     if (devices.length === 0 || (await runTool(context, ["cat", SETTING])).output.trim() !== "1") return [];
     try {
       const chains = forwardChains(await list("chains"));
-      if (chains.length === 0) return [];
+      // Asking iptables-legacy for a table that is not in use would create it.
+      const hasLegacy = /^filter$/m.test((await runTool(context, ["cat", LEGACY_TABLES])).output);
+      if (chains.length === 0 && !hasLegacy) return [];
       // Open vSwitch does not pass the packet filter, so only Linux bridges count.
       const links = await runToolOrThrow(context, ["ip", "-json", "link", "show", "type", "bridge"]);
       const present = LinksSchema.parse(JSON.parse(links)).map(({ ifname }) => ifname);
       const candidates = devices.filter((device) => present.includes(device));
       const drops: BridgeDrop[] = [];
       for (const chain of chains) {
-        const bridges = bridgesDroppedBy(chain, await list("table", chain.family, chain.table), candidates);
+        const bridges = bridgesDroppedBy(
+          chain,
+          rulesIn(await list("table", chain.family, chain.table)),
+          candidates,
+        );
         if (bridges.length > 0)
           drops.push({ bridges, chain: `${chain.family} ${chain.table} ${chain.name}` });
       }
-      return drops;
+      return hasLegacy ? [...drops, ...(await legacyDrops(context, candidates))] : drops;
     } catch (error) {
       if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
       throw toolFailed("nft", `its listing cannot be read: ${error.message}`);
     }
   };
+}
+
+async function legacyDrops(context: HostContext, candidates: readonly string[]): Promise<BridgeDrop[]> {
+  const saved = await runToolOrThrow(context, ["iptables-legacy-save", "-t", "filter"], LISTING).catch(
+    (error: unknown) => {
+      // A container may have created the table on a host without the tool, which must not hide what nftables has.
+      if (error instanceof QuorateError && error.code === "TOOL_MISSING") return "";
+      throw error;
+    },
+  );
+  const { policy, rules } = legacyTable(saved);
+  const bridges = bridgesDroppedBy({ name: "FORWARD", policy }, rules, candidates);
+  return bridges.length === 0 ? [] : [{ bridges, chain: "FORWARD of iptables-legacy" }];
 }

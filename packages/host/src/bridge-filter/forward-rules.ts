@@ -36,8 +36,9 @@ const TargetSchema = z.object({ target: z.string() });
 /** A match or a target of iptables. nft prints its name and not its arguments. */
 const ExtensionSchema = z.object({ type: z.string(), name: z.string() });
 
-export type Chain = z.infer<typeof ChainSchema>;
-type Statement = z.infer<typeof StatementSchema>;
+export type Rule = z.infer<typeof RuleSchema>;
+type Chain = z.infer<typeof ChainSchema>;
+export type Statement = z.infer<typeof StatementSchema>;
 type Applies = "yes" | "no" | "maybe";
 /** `accept` means that some packets may be accepted; `drop` that all are dropped. */
 type Verdict = "accept" | "drop" | "return";
@@ -53,9 +54,16 @@ export function forwardChains(listing: string): Chain[] {
   );
 }
 
-/** The bridges whose traffic this base chain drops. `listing` is that of the chain's table. */
-export function bridgesDroppedBy(base: Chain, listing: string, bridges: readonly string[]): string[] {
-  const all = ListingSchema.parse(JSON.parse(listing)).nftables.flatMap(({ rule }) => rule ?? []);
+export function rulesIn(listing: string): Rule[] {
+  return ListingSchema.parse(JSON.parse(listing)).nftables.flatMap(({ rule }) => rule ?? []);
+}
+
+/** The bridges whose traffic this base chain drops. `all` are the rules of the chain's table. */
+export function bridgesDroppedBy(
+  base: Pick<Chain, "name" | "policy">,
+  all: readonly Rule[],
+  bridges: readonly string[],
+): string[] {
   const rules = Map.groupBy(all, ({ chain }) => chain);
   return bridges.filter((bridge) => {
     // The kernel refuses loops between chains, so this recursion ends.

@@ -1,0 +1,47 @@
+/** Turns what `iptables-legacy-save` prints into nft's form, as far as `forward-rules.ts` understands that. */
+import type { Rule, Statement } from "./forward-rules.ts";
+
+const WORD = /"(?:[^"\\]|\\.)*"|\S+/g;
+const META_KEYS: Readonly<Record<string, string>> = { "-i": "iifname", "-o": "oifname", "-p": "l4proto" };
+const VERDICTS: Readonly<Record<string, string>> = {
+  ACCEPT: "accept",
+  DROP: "drop",
+  REJECT: "reject",
+  RETURN: "return",
+  QUEUE: "queue",
+  NFQUEUE: "queue",
+};
+
+/** The rules of one table, and the policy of its chain FORWARD. */
+export function legacyTable(text: string): { policy: string; rules: Rule[] } {
+  const rules = text.split("\n").flatMap((line) => {
+    const [command, chain = "", ...words] = line.match(WORD) ?? [];
+    return command === "-A" ? [{ chain, expr: statementsOf(words) }] : [];
+  });
+  return { policy: /^:FORWARD DROP/m.test(text) ? "drop" : "accept", rules };
+}
+
+function statementsOf(words: readonly string[]): Statement[] {
+  const statements: Statement[] = [];
+  for (const [index, word] of words.entries()) {
+    const value = words[index + 1] ?? "";
+    // A target such as LOG is taken for a chain without rules, which returns.
+    if (word === "-j") return [...statements, verdictOf(value)];
+    if (word === "-g") return [...statements, { goto: { target: value } }];
+    // A module only brings the options that follow it.
+    if (!word.startsWith("-") || word === "-m" || word === "--comment") continue;
+    statements.push(matchOf(word, value, words[index - 1] === "!" ? "!=" : "=="));
+  }
+  return [...statements, { counter: null }];
+}
+
+function verdictOf(target: string): Statement {
+  return Object.hasOwn(VERDICTS, target) ? { [VERDICTS[target] ?? ""]: null } : { jump: { target } };
+}
+
+function matchOf(option: string, value: string, op: string): Statement {
+  const key = META_KEYS[option];
+  if (key !== undefined) return { match: { op, left: { meta: { key } }, right: value.replace(/\+$/, "*") } };
+  if (option !== "--ctstate" && option !== "--state") return { unknown: option };
+  return { match: { op, left: { ct: { key: "state" } }, right: value.toLowerCase().split(",") } };
+}
