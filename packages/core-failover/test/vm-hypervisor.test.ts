@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type Bench, running } from "./vm-bench.ts";
+import { type Bench, run, running } from "./vm-bench.ts";
 import { Desk, record, standing } from "./vm-desk.ts";
 
 describe("a hypervisor that does not say what is here", () => {
@@ -118,6 +118,23 @@ describe("a guest that pauses itself again and again", () => {
     expect(bench.reports.at(-1)?.copies[0]?.relapses).toBe(10);
     bench.run(3_000_000);
     expect(resumed()).toBe(before + 1);
+  });
+
+  it("is resumed at a steady pace and not reported while QEMU reconnects after its gate was closed", () => {
+    const bench = running();
+    bench.run(1_500_000, "none");
+    bench.run(200_000);
+    bench.say([run()]);
+    bench.run(500_000);
+    const pauseFor = (us: number) => {
+      bench.copies = [{ vm: "a", state: "paused" }];
+      bench.input({ kind: "changed" });
+      bench.run(us);
+      return [bench.copies[0]?.state, bench.reports.at(-1)?.copies[0]?.relapses];
+    };
+    for (let each = 0; each < 30; each += 1) expect(pauseFor(500_000)).toEqual(["running", undefined]);
+    bench.run(10_000_000);
+    expect(pauseFor(500_000)).toEqual(["paused", 4]);
   });
 
   it("is resumed at once when a storage answers again, and when it has run for a minute", () => {

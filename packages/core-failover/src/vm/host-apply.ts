@@ -21,6 +21,11 @@ import type { StepError } from "../step.ts";
 import { clearTrouble, count, land, noteTrouble } from "../turn.ts";
 import { cancellationOf } from "./host-migration.ts";
 
+/** QEMU's NBD client doubles the time between its attempts to reconnect, up to 16 s, and fails requests meanwhile. */
+const RECONNECT_US = 20_000_000;
+/** Keeps the wait before a resume at 400 ms, so that the guest runs soon after QEMU has reconnected. */
+const EXPECTED_RELAPSES_MAX = 3;
+
 type Outcome<Kind> = VmOutcome & { kind: Kind };
 
 /** Takes the answer to one step. An answer to a step nobody waits for is dropped. */
@@ -179,6 +184,8 @@ function applyRenewed(turn: VmTurn, flight: VmFlight, leaseEndUs: number): void 
     }
     // While it was shut the guest may have met a dead connection and been paused for it; whoever tells us may be late.
     if (storage && !facts.open.storage && facts.copy?.state === "running") turn.state.copiesStale = true;
+    const hasRun = facts.copy?.state === "running" || facts.copy?.state === "paused";
+    if (storage && !facts.open.storage && hasRun) facts.reconnectsUntilUs = turn.nowUs + RECONNECT_US;
     facts.open = { network, storage };
     facts.keptUntilUs = leaseEndUs;
     facts.isEndless = endless === true;
@@ -364,7 +371,11 @@ function noteRelapse(turn: VmTurn, facts: VmFacts): void {
   const { nowUs } = turn;
   const { vm, relapses: known } = facts;
   const again = known !== null && nowUs < known.atUs + RELAPSE_FORGIVEN_US;
-  facts.relapses = { times: again ? known.times + 1 : 1, atUs: nowUs };
+  const times = again ? known.times + 1 : 1;
+  facts.relapses =
+    nowUs < (facts.reconnectsUntilUs ?? 0)
+      ? { times: Math.min(times, EXPECTED_RELAPSES_MAX), atUs: nowUs, isExpected: true }
+      : { times, atUs: nowUs };
   if (again) return;
   const message = `${vm} was paused by QEMU, as after a disk error. It is resumed as soon as it may reach its storage.`;
   turn.say("VM_DISK_PAUSE", message, { vm });

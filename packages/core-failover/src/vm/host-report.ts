@@ -84,7 +84,12 @@ function copyReportOf(turn: VmTurn, facts: VmFacts): CopyReport | null {
   if (isStranded(turn, facts)) report.stranded = true;
   if (staysBehind(state, facts)) report.stays = true;
   if (runsUnprotected(facts)) report.unprotected = true;
-  if (relapses !== null && relapses.times >= 2 && nowUs < relapses.atUs + RELAPSE_FORGIVEN_US)
+  if (
+    relapses !== null &&
+    relapses.times >= 2 &&
+    relapses.isExpected !== true &&
+    nowUs < relapses.atUs + RELAPSE_FORGIVEN_US
+  )
     report.relapses = relapses.times;
   return Object.assign(report, migrationReport(facts));
 }

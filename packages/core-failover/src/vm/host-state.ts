@@ -184,7 +184,9 @@ export interface VmFacts {
   unannounced: boolean;
   failure: CopyFailure | null;
   /** How often in a row it was found paused though nobody here had paused it, and when last. */
-  relapses: { times: number; atUs: number } | null;
+  relapses: { times: number; atUs: number; isExpected?: boolean } | null;
+  /** Until then QEMU may still be reconnecting to its storage, because the gate was closed while it ran. */
+  reconnectsUntilUs?: number;
   /** The copy was destroyed; what is left of it is its connections. */
   destroyed: boolean;
   /** A live migration took it to this placement. */
