@@ -75,6 +75,12 @@ export const MACHINE_DECISIONS = {
     otherwise:
       "With `<on_crash>destroy</on_crash>` and `<watchdog action='reset'>` it would have been started again.",
   },
+  VM_GUEST_RESET: {
+    weight: "important",
+    rule: "With `<on_crash>restart</on_crash>`, libvirt resets a guest that has panicked. Its process stays, so this is not an end.",
+    otherwise:
+      "With `<on_crash>destroy</on_crash>` Quorate would have started it again, and counted that as an end.",
+  },
   VM_ENDED: {
     weight: "notable",
     rule: "A VM that should run is started again whenever it ends, whoever ended it: after a crash on the same host, the next time on another.",

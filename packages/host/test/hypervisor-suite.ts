@@ -212,6 +212,11 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     await hypervisor.setAutostart("kept", false);
     expect((await find())?.autostart).toBe(false);
     expect(await hypervisor.autostarting()).toEqual([]);
+    await hypervisor.renameKept(uuidOf(7), "kept");
+    for (const name of ["new name", "new name", "kept"]) {
+      await hypervisor.renameKept(uuidOf(9), name);
+      expect((await hypervisor.definitions()).map((each) => each.name)).toEqual([name]);
+    }
   });
 
   it("knows what runs and is kept nowhere, too", async () => {

@@ -98,6 +98,40 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
     expect(await define("")).toEqual(both);
   });
 
+  it("are renamed in libvirt too, where it keeps their domain", async () => {
+    const kept = () => product.shell(2, "virsh -q list --inactive --name");
+    await product.shell(2, "virsh define /var/lib/quorate-guests/tiny.xml");
+    for (const [from, to] of [
+      [TINY, "tiny"],
+      ["tiny", TINY],
+    ]) {
+      await product.shell(4, `quorate vm rename '${from}' '${to}'`);
+      expect((await kept()).trim()).toBe(to);
+    }
+    await product.shell(2, `virsh undefine '${TINY}'`);
+  });
+
+  it.each([
+    ["restart", "VM_GUEST_RESET"],
+    ["destroy", "VM_(GUEST_RESET|ENDED)"],
+  ])("have a panic named under on_crash restart and on_reboot %s", async (onReboot, code) => {
+    const change = `s/preserve/restart/; s/<on_reboot>[a-z]*/<on_reboot>${onReboot}/`;
+    await product.shell(
+      2,
+      `sed '${change}' /var/lib/quorate-guests/tiny.xml > /tmp/tiny.xml && quorate vm define /tmp/tiny.xml && quorate vm start '${TINY}'`,
+    );
+    await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "running" });
+    const named = async () =>
+      Number(await product.shell(2, `quorate log --json | grep -cE '"code":"${code}".*panicked' || true`));
+    const before = await named();
+    await writePort("0x505 1");
+    await expect.poll(named, POLL).toBeGreaterThan(before);
+    await product.shell(2, `quorate vm stop '${TINY}'`);
+    // It has no guest that could shut down.
+    const destroyed = () => product.shell(2, `virsh destroy '${TINY}' || true`).then(() => lineOf(TINY));
+    await expect.poll(destroyed, POLL).toMatchObject({ state: "stopped" });
+  });
+
   it("are started again after a panic that ends them, and stay degraded when that repeats", async () => {
     await product.shell(
       2,
@@ -110,7 +144,9 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
       await writePort("0x505 1");
       await expect.poll(async () => ["", before.trim()].includes((await id()).trim()), POLL).toBe(false);
     }
-    await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "running", ends: 3 });
+    // The end in the test before counts too.
+    const ends = expect.toSatisfy((count: number) => count >= 3);
+    await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "running", ends });
     await product.until(8, ({ degraded }) => degraded.some(({ code }) => code === "machine_keeps_ending"));
     expect(await product.shell(4, `quorate why '${TINY}'`)).toContain("panicked");
   });

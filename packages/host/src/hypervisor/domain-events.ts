@@ -32,6 +32,10 @@ export class DomainEvents {
   readonly #listeners = new Set<() => void>();
   /** How the last run of each machine ended. */
   readonly ends = new Map<string, MachineEnd>();
+  /** The VMs that were resumed after a panic, until somebody takes them out. */
+  readonly resets = new Set<string>();
+  /** The VMs whose guest has panicked, and whose process has neither ended nor been resumed since. */
+  readonly #panicked = new Set<string>();
   #child: ChildProcess | undefined;
   #timer: NodeJS.Timeout | undefined;
   #subscribed: NodeJS.Timeout | undefined;
@@ -57,6 +61,22 @@ export class DomainEvents {
     this.#child?.kill("SIGKILL");
   }
 
+  #note(line: string): void {
+    const end = endIn(line);
+    const [, running, how] = /for domain '(.*)': (Started|Resumed) /.exec(line) ?? [];
+    if (end !== null) {
+      const { name } = end;
+      // With `on_crash` restart and `on_reboot` destroy, libvirt reports the end after a panic as a shutdown.
+      const isPanic = this.#panicked.delete(name) && end.how === "shut-down";
+      this.ends.set(name, isPanic ? "panicked" : end.how);
+      if (line.endsWith("Crashed Panicked")) this.#panicked.add(name);
+    } else if (running !== undefined) {
+      if (this.#panicked.delete(running) && how === "Resumed") this.resets.add(running);
+      // What was said about an earlier run, or about a panic that the guest has survived, is not how this one ends.
+      this.ends.delete(running);
+    }
+  }
+
   #tell(): void {
     for (const listener of [...this.#listeners]) listener();
   }
@@ -78,11 +98,7 @@ export class DomainEvents {
     const child = spawn(file, rest, { stdio: ["ignore", "pipe", "ignore"], env: toolEnvironment() });
     this.#child = child;
     createInterface({ input: child.stdout }).on("line", (line) => {
-      const end = endIn(line);
-      if (end !== null) this.ends.set(end.name, end.how);
-      // What was said about an earlier run, or about a panic that the guest has survived, is not how this one ends.
-      const running = /for domain '(.*)': (?:Started|Resumed) /.exec(line)?.[1];
-      if (running !== undefined) this.ends.delete(running);
+      this.#note(line);
       this.#waitMs = RESTART_FIRST_MS;
       this.#subscribed ??= setTimeout(() => this.#tell(), SUBSCRIBED_MS);
       this.#tell();

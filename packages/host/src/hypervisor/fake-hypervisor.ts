@@ -130,6 +130,19 @@ class FakeHypervisor implements Hypervisor {
     if (kept !== undefined) kept.autostart = isOn;
   }
 
+  async renameKept(uuid: string, name: string): Promise<void> {
+    this.#mustAnswer();
+    const { kept, guests } = this.#machines;
+    const [old, domain] = [...kept].find(([, { xml }]) => xml.includes(`<uuid>${uuid}</uuid>`)) ?? [];
+    if (old === undefined || domain === undefined || guests.has(old)) return;
+    kept.delete(old);
+    kept.set(name, { ...domain, xml: domain.xml.replace(/<name>[^<]*/, () => `<name>${name}`) });
+  }
+
+  takeResets(): string[] {
+    return [];
+  }
+
   async warmUp(): Promise<void> {
     this.#mustAnswer();
   }

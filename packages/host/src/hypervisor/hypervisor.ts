@@ -137,6 +137,8 @@ export interface Hypervisor {
   autostarting(): Promise<string[]>;
   /** Whether libvirt starts this domain with its host, which it must not do with a managed VM. */
   setAutostart(name: string, isOn: boolean): Promise<void>;
+  /** Gives this name to the inactive domain that libvirt keeps with this UUID. Done also if there is none. */
+  renameKept(uuid: string, name: string): Promise<void>;
   capacity(): Promise<HostCapacity>;
   /** Has the hypervisor look ahead at what the first start would wait for. Whatever is wrong then, that start says. */
   warmUp(): Promise<void>;
@@ -169,6 +171,8 @@ export interface Hypervisor {
   announce(name: string): Promise<void>;
   /** How the last run of a machine ended, as far as it was told; null: nobody knows. */
   endOf(name: string): MachineEnd | null;
+  /** The VMs whose guest has panicked and was reset in its process since the last call. */
+  takeResets(): string[];
   /**
    * Calls back when anything may have changed, and after a lost stream. `state`: libvirt's lifecycle events, followed, not
    * polled; `definition`: at the most what a machine runs with.

@@ -151,6 +151,12 @@ class RealHypervisor implements Hypervisor {
     await this.#ofKnown(name, (domain) => ["autostart", ...(isOn ? [] : ["--disable"]), domain]);
   }
 
+  async renameKept(uuid: string, name: string): Promise<void> {
+    const kept = linesOf(await this.#virsh(["list", "--inactive", "--uuid", "--name"]));
+    const [, old] = kept.find((line) => line.startsWith(uuid.toLowerCase()))?.split(/\s+(.*)/, 2) ?? [];
+    if (old !== undefined && old !== name) await this.#virsh(["domrename", uuid, "--new-name", name]);
+  }
+
   async capacity(): Promise<HostCapacity> {
     const text = await this.#virsh(["nodeinfo"]);
     const vcpus = Number(/^CPU\(s\):\s+(\d+)/m.exec(text)?.[1]);
@@ -298,6 +304,12 @@ class RealHypervisor implements Hypervisor {
 
   async announce(name: string): Promise<void> {
     await this.#ofActive(name, (domain) => ["qemu-monitor-command", domain, ANNOUNCE_SELF]);
+  }
+
+  takeResets(): string[] {
+    const names = [...this.#events.resets];
+    this.#events.resets.clear();
+    return names;
   }
 
   endOf(name: string): MachineEnd | null {

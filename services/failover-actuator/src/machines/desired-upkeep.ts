@@ -14,6 +14,7 @@ import type { ClusterRecords, DesiredWrite } from "./cluster-records.ts";
 import { type Definitions, settingsOfDefinition } from "./definitions.ts";
 import type { GateHolder } from "./gate-holder.ts";
 import type { Inventory } from "./inventory.ts";
+import { KeptNames } from "./kept-names.ts";
 
 /** So many definitions fit into one message at their largest. */
 const WRITES_AT_ONCE = 24;
@@ -39,11 +40,13 @@ export class DesiredUpkeep {
   /** A repeated report brings the same list. */
   readonly #seen = new WeakSet<VmReport["records"]>();
   readonly #complaints = new Map<VmId, string>();
+  readonly #names: KeptNames;
   readonly #own = new Task(() => this.#applyAll());
   readonly #cluster = new Task(() => this.#storeAll());
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.#names = new KeptNames(parts);
   }
 
   onReport({ records }: VmReport): void {
@@ -66,8 +69,9 @@ export class DesiredUpkeep {
     const { inventory, records, machines, complain } = this.#parts;
     // Until it has looked, this host does not know whether a VM of that name runs here.
     if (machines.host.copiesSeenAtUs === null) return false;
+    // First, so that a rename is confirmed only when the VM can start here.
+    let isAllDone = await this.#names.follow(records.desired);
     const kept = inventory.ofHosts("record");
-    let isAllDone = true;
     for (const [vm, desired] of Object.entries(records.desired)) {
       if (this.#changeFor(desired, kept.get(vm)) === null) continue;
       try {

@@ -70,6 +70,7 @@ export class RunningWatch {
 
   /** Something may have changed. One look at a time; what changes during one gets another. */
   look(): void {
+    this.#nameResets();
     this.#again = true;
     if (this.#closed || this.#turn !== null) return;
     this.#turn = this.#lookOnAndOn().finally(() => {
@@ -88,6 +89,16 @@ export class RunningWatch {
     this.#closed = true;
     clearInterval(this.#timer);
     await this.#turn;
+  }
+
+  /** Such a guest keeps its process and runs again at once, so no poll of its state would notice. */
+  #nameResets(): void {
+    const { hypervisor, host, tell } = this.#options;
+    const names = hypervisor.takeResets();
+    for (const vm of names.filter((name) => runningRecords(host()).has(name))) {
+      const message = `${vm} crashed: its guest panicked, and was reset in its process.`;
+      tell({ code: "VM_GUEST_RESET", message, facts: { vm } });
+    }
   }
 
   async #lookOnAndOn(): Promise<void> {

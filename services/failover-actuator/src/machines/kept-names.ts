@@ -1,0 +1,52 @@
+import { type NodeId, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
+import type { DesiredVms } from "@quorate/core-failover";
+import type { Hypervisor } from "@quorate/host";
+import type { Definitions } from "./definitions.ts";
+
+interface Parts {
+  readonly definitions: Pick<Definitions, "get">;
+  readonly hypervisor: Pick<Hypervisor, "isAbsent" | "renameKept">;
+  otherNodes(): readonly NodeId[];
+  complain(error: unknown, what: string): void;
+}
+
+/**
+ * Renames the persistent domain of a renamed VM, on every host that has one. libvirt would otherwise refuse to start the VM
+ * there, because its UUID belongs to another name.
+ */
+export class KeptNames {
+  readonly #parts: Parts;
+  /** For each new name that this process has dealt with, the name before. */
+  readonly #done = new Map<VmId, VmId>();
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Says whether nothing is left to try again. */
+  async follow(desired: DesiredVms): Promise<boolean> {
+    const { definitions, hypervisor, otherNodes, complain } = this.#parts;
+    let isAllDone = true;
+    for (const [vm, { renamedFrom, record }] of Object.entries(desired)) {
+      if (record.wanted === "undefined") this.#done.delete(vm);
+      if (renamedFrom === undefined || record.wanted === "undefined" || this.#done.get(vm) === renamedFrom)
+        continue;
+      if (await hypervisor.isAbsent()) return false;
+      try {
+        const { meaning } = await definitions.get(record.definition, otherNodes());
+        await hypervisor.renameKept(meaning.uuid, vm);
+      } catch (error) {
+        if (!(error instanceof QuorateError)) throw error;
+        if (error.code === "HYPERVISOR_DOWN") return false;
+        if (error.code === "DEFINITION_MISSING") {
+          isAllDone = false;
+          continue;
+        }
+        const command = `virsh domrename ${quotedForShell(renamedFrom)} ${quotedForShell(vm)}`;
+        complain(error, `libvirt may still keep ${vm} under its old name (${command})`);
+      }
+      this.#done.set(vm, renamedFrom);
+    }
+    return isAllDone;
+  }
+}
