@@ -37,6 +37,22 @@ it("says beforehand where it would go, and changes nothing by that", () => {
   });
 });
 
+it.each([
+  ["has lost", "vmbr1", []],
+  ["still has", "vmbr0", [{ vm: "a", to: 3 }]],
+])("judges a host that %s the VM's network by its own bridge for it", (_name, gone, moved) => {
+  const desk = standing();
+  desk.hosts.set(1, { copies: [], records: [], change: { networkGone: ["vmbr0"] } });
+  desk.hosts.set(3, { copies: [], records: [], change: { networkGone: [gone] } });
+  desk.go([1, 2, 3]);
+  const loss = { node: 2, device: "vmbr0", vms: ["a"], cutOffAs: new Map([["a", { 3: ["vmbr1"] }]]) };
+  expect(planCutOff(desk.state, loss, desk.nowUs).moved).toEqual(moved);
+  expect(planCutOff(desk.state, { ...loss, unnoticed: ["a"] }, desk.nowUs)).toMatchObject({
+    moved: [],
+    left: [{ vm: "a" }],
+  });
+});
+
 it("leaves it where it is while nobody would do better, or its disk stands still too", () => {
   expect(cutOff([1, 3]).codes).not.toContain("VM_MOVING");
   expect(cutOff([], ["san"]).codes).not.toContain("VM_MOVING");

@@ -63,6 +63,23 @@ describe("a host's networks", () => {
     expect(machines.host.network.cutOff).toEqual(cutOff);
   });
 
+  it("are named as each host maps a VM's libvirt network, whatever its definition says", () => {
+    const bridges: Record<number, string> = { 2: "br2", 4: "br2", 6: "br2", 8: "br8" };
+    const { nics } = readDefinition(definitionOf("vm1", 1), "vm1", []);
+    const loss = new Networks({
+      machines: idleLoop([]),
+      definitions: { peek: () => undefined },
+      config: () => configFor([2, 4, 6, 8]),
+      bridgeOf: (_network, node) => bridges[node],
+      watch: () => {},
+    }).lossFor(
+      nics.map((nic) => ({ ...nic, network: "lan" })),
+      4,
+      [{ ...network([[2, 6, 8], [4]]), device: "br2" }],
+    );
+    expect(loss).toEqual({ used: ["br2"], cutOff: ["br2"], cutOffAs: { 8: ["br8"] } });
+  });
+
   it("are watched where any host has a machine on them and no cluster address is, until membership does", () => {
     const watched: string[][] = [];
     const { machines, networks: seen } = networks(watched);

@@ -81,6 +81,8 @@ function copyReportOf(turn: VmTurn, facts: VmFacts): CopyReport | null {
   if (copy.held === true) report.held = true;
   if (copy.pausedBy !== undefined) report.pausedBy = copy.pausedBy;
   if (cutOff.length > 0) report.cutOff = [...cutOff];
+  const cutOffAs = cutOff.length > 0 ? state.network.cutOffAs?.[vm] : undefined;
+  if (cutOffAs !== undefined) report.cutOffAs = cutOffAs;
   if (isStranded(turn, facts)) report.stranded = true;
   if (staysBehind(state, facts)) report.stays = true;
   if (runsUnprotected(facts)) report.unprotected = true;

@@ -236,6 +236,7 @@ export interface VmHostState extends OrderBook<VmStep> {
   network: {
     gone: readonly string[];
     cutOff: Readonly<Record<VmId, readonly string[]>>;
+    cutOffAs?: Readonly<Record<VmId, CopyReport["cutOffAs"]>> | undefined;
     used: readonly string[];
   };
   leaving: Leaving | null;

@@ -71,7 +71,7 @@ export type VmHostInput =
   /** Machines whose own connections show that a storage which is gone does not serve them. */
   | { kind: "unserved"; vms: readonly VmId[] }
   /** Devices on which others reach each other and not this host, and which of them each machine's NICs are on. */
-  | ({ kind: "network" } & Pick<VmHostState["network"], "gone" | "cutOff"> &
+  | ({ kind: "network" } & Pick<VmHostState["network"], "gone" | "cutOff" | "cutOffAs"> &
       Partial<Pick<VmHostState["network"], "used">>)
   /** This host is being stopped for good and has so long left for it; said again and again. */
   | { kind: "leave"; leftUs: number; keepsLocal?: boolean }
@@ -144,7 +144,7 @@ function take(turn: VmTurn, input: VmHostInput): void {
       state.unserved = Object.fromEntries(input.vms.map((vm) => [vm, state.unserved[vm] ?? nowUs]));
       return;
     case "network":
-      state.network = { gone: [...input.gone].sort(), cutOff: input.cutOff, used: input.used ?? [] };
+      state.network = { gone: [...input.gone].sort(), cutOff: input.cutOff, cutOffAs: input.cutOffAs, used: input.used ?? [] };
       return;
     case "leave":
       return beginToLeave(turn, input.leftUs, input.keepsLocal);

@@ -177,9 +177,10 @@ export function lacksStorage(turn: RelocatorTurn, node: NodeId, record: VmRecord
   return record.storages.some((storage) => gone.includes(storage));
 }
 
-/** Whether it is cut off as well, on a bridge for which the machine is to leave its host. */
+/** Whether it is cut off as well, on its own bridge of a network for which the VM is to leave its host. */
 export function lacksNetwork(turn: RelocatorTurn, node: NodeId, { vm, owner }: Entry): boolean {
-  const needed = owner === null ? [] : (copyAt(turn, owner, vm)?.cutOff ?? []);
+  const copy = owner === null ? null : copyAt(turn, owner, vm);
+  const needed = copy?.cutOffAs?.[node] ?? copy?.cutOff ?? [];
   return needed.some((device) => reportOf(turn, node)?.networkGone?.includes(device) === true);
 }
 

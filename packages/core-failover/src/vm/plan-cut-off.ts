@@ -1,4 +1,4 @@
-import type { NodeId, Reason, VmId } from "@quorate/contracts";
+import type { CopyReport, NodeId, Reason, VmId } from "@quorate/contracts";
 import type { RelocatorState, RelocatorTurn } from "./relocator-state.ts";
 import { beginMoves } from "./review.ts";
 import { supposedTurn } from "./survey.ts";
@@ -10,19 +10,28 @@ export interface PlanCutOff {
   left: { vm: VmId; reason: Reason }[];
 }
 
+interface SupposedLoss {
+  node: NodeId;
+  device: string;
+  vms: readonly VmId[];
+  /** Those of `vms` whose libvirt network too few other hosts map to this bridge, so that the loss would not be noticed. */
+  unnoticed?: readonly VmId[];
+  cutOffAs?: ReadonlyMap<VmId, CopyReport["cutOffAs"]>;
+}
+
 /**
  * What would become of these machines if nobody reached their host any more on this device, while the others reach each other
  * there: the moving itself, on a copy of what this master knows. Nothing is changed. Empty on a node that is not master.
  */
 export function planCutOff(
   state: RelocatorState,
-  { node, device, vms }: { node: NodeId; device: string; vms: readonly VmId[] },
+  { node, device, vms, unnoticed = [], cutOffAs }: SupposedLoss,
   nowUs: number,
 ): PlanCutOff {
   const { config, reign, judgement } = state;
   const report = state.reports[node];
   if (reign === null || judgement === null || report === undefined) return { moved: [], left: [] };
-  const copies = report.copies.map((copy) => (vms.includes(copy.vm) ? { ...copy, cutOff: [device] } : copy));
+  const copies = report.copies.map((copy) => (vms.includes(copy.vm) && !unnoticed.includes(copy.vm) ? { ...copy, cutOff: [device], cutOffAs: cutOffAs?.get(copy.vm) } : copy));
   const supposed = {
     ...state,
     // One after the other in truth; all are asked for here.
@@ -40,7 +49,10 @@ export function planCutOff(
     const entry = table[vm];
     if (entry?.owner !== node) continue;
     const to = entry.moving?.to ?? entry.leavingFor;
-    if (to === null) plan.left.push({ vm, reason: turn.state.blocked[vm] ?? staysFor(turn, vm, node) });
+    if (unnoticed.includes(vm)) {
+      const message = `Too few other hosts map the libvirt network of ${vm} to ${device}, so its loss would not be noticed.`;
+      plan.left.push({ vm, reason: { code: "VM_MOVE_WAITS", message } });
+    } else if (to === null) plan.left.push({ vm, reason: turn.state.blocked[vm] ?? staysFor(turn, vm, node) });
     else plan.moved.push({ vm, to });
   }
   return plan;

@@ -7,6 +7,7 @@ import {
   type PeersMessage,
 } from "@quorate/contracts";
 import type { MachinesLoop } from "@quorate/core-failover";
+import type { MachineDefinition } from "@quorate/host";
 import type { Definitions } from "./definitions.ts";
 
 export interface NetworksOptions {
@@ -23,7 +24,7 @@ export interface NetworksOptions {
 export class Networks {
   readonly #options: NetworksOptions;
   /** What the host's core was told of them last. */
-  #told = "[[],{},[]]";
+  #told = "[[],{},null,[]]";
   /** The lowest that carries both ways, of each host. */
   readonly #rings = new Map<NodeId, number>();
 
@@ -40,13 +41,13 @@ export class Networks {
     const { machines } = this.#options;
     const lost = (networks ?? []).filter((each) => betterPlaced(each, machines.host.config.node) !== null);
     const gone = lost.map(({ device }) => device);
-    const { cutOff, used } = this.#bridges(lost);
+    const { cutOff, cutOffAs, used } = this.#bridges(lost);
     // Membership of an earlier version knows none.
     if (networks !== undefined) this.#watch(networks, used);
-    const told = JSON.stringify([gone, cutOff, used]);
+    const told = JSON.stringify([gone, cutOff, cutOffAs, used]);
     if (told === this.#told) return;
     this.#told = told;
-    machines.toHost({ kind: "network", gone, cutOff, used });
+    machines.toHost({ kind: "network", gone, cutOff, cutOffAs, used });
   }
 
   /**
@@ -70,35 +71,52 @@ export class Networks {
     return address === undefined || machines === undefined ? null : { address, port: machines.migrationPort };
   }
 
-  #bridges(lost: readonly Network[]): { cutOff: Record<string, string[]>; used: string[] } {
-    const { machines, definitions, bridgeOf } = this.#options;
+  /**
+   * What the loss of these devices means for a VM on that host. `used`: its bridges there. `cutOff`: those on which it counts
+   * as unreachable. `cutOffAs`: what stands for them on hosts that map its libvirt networks to other bridges.
+   */
+  lossFor(nics: MachineDefinition["nics"], node: NodeId, lost: readonly Network[]) {
+    const bridgeAt = ({ source, network }: MachineDefinition["nics"][number], at: NodeId) =>
+      network === undefined ? source : this.#options.bridgeOf?.(network, at);
+    const bridgesAt = (these: typeof nics, at: NodeId) => [...new Set(these.flatMap((nic) => bridgeAt(nic, at) ?? []))];
+    const bridged = nics.filter(({ kind }) => kind === "bridge");
+    const unreached = bridged.filter((nic) => {
+      const seen = lost.find(({ device }) => device === bridgeAt(nic, node));
+      return seen !== undefined && (nic.network === undefined || this.#isLostFor(nic.network, node, seen));
+    });
+    const cutOff = bridgesAt(unreached, node);
+    const others = (unreached.length === 0 ? [] : this.#options.config().nodes).flatMap(({ id }) => {
+      const isOther = unreached.some((nic) => ![undefined, bridgeAt(nic, node)].includes(bridgeAt(nic, id)));
+      return isOther ? [[id, bridgesAt(unreached, id)] as const] : [];
+    });
+    const cutOffAs = others.length === 0 ? undefined : Object.fromEntries(others);
+    return { used: bridgesAt(bridged, node), cutOff, cutOffAs };
+  }
+
+  #bridges(lost: readonly Network[]) {
+    const { machines, definitions } = this.#options;
     const cutOff: Record<string, string[]> = {};
+    let cutOffAs: Record<string, Record<string, string[]>> | undefined;
     const used = new Set<string>();
     for (const { vm, record } of Object.values(machines.host.vms)) {
       if (record === null || record.released !== null) continue;
       const nics = definitions.peek(record.started?.definition ?? record.definition)?.meaning.nics ?? [];
-      const unreached = new Set<string>();
-      for (const { kind, source, network } of nics) {
-        const bridge = network === undefined ? source : bridgeOf?.(network, machines.host.config.node);
-        if (kind !== "bridge" || bridge === undefined) continue;
-        used.add(bridge);
-        const seen = lost.find(({ device }) => device === bridge);
-        if (seen !== undefined && (network === undefined || this.#isLostFor(network, seen)))
-          unreached.add(bridge);
-      }
-      if (unreached.size > 0) cutOff[vm] = [...unreached];
+      const loss = this.lossFor(nics, machines.host.config.node, lost);
+      for (const bridge of loss.used) used.add(bridge);
+      if (loss.cutOff.length > 0) cutOff[vm] = loss.cutOff;
+      if (loss.cutOffAs !== undefined) (cutOffAs ??= {})[vm] = loss.cutOffAs;
     }
-    return { cutOff, used: [...used].sort() };
+    return { cutOff, cutOffAs, used: [...used].sort() };
   }
 
   /**
    * Reachability is measured by device name. On a host that maps the libvirt network to another bridge, a device of this
    * name may lead anywhere, so only hosts that are known to use the same bridge count as better placed.
    */
-  #isLostFor(network: string, seen: Network): boolean {
-    const { machines, bridgeOf } = this.#options;
+  #isLostFor(network: string, host: NodeId, seen: Network): boolean {
+    const { bridgeOf } = this.#options;
     const [largest = [], ...rest] = seen.sides;
     const alike = largest.filter((node) => bridgeOf?.(network, node) === seen.device);
-    return betterPlaced({ ...seen, sides: [alike, ...rest] }, machines.host.config.node) !== null;
+    return betterPlaced({ ...seen, sides: [alike, ...rest] }, host) !== null;
   }
 }
