@@ -57,7 +57,9 @@ const MachineLineSchema = z
     unconfined: z
       .boolean()
       .optional()
-      .describe("True while its host runs an older version, which does not cut it off from a portal that nothing names."),
+      .describe(
+        "True while its host runs an older version, which does not cut it off from a portal that nothing names.",
+      ),
     pending: z
       .boolean()
       .optional()

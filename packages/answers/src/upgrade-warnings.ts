@@ -22,5 +22,7 @@ export function withUpgradeWarnings(
   const states = new VmStates(around.own, around.master);
   // The last report of a dead host would say so for ever.
   const isUpgrading = around.own.reports.some((each) => each.upgrading === true && states.isCurrent(each));
-  return isUpgrading ? { degraded: found.filter((each) => !warnings.includes(each)), warnings } : { degraded: found };
+  return isUpgrading
+    ? { degraded: found.filter((each) => !warnings.includes(each)), warnings }
+    : { degraded: found };
 }

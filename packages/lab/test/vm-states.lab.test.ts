@@ -144,7 +144,7 @@ describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeo
       await writePort("0x505 1");
       await expect.poll(async () => ["", before.trim()].includes((await id()).trim()), POLL).toBe(false);
     }
-    // The end in the test before counts too.
+    // An end in the test before may count too.
     const ends = expect.toSatisfy((count: number) => count >= 3);
     await expect.poll(() => lineOf(TINY), POLL).toMatchObject({ state: "running", ends });
     await product.until(8, ({ degraded }) => degraded.some(({ code }) => code === "machine_keeps_ending"));

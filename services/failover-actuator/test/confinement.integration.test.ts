@@ -117,7 +117,8 @@ describe("beside a host of an older version", () => {
       <target dev='sda'/><readonly/></disk>`;
     const xml = definitionOf("vm1", 1).replace("</devices>", `${cd}</devices>`);
     const host = await running(xml);
-    const stored = () => host.room.definitions.peek(host.room.inventory.recordOf("vm1")?.definition ?? "")?.xml;
+    const stored = () =>
+      host.room.definitions.peek(host.room.machines.host.vms["vm1"]?.record?.definition ?? "")?.xml;
     expect(stored()).toContain("localhost");
     expect((await host.ask()).featuresInUse).toMatchObject([{ feature: "confinement" }]);
     await hearNode2(host, [], []);

@@ -144,7 +144,12 @@ function take(turn: VmTurn, input: VmHostInput): void {
       state.unserved = Object.fromEntries(input.vms.map((vm) => [vm, state.unserved[vm] ?? nowUs]));
       return;
     case "network":
-      state.network = { gone: [...input.gone].sort(), cutOff: input.cutOff, cutOffAs: input.cutOffAs, used: input.used ?? [] };
+      state.network = {
+        gone: [...input.gone].sort(),
+        cutOff: input.cutOff,
+        cutOffAs: input.cutOffAs,
+        used: input.used ?? [],
+      };
       return;
     case "leave":
       return beginToLeave(turn, input.leftUs, input.keepsLocal);

@@ -31,7 +31,11 @@ export function planCutOff(
   const { config, reign, judgement } = state;
   const report = state.reports[node];
   if (reign === null || judgement === null || report === undefined) return { moved: [], left: [] };
-  const copies = report.copies.map((copy) => (vms.includes(copy.vm) && !unnoticed.includes(copy.vm) ? { ...copy, cutOff: [device], cutOffAs: cutOffAs?.get(copy.vm) } : copy));
+  const copies = report.copies.map((copy) =>
+    vms.includes(copy.vm) && !unnoticed.includes(copy.vm)
+      ? { ...copy, cutOff: [device], cutOffAs: cutOffAs?.get(copy.vm) }
+      : copy,
+  );
   const supposed = {
     ...state,
     // One after the other in truth; all are asked for here.
@@ -52,7 +56,8 @@ export function planCutOff(
     if (unnoticed.includes(vm)) {
       const message = `Too few other hosts map the libvirt network of ${vm} to ${device}, so its loss would not be noticed.`;
       plan.left.push({ vm, reason: { code: "VM_MOVE_WAITS", message } });
-    } else if (to === null) plan.left.push({ vm, reason: turn.state.blocked[vm] ?? staysFor(turn, vm, node) });
+    } else if (to === null)
+      plan.left.push({ vm, reason: turn.state.blocked[vm] ?? staysFor(turn, vm, node) });
     else plan.moved.push({ vm, to });
   }
   return plan;

@@ -28,7 +28,8 @@ export async function completeDefinition(
   const hosts = namedStorageHosts(domain, hasWebServers);
   if (hasUuid && hosts.length === 0 && !hasWebServers) return xml;
   for (const { source, host } of hasWebServers ? webHosts(domain) : [])
-    if (!host.hasAttribute("port")) host.setAttribute("port", WEB_PORTS[source.getAttribute("protocol") ?? ""] ?? "");
+    if (!host.hasAttribute("port"))
+      host.setAttribute("port", WEB_PORTS[source.getAttribute("protocol") ?? ""] ?? "");
   if (!hasUuid) {
     const name = child(domain, "name")?.textContent?.trim() ?? "";
     for (const empty of children(domain, "uuid")) domain.removeChild(empty);
@@ -72,7 +73,9 @@ function isName(host: string): boolean {
 }
 
 function namedStorageHosts(domain: Element, withWebServers: boolean) {
-  const sources = [...domain.getElementsByTagName("source")].filter((source) => withWebServers || !isOnWebServer(source));
+  const sources = [...domain.getElementsByTagName("source")].filter(
+    (source) => withWebServers || !isOnWebServer(source),
+  );
   return sources.flatMap((source) =>
     children(source, "host").flatMap((host) => {
       const name = host.getAttribute("name") ?? "";

@@ -2,12 +2,7 @@ import { randomUUID } from "node:crypto";
 import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promises";
 import { type FirmwareContent, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
 import { desiredOf } from "@quorate/core-failover";
-import {
-  givenDevices,
-  keepSnapshots,
-  type MachineDefinition,
-  ownUserWarnings,
-} from "@quorate/host";
+import { givenDevices, keepSnapshots, type MachineDefinition, ownUserWarnings } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
 import { decideDefinition, type DefinitionCommand, recordAdopted } from "./cluster-define.ts";
 import { type KnownDefinition, settingsOfDefinition, type StagedDefinition } from "./definitions.ts";
@@ -141,7 +136,9 @@ export class Definer {
       await nextTurn();
       const resolved = await resolveDefinition(asked, "the definition", this.#room.hypervisor.resources);
       const marked = await withGatedPorts(resolved, this.#room, isRunning);
-      const complete = await definitions.complete(marked, "the definition", (name) => uuidOf(this.#room, name));
+      const complete = await definitions.complete(marked, "the definition", (name) =>
+        uuidOf(this.#room, name),
+      );
       const whole = definitions.fit(complete);
       const read = definitions.read(whole, "the definition");
       const followed = await withSnapshots(this.#room, read.name, whole);

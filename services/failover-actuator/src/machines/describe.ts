@@ -62,7 +62,8 @@ export function describe(room: MachineParts) {
     featuresInUse: [
       ...blanksInUse(room.inventory),
       ...recordsInUse(room),
-      ...gatedPortsInUse(room), ...webServersInUse(room),
+      ...gatedPortsInUse(room),
+      ...webServersInUse(room),
       ...firmwareInUse(room.firmware, room.inventory),
     ],
     problems: [

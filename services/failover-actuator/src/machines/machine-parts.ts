@@ -90,10 +90,14 @@ export function assembleParts(
   const hypervisor = drivers.hypervisor(settings.machines);
   const holder = new GateHolder(gate, (vm): boolean => isActive(machines.host, vm));
   const replicas = new Replicas(bus, config, complain);
-  const definitions = new Definitions(store, async (digest, node): Promise<string | null> => {
-    const recorded = node === null ? await records.definition(digest) : null;
-    return recorded ?? (await replicas.definition(digest, node));
-  }, (): boolean => heardHostsHave("confinement"));
+  const definitions = new Definitions(
+    store,
+    async (digest, node): Promise<string | null> => {
+      const recorded = node === null ? await records.definition(digest) : null;
+      return recorded ?? (await replicas.definition(digest, node));
+    },
+    (): boolean => heardHostsHave("confinement"),
+  );
   const watchdog = new ConfiguredWatchdog(
     () => config().watchdog,
     (wanted) => drivers.watchdog(wanted),

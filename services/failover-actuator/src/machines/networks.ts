@@ -78,7 +78,9 @@ export class Networks {
   lossFor(nics: MachineDefinition["nics"], node: NodeId, lost: readonly Network[]) {
     const bridgeAt = ({ source, network }: MachineDefinition["nics"][number], at: NodeId) =>
       network === undefined ? source : this.#options.bridgeOf?.(network, at);
-    const bridgesAt = (these: typeof nics, at: NodeId) => [...new Set(these.flatMap((nic) => bridgeAt(nic, at) ?? []))];
+    const bridgesAt = (these: typeof nics, at: NodeId) => [
+      ...new Set(these.flatMap((nic) => bridgeAt(nic, at) ?? [])),
+    ];
     const bridged = nics.filter(({ kind }) => kind === "bridge");
     const unreached = bridged.filter((nic) => {
       const seen = lost.find(({ device }) => device === bridgeAt(nic, node));

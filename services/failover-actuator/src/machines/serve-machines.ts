@@ -82,15 +82,28 @@ function move(
 async function planForNetwork(room: MachineParts, { node, device }: { node: NodeId; device: string }) {
   const term = masterTerm(room);
   const copies = room.inventory.reports.find((report) => report.node === node)?.copies ?? [];
-  const vms: string[] = [];
+  const lost = [
+    {
+      device,
+      addresses: [],
+      ring: 0,
+      sides: [room.machines.relocator.config.nodes.filter((each) => each !== node), [node]],
+      unknown: [],
+    },
+  ];
+  const cutOffAs = new Map<string, Record<string, string[]> | undefined>();
+  const unnoticed: string[] = [];
   for (const { vm } of copies) {
     const record = room.inventory.recordOf(vm);
     const runs = record?.started?.definition ?? record?.definition;
     const known = runs === undefined ? null : await room.definitions.get(runs, [node]).catch(() => null);
-    const isThere = known?.meaning.nics.some(({ kind, source }) => kind === "bridge" && source === device);
-    if (isThere === true) vms.push(vm);
+    const loss = room.networks.lossFor(known?.meaning.nics ?? [], node, lost);
+    if (!loss.used.includes(device)) continue;
+    cutOffAs.set(vm, loss.cutOffAs);
+    if (loss.cutOff.length === 0) unnoticed.push(vm);
   }
-  return { term, ...planCutOff(room.machines.relocator, { node, device, vms }, monotonicUs()) };
+  const supposed = { node, device, vms: [...cutOffAs.keys()], unnoticed, cutOffAs };
+  return { term, ...planCutOff(room.machines.relocator, supposed, monotonicUs()) };
 }
 
 async function planFor(room: MachineParts, down: readonly NodeId[]) {
