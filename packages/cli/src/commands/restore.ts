@@ -16,6 +16,7 @@ import { issuer } from "../issuer.ts";
 import { failureText, type Shown } from "../output.ts";
 import { propose, withBus } from "./change.ts";
 import { COMMAND_LIMIT_MS } from "./recorded.ts";
+import { askForUnmanaged, refuseRunningInstance } from "./unmanaged-instances.ts";
 
 /** After the section `machines` is added, the hosts need a moment to report their VMs. */
 const READY_LIMIT_MS = 20_000;
@@ -56,8 +57,12 @@ export async function restoreBackup(places: Places, file: string, options: Resto
     const present = backup.vms.filter(({ vm }) => managed.has(vm));
     const restored: (SavedVm & { pending: boolean })[] = [];
     const refused: { vm: string; error: QuorateError }[] = [];
-    for (const each of backup.vms.filter(({ vm }) => !managed.has(vm))) {
+    const missing = backup.vms.filter(({ vm }) => !managed.has(vm));
+    const unmanaged = await askForUnmanaged(bus, missing.length === 0 ? [] : hosts);
+    const absent = config.nodes.map(({ id }) => id).filter((id) => !hosts.includes(id));
+    for (const each of missing) {
       try {
+        refuseRunningInstance(each.vm, each.xml, unmanaged.domains);
         const shared = hosts[restored.length % hosts.length] ?? nodeId;
         const node = each.disksOn === undefined ? shared : hostWithDisks(config, each, fallback);
         restored.push({ ...each, pending: !(await restoreVm(bus, each, node)) });
@@ -71,6 +76,7 @@ export async function restoreBackup(places: Places, file: string, options: Resto
     const ran = restored.filter(({ wasRunning }) => wasRunning);
     const pending = restored.filter((each) => each.pending);
     const untried = backup.vms.length - present.length - restored.length - refused.length;
+    const unasked = restored.length === 0 ? [] : [...absent, ...unmanaged.unasked];
     const lines = [
       `Backup of ${backup.cluster} from ${backup.madeAt}.`,
       added.length === 0
@@ -84,6 +90,8 @@ export async function restoreBackup(places: Places, file: string, options: Resto
         `Recorded, not yet done, because their hosts have not confirmed them: ${namesOf(pending).join(", ")}.`,
       ran.length > 0 &&
         `These ran when the backup was made: ${namesOf(ran).join(", ")}. Make sure that no host outside this cluster still runs them, then start each: quorate vm start NAME`,
+      unasked.length > 0 &&
+        `Node ${unasked.join(", node ")} could not be asked which VMs run there. Check that before you start any of these.`,
       untried > 0 && `${untried} were not tried. Repeat the command.`,
     ].filter((line) => line !== false);
     const failures = refused.map(({ vm, error }) => `${vm} was not restored:\n${failureText(error)}`);
@@ -94,6 +102,7 @@ export async function restoreBackup(places: Places, file: string, options: Resto
         present: namesOf(present),
         pending: namesOf(pending),
         wereRunning: namesOf(ran),
+        unasked,
         refused: refused.map(({ vm, error }) => ({ vm, ...failureJson(error) })),
       },
       text: `${lines.join("\n")}\n${failures.join("")}`,
