@@ -55,9 +55,16 @@ function whyNot({ vm, state, blocked, node, troubles }: MachineLine): string {
   if (state === "unknown" && troubles.length === 0)
     return `${vm} may be down: node ${node} does not report its VMs.`;
   const is = state === "unknown" ? "may be down" : `is ${state}`;
-  const text = `${vm} ${is} on node ${node}${troubles.map((trouble) => `: ${trouble}`).join("")}`;
-  // A full stop after a command would be copied with it.
-  return /: (virsh|quorate) [^:]*$/.test(text) ? text : `${text}.`;
+  // Whatever follows a command, even a full stop, would be copied with it.
+  const ordered = troubles.toSorted(
+    (left, right) => Number(endsInCommand(left)) - Number(endsInCommand(right)),
+  );
+  const text = `${vm} ${is} on node ${node}${ordered.length === 0 ? "" : `: ${ordered.join("; ")}`}`;
+  return endsInCommand(text) ? text : `${text}.`;
+}
+
+function endsInCommand(text: string): boolean {
+  return /: (virsh|quorate) [^:]*$/.test(text);
 }
 
 function hindranceOf(line: MachineLine): { vm: string; why: string }[] {

@@ -48,6 +48,14 @@ describe("the state of a VM that was last reported running", () => {
     expect(shown(own, answer({ silent: undefined }))).toEqual(waits("unknown"));
   });
 
+  it("ends the line of a crashed VM with its command, whatever else is to be said of it", () => {
+    const started = { definition: "d", gated: true, given: ["a CPU"] };
+    const crashed = { state: "paused", held: true, pausedBy: "panic" } as const;
+    const own = answer({}, crashed, { records: [record("web", { started })] });
+    const status = machinesStatus({ value: { own, master: own }, ageMs: 0, problem: "" });
+    expect(status?.waiting[0]?.why).toMatch(/virsh destroy web$/);
+  });
+
   it("does not repeat what a silent host last said was wrong", () => {
     const own = answer({ silent: [2] }, { state: "paused", held: true });
     expect(machineLines(own, own)[0]?.troubles).toEqual([]);
