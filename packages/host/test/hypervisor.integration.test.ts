@@ -123,7 +123,7 @@ describe("a definition", () => {
     expect(obstacles).toEqual([
       expect.stringContaining("disk vdb counts as on this host only (/a.img)"),
       expect.stringContaining("the interface of type direct on eth0 cannot be cut off"),
-      expect.stringContaining("the interface of type bridge (openvswitch) on ovs0 cannot be cut off"),
+      expect.stringMatching(/\(openvswitch\) on ovs0 cannot be cut off.*kernel datapath/),
       "it has 1 <hostdev> of this host",
     ]);
   });

@@ -44,5 +44,8 @@ export function obstacleOfConnections(
 export function obstacleOfNic({ kind, source }: MachineNic, element: Element | undefined): string {
   const hostdev = kind.startsWith("hostdev") && element !== undefined ? nameOfDevice(element) : null;
   const place = hostdev === null ? (source === "" ? "" : ` on ${source}`) : ` (${hostdev})`;
-  return `the interface of type ${kind}${place} cannot be cut off; an <interface type='bridge'> can`;
+  const remedy = kind.endsWith("(openvswitch)")
+    ? "a port can if its bridge uses the kernel datapath without hardware offload, and the VM is then defined again and restarted"
+    : "an <interface type='bridge'> can";
+  return `the interface of type ${kind}${place} cannot be cut off; ${remedy}`;
 }
