@@ -47,6 +47,7 @@ const NO_DECISIONS: Record<string, string[]> = {
     "DEFINITION_MISSING",
     "FIRMWARE_STATE_UNAVAILABLE",
     "GATE_OPEN",
+    "MACHINE_BUSY",
     "NOT_QUORATE",
   ],
   "config-distributor": ["NOT_MASTER", "NOT_QUORATE", "REQUEST_TIMEOUT", "ALREADY_RUNNING"],
