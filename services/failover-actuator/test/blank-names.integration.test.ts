@@ -64,6 +64,9 @@ it("a VM with blanks in its name needs all hosts, and is no obstacle to an older
   await until("it is forgotten", () => host.room.machines.host.vms[NAME]?.saved?.released != null);
   expect((await host.ask()).featuresInUse).toEqual([]);
   expect(await reportAfter(host, [])).not.toContain(NAME);
+  // An older host's commands ask the master, and reject its whole answer for one such name.
+  const { table, report, reports, blocked } = await host.ask();
+  expect(JSON.stringify({ table, report, reports, blocked })).not.toContain(NAME);
   expect(readFileSync(join(host.stateDir, "machines/records.state"), "utf8")).toContain('"records":[]');
   await host.restart();
   expect(host.room.machines.host.vms[NAME]?.record?.wanted).toBe("undefined");

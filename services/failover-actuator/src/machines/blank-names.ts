@@ -56,6 +56,17 @@ export function reportForAllHosts(report: VmReport, cluster: Cluster, inventory:
   };
 }
 
+/** The master's table keeps a forgotten VM. With blanks in its name, an older host's commands would reject the whole table. */
+export function tableForAllHosts<Entry extends { vm: string; owner: NodeId | null }>(
+  table: Entry[],
+  inventory: Records,
+): Entry[] {
+  const isSuspect = ({ vm, owner }: Entry) => owner === null && hasBlanks(vm);
+  if (!table.some(isSuspect)) return table;
+  const managed = new Set(managedWithBlanks(inventory));
+  return table.filter((entry) => !isSuspect(entry) || managed.has(entry.vm));
+}
+
 /** Such a record stays for ever, and must not keep a host from going back to an older version. */
 export function isForgottenWithBlanks(record: VmRecord): boolean {
   return hasBlanks(record.vm) && isGivenUp(record);

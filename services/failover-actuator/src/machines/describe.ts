@@ -1,7 +1,7 @@
 import type { Reason } from "@quorate/contracts";
 import { silentHosts, vmsDownWithHost } from "@quorate/core-failover";
 import { monotonicUs } from "@quorate/runtime";
-import { blanksInUse } from "./blank-names.ts";
+import { blanksInUse, tableForAllHosts } from "./blank-names.ts";
 import { recordedVms, recordsInUse } from "./describe-records.ts";
 import { firmwareInUse } from "./firmware/commands.ts";
 import type { MachineParts } from "./machine-parts.ts";
@@ -22,7 +22,7 @@ export function describe(room: MachineParts) {
     reports: room.inventory.reports,
     offers: room.offers.summary(),
     recorded: recordedVms(room),
-    table: Object.values(relocator.reign?.table ?? {}).map(
+    table: tableForAllHosts(Object.values(relocator.reign?.table ?? {}), room.inventory).map(
       ({ vm, owner, placement, moving, leavingFor, moveFailure, ends }) => ({
         vm,
         owner,
