@@ -1,6 +1,5 @@
 /** The cores in the simulator's world, recorded as the services record them, then replayed. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { QuorateError } from "@quorate/contracts";
@@ -13,6 +12,7 @@ import {
   QUORATE_VERSION,
 } from "@quorate/runtime";
 import { runSeed } from "@quorate/sim";
+import { memoryDirectory } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { replay } from "../src/commands/recording.ts";
 import { recordingBytes } from "../src/recording/recording-file.ts";
@@ -25,7 +25,7 @@ const CORES = [
   ...["vm-host", "vm-master"],
 ];
 
-const folder = mkdtempSync(join(tmpdir(), "quorate-replay-"));
+const folder = memoryDirectory("quorate-replay-");
 const path = join(folder, "one.recording.gz");
 /** By core: every life of it, the longest first. */
 const parts = new Map<string, Uint8Array[]>();

@@ -22,9 +22,9 @@ describe("the gate of machines on this kernel", () => {
   });
   afterEach(() => world.end());
 
-  function open(us: number, machines: readonly GatedMachine[] = [ALPHA, BETA]) {
+  function open(us: number, machines: readonly GatedMachine[] = [ALPHA, BETA], permitUs = PERMIT_US) {
     const openings = machines.map(({ vm }) => ({ vm, network: true, storage: true }));
-    return gate.renew({ open: openings, leaseEndUs: monotonicNowUs() + us, permitUs: PERMIT_US });
+    return gate.renew({ open: openings, leaseEndUs: monotonicNowUs() + us, permitUs });
   }
 
   /** Frames that came out of the guest's card, or went into it, as its own kernel counts them. */
@@ -164,7 +164,8 @@ describe("the gate of machines on this kernel", () => {
       "10.9.0.2",
     ]);
     for (let count = 0; count < 200; count += 1) {
-      const renewal = await open(60_000_000, all);
+      // The permit is long, because other tests may delay a renewal. machine-gate-lease.lab.test.ts measures its time.
+      const renewal = await open(60_000_000, all, 5_000_000);
       expect(renewal.outcome).toBe("open");
     }
     process.kill(pings.pid, "SIGINT");

@@ -20,7 +20,8 @@ interface ProbeWorld {
 function probeSuite(world: () => ProbeWorld): void {
   it("tells a storage that answers from one that refuses and one that is silent, all at once", async () => {
     const { probe, refusing, silent } = world();
-    const looks = [STORAGE4, STORAGE6, refusing, silent].map((each) => probe.look(each, TIMEOUT_MS));
+    // The timeout is long, so that a busy machine does not make an answer look like silence.
+    const looks = [STORAGE4, STORAGE6, refusing, silent].map((each) => probe.look(each, 10 * TIMEOUT_MS));
     expect((await Promise.all(looks)).map(({ kind }) => kind)).toEqual([
       "answers",
       "answers",

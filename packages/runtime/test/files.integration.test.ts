@@ -217,14 +217,20 @@ describe("a state in slots", () => {
     }
     writeFileSync(path, good);
     const file = openSync(path, "r+");
+    // One assertion for all bytes, because one for each would take longer than the reading.
+    const notRefused: number[] = [];
     for (let at = 0; at < good.length; at++) {
       writeSync(file, Buffer.of((good[at] ?? 0) ^ (1 << (at & 7))), 0, 1, at);
-      expect(() => readStateFile(path, StateSchema)).toThrow(
-        expect.objectContaining({ code: "STATE_CORRUPT" }),
-      );
+      try {
+        readStateFile(path, StateSchema);
+        notRefused.push(at);
+      } catch (error) {
+        if ((error as { code?: string }).code !== "STATE_CORRUPT") notRefused.push(at);
+      }
       writeSync(file, good, at, 1, at);
     }
     closeSync(file);
+    expect(notRefused).toEqual([]);
     expect(readStateFile(path, StateSchema)).toEqual(long);
   });
 

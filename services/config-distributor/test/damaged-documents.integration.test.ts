@@ -1,10 +1,10 @@
 /** Crash-only: whatever the disk gives back, the node runs on a document that somebody vouches for, or says why not. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { StoredDocument } from "@quorate/core-config";
 import { documentDigest, encodeText } from "@quorate/corosync-conf";
 import { createLogger, readRunningDocument, writeStateFileSync } from "@quorate/runtime";
+import { memoryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { DocumentStore } from "../src/document-store.ts";
 import { createDocumentTools } from "../src/document-tools.ts";
@@ -42,7 +42,7 @@ let stateDir: string;
 let configFile: string;
 
 beforeEach(() => {
-  stateDir = mkdtempSync(join(tmpdir(), "quorate-damaged-"));
+  stateDir = memoryDirectory("quorate-damaged-");
   configFile = join(stateDir, "cluster.conf");
   mkdirSync(join(stateDir, "config"));
   writeFileSync(join(stateDir, "config", "running.conf"), ORIGINAL);

@@ -1,9 +1,9 @@
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { StoredDocument } from "@quorate/core-config";
 import { documentDigest } from "@quorate/corosync-conf";
 import { createLogger } from "@quorate/runtime";
+import { memoryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { DocumentStore, HISTORY_LIMIT } from "../src/document-store.ts";
 import { createDocumentTools } from "../src/document-tools.ts";
@@ -16,7 +16,7 @@ let stateDir: string;
 let config: string;
 
 beforeEach(() => {
-  stateDir = mkdtempSync(join(tmpdir(), "quorate-store-"));
+  stateDir = memoryDirectory("quorate-store-");
   config = join(stateDir, "config");
 });
 

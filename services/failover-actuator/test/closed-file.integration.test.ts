@@ -1,16 +1,16 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { GrantMessage } from "@quorate/contracts";
 import { createFailoverState, type FailoverConfig, step } from "@quorate/core-failover";
 import { createLogger } from "@quorate/runtime";
+import { memoryDirectory } from "@quorate/testing";
 import { expect, it } from "vitest";
 import { ClosedFile } from "../src/closed-file.ts";
 
 const logger = createLogger({ service: "test", node: 2, level: "silent" });
 
 it("whatever is cut off or flipped in the file, it is the close or none", () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-closed-"));
+  const folder = memoryDirectory("quorate-closed-");
   try {
     const file = new ClosedFile(folder);
     expect(file.read(logger)).toBeNull();

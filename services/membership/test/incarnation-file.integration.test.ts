@@ -1,7 +1,7 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createLogger } from "@quorate/runtime";
+import { memoryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { IncarnationFile } from "../src/incarnation-file.ts";
 
@@ -10,7 +10,7 @@ let folder: string;
 let path: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "quorate-incarnation-"));
+  folder = memoryDirectory("quorate-incarnation-");
   path = join(folder, "membership.state");
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
