@@ -1,7 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type {
   ClusterConfig,
@@ -27,7 +26,7 @@ import {
 import { FirmwareDisk } from "@quorate/host/resources";
 import { Bus, createLogger, type Logger, monotonicUs } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
-import { until } from "@quorate/testing";
+import { memoryDirectory, until } from "@quorate/testing";
 import type { MachineParts } from "../src/machines/machine-parts.ts";
 import { MachinesPart } from "../src/machines/machines-part.ts";
 
@@ -104,7 +103,8 @@ export interface Word {
 
 /** One message server for all nodes of a test. */
 export class MachineSite {
-  readonly folder = mkdtempSync(join(tmpdir(), "quorate-machines-"));
+  /** A slow fsync would outlast the short leases of these hosts. */
+  readonly folder = memoryDirectory("quorate-machines-");
   readonly #hosts: MachineHost[] = [];
   #url = "";
   #nats: ChildProcess | undefined;

@@ -1,4 +1,5 @@
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createFenceAgent } from "@quorate/host";
 import { AgentFixture } from "@quorate/host/test/fence-agent";
@@ -14,9 +15,10 @@ let fixture: AgentFixture;
 beforeEach(async () => {
   site = new MachineSite();
   await site.start();
-  const folder = join(site.folder, "agent");
-  mkdirSync(folder);
+  // Not in the site's directory, which may be on a tmpfs that executes nothing.
+  const folder = mkdtempSync(join(tmpdir(), "quorate-agent-"));
   fixture = new AgentFixture(folder);
+  return () => rmSync(folder, { recursive: true, force: true });
 });
 afterEach(() => site.remove());
 
