@@ -204,7 +204,7 @@ describe("a state in slots", () => {
     }
   });
 
-  it("is refused whatever is cut off, and whichever byte is wrong", () => {
+  it("is refused whatever is cut off, and whichever byte is wrong", { timeout: 240_000 }, () => {
     const path = join(folder, "state.json");
     new StateInSlots(path).write(long);
     const good = readFileSync(path);
@@ -217,20 +217,14 @@ describe("a state in slots", () => {
     }
     writeFileSync(path, good);
     const file = openSync(path, "r+");
-    // One assertion for all bytes, because one for each would take longer than the reading.
-    const notRefused: number[] = [];
     for (let at = 0; at < good.length; at++) {
       writeSync(file, Buffer.of((good[at] ?? 0) ^ (1 << (at & 7))), 0, 1, at);
-      try {
-        readStateFile(path, StateSchema);
-        notRefused.push(at);
-      } catch (error) {
-        if ((error as { code?: string }).code !== "STATE_CORRUPT") notRefused.push(at);
-      }
+      expect(() => readStateFile(path, StateSchema)).toThrow(
+        expect.objectContaining({ code: "STATE_CORRUPT" }),
+      );
       writeSync(file, good, at, 1, at);
     }
     closeSync(file);
-    expect(notRefused).toEqual([]);
     expect(readStateFile(path, StateSchema)).toEqual(long);
   });
 
