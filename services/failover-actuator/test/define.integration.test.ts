@@ -243,7 +243,9 @@ describe("machines of one name that are defined on several nodes at once", () =>
 
   async function definedAtOnce(speaking: boolean) {
     const hosts: MachineHost[] = [];
-    for (const id of NODES) hosts.push(await site.host(id, configFor(NODES)));
+    // A definition waits half a token for its rivals' reports, which a busy machine does not deliver in 200 ms.
+    const config = configFor(NODES, { tokenMs: 3000 });
+    for (const id of NODES) hosts.push(await site.host(id, config));
     if (speaking) for (const host of hosts) host.speak({ members: NODES, leader: 4 });
     const everybodyHeard = () => hosts.every(({ room }) => room.inventory.reports.length === NODES.length);
     await until("everybody has heard of everybody", everybodyHeard);
@@ -259,7 +261,7 @@ describe("machines of one name that are defined on several nodes at once", () =>
     const { hosts, ends, digests } = await definedAtOnce(false);
     const counting = ends.findIndex(({ status }) => status === "fulfilled");
     const reasons = ends.flatMap((end) => (end.status === "rejected" ? [String(end.reason)] : []));
-    expect(reasons).toHaveLength(2);
+    expect(reasons, reasons.join("\n")).toHaveLength(2);
     if (reasons.every((reason) => reason.includes("at the same time"))) expect(counting).toBe(0);
     for (const [index, host] of hosts.entries()) {
       await until(

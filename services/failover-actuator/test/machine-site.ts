@@ -31,6 +31,8 @@ import type { MachineParts } from "../src/machines/machine-parts.ts";
 import { MachinesPart } from "../src/machines/machines-part.ts";
 
 export const TOKEN_MS = 400;
+/** Ends a test whose request is never answered. It is no bound on speed, because these tests run in parallel. */
+const ANSWER_LIMIT_MS = 20_000;
 const STORAGE = { address: "10.99.0.1", port: 10_809 };
 const CLUSTER = "VMmanager";
 const BOOT_ID = "0123456789abcdef";
@@ -278,7 +280,7 @@ export class MachineHost {
       "machine-define",
       this.id,
       { xml, prio: null, wanted: null },
-      2000,
+      ANSWER_LIMIT_MS,
     );
   }
 
@@ -288,12 +290,12 @@ export class MachineHost {
       "machine-wish",
       this.id,
       { vm, wanted, prio: null, move: null },
-      2000,
+      ANSWER_LIMIT_MS,
     );
   }
 
   async ask() {
-    return this.bus.request("failover-actuator", "machines", this.id, {}, 2000);
+    return this.bus.request("failover-actuator", "machines", this.id, {}, ANSWER_LIMIT_MS);
   }
 
   /** Grants and judgements every T/10 until told otherwise; null: nothing any more, as from a frozen evaluator. */
