@@ -1,5 +1,4 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import type { GrantMessage } from "@quorate/contracts";
 import { createFailoverState, type FailoverConfig, step } from "@quorate/core-failover";
 import { createLogger } from "@quorate/runtime";
