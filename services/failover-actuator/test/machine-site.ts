@@ -31,8 +31,6 @@ import type { MachineParts } from "../src/machines/machine-parts.ts";
 import { MachinesPart } from "../src/machines/machines-part.ts";
 
 export const TOKEN_MS = 400;
-/** It only ends a test that hangs. */
-const ANSWER_TIMEOUT_MS = 20_000;
 /** Ends a test whose request is never answered. It is no bound on speed, because these tests run in parallel. */
 const ANSWER_LIMIT_MS = 20_000;
 const STORAGE = { address: "10.99.0.1", port: 10_809 };
