@@ -41,7 +41,10 @@ test("in a container, what needs hosts with the package says so before it does a
       expect([code, errors]).toEqual([1, expect.stringContaining(`\`quorate ${args.slice(0, 2).join(" ")}`)]);
       expect(errors).toContain("deploy/compose/README.md");
     }
+    // Without ssh on the PATH, no name is looked up and no host is contacted.
+    vi.stubEnv("PATH", "/nonexistent");
     const { errors } = await runProgram("keys", "--via", "node9.invalid");
+    expect(errors).toContain("ssh");
     expect(errors).not.toContain("container");
   } finally {
     vi.unstubAllEnvs();
