@@ -221,6 +221,8 @@ export class GateHolder {
     const open = await this.#gate.load(machines, endpoints, networks);
     this.#found = open === null ? null : { open, atMs };
     this.#loaded = wanted;
+    // The load may have found the ports' table changed, and only hooking them again repairs it.
+    this.reviewPorts();
     this.#inKernel = new Map(machines.map((machine) => [machine.vm, machine]));
   }
 }
