@@ -65,6 +65,8 @@ export const FirmwareClaimSchema = z.object({
   vm: VmIdSchema,
   /** Null: the VM has not been started with them. */
   placement: PlacementNameSchema.nullable(),
+  /** A VM that was adopted while it ran has no placement yet. Its versions continue those stored under this one. */
+  continues: PlacementNameSchema.optional(),
   files: z.array(FirmwareFileSchema.extend({ digest: z.string().nullable() })),
 });
 export type FirmwareClaim = z.infer<typeof FirmwareClaimSchema>;

@@ -109,6 +109,30 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     expect(filesOf(eight)).toEqual(["unmanaged", "unmanaged"]);
   });
 
+  it("are not taken from what a failed migration has left on its target", async () => {
+    await eight.room.firmware.expectArrival(withFirmware(1));
+    write(eight, "blank");
+    const noted = () => eight.room.firmware.store.claim(uuidOf(1))?.files ?? [];
+    await until("the leftovers are noted", () => noted().every(({ digest }) => digest !== null));
+    await stop(two, "undefined");
+    await until("it is not managed", () => eight.room.offers.firmware.size === 0);
+    writeFileSync(join(eight.root, NVRAM), "edited");
+    await define(eight, 1);
+    await until("it runs again", () => eight.state("vm1") === "running");
+    expect(filesOf(eight)).toEqual(["edited", "secret-1"]);
+  });
+
+  it("are saved for a VM that is adopted while it runs, although an earlier state is stored", async () => {
+    await stop(two, "undefined");
+    const xml = withFirmware(1).replace("<name>vm1<", "<name>web1<");
+    write(eight, "adopted");
+    await eight.room.hypervisor.start("web1", xml, { paused: false });
+    await until("it is seen", () => eight.room.machines.host.vms["web1"]?.copy?.state === "running");
+    const body = { xml, prio: null, wanted: null, running: true };
+    await eight.bus.request("failover-actuator", "machine-define", 8, body, 30_000);
+    await until("another host has its state", () => versionOn(four)?.node === 8);
+  });
+
   it("are not inherited by another VM of the same name", async () => {
     await stop(two, "undefined");
     await define(two, 2);
@@ -148,6 +172,19 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     await expect
       .poll(() => machines.relocator.lacks, POLL)
       .toMatchObject({ vm1: [{ nodes: [8], only: "start" }] });
+  });
+
+  it("make an older host the first choice for a start if the VM has run there last", async () => {
+    await eight.part.close();
+    const { machines, firmware, inventory } = four.room;
+    const [last, record] = [machines.relocator.reports[8], inventory.recordOf("vm1")];
+    if (last === undefined || record == null) throw new Error("node 8 or vm1 is not known");
+    machines.toMaster({
+      kind: "report",
+      report: { ...last, incarnation: last.incarnation + 1, features: [] },
+    });
+    const moved = { ...record, placement: { term: 2, number: 0 } };
+    expect(firmware.hostsWithoutState({ node: 8, record: moved })).toEqual([2, 4]);
   });
 
   it("are not installed while most hosts, which may have newer ones, do not answer", async () => {

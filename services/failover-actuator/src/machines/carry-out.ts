@@ -20,7 +20,7 @@ export interface MachineDoors {
   readonly watchdog: ConfiguredWatchdog;
   readonly pauses: OwnPauses;
   readonly migrations: Pick<Migrations, "send" | "checkArrival" | "cancel">;
-  firmware(): Pick<FirmwareSync, "install" | "captureLast">;
+  firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
   /** Nodes that may have what a record names, the likeliest first. */
   likelyHolders(): readonly NodeId[];
   /** A machine's record, wherever it is known from. */
@@ -205,6 +205,7 @@ async function start(
     if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);
     if (runs !== undefined) await refuseBypassedPorts(runs.meaning, doors.hypervisor);
     await doors.migrations.checkArrival(step.record, step.from);
+    if (runs !== undefined) await doors.firmware().expectArrival(runs.xml);
     await doors.hypervisor.receive();
     if (runs !== undefined) await doors.hypervisor.copyBootFiles(step.vm, runs.xml);
     return DONE;

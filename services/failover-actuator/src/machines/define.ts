@@ -109,13 +109,13 @@ export class Definer {
       room.holder.check(vm, known.meaning);
       // A host whose packet filter does not work accepts no VM.
       await room.holder.load();
-      // Before the record, because the VM may be started on another host at once.
-      if (asked.restored !== undefined) await room.firmware.restore(known.xml, asked.firmware ?? []);
-      else if (isNew && write.desired.node === room.machines.host.config.node)
-        await room.firmware.adopt(known.xml);
       // Before the record, or a crash in between would leave a managed VM that libvirt starts at boot.
       isAutostartOff ||= hasAutostart;
       if (hasAutostart) await room.hypervisor.setAutostart(vm, false);
+      // After all that may refuse, but before the record, because the VM may be started on another host at once.
+      if (asked.restored !== undefined) await room.firmware.restore(known.xml, asked.firmware ?? []);
+      else if (isNew && write.desired.node === room.machines.host.config.node)
+        await room.firmware.adopt(known.xml);
       return [write] as const;
     };
     const [entry] = await this.#taking(() => recordCommand(room, "definition", decide)).catch(
@@ -230,7 +230,7 @@ async function takeIn(
   room.holder.check(vm, meaning);
   // A host whose packet filter does not work accepts no VM.
   await room.holder.load();
-  if (known === null && !isTaken) await room.firmware.adopt(xml);
+  if (known === null) await room.firmware.adopt(xml, { isRunning: isTaken });
   const running = isTaken ? await startedOutside(room, vm, { digest, xml }) : undefined;
   const hasAutostart = autostarting.includes(vm);
   await restoringAutostart(room, vm, hasAutostart, async () => {

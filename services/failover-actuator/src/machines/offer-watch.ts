@@ -23,7 +23,7 @@ export interface OfferWatchOptions {
   readonly machines: Pick<MachinesLoop, "host" | "relocator" | "toMaster">;
   readonly inventory: Pick<Inventory, "all">;
   readonly resources: HostResources;
-  readonly firmware: Pick<FirmwareSync, "isSaved" | "olderHosts">;
+  readonly firmware: Pick<FirmwareSync, "isSaved" | "hostsWithoutState">;
   /** A definition's text, without keeping it in memory; null if nobody has it. `keeper` probably does. */
   definition(digest: string, keeper: NodeId): Promise<string | null>;
   /** Another host's offer, after it has checked what `xml` needs. Throws QuorateError. */
@@ -33,7 +33,8 @@ export interface OfferWatchOptions {
 
 type Lack = { what: string; nodes: NodeId[]; only?: "start" | "live" };
 
-const NEWER_VERSION = "a version of Quorate that installs UEFI variables and TPM state";
+const NEWEST_STATE =
+  "the newest UEFI variables and TPM state, which are not copied to or from an older version of Quorate";
 const POLL_MS = 1000;
 /** A definition or an offer that could not be fetched is asked for again after this time. */
 const FETCH_AGAIN_MS = 5000;
@@ -237,11 +238,11 @@ export class OfferWatch {
       needs[runsBy === definition ? "both" : "start"].push(this.#needsOf(kept, definition));
       if (runsBy !== definition) needs.live.push(this.#needsOf(kept, runsBy));
     }
-    const outdated = managed.flatMap(({ record }) => {
-      const nodes = this.#options.firmware.olderHosts(record);
+    const outdated = managed.flatMap((kept) => {
+      const nodes = this.#options.firmware.hostsWithoutState(kept);
       return nodes.length === 0
         ? []
-        : [[record.vm, [{ what: NEWER_VERSION, nodes, only: "start" as const }]] as [string, Lack[]]];
+        : [[kept.record.vm, [{ what: NEWEST_STATE, nodes, only: "start" as const }]] as [string, Lack[]]];
     });
     const basis = basisOf(offers, [needs, outdated]);
     if (basis === this.#basis) return;

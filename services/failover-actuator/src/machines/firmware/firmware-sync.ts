@@ -1,5 +1,7 @@
+import { setTimeout as delay } from "node:timers/promises";
 import {
   type ClusterConfig,
+  type FirmwareClaim,
   type FirmwareContent,
   type FirmwareIndex,
   type FirmwareState,
@@ -9,16 +11,23 @@ import {
   type PlacementName,
   QuorateError,
   type Reason,
-  type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
-import { FIRST_PLACEMENT, type MachinesLoop, samePlacement } from "@quorate/core-failover";
+import { comparePlacements, FIRST_PLACEMENT, type MachinesLoop, samePlacement } from "@quorate/core-failover";
 import { type FirmwareDisk, firmwareOf, type VmFirmware, withoutSharedFiles } from "@quorate/host/resources";
 import type { Bus } from "@quorate/runtime";
 import type { KeptRecord } from "../inventory.ts";
 import { LocalFiles } from "./local-files.ts";
 import { FirmwarePeers } from "./peers.ts";
-import { isMajority, isNewer, isSaved, type KnownIndex, knownIndex, roleOfFiles } from "./rules.ts";
+import {
+  isMajority,
+  isNewer,
+  isSaved,
+  isSuperseded,
+  type KnownIndex,
+  knownIndex,
+  roleOfFiles,
+} from "./rules.ts";
 import { FirmwareStore } from "./store.ts";
 
 export const FIRMWARE_FEATURE = "firmware-state";
@@ -26,6 +35,8 @@ const POLL_MS = 1000;
 const NOTICE_DELAY_MS = 20;
 /** Firmware writes its variables for seconds on end while it boots, which is no problem to report. */
 const BUSY_LIMIT_MS = 60_000;
+/** How long a host that is being stopped waits for another to fetch a VM's last writes. */
+const HANDOVER_LIMIT_MS = 3000;
 
 export interface FirmwareSyncOptions {
   readonly bus: Bus;
@@ -60,12 +71,17 @@ export class FirmwareSync {
   /** How often in a row each VM's files were read with the same stamps, placement and stored version. */
   readonly #read = new Map<string, { basis: string; times: number }>();
   readonly #failing = new Map<string, { vm: string; error: QuorateError; reportAtMs: number }>();
+  /** The failing VMs whose files are being tried again. */
+  readonly #retrying = new Set<string>();
+  /** The stamps with which each VM's leftovers were noted last. */
+  #noted = new Map<string, string>();
   #fetchProblem: QuorateError | null = null;
   #changes = 0;
   #own: KnownIndex | undefined;
   #timer: NodeJS.Timeout | undefined;
   readonly #poll = serially(() => this.#pollOnce());
   readonly #fetch = serially(() => this.#fetchNewer());
+  readonly #note = serially(() => this.#noteLeftovers());
 
   constructor(options: FirmwareSyncOptions) {
     const { bus, disk, stateDir, complain } = options;
@@ -88,6 +104,7 @@ export class FirmwareSync {
   poll(): void {
     this.#run(this.#poll);
     this.#run(this.#fetch);
+    this.#run(this.#note);
   }
 
   /** For this host's report. Undefined: its index is empty. */
@@ -141,10 +158,15 @@ export class FirmwareSync {
     return isSaved({ uuid, node, record }, indexes.set(this.#options.bus.nodeId, this.#own), hosts);
   }
 
-  /** The hosts that would start this VM without its stored state, because they run an older version. */
-  olderHosts({ definition }: VmRecord): NodeId[] {
-    const uuid = this.ofDigest(definition)?.uuid;
-    return uuid === undefined || this.store.header(uuid) === undefined ? [] : this.#olderHosts();
+  /** The hosts that would start this VM without its newest state while some host runs an older version. */
+  hostsWithoutState({ node, record }: KeptRecord): NodeId[] {
+    const uuid = this.ofDigest(record.definition)?.uuid;
+    if (uuid === undefined) return [];
+    const [older, stored] = [this.#olderHosts(), this.store.header(uuid)?.version];
+    const isUnsaved = stored === undefined || comparePlacements(stored.placement, record.placement) < 0;
+    // An older host sends nothing, so what the VM has written there is there alone.
+    if (isUnsaved && older.includes(node)) return this.#hosts().filter((host) => host !== node);
+    return stored === undefined ? [] : older;
   }
 
   /** This host's state of a VM, including its last writes here, if that is newer than `after`. */
@@ -182,6 +204,8 @@ export class FirmwareSync {
     const firmware = this.of(xml);
     if (firmware === null) return;
     await this.collect(firmware);
+    const [ahead] = this.#peers.ahead(firmware.uuid, this.#hosts());
+    if (ahead !== undefined) this.#options.complain(startsWithOlderState(firmware.vm, ahead));
     const isActive = (vm: string) => (this.#options.machines.host.vms[vm]?.copy ?? null) !== null;
     await this.#inTurn(firmware.uuid, () => this.#files.install(firmware, placement, isActive));
   }
@@ -190,15 +214,28 @@ export class FirmwareSync {
   async captureLast(vm: string): Promise<void> {
     const record = this.#options.machines.host.vms[vm]?.record ?? null;
     const firmware = record === null ? null : this.ofDigest(record.started?.definition ?? record.definition);
-    if (firmware !== null) await this.#capture(firmware.uuid);
+    if (firmware === null) return;
+    await this.#capture(firmware.uuid);
+    // Nobody can ask a host for the state once it has left.
+    const endMs = performance.now() + HANDOVER_LIMIT_MS;
+    const isAwaited = () => this.#options.machines.host.leaving !== null && this.#isOnlyHere(firmware.uuid);
+    while (isAwaited() && performance.now() < endMs) await delay(NOTICE_DELAY_MS);
+  }
+
+  /** Before an incoming live migration. Throws QuorateError. */
+  async expectArrival(xml: string): Promise<void> {
+    const firmware = this.of(xml);
+    if (firmware !== null) await this.#inTurn(firmware.uuid, () => this.#files.expectArrival(firmware));
   }
 
   /** For a VM that is being defined anew: takes over its files on this host. Throws QuorateError. */
-  async adopt(xml: string): Promise<void> {
+  async adopt(xml: string, { isRunning = false } = {}): Promise<void> {
     const firmware = this.of(xml);
     if (firmware === null) return;
     await this.collect(firmware);
-    await this.#inTurn(firmware.uuid, () => this.#files.adopt(firmware));
+    await this.#inTurn(firmware.uuid, () =>
+      isRunning ? this.#files.adoptRunning(firmware) : this.#files.adopt(firmware),
+    );
   }
 
   /** Stores the files of a backup, unless the cluster still has a state of the VM. Throws QuorateError. */
@@ -207,6 +244,13 @@ export class FirmwareSync {
     if (firmware === null || files.length === 0 || (await this.collect(firmware)).state !== null) return;
     const version = { placement: FIRST_PLACEMENT, sequence: 0, node: this.#options.bus.nodeId };
     await this.store.put({ uuid: firmware.uuid, vm: null, version, files: [...files] });
+  }
+
+  /** Whether there are other members, and none of them has this host's version yet. */
+  #isOnlyHere(uuid: string): boolean {
+    const [own, members] = [this.store.header(uuid)?.version, this.#members()];
+    const isBehind = (node: NodeId) => isNewer(own, this.#peers.indexes.get(node)?.versions.get(uuid));
+    return members.length > 0 && members.every(isBehind);
   }
 
   #unshared(firmware: VmFirmware | null): VmFirmware | null {
@@ -256,15 +300,52 @@ export class FirmwareSync {
       this.#read.delete(uuid);
       if (this.#failing.delete(uuid)) this.#changed();
     }
-    // If one file hangs, each VM is tried by itself.
+    // A file that hangs must not delay the saving of the other VMs.
+    for (const uuid of this.#failing.keys()) this.#run(() => this.#retry(uuid));
+    const healthy = sources.filter(({ firmware }) => !this.#failing.has(firmware.uuid));
+    // If one begins to hang, each VM is tried by itself.
     const stamps = await this.#options.disk
-      .stamps(sources.flatMap(({ firmware }) => firmware.files))
+      .stamps(healthy.flatMap(({ firmware }) => firmware.files))
       .catch(() => null);
-    for (const source of sources) {
+    for (const source of healthy) {
       const own = stamps?.splice(0, source.firmware.files.length) ?? null;
       if (this.#timer !== undefined && (own === null || !this.#isSettled(source, own)))
         await this.#capture(source.firmware.uuid);
     }
+  }
+
+  async #retry(uuid: string): Promise<void> {
+    if (this.#retrying.has(uuid)) return;
+    this.#retrying.add(uuid);
+    await this.#capture(uuid).finally(() => this.#retrying.delete(uuid));
+  }
+
+  /** The claims to files of managed VMs that have run elsewhere since. */
+  #supersededClaims(): FirmwareClaim[] {
+    const uuids = new Set([...this.#options.definitions().values()].map(({ uuid }) => uuid));
+    for (const { firmware } of this.#sources()) uuids.delete(firmware.uuid);
+    return [...uuids]
+      .flatMap((uuid) => this.store.claim(uuid) ?? [])
+      .filter((claim) => isSuperseded(claim, this.store.header(claim.uuid)?.version));
+  }
+
+  /** A failed migration or a power cut leaves files that no claim describes. They would pass for an operator's own. */
+  async #noteLeftovers(): Promise<void> {
+    await this.store.load();
+    const claims = this.#supersededClaims();
+    const stamps = await this.#options.disk.stamps(claims.flatMap(({ files }) => files)).catch(() => null);
+    if (stamps === null) return;
+    const noted = new Map<string, string>();
+    for (const claim of claims) {
+      const { uuid, files } = claim;
+      const basis = JSON.stringify([files, stamps.splice(0, files.length)]);
+      noted.set(uuid, basis);
+      if (this.#noted.get(uuid) === basis) continue;
+      await this.#inTurn(uuid, async () => {
+        if (this.#supersededClaims().includes(claim)) await this.#files.noteLeftovers(claim);
+      });
+    }
+    this.#noted = noted;
   }
 
   #basisOf({ firmware, placement, role }: Source, stamps: readonly string[]): string {
@@ -352,6 +433,14 @@ export class FirmwareSync {
     );
     return turn;
   }
+}
+
+function startsWithOlderState(vm: string, node: NodeId): QuorateError {
+  return new QuorateError(
+    "FIRMWARE_STATE_UNAVAILABLE",
+    `${vm} is started without the newest UEFI variables or TPM state, which node ${node} has.`,
+    "If the guest asks for its recovery key: the host where it ran last still has libvirt's files.",
+  );
 }
 
 /** One run at a time. A call during a run causes one more. */

@@ -36,11 +36,12 @@ export class LocalFiles {
     const known: Readonly<FirmwareClaim["files"]> | undefined =
       role === "running" || !isClaimed ? stored?.files : claim?.files;
     const isChanged = own.some((file) => contentFor(file, known)?.digest !== file.digest);
-    const version = nextVersion(stored?.version, placement, this.#node);
+    const continues = isClaimed ? claim?.continues : undefined;
+    const version = nextVersion(stored?.version, continues ?? placement, this.#node);
     if (version !== null && own.length > 0 && (isChanged || version.sequence === 0))
       await this.#put(firmware, version, own);
     const files = role === "running" || isClaimed ? firmware.files : own;
-    const next = { uuid, vm, placement, files: withDigests(files, own) };
+    const next = { uuid, vm, placement, continues, files: withDigests(files, own) };
     if (JSON.stringify(next) !== JSON.stringify(claim)) await this.#store.setClaim(next);
     if (problem !== null) throw problem;
   }
@@ -55,10 +56,34 @@ export class LocalFiles {
     const isLeftOver = (file: FirmwareContent) =>
       contentFor(file, stored?.files) !== undefined && contentFor(file, claim?.files)?.digest === file.digest;
     const own = read.filter((file) => !this.#isOfRival(uuid, file));
-    if (own.every(isLeftOver)) return;
+    const changed = own.filter((file) => !isLeftOver(file));
+    if (changed.length === 0) return;
     const version = nextVersion(stored?.version, stored?.version.placement ?? FIRST_PLACEMENT, this.#node);
-    if (version !== null) await this.#put(firmware, version, own);
+    if (version !== null) await this.#put(firmware, version, changed);
     await this.#store.setClaim({ uuid, vm, placement: null, files: withDigests(own, own) });
+  }
+
+  /** For a VM that is adopted while it runs: its writes must outrank what is stored from a time when it was managed before. */
+  async adoptRunning({ uuid, vm, files }: VmFirmware): Promise<void> {
+    const continues = this.#store.header(uuid)?.version.placement;
+    if (continues === undefined) return;
+    const claim = { uuid, vm, placement: FIRST_PLACEMENT, continues, files: withDigests(files, []) };
+    await this.#store.setClaim(claim);
+  }
+
+  /** Before an incoming migration, which leaves blank files behind if it fails. The claim has them noted as leftovers. */
+  async expectArrival({ uuid, vm, files }: VmFirmware): Promise<void> {
+    const free = files.filter(({ path }) => this.#store.rivalClaim(uuid, path) === undefined);
+    await this.#store.setClaim({ uuid, vm, placement: null, files: withDigests(free, []) });
+  }
+
+  /** Notes what the claimed files hold now, so that a later `adopt` does not take them for the VM's newest. */
+  async noteLeftovers(claim: FirmwareClaim): Promise<void> {
+    const { read } = await this.#readAll(claim.files, false);
+    // Another VM may have claimed one of the files during the read.
+    if (this.#store.claim(claim.uuid) !== claim) return;
+    const next = { uuid: claim.uuid, vm: claim.vm, placement: null, files: withDigests(claim.files, read) };
+    if (JSON.stringify(next) !== JSON.stringify(claim)) await this.#store.setClaim(next);
   }
 
   /** Gives libvirt the stored files before a start. `isActive`: whether the VM of that name has a process on this host. */

@@ -1,5 +1,6 @@
 /** The decisions on a VM's UEFI variables and TPM state. Pure. */
 import type {
+  FirmwareClaim,
   FirmwareContent,
   FirmwareFile,
   FirmwareIndex,
@@ -58,6 +59,12 @@ export function roleOfFiles(facts: {
   if (samePlacement(claimed, placement)) return "stopped";
   const isUnsaved = stored === undefined || comparePlacements(stored.placement, placement) < 0;
   return isUnsaved && comparePlacements(placement, unsavedUntil) <= 0 ? "stopped" : null;
+}
+
+/** Whether the VM has not run on the claimed files since its stored version was written. */
+export function isSuperseded({ placement, continues }: FirmwareClaim, stored: FirmwareVersion | undefined) {
+  if (stored === undefined) return false;
+  return placement === null || comparePlacements(continues ?? placement, stored.placement) < 0;
 }
 
 /** A definition that names another file starts with that file, as it does under plain libvirt. */
