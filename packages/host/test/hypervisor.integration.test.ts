@@ -250,6 +250,9 @@ describe("what libvirt says", () => {
       { name: "dump", process: "paused", held: true },
       { name: "full disk", process: "paused" },
     ]);
+    expect(parseDomainStates(block("panics", 0))).toEqual([
+      { name: "panics", process: "paused", isUnexplained: true },
+    ]);
   });
 
   it("says how a machine ended", () => {

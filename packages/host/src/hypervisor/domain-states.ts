@@ -8,7 +8,7 @@ const STATE = {
   crashed: 6,
   suspended: 7,
 } as const;
-const PAUSED = { migration: 2, watchdog: 6, crashed: 10, startingUp: 11 } as const;
+const PAUSED = { unknown: 0, migration: 2, watchdog: 6, crashed: 10, startingUp: 11 } as const;
 /**
  * On somebody's word (`virsh suspend`, ours too), for `virsh save`, `dump` or a snapshot with memory, by a guest's watchdog.
  * The others are troubles: an error of a disk, one of libvirt's.
@@ -26,6 +26,8 @@ export interface DomainProcess {
   /** Paused on purpose. */
   readonly held?: true;
   readonly pausedBy?: "panic" | "watchdog";
+  /** Paused, and libvirt does not say why. */
+  readonly isUnexplained?: true;
 }
 
 /** `virsh domstats --state`: blocks of `Domain: 'name'` and `state.state=`, `state.reason=`. None without a process. */
@@ -44,7 +46,8 @@ export function parseDomainStates(text: string): DomainProcess[] {
   return seen.sort((left, right) => (left.name < right.name ? -1 : 1));
 }
 
-function guestFaultOf(state: number, reason: number): Pick<DomainProcess, "pausedBy"> {
+function guestFaultOf(state: number, reason: number): Pick<DomainProcess, "pausedBy" | "isUnexplained"> {
+  if (state === STATE.paused && reason === PAUSED.unknown) return { isUnexplained: true };
   if (state === STATE.crashed || (state === STATE.paused && reason === PAUSED.crashed))
     return { pausedBy: "panic" };
   return state === STATE.paused && reason === PAUSED.watchdog ? { pausedBy: "watchdog" } : {};

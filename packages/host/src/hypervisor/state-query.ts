@@ -1,8 +1,11 @@
+import { setTimeout as delay } from "node:timers/promises";
 import type { HostContext } from "../tools/host-context.ts";
 import { ToolSession } from "../tools/tool-session.ts";
 import { type DomainProcess, parseDomainStates } from "./domain-states.ts";
 import { SYSTEM_URI, unanswered, virsh, type VirshOptions } from "./virsh.ts";
 
+/** libvirt notes QEMU's stop at once, but a guest's panic, which caused it, on another thread and milliseconds later. */
+const PANIC_NOTED_WITHIN_MS = 100;
 const COMMAND = ["domstats", "--state", "--list-active"];
 const LINE = COMMAND.join(" ");
 const PROMPT = /^virsh [#>] /gm;
@@ -44,6 +47,14 @@ export class StateQuery {
 
   /** Throws as `Hypervisor` says. */
   async ask(): Promise<DomainProcess[]> {
+    const states = await this.#askOnce();
+    if (!states.some(({ isUnexplained }) => isUnexplained)) return states;
+    // A pause without a reason is resumed, and a guest that has panicked must not be.
+    await delay(PANIC_NOTED_WITHIN_MS);
+    return (await this.#askOnce()).map(({ isUnexplained: _flag, ...state }) => state);
+  }
+
+  async #askOnce(): Promise<DomainProcess[]> {
     // Nobody waits behind a question that libvirt may never answer.
     if (this.#isAnswering && !this.#isAsking && !this.#closed) {
       const { timeoutMs } = this.#options;
