@@ -41,6 +41,7 @@ const suffixed: Record<string, TestUserConfig> = {
   lab: serial(120_000),
   hosts: serial(240_000),
   containers: serial(240_000),
+  extended: serial(240_000),
   ceph: serial(240_000),
 };
 

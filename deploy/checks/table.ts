@@ -199,6 +199,14 @@ export const checks: readonly Check[] = [
   },
   {
     kind: "tests",
+    name: "extended",
+    suite: "on request",
+    needs: ["root", "programs", "machines", "hosts"],
+    judges: "further tests on lab hosts and Debian hosts, for which CI has no time",
+    timeoutMs: 25 * minuteMs,
+  },
+  {
+    kind: "tests",
     name: "series",
     suite: "on request",
     judges: "the simulations with every series of seeds at its full length",
