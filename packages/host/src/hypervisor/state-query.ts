@@ -5,7 +5,7 @@ import { type DomainProcess, parseDomainStates } from "./domain-states.ts";
 import { SYSTEM_URI, unanswered, virsh, type VirshOptions } from "./virsh.ts";
 
 /** libvirt notes QEMU's stop at once, but a guest's panic, which caused it, on another thread and milliseconds later. */
-const PANIC_NOTED_WITHIN_MS = 100;
+const PANIC_NOTED_WITHIN_MS = 250;
 const COMMAND = ["domstats", "--state", "--list-active"];
 const LINE = COMMAND.join(" ");
 const PROMPT = /^virsh [#>] /gm;
