@@ -81,7 +81,9 @@ describe.runIf(process.arch === "x64")("a guest with OVMF and swtpm", { timeout:
     await expect.poll(() => succeed(second, "vm", "list"), POLL).not.toContain("swtpm_group");
     await succeed(second, "vm", "move", "vm1", String(third));
     await succeed(second, "vm", "stop", "vm1");
-    await succeed(second, "vm", "rename", "vm1", "www");
+    // A rename is refused until the VM's process and its connections are gone.
+    const rename = () => product.quorate(second, "vm", "rename", "vm1", "www");
+    await expect.poll(rename, POLL).toMatchObject({ code: 0 });
     expect(await succeed(second, "vm", "dumpxml", "www")).toContain("www_VARS.fd");
     await succeed(second, "backup", "/tmp/backup");
     await succeed(second, "vm", "forget", "www");

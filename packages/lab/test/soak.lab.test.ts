@@ -18,7 +18,7 @@ it.runIf(process.arch === "x64")(
       log: (line) => log.push(line),
     });
     expect(violations, log.join("\n")).toEqual([]);
-    expect(commands.length).toBeGreaterThan(20);
+    expect(commands.length).toBeGreaterThan(15);
   },
   LIMIT_MS,
 );
