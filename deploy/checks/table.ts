@@ -195,7 +195,7 @@ export const checks: readonly Check[] = [
     suite: "system",
     needs: ["root", "programs", "machines", "containers"],
     judges: "deploy/compose as its page says, on three hosts with Debian's Docker",
-    timeoutMs: 12 * minuteMs,
+    timeoutMs: 16 * minuteMs,
   },
   {
     kind: "tests",

@@ -23,6 +23,7 @@ test("CI runs what `npm test` and `npm run test:system` run, and that is every c
   expect(request(line).isStrict).toBe(true);
   expect(names(line)).toEqual([...names(""), ...names("--suite system")]);
   expect(checks.filter(({ name }) => !names(line).includes(name))).toMatchObject([
+    { name: "extended" },
     { name: "series" },
     { name: "ceph" },
   ]);
