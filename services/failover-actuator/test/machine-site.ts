@@ -319,7 +319,18 @@ export class MachineHost {
     this.#speaking = setInterval(send, TOKEN_MS / 10);
   }
 
-  #send({ term, number, leader, members, fenced, out }: Word): void {
+  /** The evaluator answers when asked, but has not published its state yet. */
+  answerStatus(word: Word): void {
+    this.bus.serve("quorum-evaluator", "status", () => ({ quorum: this.#messagesOf(word).quorum }));
+  }
+
+  #send(word: Word): void {
+    const { quorum, grant } = this.#messagesOf(word);
+    this.bus.publishLocal("quorum", quorum);
+    this.bus.publishLocal("grant", grant);
+  }
+
+  #messagesOf({ term, number, leader, members, fenced, out }: Word) {
     const stampUs = monotonicUs();
     const role = leader === this.id ? ("master" as const) : ("slave" as const);
     const leaseEndUs = out ? 0 : stampUs + TOKEN_MS * 950;
@@ -361,8 +372,7 @@ export class MachineHost {
       problems: [],
       reason,
     };
-    this.bus.publishLocal("quorum", quorum);
-    this.bus.publishLocal("grant", grant);
+    return { quorum, grant };
   }
 
   async remove(): Promise<void> {

@@ -92,11 +92,7 @@ export class ClusterRecords {
     const { bus } = this.#options;
     void this.#follow();
     return [
-      bus.subscribeLocal("quorum", ({ leader, term }) => {
-        if (leader === this.#quorum.leader && term === this.#quorum.term) return;
-        this.#quorum = { leader, term };
-        if (leader !== null) void this.#follow();
-      }),
+      bus.subscribeLocal("quorum", (quorum) => this.#onQuorum(quorum)),
       bus.subscribe(machineSubject(bus.clusterName, "*", "records"), RecordsNoticeSchema, ({ ref }) => {
         if (ref.version !== this.#ref?.version || ref.term !== this.#ref.term) void this.#follow();
       }),
@@ -114,6 +110,7 @@ export class ClusterRecords {
    */
   async prepare(): Promise<boolean> {
     if (this.#hasOldHosts) return false;
+    if (this.#quorum.leader === null) await this.#askForMaster();
     try {
       await this.#read();
       return this.#ref !== null;
@@ -183,6 +180,28 @@ export class ClusterRecords {
       }
     }
     return null;
+  }
+
+  #onQuorum({ leader, term }: { leader: NodeId | null; term: number }): void {
+    if (leader === this.#quorum.leader && term === this.#quorum.term) return;
+    this.#quorum = { leader, term };
+    if (leader !== null) void this.#follow();
+  }
+
+  /**
+   * The quorum-evaluator repeats its state only once per token. A command can come sooner than that after this process
+   * has started, or after VM management was switched on.
+   */
+  async #askForMaster(): Promise<void> {
+    const { bus } = this.#options;
+    const before = this.#quorum;
+    try {
+      const { quorum } = await bus.request("quorum-evaluator", "status", bus.nodeId, {}, READ_LIMIT_MS);
+      // A state that was published meanwhile may be newer than the answer.
+      if (this.#quorum === before) this.#onQuorum(quorum);
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+    }
   }
 
   /** Whether anything shows that the cluster has records, even if no config-distributor answers. */
