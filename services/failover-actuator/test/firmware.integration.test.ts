@@ -1,7 +1,8 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { QuorateError } from "@quorate/contracts";
 import { until } from "@quorate/testing";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { configFor, definitionOf, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
 
 const NVRAM = "/var/lib/libvirt/qemu/nvram/vm1_VARS.fd";
@@ -99,6 +100,56 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     await define(eight, 1);
     await until("it runs again", () => eight.state("vm1") === "running");
     expect(filesOf(eight)).toEqual(["last", "last"]);
+  });
+
+  it("keep a host that is being stopped waiting while no other host has the last write", async () => {
+    const body = { vm: "vm1", wanted: null, prio: null, move: "restart" as const };
+    await two.bus.request("failover-actuator", "machine-wish", 2, body, 30_000);
+    for (const { room } of [four, eight]) room.firmware.close();
+    write(two, "last");
+    const startMs = performance.now();
+    two.part.leave({ leftMs: 60_000 });
+    await until("it is released", () => two.room.machines.host.vms["vm1"]?.record?.released !== null);
+    expect(performance.now() - startMs).toBeGreaterThan(3000);
+  });
+
+  it("are saved while a file of another VM hangs", async (test) => {
+    const otherNvram = join(two.root, NVRAM.replace("vm1", "vm2"));
+    const otherVersion = () => four.room.firmware.store.header(uuidOf(2))?.version;
+    writeFileSync(otherNvram, "first");
+    await two.define("vm2", 2, definitionOf("vm2", 2).replace("<devices>", "<os firmware='efi'/><devices>"));
+    await until("the other VM is saved", () => (otherVersion()?.placement.term ?? 0) > 0);
+    const stamps = two.firmwareDisk.stamps.bind(two.firmwareDisk);
+    const mount = Promise.withResolvers<void>();
+    test.onTestFinished(() => mount.resolve());
+    const isNoticed = () => two.room.firmware.index.failing.length > 0;
+    vi.spyOn(two.firmwareDisk, "stamps").mockImplementation(async (files) => {
+      if (!files.some(({ path }) => path === NVRAM)) return await stamps(files);
+      if (isNoticed()) await mount.promise;
+      throw new QuorateError("REQUEST_TIMEOUT", "stat did not end.", "");
+    });
+    await until("the hanging file is noticed", isNoticed);
+    for (const content of ["second", "third"]) {
+      const before = otherVersion()?.sequence;
+      writeFileSync(otherNvram, content);
+      await until("the other VM's write is copied", () => otherVersion()?.sequence !== before);
+    }
+    expect(two.room.firmware.index.failing).toEqual([uuidOf(1)]);
+  });
+
+  it("are installed with a warning when a silent host is known to have newer ones", async () => {
+    for (const { room } of [two, four, eight]) room.firmware.close();
+    const { settledResults } = vi.spyOn(eight.bus, "request").mock;
+    write(two, "newer");
+    await two.room.firmware.stateAfter(uuidOf(1), null);
+    const index = JSON.stringify(two.room.firmware.index.entries);
+    await until("node 8 has fetched the index with the write", () =>
+      settledResults.some(({ value }) => JSON.stringify(value ?? null).includes(index)),
+    );
+    await two.part.close();
+    await eight.room.firmware.install(withFirmware(1), { term: 1, number: 99 });
+    expect(filesOf(eight)).toEqual(["secret-1", "secret-1"]);
+    expect(eight.logged.join()).toContain("FIRMWARE_STATE_UNAVAILABLE");
   });
 
   it("are taken from a host where the VM has run without Quorate since", async () => {

@@ -155,6 +155,7 @@ export class MachineHost {
   readonly stateDir: string;
   /** Stands for `/` in the paths of libvirt's files. */
   readonly root: string;
+  readonly firmwareDisk: FirmwareDisk;
   readonly logged: string[] = [];
   readonly id: NodeId;
   config: ClusterConfig;
@@ -169,6 +170,7 @@ export class MachineHost {
     this.id = id;
     this.config = config;
     this.root = join(folder, "root");
+    this.firmwareDisk = new FirmwareDisk({ nowUs: monotonicUs }, this.root);
     this.stateDir = join(folder, "state");
     mkdirSync(this.stateDir, { recursive: true });
     this.bus = new Bus({
@@ -187,7 +189,7 @@ export class MachineHost {
       hypervisor: () => createFakeHypervisor(this.machines),
       gate: () => createFakeMachineGate({ nowUs: monotonicUs }, { kernel: this.kernel }),
       powerDevice: (config: PowerDeviceConfig) => createFenceAgent({ nowUs: monotonicUs }, config),
-      firmwareDisk: () => new FirmwareDisk({ nowUs: monotonicUs }, this.root),
+      firmwareDisk: () => this.firmwareDisk,
       storageProbe: () => createFakeStorageProbe(this.storages),
       watchdog: () => createFakeWatchdog(this.watchdog),
     };

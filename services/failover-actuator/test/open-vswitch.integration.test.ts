@@ -67,6 +67,19 @@ describe("a VM on Open vSwitch", () => {
     expect((await host.ask()).problems).toEqual([]);
   });
 
+  it("has its port hooked again after a load of the gates for a new storage", async () => {
+    const host = await hostWith(["ovs0"]);
+    await host.define("vm1", 1, ON_OVS);
+    await until("it runs", () => host.isOpen(1) && host.state("vm1") === "running");
+    await host.room.running.close();
+    await host.room.holder.unhookedPorts();
+    const hookPorts = vi.spyOn(host.room.gate, "hookPorts");
+    host.room.holder.configure([{ address: "10.99.0.2", port: 10_809 }]);
+    await host.room.holder.load();
+    await host.room.holder.unhookedPorts();
+    expect(hookPorts).toHaveBeenCalledWith([expect.objectContaining({ vm: "vm1", hookedNics: [0] })]);
+  });
+
   it("does not get to run when its port cannot be hooked", async () => {
     const host = await hostWith(["ovs0"]);
     host.kernel.unhookable.add(TAP);
