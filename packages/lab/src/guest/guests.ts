@@ -13,6 +13,12 @@ const MEMORY_MIB = 96;
 /** How often a guest writes by itself, without being asked over the network. */
 const WRITE_EVERY_MS = 100;
 
+/** Tracing, BTF and signature checks, which no guest uses. Without KVM they take a fifth of the boot's CPU time. */
+const UNUSED_INITCALLS = [
+  ...["init_kprobe_trace", "tracer_init_tracefs", "trace_eval_init", "ftrace_check_for_weak_functions"],
+  ...["btf_module_init", "slab_sysfs_init", "crypto_kdf108_init", "init_ima", "load_system_certificate_list"],
+];
+
 /** Paths in a lab host (assets/init.sh). */
 const IMAGE_FOLDER = "/var/lib/quorate-guests";
 const CONSOLE_FOLDER = "/var/log/quorate-guests";
@@ -64,6 +70,7 @@ export function machinesSection(count: number, relocateAfterMs: number | undefin
 export function kernelArguments({ name, address }: Guest): string {
   const words = ["console=ttyS0", "quiet", "panic=1", "nokaslr", "mitigations=off", "no_timer_check"];
   words.push("tsc=reliable", "i8042.nopnp", "i8042.noaux", "i8042.nokbd", "cryptomgr.notests");
+  words.push(`initcall_blacklist=${UNUSED_INITCALLS.join(",")}`);
   words.push(`quorate.name=${name}`, `quorate.address=${address}/24`, `quorate.write_ms=${WRITE_EVERY_MS}`);
   return words.join(" ");
 }
