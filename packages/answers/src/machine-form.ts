@@ -3,6 +3,7 @@ import {
   HostLackSchema,
   MigrationProgressSchema,
   NodeIdSchema,
+  VmMoveSchema,
   REQUESTS,
   VmRecordSchema,
 } from "@quorate/contracts";
@@ -64,6 +65,7 @@ const MachineLineSchema = z
       .boolean()
       .optional()
       .describe("True while a command for it is stored by a quorum, and its host has not confirmed it."),
+    move: VmMoveSchema.optional().describe("How it leaves a host, as set by `quorate vm policy --move`."),
     relocateAfterMs: z
       .int()
       .optional()

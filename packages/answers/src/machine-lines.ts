@@ -74,6 +74,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
         watchdogS:
           record.watchdogUs === undefined || copy?.unguarded === true ? null : record.watchdogUs / 1_000_000,
         unprotected: record.unprotected !== undefined,
+        ...(record.move === undefined ? {} : { move: record.move }),
         ...(typeof record.relocateAfterMs === "number" ? { relocateAfterMs: record.relocateAfterMs } : {}),
         ...(recorded.get(vm)?.isDone === false ? { pending: true } : {}),
         ...(fencingNotes.get(vm)?.some((note) => note.isUnconfined) === true ? { unconfined: true } : {}),

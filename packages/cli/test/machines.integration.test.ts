@@ -223,6 +223,12 @@ copy         on node 2, running, placement 3.100
     );
   });
 
+  it("show a VM's move policy", async () => {
+    own = known({ reports: [report(2, [{ ...record("web"), move: "restart" }], ["web"])] });
+    expect(JSON.parse((await quorate("vm", "show", "web", "--json")).out)).toMatchObject({ move: "restart" });
+    expect((await quorate("vm", "show", "web")).out).toMatch(/^policy .*restarted/m);
+  });
+
   it("say what to type for one that waits for a proof", async () => {
     expect((await quorate("vm", "show", "raw")).out).toContain("quorate node confirm-off 4");
     own = known({ powerDevices: [4] });

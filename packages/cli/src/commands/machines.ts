@@ -40,6 +40,13 @@ import { COMMAND_LIMIT_MS, pendingJson, pendingText } from "./recorded.ts";
 /** Libvirt is asked for every definition that it has. */
 export const DISCOVER_LIMIT_MS = 15_000;
 
+/** What each `--move` policy means, as the predicate of a sentence about the VM. */
+const MOVE_TEXTS: Record<VmMove, string> = {
+  live: "is moved live",
+  restart: "is shut down and restarted where others are moved live",
+  "live-or-restart": "is moved live, or by a restart if that fails",
+};
+
 /** As `withBus`, for what the failover-actuator answers where machines are under care. */
 export async function withMachines<Result>(
   places: Places,
@@ -70,6 +77,7 @@ export async function showMachine(places: Places, wanted: string): Promise<Shown
       ["memory", `${line.memoryMib} MiB`],
       ["vcpus", String(line.vcpus)],
       ["relocatable", relocatable(line)],
+      ...(line.move === undefined ? [] : [["policy", MOVE_TEXTS[line.move]] as [string, string]]),
       ...(line.relocateAfterMs === undefined
         ? []
         : [["policy", relocateAfterText(line.relocateAfterMs)] as [string, string]]),
@@ -159,9 +167,7 @@ export async function wishMachine(
     const said = [
       ...(wish.wanted === undefined ? [] : [`is to be ${wish.wanted}`]),
       ...(wish.prio === undefined ? [] : [`has the priority ${wish.prio}`]),
-      ...(wish.move === "live" ? ["is moved live"] : []),
-      ...(wish.move === "restart" ? ["is shut down and restarted where others are moved live"] : []),
-      ...(wish.move === "live-or-restart" ? ["is moved live, or by a restart if that fails"] : []),
+      ...(wish.move === undefined ? [] : [MOVE_TEXTS[wish.move]]),
       ...(relocateAfterMs === undefined ? [] : [relocateAfterText(relocateAfterMs)]),
     ];
     return {
