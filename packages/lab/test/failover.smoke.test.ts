@@ -19,5 +19,7 @@ test("the address and the VM fail over when the master loses its power", {
   const timeline: string[] = [];
   const result = await runDrill(product.lab, (line) => timeline.push(line));
   expect(drillSucceeded(result), timeline.join("\n")).toBe(true);
-  if (guests > 0) expect(result.vm_answer_ms).toBeGreaterThan(0);
+  if (guests === 0) return;
+  expect(result.vm_answer_ms).toBeGreaterThan(0);
+  expect(result.relocate_after_ms).toBe(DEFAULT_TOPOLOGY.relocateAfterMs);
 });
