@@ -44,6 +44,13 @@ describe("the soak test's checks", () => {
     ).toEqual(["untrue-state"]);
   });
 
+  it("find a cut-off host that lists another host's VM as running", () => {
+    const model: Model = { ...MODEL, fault: { kind: "partition", host: 8 } };
+    expect(failed(model, viewOf())).toEqual(["untrue-state"]);
+    const honest = viewOf((id) => (id === 8 ? { vms: [{ ...VM2, state: "unknown" }] } : {}));
+    expect(failed(model, honest)).toEqual([]);
+  });
+
   it("find a successful command that one host has lost", () => {
     expect(failed({ ...MODEL, wanted: { vm2: "running", vm3: "stopped" } }, viewOf())).toEqual([
       "lost-command",

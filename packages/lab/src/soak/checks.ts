@@ -40,7 +40,7 @@ export function stateViolations(model: Model, view: View): Violation[] {
     return [{ check: "no-answer", message: `node ${silent.join(", ")} does not answer` }];
   const hosts = view.hosts.filter(({ id }) => connected.includes(id));
   const isHealthy = model.fault === null && model.holds.length === 0;
-  return hosts.flatMap((host) => {
+  const ofConnected = hosts.flatMap((host) => {
     const on = (check: Violation["check"], messages: string[]) =>
       messages.map((message) => ({ check, message: `node ${host.id}: ${message}` }));
     return [
@@ -53,6 +53,18 @@ export function stateViolations(model: Model, view: View): Violation[] {
       ...on("stays-degraded", isHealthy ? host.degraded.map(({ message }) => message) : []),
     ];
   });
+  return [...ofConnected, ...cutOffViolations(model, view)];
+}
+
+/** A host without a quorum has cut off its own VMs, and cannot know of the others. */
+function cutOffViolations({ fault }: Model, { hosts }: View): Violation[] {
+  const host = fault?.kind === "partition" ? hosts.find(({ id }) => id === fault.host) : undefined;
+  return (host?.vms ?? [])
+    .filter(({ state }) => state === "running")
+    .map(({ vm }) => ({
+      check: "untrue-state",
+      message: `node ${host?.id} is cut off, and lists ${vm} as running`,
+    }));
 }
 
 function untrueStates({ vms }: HostView, connected: readonly HostView[], view: View): string[] {
@@ -103,10 +115,7 @@ export function factsOf(model: Model, view: View): string[] {
   return hosts.flatMap(({ id, domains, vms, configVersion }) => [
     `node ${id} has configuration ${configVersion}`,
     ...Object.entries(domains).map(([vm, state]) => `libvirt on node ${id} has ${vm} ${state}`),
-    ...vms.map(
-      ({ vm, node, state, wanted, prio }) =>
-        `node ${id} lists ${vm} ${state} on ${node}, wanted ${wanted}, prio ${prio}`,
-    ),
+    ...vms.map(({ blocked: _blocked, ...facts }) => `node ${id} lists ${JSON.stringify(facts)}`),
   ]);
 }
 

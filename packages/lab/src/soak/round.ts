@@ -150,6 +150,8 @@ class Administrator {
         : await this.#settle((view) =>
             prediction === null ? [] : planViolations(prediction, this.#model, view),
           );
+    if (isPredictable && prediction === null)
+      violations.push({ check: "wrong-plan", message: "quorate plan --if gave no prediction" });
     if (isRefused && during === undefined)
       violations.push(
         ...refusalViolations(factsOf(modelBefore, viewBefore), factsOf(this.#model, this.#view)),

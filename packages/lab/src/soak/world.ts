@@ -8,6 +8,10 @@ export type ListedVm = {
   state: string;
   wanted: string;
   prio: number;
+  /** Policies that a released version does not list are missing. */
+  move?: string | undefined;
+  relocateAfterMs?: number | undefined;
+  memoryMib?: number | undefined;
   blocked: string | null;
 };
 
