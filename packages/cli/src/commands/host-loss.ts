@@ -18,6 +18,7 @@ import { handOverLine } from "../drill/drill-text.ts";
 import { Exercise } from "../drill/exercise.ts";
 import type { Output, Shown } from "../output.ts";
 import { failedOn } from "../remote/host-set.ts";
+import { sshNameOf } from "../remote/members.ts";
 import { inSession } from "../remote/session.ts";
 import type { HostShell } from "../remote/ssh.ts";
 import { withBus } from "./change.ts";
@@ -52,7 +53,8 @@ export async function drillHostLoss(
       "There is no master at present, so nothing can be tested.",
       "See: quorate status",
     );
-  const { id: lost, addresses } = findNode(config, wanted ?? String(leader));
+  const target = findNode(config, wanted ?? String(leader));
+  const { id: lost } = target;
   if (lost === nodeId)
     throw new QuorateError(
       "USAGE",
@@ -66,11 +68,11 @@ export async function drillHostLoss(
   if (ask !== null && (await ask(warning(snapshot, config, lost, seconds))).trim() !== String(lost))
     throw new QuorateError("USAGE", "Not confirmed: nothing was done.", `Type ${lost}, or add --yes.`);
 
-  const loss: Loss = { config, lost, host: addresses[0] ?? "", seconds, leader };
   return inSession(
     { json },
     output,
     async ({ connections, say }) => {
+      const loss: Loss = { config, lost, host: await sshNameOf(connections, target), seconds, leader };
       const [shell] = await connections.connect([loss.host], process.stdin.isTTY);
       if (shell === undefined) throw new Error(`no connection to ${loss.host}`);
       const [previous = null] = keptDrills(stateDir).slice(-1);

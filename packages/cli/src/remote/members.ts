@@ -1,5 +1,5 @@
 /** The hosts of a cluster that runs: found from those that were named, or from this one. */
-import { QuorateError } from "@quorate/contracts";
+import { type NodeConfig, QuorateError } from "@quorate/contracts";
 import {
   clusterOf,
   type HostFacts,
@@ -68,6 +68,13 @@ export async function findMembers(
     return { node, host, facts, problem: facts === null ? why : null };
   });
   return { cluster, members, shells: found.shells, hosts: found.hosts, look };
+}
+
+/** The name by which this host reaches one node, without connecting to the others. */
+export async function sshNameOf(connections: Connections, node: NodeConfig): Promise<string> {
+  const { hosts } = await Found.look(connections, [HERE], { address: null, service: null, isQuick: true });
+  const chosen = await chooseSshNames(connections, [node], sshNamesOf(hosts), "");
+  return chosen.get(node.id) ?? node.addresses[0] ?? "";
 }
 
 function clusterIn(hosts: Hosts): RunningCluster {
