@@ -123,7 +123,7 @@ describe("the commands", () => {
     bus.serve("failover-actuator", "machine-define", ({ xml }) => {
       if (xml === "<old1/>") {
         own = known({ reports: [report(startsOn, [record("old1")], ["old1"])], table: [], blocked: [] });
-        return { vm: "old1", obstacles: [] };
+        return { vm: "old1", obstacles: [], warnings: ["root_squash"] };
       }
       if (xml === "<db/>") return { vm: "db", obstacles: [] };
       throw new QuorateError("DEFINITION_BROKEN", "the definition:2:3: no name.", "Give it one.");
@@ -325,7 +325,7 @@ Nothing was done (--dry-run).
     expect(wishes).toEqual([{ hosts: [{ node: 2, memoryMib: 1024, vcpus: 4 }] }]);
     expect((await quorate("vm", "adopt", "web5")).errors).toContain("--yes");
     expect((await quorate("vm", "adopt", "old1", "--yes")).out).toContain(
-      "old1 is managed by Quorate, on node 4.",
+      "old1 is managed by Quorate, on node 4.\n  warning: root_squash\n",
     );
     expect((await quorate("vm", "adopt", "none")).errors).toContain(
       "has no VM none that Quorate does not manage yet",

@@ -92,7 +92,9 @@ describe.runIf(process.arch === "x64")("a guest with OVMF and swtpm", { timeout:
         id,
         "rm -rf /var/lib/quorate/machines/firmware /var/lib/libvirt/swtpm /var/lib/libvirt/qemu/nvram/*",
       );
-    await succeed(second, "restore", "/tmp/backup");
+    // The first host is still without power, so it cannot say that it does not run the VM.
+    expect((await product.quorate(second, "restore", "/tmp/backup", "--json")).stdout).toContain("UNSAFE");
+    await succeed(second, "restore", "/tmp/backup", "--force");
     await expect.poll(() => succeed(second, "status", "--json"), POLL).toContain('"firmware-state"');
     await succeed(second, "vm", "start", "www");
     expect(await nextBoot()).toMatchObject({ variable: value, secret: value });

@@ -20,10 +20,12 @@ import { issuer } from "../issuer.ts";
 import type { Output, Shown } from "../output.ts";
 import { askOnTerminal } from "./confirm-off.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
+import { notesText } from "./definition-notes.ts";
 import { hostLacks } from "./host-lacks.ts";
 import { insist } from "./insist.ts";
 import { DISCOVER_LIMIT_MS, withMachines } from "./machines.ts";
 import { moveMachine } from "./move.ts";
+import { pendingText } from "./recorded.ts";
 
 type Discovery = Extract<Answer<"failover-actuator", "machine-discover">, { ok: true }>;
 type Domain = Discovery["domains"][number];
@@ -83,10 +85,11 @@ export async function adoptMachines(
     for (const step of open) {
       const began = performance.now();
       try {
-        const node = await adopt(bus, nodeId, step, { places, say });
+        const notes = await defineDomain(bus, nodeId, step);
+        const node = await moveAway(bus, nodeId, step, { places, say });
         adopted.push({ vm: step.vm, node, tookMs: Math.round(performance.now() - began) });
         say(
-          `${step.vm} is managed by Quorate, on node ${node}${step.kind === "move" ? "; it was not interrupted" : ""}.\n`,
+          `${step.vm} is managed by Quorate, on node ${node}${step.kind === "move" ? "; it was not interrupted" : ""}.\n${notes}`,
         );
       } catch (error) {
         // What stands against one is no reason to leave the others out.
@@ -301,21 +304,25 @@ async function planned(
   }
 }
 
-/** Answers where it is under care then. */
-async function adopt(
+/** Answers with the notes on its definition. An interrupted adoption has defined it already. */
+async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind }: Step): Promise<string> {
+  if (domain === null) return "";
+  const isRunning = kind === "move";
+  const wanted = isRunning ? null : ("stopped" as const);
+  const running = isRunning ? { running: true } : {};
+  const body = { xml: domain.xml, prio: null, wanted, ...running, by: issuer() };
+  const answer = await bus.request("failover-actuator", "machine-define", nodeId, body, DEFINE_LIMIT_MS);
+  return pendingText(answer.recorded) + notesText(answer);
+}
+
+/** Migrates a running VM to another host. Answers with the VM's host. */
+async function moveAway(
   bus: Bus,
   nodeId: NodeId,
   step: Step,
   { places, say }: { places: Places; say: (text: string) => void },
 ): Promise<NodeId> {
-  const { vm, domain, kind } = step;
-  if (domain !== null) {
-    const isRunning = kind === "move";
-    const wanted = isRunning ? null : ("stopped" as const);
-    const running = isRunning ? { running: true } : {};
-    const body = { xml: domain.xml, prio: null, wanted, ...running, by: issuer() };
-    await bus.request("failover-actuator", "machine-define", nodeId, body, DEFINE_LIMIT_MS);
-  }
+  const { vm, domain } = step;
   if (step.kind !== "move") return nodeId;
   let owner = nodeId;
   await until(

@@ -1,5 +1,5 @@
-import { failureJson, lackWithRemedy, type Places } from "@quorate/answers";
-import { type HostLack, type NodeId, QuorateError } from "@quorate/contracts";
+import { failureJson, type Places } from "@quorate/answers";
+import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { readDefinitionFile, refuseTooLarge, whereItIs } from "../definition-file.ts";
 import {
@@ -12,6 +12,7 @@ import {
 } from "../first-start.ts";
 import { issuer } from "../issuer.ts";
 import { failureText, type Shown } from "../output.ts";
+import { type DefinitionNotes, notesText } from "./definition-notes.ts";
 import { hostLacks } from "./host-lacks.ts";
 import { DISCOVER_LIMIT_MS, nodeNamed, withMachines } from "./machines.ts";
 import { nodeToAsk, pendingJson, pendingText } from "./recorded.ts";
@@ -29,17 +30,11 @@ export interface DefineOptions {
   readonly domain?: string;
 }
 
-interface Taken {
+interface Taken extends DefinitionNotes {
   readonly vm: string;
   readonly node: NodeId;
-  readonly obstacles: readonly string[];
-  /** What the VM of that name had, and no longer has. */
-  readonly replaces?: readonly string[];
-  readonly elsewhere: readonly string[];
-  readonly warnings?: readonly string[];
   /** Recorded, not yet done. */
   readonly pending?: true;
-  readonly lacking?: readonly HostLack[];
 }
 
 /**
@@ -167,25 +162,8 @@ async function define(
   };
 }
 
-function warningsOf({
-  node,
-  pending,
-  obstacles,
-  elsewhere,
-  lacking = [],
-  warnings = [],
-  replaces = [],
-}: Taken): string {
-  return [
-    pendingText({ node, isDone: pending !== true }),
-    ...(replaces.length === 0
-      ? []
-      : [`  warning: this replaces the VM of that name, which had ${replaces.join(" and ")}\n`]),
-    ...obstacles.map((obstacle) => `  not relocatable by lease: ${obstacle}\n`),
-    ...lacking.map((lack) => `  ${lackWithRemedy(lack)}\n`),
-    ...warnings.map((warning) => `  warning: ${warning}\n`),
-    ...elsewhere.map((note) => `  on another host: ${note}\n`),
-  ].join("");
+function warningsOf(taken: Taken): string {
+  return pendingText({ node: taken.node, isDone: taken.pending !== true }) + notesText(taken);
 }
 
 async function definitionOfDomain(bus: Bus, node: NodeId, name: string): Promise<string> {

@@ -15,6 +15,7 @@ import { readBackup, type SavedVm } from "../backup-file.ts";
 import { issuer } from "../issuer.ts";
 import { failureText, type Shown } from "../output.ts";
 import { propose, withBus } from "./change.ts";
+import { notesText } from "./definition-notes.ts";
 import { COMMAND_LIMIT_MS } from "./recorded.ts";
 import { askForUnmanaged, refuseRunningInstance } from "./unmanaged-instances.ts";
 
@@ -25,6 +26,7 @@ const READY_POLL_MS = 200;
 export interface RestoreOptions {
   readonly node?: string;
   readonly printConfig?: boolean;
+  readonly force?: boolean;
 }
 
 /** Adds what the backup has and the cluster lacks. Nothing that the cluster has is changed, so it can be repeated. */
@@ -42,6 +44,8 @@ export async function restoreBackup(places: Places, file: string, options: Resto
     const hasVms = backup.vms.length > 0;
     // Whatever refuses the VMs should do so before the configuration is changed.
     const before = hasVms && config.machines !== undefined ? await untilReady(bus) : null;
+    if (options.force !== true && backup.vms.some(({ vm }) => before?.managed.has(vm) !== true))
+      await refuseAbsentHosts(bus, config, file);
     if (added.length > 0) {
       const reason = {
         code: "operator_restore_backup",
@@ -55,7 +59,7 @@ export async function restoreBackup(places: Places, file: string, options: Resto
     }
     const { managed, hosts } = before ?? (hasVms ? await untilReady(bus) : { managed: new Set(), hosts: [] });
     const present = backup.vms.filter(({ vm }) => managed.has(vm));
-    const restored: (SavedVm & { pending: boolean })[] = [];
+    const restored: (SavedVm & { pending: boolean; notes: string })[] = [];
     const refused: { vm: string; error: QuorateError }[] = [];
     const missing = backup.vms.filter(({ vm }) => !managed.has(vm));
     const unmanaged = await askForUnmanaged(bus, missing.length === 0 ? [] : hosts);
@@ -65,7 +69,7 @@ export async function restoreBackup(places: Places, file: string, options: Resto
         refuseRunningInstance(each.vm, each.xml, unmanaged.domains);
         const shared = hosts[restored.length % hosts.length] ?? nodeId;
         const node = each.disksOn === undefined ? shared : hostWithDisks(config, each, fallback);
-        restored.push({ ...each, pending: !(await restoreVm(bus, each, node)) });
+        restored.push({ ...each, ...(await restoreVm(bus, each, node)) });
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         refused.push({ vm: each.vm, error });
@@ -94,6 +98,7 @@ export async function restoreBackup(places: Places, file: string, options: Resto
         `Node ${unasked.join(", node ")} could not be asked which VMs run there. Check that before you start any of these.`,
       untried > 0 && `${untried} were not tried. Repeat the command.`,
     ].filter((line) => line !== false);
+    const notes = restored.flatMap((each) => (each.notes === "" ? [] : `${each.vm}:\n${each.notes}`));
     const failures = refused.map(({ vm, error }) => `${vm} was not restored:\n${failureText(error)}`);
     return {
       json: {
@@ -105,7 +110,7 @@ export async function restoreBackup(places: Places, file: string, options: Resto
         unasked,
         refused: refused.map(({ vm, error }) => ({ vm, ...failureJson(error) })),
       },
-      text: `${lines.join("\n")}\n${failures.join("")}`,
+      text: `${lines.join("\n")}\n${[...notes, ...failures].join("")}`,
       ...(refused[0] === undefined ? {} : { exit: refused[0].error.exitCode }),
     };
   });
@@ -117,6 +122,18 @@ function namesOf(vms: readonly { vm: string }[]): string[] {
 
 function hostsOf({ nodes }: ClusterConfig): string {
   return nodes.map(({ id, addresses }) => `${id} ${addresses[0]}`).join();
+}
+
+/** No gate holds an instance that Quorate did not start, so only its host can say that there is none. */
+async function refuseAbsentHosts(bus: Bus, { nodes }: ClusterConfig, file: string): Promise<void> {
+  const { quorum } = await bus.request("quorum-evaluator", "status", bus.nodeId, {}, ASK_LIMIT_MS);
+  const absent = nodes.flatMap(({ id }) => (quorum.view.members.some(({ node }) => node === id) ? [] : id));
+  if (absent.length === 0) return;
+  throw new QuorateError(
+    "UNSAFE",
+    `Node ${absent.join(", node ")} is not a member, and may still run VMs of this backup. Nothing was changed.`,
+    `Bring it back and repeat the command. If you know that it runs none of them: quorate restore ${quotedForShell(file)} --force`,
+  );
 }
 
 /** Waits until every host in the view has said which VMs run there, so that none is restored beside itself. */
@@ -166,12 +183,12 @@ function hostWithDisks(
   );
 }
 
-/** Says whether its host has confirmed it. */
+/** `pending`: its host has not confirmed it. */
 async function restoreVm(
   bus: Bus,
   { xml, prio, move, relocateAfterMs, firmware }: SavedVm,
   node: NodeId,
-): Promise<boolean> {
+): Promise<{ pending: boolean; notes: string }> {
   const body = {
     xml,
     prio,
@@ -181,12 +198,6 @@ async function restoreVm(
     firmware,
     by: issuer(),
   };
-  const { recorded } = await bus.request(
-    "failover-actuator",
-    "machine-define",
-    bus.nodeId,
-    body,
-    COMMAND_LIMIT_MS,
-  );
-  return recorded?.isDone !== false;
+  const answer = await bus.request("failover-actuator", "machine-define", bus.nodeId, body, COMMAND_LIMIT_MS);
+  return { pending: answer.recorded?.isDone === false, notes: notesText(answer) };
 }

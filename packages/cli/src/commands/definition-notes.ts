@@ -1,0 +1,26 @@
+import { lackWithRemedy } from "@quorate/answers";
+import type { HostLack } from "@quorate/contracts";
+
+/** What an administrator should know about a definition that was accepted. */
+export interface DefinitionNotes {
+  readonly obstacles: readonly string[];
+  /** What the VM of that name had, and no longer has. */
+  readonly replaces?: readonly string[] | undefined;
+  readonly elsewhere?: readonly string[] | undefined;
+  readonly warnings?: readonly string[] | undefined;
+  readonly lacking?: readonly HostLack[] | undefined;
+}
+
+/** Indented lines, to stand below the line that names the VM. */
+export function notesText(notes: DefinitionNotes): string {
+  const { obstacles, elsewhere = [], lacking = [], warnings = [], replaces = [] } = notes;
+  return [
+    ...(replaces.length === 0
+      ? []
+      : [`  warning: this replaces the VM of that name, which had ${replaces.join(" and ")}\n`]),
+    ...obstacles.map((obstacle) => `  not relocatable by lease: ${obstacle}\n`),
+    ...lacking.map((lack) => `  ${lackWithRemedy(lack)}\n`),
+    ...warnings.map((warning) => `  warning: ${warning}\n`),
+    ...elsewhere.map((note) => `  on another host: ${note}\n`),
+  ].join("");
+}
