@@ -159,7 +159,7 @@ function prospect(action: Action, known: KnownBefore): Prospect {
     case "vm.define":
       return {
         effects: [
-          `${action.vm === undefined ? "The VM" : `${action.vm}, as this host's libvirt has it,`} is managed by Quorate: it runs here, and is started elsewhere if this host fails.`,
+          `${action.vm === undefined ? "The VM" : `${action.vm}, as this host's libvirt has it,`} is managed by Quorate and runs here. If it cannot fail over, the result says why.`,
         ],
         obstacles: [],
       };
@@ -242,6 +242,9 @@ function vmMoveProspect(
     effects: [`${vm} moves to node ${node}: live if its policy allows it, otherwise by a restart there.`],
     obstacles: [
       ...(line?.node === node ? [`${vm} is on node ${node} already.`] : stays),
+      ...(line?.offers?.lacking ?? []).flatMap(({ nodes, what }) =>
+        nodes.includes(node) ? `Node ${node} lacks ${what}.` : [],
+      ),
       ...(line?.unprotected === true ? [`${vm} is unprotected.`] : []),
       ...(target?.isMember === true ? [] : [`Node ${node} is ${target?.state ?? "not in the node list"}.`]),
     ],

@@ -30,7 +30,7 @@ export function brokenGroups(groups: Groups | undefined, lines: readonly Placed[
   ];
 }
 
-function isOff(state: string): boolean {
+export function isOff(state: string): boolean {
   return state === "stopped" || state === "down" || state === "ended";
 }
 

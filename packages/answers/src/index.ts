@@ -33,8 +33,10 @@ export {
 } from "./machine-form.ts";
 export {
   type KnownMachines,
+  forgottenNote,
   machineLines,
   machineTable,
+  noOtherHostNotes,
   pendingNote,
   proofNeeded,
   relocatable,

@@ -3,8 +3,8 @@ import {
   HostLackSchema,
   MigrationProgressSchema,
   NodeIdSchema,
-  VmMoveSchema,
   REQUESTS,
+  VmMoveSchema,
   VmRecordSchema,
 } from "@quorate/contracts";
 import { z } from "zod";
@@ -43,6 +43,10 @@ const MachineLineSchema = z
       })
       .optional()
       .describe("What hosts lack for it; missing when none is known to lack anything and none is unchecked."),
+    noOtherHost: z
+      .string()
+      .optional()
+      .describe("Why no host but its own could start it now; missing when one could, or no master is known."),
     hasDevice: z.boolean().describe("Its host has a power device, which fences what a lease does not."),
     watchdogS: z
       .number()
@@ -96,6 +100,10 @@ export const MachineListSchema = z.object({
     .array(z.object({ node: NodeIdSchema, memoryMib: z.int(), vcpus: z.int() }))
     .describe("What each host has for machines."),
   masterKnown: z.boolean(),
+  forgotten: z
+    .array(z.object({ vm: z.string(), node: NodeIdSchema }))
+    .optional()
+    .describe("VMs whose `vm forget` is recorded, and not yet confirmed by that host; missing: none."),
 });
 /** `quorate vm list --json`. */
 export type MachineList = z.infer<typeof MachineListSchema>;

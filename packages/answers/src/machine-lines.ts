@@ -33,6 +33,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
   const copies = new Map(reports.map((report) => [report.node, byName(report.copies)]));
   const fencingNotes = Map.groupBy(own.fencingNotes ?? [], ({ vm }) => vm);
   const offersOf = offersByVm(master?.offers ?? own.offers);
+  const noOtherHost = new Map(master?.noOtherHost?.flatMap(({ why, vms }) => vms.map((vm) => [vm, why])));
   const said = [own, master].map((known) => ({
     obstacles: byName(known?.obstacles),
     elsewhere: byName(known?.elsewhere),
@@ -54,6 +55,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
     const migration = state === "migrating" ? copy?.migration?.progress : undefined;
     const ends = record.wanted === "running" ? (entry?.ends ?? 0) : 0;
     const offers = offersOf(vm, node ?? kept.node);
+    const whyNoHost = noOtherHost.get(vm);
     return [
       {
         vm,
@@ -69,6 +71,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
         obstacles: obstaclesOf(obstacles, record),
         elsewhere: [...new Set(notes)],
         ...(offers === undefined ? {} : { offers }),
+        ...(whyNoHost === undefined ? {} : { noOtherHost: whyNoHost }),
         hasDevice: own.powerDevices?.includes(node ?? kept.node) === true,
         // Lost, it promises nothing.
         watchdogS:
@@ -213,6 +216,7 @@ export function relocatable(line: MachineLine): string {
   if (storage === "local") return "no: local disk";
   const [lack] = lackedEverywhere(line);
   if (lack !== undefined) return `no: ${lack.kind} missing`;
+  if (line.noOtherHost !== undefined) return "no: no other host";
   if (obstacles.length === 0 && line.unconfined === true) return "not confined";
   if (obstacles.length === 0) return isUnconfirmed(line) ? "unknown" : "yes";
   if (hasDevice) return "by power device";
@@ -235,6 +239,18 @@ export function pendingNote({ keeper }: Pick<MachineLine, "keeper">): string {
   return `the last command is recorded, not yet done: node ${keeper} has not confirmed it`;
 }
 
+export function forgottenNote({ vm, node }: { vm: string; node: NodeId }): string {
+  return `${vm}: vm forget is recorded, not yet done: node ${node} has not confirmed it`;
+}
+
+/** Empty where the notes on what hosts lack say it all, or the VM waits for a host and says why. */
+export function noOtherHostNotes(line: MachineLine): string[] {
+  const isSaid = line.blocked !== null || lackedEverywhere(line).length > 0;
+  return line.noOtherHost === undefined || isSaid
+    ? []
+    : [`no other host could start it now (${line.noOtherHost})`];
+}
+
 export function machineTable(lines: readonly MachineLine[]): string {
   if (lines.length === 0) return "Quorate manages no VMs yet. To add one: quorate vm define FILE\n";
   const rows = [COLUMNS.map(({ title }) => title), ...lines.map((line) => COLUMNS.map(({ of }) => of(line)))];
@@ -245,16 +261,17 @@ export function machineTable(lines: readonly MachineLine[]): string {
       .join("  ")
       .trimEnd(),
   );
-  const notes = lines.flatMap(
-    ({ vm, migration, blocked, obstacles, elsewhere, troubles, offers, pending, keeper }) => [
-      ...(pending === true ? [`${vm}: ${pendingNote({ keeper })}`] : []),
-      ...(migration === undefined ? [] : [`${vm}: migrating for ${migrationText(migration)}`]),
-      ...(blocked === null ? [] : [`${vm}: ${blocked}`]),
-      ...troubles.map((trouble) => `${vm}: ${trouble}`),
-      ...obstacles.map((obstacle) => `${vm}: ${obstacle}`),
-      ...offerNotes({ offers }).map((note) => `${vm}: ${note}`),
-      ...elsewhere.map((note) => `${vm}: on another host: ${note}`),
-    ],
+  const notes = lines.flatMap((line) =>
+    [
+      ...(line.pending === true ? [pendingNote(line)] : []),
+      ...(line.migration === undefined ? [] : [`migrating for ${migrationText(line.migration)}`]),
+      ...(line.blocked === null ? [] : [line.blocked]),
+      ...line.troubles,
+      ...line.obstacles,
+      ...offerNotes(line),
+      ...noOtherHostNotes(line),
+      ...line.elsewhere.map((note) => `on another host: ${note}`),
+    ].map((note) => `${line.vm}: ${note}`),
   );
   return `${[...text, ...notes].join("\n")}\n`;
 }

@@ -63,7 +63,9 @@ export function machineList({
   master: KnownMachines | null;
 }): MachineList {
   const hosts = (master ?? own).reports.map(({ node, memoryMib, vcpus }) => ({ node, memoryMib, vcpus }));
+  const { forgotten = [] } = master ?? own;
   return {
+    ...(forgotten.length === 0 ? {} : { forgotten }),
     machines: machineLines(own, master),
     hosts: hosts.toSorted((left, right) => left.node - right.node),
     masterKnown: master !== null,

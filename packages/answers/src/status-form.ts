@@ -45,6 +45,11 @@ const MachinesStatusSchema = z
       .readonly()
       .describe("Should run and don't, and why; empty of reasons while no master is known."),
     stopped: z.int(),
+    stopping: z
+      .array(VmWhySchema)
+      .readonly()
+      .optional()
+      .describe("They were stopped or forgotten by a command, and may still run; missing: none."),
     notRelocatable: z
       .array(VmWhySchema)
       .readonly()

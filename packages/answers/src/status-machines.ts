@@ -1,6 +1,14 @@
 import { quotedForShell, type Reason } from "@quorate/contracts";
+import { isOff } from "./broken-groups.ts";
 import type { MachineLine } from "./machine-form.ts";
-import { endsText, type KnownMachines, machineLines, proofNeeded, unprotectedOf } from "./machine-lines.ts";
+import {
+  endsText,
+  forgottenNote,
+  type KnownMachines,
+  machineLines,
+  proofNeeded,
+  unprotectedOf,
+} from "./machine-lines.ts";
 import type { KnownAround, Said } from "./snapshot.ts";
 import { lostStorages } from "./status-storages.ts";
 import { lackedEverywhere, lackProblems, lackText } from "./vm-offers.ts";
@@ -16,7 +24,22 @@ export function machinesStatus(said: Said<KnownAround> | null): MachinesStatus |
   const running = wanted.filter((line) => line.state === "running" || line.state === "migrating");
   const unprotected = unprotectedOf(around.master ?? around.own);
   const { featuresInUse = [], fencingNotes = [] } = around.own;
+  // Such a VM has a host for as long as it may still run.
+  const unstopped = lines.filter(
+    ({ wanted: wish, node, state }) => wish !== "running" && node !== null && !isOff(state),
+  );
+  const stopping = [
+    ...unstopped.map(({ vm, node, state }) => ({
+      vm,
+      why: `${vm} is to be stopped, and is ${state} on node ${node}.`,
+    })),
+    ...((around.master ?? around.own).forgotten ?? []).map((each) => ({
+      vm: each.vm,
+      why: `${forgottenNote(each)}.`,
+    })),
+  ];
   return {
+    ...(stopping.length === 0 ? {} : { stopping }),
     ...(unprotected.length === 0 ? {} : { unprotected }),
     ...(fencingNotes.length === 0 ? {} : { fencingNotes }),
     ...(featuresInUse.length === 0 ? {} : { featuresInUse }),
@@ -24,7 +47,7 @@ export function machinesStatus(said: Said<KnownAround> | null): MachinesStatus |
     waiting: wanted
       .filter((line) => !running.includes(line))
       .map((line) => ({ vm: line.vm, why: whyNot(line) })),
-    stopped: lines.length - wanted.length,
+    stopped: lines.length - wanted.length - unstopped.length,
     notRelocatable: lines.flatMap((line) => hindranceOf(line)),
     lostStorages: lostStorages(around.master ?? around.own),
     masterKnown: around.master !== null,
@@ -75,6 +98,9 @@ function hindranceOf(line: MachineLine): { vm: string; why: string }[] {
   }
   const lacks = lackedEverywhere(line);
   if (lacks.length > 0) return [{ vm, why: `it stays down: ${lacks.map(lackText).join("; ")}` }];
+  // A VM that waits has a line of its own.
+  if (line.noOtherHost !== undefined && line.wanted === "running" && line.blocked === null)
+    return [{ vm, why: `it stays down: no other host could start it now (${line.noOtherHost})` }];
   const proof = proofNeeded(line);
   return proof === null
     ? []
@@ -160,6 +186,10 @@ export function machineRows(machines: MachinesStatus | null): string[] {
   return [
     `${running} ${verb}, ${waiting.length} ${waits}, ${stopped} stopped${unknown}`,
     ...waiting.map(({ vm, why }) => (why.startsWith(vm) ? why : `${vm}: ${why}`)),
+    ...(machines.stopping ?? []).map(({ why }) => why),
+    ...(machines.fencingNotes ?? []).flatMap(({ vm, message, remedy, isUnconfined }) =>
+      isUnconfined === true ? `${vm}: ${message} ${remedy}` : [],
+    ),
     ...notRelocatable.map(({ vm, why }) => `${vm}: if its host fails, ${why}`),
     ...(powerDevices.length === 0 ? [] : [`power devices: node ${powerDevices.join(", ")}`]),
     ...power.map(({ text }) => text),

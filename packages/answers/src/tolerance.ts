@@ -16,6 +16,10 @@ export const ToleranceSchema = z.object({
     .describe("What stands against one more: a VM stays down, the votes are too few, or it was not tried."),
   down: z.array(NodeIdSchema).describe("Without these some machines stay down."),
   left: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })).describe("These."),
+  waiting: z
+    .array(VmIdSchema)
+    .optional()
+    .describe("VMs that are down already, and are not counted; missing: none."),
   sentence: z.string(),
 });
 /** `quorate plan --json`. */
@@ -47,7 +51,13 @@ export async function search(
   let questions = 0;
   for (let count = 1; ; count += 1) {
     const end = (why: Found["end"], down: NodeId[] = [], left: Left = []): Found => {
-      return { hosts: count - 1, end: why, down, left };
+      return {
+        hosts: count - 1,
+        end: why,
+        down,
+        left,
+        ...(waiting.size === 0 ? {} : { waiting: [...waiting] }),
+      };
     };
     const lost = heaviestFirst.slice(0, count).reduce((sum, votes) => sum + votes, 0);
     if (lost > spareVotes || count >= members.length) return end("votes");
@@ -75,9 +85,16 @@ function* subsets(ids: readonly NodeId[], count: number): Generator<NodeId[]> {
   }
 }
 
-function sentenceOf({ hosts, end, down, left }: Found): string {
+export function sentenceOf(found: Found): string {
+  const { waiting = [] } = found;
+  if (waiting.length === 0) return verdictOf(found, "all VMs");
+  const names = waiting.length > 3 ? `${waiting.length} VMs` : waiting.join(", ");
+  return `${verdictOf(found, "the VMs that run now")} Down already, and not counted: ${names}. See: quorate vm list`;
+}
+
+function verdictOf({ hosts, end, down, left }: Found, vms: string): string {
   const bears = hosts === 1 ? "Any one host may fail" : `Any ${hosts} hosts may fail at once`;
-  const good = `${bears}, and all VMs run again`;
+  const good = `${bears}, and ${vms} run again`;
   if (end === "machines") {
     const names = left.map(({ vm }) => vm);
     const shown = names.length > 3 ? `${names.length} VMs would stay` : `${names.join(", ")} would stay`;

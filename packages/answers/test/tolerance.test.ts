@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { search } from "../src/tolerance.ts";
+import { search, sentenceOf } from "../src/tolerance.ts";
 
 const hosts = (count: number) => Array.from({ length: count }, (_, index) => ({ id: index + 1, votes: 1 }));
 const reason = { code: "NO_ROOM", message: "No host has room." };
@@ -16,9 +16,15 @@ it("counts the hosts that may die, whichever, until a machine stays down", async
   expect(await search(hosts(3), 1, isLocal)).toMatchObject({ hosts: 0, down: [3], left: [{ vm: "disk" }] });
 });
 
-it("does not count a machine that waits already", async () => {
-  const waits = plans(() => ["waits"]);
-  expect(await search(hosts(3), 1, waits)).toMatchObject({ hosts: 1, end: "votes" });
+it("does not count a VM that is down already, and names it", async () => {
+  const found = await search(
+    hosts(3),
+    1,
+    plans(() => ["db7"]),
+  );
+  expect(found).toMatchObject({ hosts: 1, end: "votes", waiting: ["db7"] });
+  expect(sentenceOf(found)).toContain("db7");
+  expect(sentenceOf(found)).not.toContain("all VMs");
 });
 
 it("ends with the votes, also where one host has more of them, and asks no master a thousand times", async () => {

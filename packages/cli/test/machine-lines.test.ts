@@ -29,6 +29,15 @@ raw: Quorate cannot cut off all of its disks and networks
     expect(machineTable([])).toContain("quorate vm define FILE");
   });
 
+  it("are not called relocatable while no other host could start them", () => {
+    const own = known({ noOtherHost: [{ why: "node 4: drained", vms: ["db", "web"] }] });
+    const text = machineTable(machineLines(own, own));
+    expect(text.match(/^\w+(?= .* no: no other host$)/gm)).toEqual(["db", "web"]);
+    expect(text.match(/^\w+(?=: .*node 4: drained)/gm)).toEqual(["web"]);
+    const status = machinesStatus({ value: { own, master: own }, ageMs: 0, problem: "" });
+    expect(status?.notRelocatable.map(({ vm }) => vm)).toEqual(["disk", "raw", "web"]);
+  });
+
   it("cost as much as there are, not their square", () => {
     const looksFor = (count: number) => {
       let looks = 0;
@@ -106,6 +115,21 @@ describe("machines in the status", () => {
     ]);
     expect(machineRows(machinesStatus(said(known(), null)))[0]).toContain("no master is known");
     expect(machineRows(machinesStatus(null))).toEqual([]);
+  });
+
+  it("are not counted as stopped while they may still run", () => {
+    const reports = [report(2, [record("web", { wanted: "stopped" })], ["web"])];
+    const status = machinesStatus(said(known({ reports, forgotten: [{ vm: "gone", node: 4 }] })));
+    expect(status).toMatchObject({ stopped: 0, stopping: [{ vm: "web" }, { vm: "gone" }] });
+    expect(machineRows(status).slice(1)).toEqual(status?.stopping?.map(({ why }) => why));
+  });
+
+  it("are named while an older host does not confine them", () => {
+    const note = { vm: "web", message: "Two writers.", remedy: "Upgrade." };
+    const rows = (isUnconfined: boolean) =>
+      machineRows(machinesStatus(said(known({ fencingNotes: [{ ...note, isUnconfined }] }))));
+    expect(rows(true)).toContain("web: Two writers. Upgrade.");
+    expect(rows(false)).not.toContain("web: Two writers. Upgrade.");
   });
 
   it("tell which hosts a device can switch off, and what has become of that", () => {

@@ -90,6 +90,14 @@ describe("quorate top", () => {
     expect(lines.at(-1)).toBe("10:15:00 node 4  c waits.");
   });
 
+  it("shows a VM of a host that is away as down only when that is known", () => {
+    const away = nodes.map((node) => ({ ...node, isMember: node.id !== 4 }));
+    const vms = [vm("a", { node: 4, state: "down" }), vm("b", { node: 4 })];
+    const text = shown(vms, { columns: 100, rows: 40 }, [], { nodes: away }).join("\n");
+    expect(text).toMatch(/^a +4 +down$/m);
+    expect(text).toMatch(/^b +4 +unknown$/m);
+  });
+
   it("fits whatever the screen's size, and says what it leaves out", () => {
     const many = Array.from({ length: 500 }, (_, index) => vm(`vm-${index}`));
     const events = Array.from({ length: 200 }, (_, index) => told(4, `event ${index} ${"long ".repeat(50)}`));

@@ -202,7 +202,8 @@ function Progress() {
     <>
       <pre aria-live="polite">{said === "" ? "…" : said}</pre>
       <p class="outcome" role="status" tabIndex={-1} ref={outcome}>
-        <Mark mood={mood} label="" /> {isDone === null ? "Working …" : isDone ? "Done." : "It failed."}
+        <Mark mood={mood} label="" />{" "}
+        {isDone === null ? "Working …" : isDone ? "It succeeded." : "It failed."}
       </p>
       {isDone === false && (
         <button

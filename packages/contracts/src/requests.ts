@@ -122,6 +122,10 @@ const machinesShape = () => ({
   silent: z.array(NodeIdSchema).optional(),
   /** At the master: VMs that are certainly down with their fenced host. */
   down: z.array(VmIdSchema).optional(),
+  /** At the master: VMs that no host but their own could start now, by what stands in the way. */
+  noOtherHost: z.array(z.object({ why: z.string(), vms: z.array(VmIdSchema) })).optional(),
+  /** VMs that were forgotten, although their host has not confirmed that yet. */
+  forgotten: z.array(z.object({ vm: VmIdSchema, node: NodeIdSchema })).optional(),
   /** At the master, from when on it is sure: whose each machine is. */
   table: z.array(
     z.object({
@@ -160,7 +164,7 @@ const machinesShape = () => ({
   offAttempts: z
     .array(z.object({ node: NodeIdSchema, failures: z.int().min(0), why: z.string().nullable() }))
     .optional(),
-  /** Why a lease alone does not fence a machine of this node: it is not relocated when the node falls silent. */
+  /** Why a lease alone does not fence a VM: it is not relocated when its host falls silent. */
   obstacles: z.array(z.object({ vm: VmIdSchema, obstacles: z.array(z.string()) })),
   elsewhere: ELSEWHERE,
   problems: z.array(ReasonSchema),

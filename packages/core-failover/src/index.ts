@@ -37,6 +37,8 @@ export {
   type MachinesWorld,
 } from "./vm/loop.ts";
 export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./vm/planner.ts";
+export { vmsWithoutOtherHost } from "./vm/other-hosts.ts";
+export { vmsNotRunning } from "./vm/not-running.ts";
 export { silentHosts, vmsDownWithHost } from "./vm/silent-hosts.ts";
 export { isOffWanted } from "./vm/power-device.ts";
 export { whyNotOff } from "./vm/power-off.ts";

@@ -92,10 +92,10 @@ async function outcomeOf(page: Page): Promise<string> {
   const dialog = page.getByRole("dialog");
   await dialog
     .getByRole("status")
-    .filter({ hasText: /Done|It failed/ })
+    .filter({ hasText: /It succeeded|It failed/ })
     .waitFor();
   const said = await dialog.innerText();
-  if (!said.includes("Done.")) throw new Error(said);
+  if (!said.includes("It succeeded.")) throw new Error(said);
   return said;
 }
 

@@ -3,6 +3,7 @@ import {
   type FailoverLoop,
   type MachinesLoop,
   runsUnprotected,
+  vmsNotRunning,
 } from "@quorate/core-failover";
 import type { Gate } from "@quorate/host";
 import { type Metrics, monotonicUs } from "@quorate/runtime";
@@ -18,7 +19,10 @@ export function exportMetrics(
     "quorate_machines_waiting",
     "VMs that should run and do not, at the master; 0 elsewhere",
     [],
-    (gauge) => gauge.set(Object.keys(machines()?.relocator.blocked ?? {}).length),
+    (gauge) => {
+      const relocator = machines()?.relocator;
+      gauge.set(relocator === undefined ? 0 : vmsNotRunning(relocator, monotonicUs()).length);
+    },
   );
   metrics.gauge(
     "quorate_machines_unprotected",

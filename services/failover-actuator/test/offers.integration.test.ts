@@ -4,7 +4,14 @@ import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { indexOffer, summariseOffers } from "../src/machines/offer-summary.ts";
 import { OwnOffer } from "../src/machines/own-offer.ts";
-import { configFor, definitionOf, type MachineHost, MachineSite } from "./machine-site.ts";
+import {
+  configFor,
+  definitionOf,
+  localDefinitionOf,
+  MACHINES,
+  type MachineHost,
+  MachineSite,
+} from "./machine-site.ts";
 
 describe("three hosts", () => {
   let site: MachineSite;
@@ -38,6 +45,21 @@ describe("three hosts", () => {
     two.machines.resources.missing.clear();
     two.room.offers.own.linksChanged();
     await until("the master knows it", () => four.room.machines.relocator.lacks?.["vm1"] === undefined);
+  });
+
+  it("all name what keeps a third host's VM from failing over, by the present configuration", async () => {
+    const [two, , eight] = hosts;
+    const named = async () => (await eight.ask()).obstacles;
+    const { obstacles } = await two.define("vm1", 1, localDefinitionOf("vm1", 1));
+    expect(obstacles).toHaveLength(1);
+    await expect.poll(named, { timeout: 20_000 }).toEqual([{ vm: "vm1", obstacles }]);
+    const digest = eight.room.inventory.recordOf("vm1")?.definition ?? "";
+    expect(eight.room.definitions.peek(digest)).toBeUndefined();
+    await eight.part.configure(
+      configFor([2, 4, 8], { machines: { ...MACHINES, sharedMounts: ["/var/lib/vm"] } }),
+    );
+    await until("it is read again", () => eight.room.offers.notesOf(digest) !== undefined);
+    expect(eight.room.offers.notesOf(digest)?.obstacles).not.toEqual(obstacles);
   });
 
   it("say at once what they lack for a VM that is not managed yet", async () => {

@@ -2,6 +2,7 @@ import {
   ASK_LIMIT_MS,
   downNode,
   findNode,
+  forgottenNote,
   lookAround,
   lostNetwork,
   type MachineLine,
@@ -12,6 +13,7 @@ import {
   migrationText,
   nameAsTyped,
   type NetworkPlan,
+  noOtherHostNotes,
   offerNotes,
   parseConfiguration,
   pendingNote,
@@ -59,7 +61,8 @@ export async function listMachines(places: Places): Promise<Shown> {
   return withMachines(places, async (bus, { nodeId }) => {
     const list = machineList(await lookAround(bus, nodeId));
     const unknown = list.masterKnown ? "" : "No master is known, so this is what the nodes last reported.\n";
-    return { json: list, text: machineTable(list.machines) + unknown };
+    const forgotten = (list.forgotten ?? []).map((each) => `${forgottenNote(each)}\n`).join("");
+    return { json: list, text: machineTable(list.machines) + forgotten + unknown };
   });
 }
 
@@ -88,7 +91,7 @@ export async function showMachine(places: Places, wanted: string): Promise<Shown
         ? []
         : [["progress", migrationText(line.migration)] as [string, string]]),
       ...(line.blocked === null ? [] : [["waits", line.blocked] as [string, string]]),
-      ...offerNotes(line).map((note): [string, string] => ["hosts", note]),
+      ...[...offerNotes(line), ...noOtherHostNotes(line)].map((note): [string, string] => ["hosts", note]),
       ...(line.pending === true ? [["command", pendingNote(line)] as [string, string]] : []),
       ...line.troubles.map((trouble): [string, string] => ["trouble", trouble]),
       ...copies.map(({ node, state, placement }): [string, string] => [

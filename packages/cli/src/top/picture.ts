@@ -105,7 +105,7 @@ function vmRows(lines: readonly MachineLine[], { nodes }: Status): Row[] {
       const cells = [
         line.vm,
         line.node === null ? "" : String(line.node),
-        line.node !== null && away.has(line.node) ? "unknown" : stateOf(line),
+        line.node !== null && away.has(line.node) && line.state !== "down" ? "unknown" : stateOf(line),
         line.blocked ?? line.troubles[0] ?? "",
       ];
       return { cells, isBad: rankOf(line) === 0 };

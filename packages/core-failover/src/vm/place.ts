@@ -111,7 +111,7 @@ export function planFor(
 }
 
 /** What has its place already, live moves at both ends, and foreign copies: they take room. */
-function fixedVms(turn: RelocatorTurn, waiting: readonly PlanVm[]): PlanVm[] {
+export function fixedVms(turn: RelocatorTurn, waiting: readonly PlanVm[]): PlanVm[] {
   const fixed: PlanVm[] = [];
   for (const { entry, newest } of caredFor(turn)) {
     const { vm, prio, wanted, started } = newest.record;

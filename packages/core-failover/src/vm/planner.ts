@@ -95,6 +95,31 @@ export function plan(nodes: readonly PlanNode[], vms: readonly PlanVm[], policy:
   return { placed, left };
 }
 
+/**
+ * For each VM that fits on no host but its own: the objection of every other host. The VMs of its own host count as gone,
+ * as they are when that host fails.
+ */
+export function objectionsWithoutOwnHost(
+  nodes: readonly PlanNode[],
+  fixed: readonly PlanVm[],
+  asked: readonly { vm: PlanVm; host: NodeId }[],
+  policy: PlanPolicy,
+): Map<VmId, Map<NodeId, string>> {
+  const room = new Room(nodes, fixed, policy);
+  const fixedAt = Map.groupBy(fixed, ({ at }) => at);
+  const refused = new Map<VmId, Map<NodeId, string>>();
+  for (const [host, group] of Map.groupBy(asked, (each) => each.host)) {
+    const own = fixedAt.get(host) ?? [];
+    for (const vm of own) room.take(vm);
+    for (const { vm } of group) {
+      const objections = room.objectionsBut(vm, host);
+      if (objections !== null) refused.set(vm.vm, objections);
+    }
+    for (const vm of own) room.put(vm, host);
+  }
+  return refused;
+}
+
 export function comparePriority(left: PlanVm, right: PlanVm): number {
   return right.prio - left.prio || (left.vm < right.vm ? -1 : left.vm > right.vm ? 1 : 0);
 }
@@ -226,6 +251,18 @@ class Room {
         return "must be kept apart";
     }
     return null;
+  }
+
+  /** Null if the VM fits on one of the other hosts. */
+  objectionsBut(vm: PlanVm, host: NodeId): Map<NodeId, string> | null {
+    const objections = new Map<NodeId, string>();
+    for (const [node, load] of this.#loads) {
+      if (node === host) continue;
+      const objection = this.#objection(vm, load);
+      if (objection === null) return null;
+      objections.set(node, objection);
+    }
+    return objections;
   }
 
   whyNot(vm: PlanVm): Reason {

@@ -178,7 +178,7 @@ export function describeMachines(bed: () => DebianHosts): void {
     await hosts.follow("protect", cluster);
     await expectRunsOn(before);
     expect(await host.run("nft list set inet quorate_machines user")).not.toMatch(/timeout \d+d/);
-    expect(await host.run("quorate vm list")).toMatch(/^web1 .* yes$/m);
+    await expect.poll(() => host.run("quorate vm list"), { timeout: 30_000 }).toMatch(/^web1 .* yes$/m);
   });
 
   it("the cluster bears that its master's disk is full", async () => {

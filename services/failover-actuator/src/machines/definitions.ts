@@ -75,6 +75,10 @@ export class Definitions {
     for (const { digest, xml } of [...this.#known.values()]) if (isNamed(xml)) this.#remember(digest, xml);
   }
 
+  get sharedMounts(): readonly string[] {
+    return this.#sharedMounts;
+  }
+
   /** What is known already, without waiting. */
   peek(digest: string): KnownDefinition | undefined {
     return this.#known.get(digest);

@@ -1,8 +1,8 @@
 import type { Reason } from "@quorate/contracts";
-import { silentHosts, vmsDownWithHost } from "@quorate/core-failover";
+import { silentHosts, vmsDownWithHost, vmsWithoutOtherHost } from "@quorate/core-failover";
 import { monotonicUs } from "@quorate/runtime";
 import { blanksInUse, tableForAllHosts } from "./blank-names.ts";
-import { recordedVms, recordsInUse } from "./describe-records.ts";
+import { forgottenVms, recordedVms, recordsInUse } from "./describe-records.ts";
 import { firmwareInUse } from "./firmware/commands.ts";
 import type { MachineParts } from "./machine-parts.ts";
 import { gatedPortsInUse } from "./port-marks.ts";
@@ -12,12 +12,14 @@ import { webServersInUse } from "./web-servers.ts";
 export function describe(room: MachineParts) {
   const { host, relocator } = room.machines;
   const own = relocator.reports[host.config.node] ?? null;
-  const records = Object.values(host.vms).flatMap(({ record }) => record ?? []);
+  const notes = definitionNotes(room);
   const nowUs = monotonicUs();
   const hasLease = (host.grant?.nodeLeaseEndUs ?? 0) > nowUs;
   return {
     silent: silentHosts(relocator, hasLease, nowUs),
     down: vmsDownWithHost(relocator, nowUs),
+    noOtherHost: vmsWithoutOtherHost(relocator, nowUs),
+    forgotten: forgottenVms(room),
     report: host.copiesSeenAtUs === null ? null : own,
     reports: room.inventory.reports,
     offers: room.offers.summary(),
@@ -39,14 +41,12 @@ export function describe(room: MachineParts) {
       to,
       why,
     })),
-    obstacles: records.flatMap(({ vm, definition }) => {
-      const obstacles = room.definitions.peek(definition)?.meaning.obstacles ?? [];
-      return obstacles.length === 0 ? [] : [{ vm, obstacles: [...obstacles] }];
-    }),
-    elsewhere: records.flatMap(({ vm, definition }) => {
-      const notes = room.definitions.peek(definition)?.meaning.elsewhere ?? [];
-      return notes.length === 0 ? [] : [{ vm, notes: [...notes] }];
-    }),
+    obstacles: notes.flatMap(({ vm, obstacles }) =>
+      obstacles.length === 0 ? [] : { vm, obstacles: [...obstacles] },
+    ),
+    elsewhere: notes.flatMap(({ vm, elsewhere }) =>
+      elsewhere.length === 0 ? [] : { vm, notes: [...elsewhere] },
+    ),
     groups: { together: relocator.config.policy.together, apart: relocator.config.policy.apart },
     powerDevices: room.devices.configured.map((device) => device.node),
     offProofs: Object.entries(relocator.reign?.proofs ?? {}).map(([node, { witness, atUs }]) => ({
@@ -77,6 +77,16 @@ export function describe(room: MachineParts) {
       ...deviceProblems(room),
     ],
   };
+}
+
+/** What the newest definition of each VM means for a failover, whichever host has the VM. */
+function definitionNotes({ inventory, definitions, offers }: MachineParts) {
+  return inventory.all().flatMap(({ record: { vm, definition, wanted, gated, storage } }) => {
+    const notes = definitions.peek(definition)?.meaning ?? offers.notesOf(definition);
+    if (notes === undefined || wanted === "undefined") return [];
+    // The master acts by the record, which a host of an older version may have written.
+    return { vm, obstacles: gated && storage !== "local" ? [] : notes.obstacles, elsewhere: notes.elsewhere };
+  });
 }
 
 function agoMs(atUs: number): number {

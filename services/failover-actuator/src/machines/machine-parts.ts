@@ -214,7 +214,7 @@ export function assembleParts(
     complain: (error) => complain(error, "UEFI variables or TPM state could not be saved"),
   });
   const offers: OfferWatch = new OfferWatch({
-    ...{ machines, inventory, firmware, resources: hypervisor.resources },
+    ...{ machines, inventory, definitions, firmware, resources: hypervisor.resources },
     definition: async (digest, keeper) =>
       definitions.peek(digest)?.xml ??
       (await store.readDefinition(digest)) ??

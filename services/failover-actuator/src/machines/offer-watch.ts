@@ -7,7 +7,9 @@ import {
   type VmReport,
 } from "@quorate/contracts";
 import type { MachinesLoop } from "@quorate/core-failover";
+import type { MachineDefinition } from "@quorate/host";
 import { firmwareOf, type HostResources, requirementsOf, type VmFirmware } from "@quorate/host/resources";
+import type { Definitions } from "./definitions.ts";
 import type { FirmwareSync } from "./firmware/firmware-sync.ts";
 import type { Inventory, KeptRecord } from "./inventory.ts";
 import {
@@ -26,11 +28,13 @@ export interface OfferWatchOptions {
   readonly firmware: Pick<FirmwareSync, "isSaved" | "hostsWithoutState">;
   /** A definition's text, without keeping it in memory; null if nobody has it. `keeper` probably does. */
   definition(digest: string, keeper: NodeId): Promise<string | null>;
+  readonly definitions: Pick<Definitions, "read" | "sharedMounts">;
   /** Another host's offer, after it has checked what `xml` needs. Throws QuorateError. */
   ask(node: NodeId, xml?: string): Promise<HostOffer>;
   complain(error: unknown): void;
 }
 
+type Notes = Pick<MachineDefinition, "obstacles" | "elsewhere">;
 type Lack = { what: string; nodes: NodeId[]; only?: "start" | "live" };
 
 const NEWEST_STATE =
@@ -52,6 +56,8 @@ export class OfferWatch {
   readonly #options: OfferWatchOptions;
   /** The keys of each definition's requirements, by its digest. */
   readonly #keys = new Map<string, readonly string[]>();
+  /** What each definition means for a failover, by its digest. That depends on the shared mounts. */
+  readonly #notes = new Map<string, Notes & { sharedMounts: string }>();
   /** When definitions, by digest, may be fetched again. */
   readonly #missing = new Map<string, number>();
   /** Until when keys are kept that no record needs. */
@@ -88,6 +94,12 @@ export class OfferWatch {
     if (performance.now() >= (this.#fetchAtMs.get(node) ?? 0)) void this.#fetch(node);
   }
 
+  /** Undefined until the definition has been read with the present configuration. */
+  notesOf(digest: string): Notes | undefined {
+    const notes = this.#notes.get(digest);
+    return notes?.sharedMounts === this.#sharedMounts ? notes : undefined;
+  }
+
   /** The bridge that a libvirt network uses on a host, if that is known. */
   bridgeOf(network: string, node: NodeId): string | undefined {
     return node === this.#node ? this.own.bridgeOf(network) : this.#offers.get(node)?.bridges.get(network);
@@ -121,6 +133,10 @@ export class OfferWatch {
     const basis = basisOf(offers, needs);
     if (this.#summary?.basis !== basis) this.#summary = { basis, value: summariseOffers(needs, offers) };
     return this.#summary.value;
+  }
+
+  get #sharedMounts(): string {
+    return this.#options.definitions.sharedMounts.join("\n");
   }
 
   get #node(): NodeId {
@@ -194,11 +210,11 @@ export class OfferWatch {
     let isChanged = false;
     for (const [digest, keeper] of keepers) {
       if (this.#timer === undefined) return;
-      if (!this.#keys.has(digest) && performance.now() >= (this.#missing.get(digest) ?? 0))
+      if (this.notesOf(digest) === undefined && performance.now() >= (this.#missing.get(digest) ?? 0))
         await this.#read(digest, keeper);
     }
-    for (const digest of this.#missing.keys()) if (!keepers.has(digest)) this.#missing.delete(digest);
-    for (const digest of this.firmware.keys()) if (!keepers.has(digest)) this.firmware.delete(digest);
+    for (const byDigest of [this.#missing, this.firmware, this.#notes])
+      for (const digest of byDigest.keys()) if (!keepers.has(digest)) byDigest.delete(digest);
     for (const digest of this.#keys.keys())
       if (!keepers.has(digest) && this.#keys.delete(digest)) isChanged = true;
     for (const [key, untilMs] of this.#asked)
@@ -218,11 +234,16 @@ export class OfferWatch {
         if (firmware !== null) this.firmware.set(digest, firmware);
         this.own.add(requirements);
         this.#keys.set(digest, [...requirements.keys()]);
+        const sharedMounts = this.#sharedMounts;
+        // A definition that cannot be started has no notes, and is not read again for them.
+        this.#notes.set(digest, { obstacles: [], elsewhere: [], sharedMounts });
+        const { obstacles, elsewhere } = this.#options.definitions.read(xml, "the definition");
+        this.#notes.set(digest, { obstacles, elsewhere, sharedMounts });
       }
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
     }
-    if (!this.#keys.has(digest)) this.#missing.set(digest, performance.now() + FETCH_AGAIN_MS);
+    if (this.notesOf(digest) === undefined) this.#missing.set(digest, performance.now() + FETCH_AGAIN_MS);
   }
 
   /** Every host's core is informed, so that a new master knows at once. */

@@ -1,0 +1,50 @@
+/** Whether another host could start each VM now. RELOCATABLE promises nothing else. */
+import type { NodeId, VmId, VmRecord } from "@quorate/contracts";
+import { candidateNodes, fixedVms, lacksStorage, lacksWatchdog, planVmOf } from "./place.ts";
+import { objectionsWithoutOwnHost } from "./planner.ts";
+import type { RelocatorState, RelocatorTurn } from "./relocator-state.ts";
+import { caredFor, supposedTurn } from "./survey.ts";
+
+/**
+ * The VMs that no host but their own could start, grouped by what stands in the way on those hosts. Each VM is tried
+ * alone, beside all that run; `planWithout` tries all VMs of a host together. Empty on a node that is not master.
+ */
+export function vmsWithoutOtherHost(state: RelocatorState, nowUs: number): { why: string; vms: VmId[] }[] {
+  const { reign, judgement, config } = state;
+  if (reign === null || judgement === null) return [];
+  const turn = supposedTurn({ ...state, reign, judgement }, nowUs);
+  // A VM that is migrating has another host already.
+  const asked = caredFor(turn).flatMap(({ entry, newest }) => {
+    const { record, node } = newest;
+    if (record.wanted === "undefined" || record.storage === "local" || entry.moving !== null) return [];
+    return { vm: planVmOf(turn, entry, newest, true), host: entry.owner ?? node, record };
+  });
+  const refused = objectionsWithoutOwnHost(candidateNodes(turn), fixedVms(turn, []), asked, config.policy);
+  const found = asked.flatMap(({ vm: { vm }, host, record }) => {
+    const objections = refused.get(vm);
+    return objections === undefined ? [] : { vm, why: whyText(turn, host, record, objections) };
+  });
+  return [...Map.groupBy(found, ({ why }) => why)].map(([why, group]) => ({
+    why,
+    vms: group.map(({ vm }) => vm),
+  }));
+}
+
+/** `nodes 2, 4: not enough memory; node 8: drained` */
+function whyText(
+  turn: RelocatorTurn,
+  host: NodeId,
+  record: VmRecord,
+  objections: ReadonlyMap<NodeId, string>,
+): string {
+  const objectionAt = (node: NodeId) => {
+    if (!objections.has(node)) return "not available";
+    if (lacksStorage(turn, node, record)) return "no access to its storage";
+    return lacksWatchdog(turn, node, record) ? "no watchdog for it" : objections.get(node);
+  };
+  const others = turn.nodes.filter((node) => node !== host);
+  if (others.length === 0) return "the cluster has only one host";
+  return [...Map.groupBy(others, objectionAt)]
+    .map(([objection, nodes]) => `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(", ")}: ${objection}`)
+    .join("; ");
+}

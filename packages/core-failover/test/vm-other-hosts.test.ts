@@ -1,0 +1,81 @@
+import type { VmRecord, VmReport } from "@quorate/contracts";
+import { describe, expect, it } from "vitest";
+import { OPEN_POLICY, planWithout, vmsNotRunning, vmsWithoutOtherHost } from "../src/index.ts";
+import { copy, type Desk, record, standing } from "./vm-desk.ts";
+
+const ALL = [1, 2, 3];
+const STORAGE = "10.0.0.9:10809";
+
+const stuck = (desk: Desk) => vmsWithoutOtherHost(desk.state, desk.nowUs);
+
+/** Node 2 runs the VM, and nodes 1 and 3 report this. */
+function beside(one: Partial<VmReport>, three: Partial<VmReport>, change: Partial<VmRecord> = {}): Desk {
+  const desk = standing({ storages: [STORAGE], ...change });
+  desk.hosts.set(1, { copies: [], records: [], change: one });
+  desk.hosts.set(3, { copies: [], records: [], change: three });
+  desk.go(ALL);
+  return desk;
+}
+
+function run(desk: Desk, node: number, vms: string[]): void {
+  desk.hosts.set(node, {
+    copies: vms.map((vm) => copy({ vm })),
+    records: vms.map((vm) => record({ vm })),
+    change: {},
+  });
+  desk.go(ALL);
+}
+
+describe("a VM has no other host", () => {
+  it.each<[Partial<VmReport>, string]>([
+    [{ memoryMib: 1 }, "not enough memory"],
+    [{ storageGone: [STORAGE] }, "no access to its storage"],
+    [{ hypervisorSilent: true }, "not available"],
+  ])("when all others report %o, as the plan says too", (change, objection) => {
+    const desk = beside(change, change);
+    expect(stuck(desk)).toEqual([{ vms: ["a"], why: `nodes 1, 3: ${objection}` }]);
+    expect(planWithout(desk.state, [2], desk.nowUs).left).toMatchObject([{ vm: "a" }]);
+    expect(stuck(beside(change, {}))).toEqual([]);
+  });
+
+  it("when one host is dead and the other is drained", () => {
+    const desk = standing({}, { policy: { ...OPEN_POLICY, blocked: [1] } });
+    expect(stuck(desk)).toEqual([]);
+    desk.fence(3);
+    desk.go([1, 2]);
+    expect(stuck(desk)).toEqual([{ vms: ["a"], why: "node 1: drained; node 3: not available" }]);
+  });
+
+  it("when its apart group has a member on every host", () => {
+    const desk = standing({}, { policy: { ...OPEN_POLICY, apart: [["a", "b", "c"]] } });
+    run(desk, 1, ["b"]);
+    expect(stuck(desk)).toEqual([]);
+    run(desk, 3, ["c"]);
+    expect(stuck(desk).flatMap(({ vms }) => vms)).toEqual(["a", "b", "c"]);
+  });
+
+  it("not because of its together group, which fails over with it", () => {
+    const desk = standing({}, { policy: { ...OPEN_POLICY, together: [["a", "b"]] } });
+    run(desk, 2, ["a", "b"]);
+    expect(desk.state.reign?.table["b"]?.owner).toBe(2);
+    expect(stuck(desk)).toEqual([]);
+  });
+});
+
+describe("a VM that should run", () => {
+  const idle = (desk: Desk) => vmsNotRunning(desk.state, desk.nowUs);
+
+  it("counts as not running when its guest has panicked, and when it waits for a host", () => {
+    const desk = standing();
+    expect(idle(desk)).toEqual([]);
+    const copies = [copy({ state: "paused", held: true, pausedBy: "panic" })];
+    desk.hosts.set(2, { copies, records: [record()], change: {} });
+    desk.go(ALL);
+    expect(idle(desk)).toEqual(["a"]);
+
+    const waiting = beside({ memoryMib: 1 }, { memoryMib: 1 });
+    waiting.fence(2);
+    waiting.go([1, 3]);
+    expect(idle(waiting)).toEqual(["a"]);
+  });
+});
