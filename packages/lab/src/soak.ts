@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { EXIT_CODES } from "@quorate/contracts";
 import { Command, Option } from "commander";
 import { reportUnlessInterrupted, takeDownOnSignal } from "./bench/bench-lab.ts";
+import { DEFAULT_TOPOLOGY } from "./configuration.ts";
 import { hostDir } from "./host.ts";
 import type { Lab } from "./lab.ts";
 import { wholeNumber } from "./options.ts";
@@ -26,6 +27,7 @@ const options = new Command("soak")
   )
   .option("--minutes <number>", "for how long steps are begun", wholeNumber, 30)
   .option("--steps <number>", "in a round", wholeNumber, 40)
+  .option("--token <ms>", "of the cluster; a slow machine needs more", wholeNumber, DEFAULT_TOPOLOGY.tokenMs)
   .option("--settle <seconds>", "how long the cluster may take to settle after a step", wholeNumber, 90)
   .option("--shrink-minutes <number>", "for how long a failed round is shrunk", wholeNumber, 10)
   .addOption(new Option("--without <kinds...>", "leave out these kinds of steps").choices(STEP_KINDS))
@@ -40,6 +42,7 @@ const options = new Command("soak")
     seed?: number;
     minutes: number;
     steps: number;
+    token: number;
     settle: number;
     shrinkMinutes: number;
     without?: StepKind[];
@@ -59,6 +62,7 @@ async function main(): Promise<number> {
   const common = {
     lab: options.lab,
     release: options.release ?? null,
+    tokenMs: options.token,
     settleMs: options.settle * 1000,
     log: (line: string) => void process.stderr.write(`${line}\n`),
   };
@@ -77,7 +81,7 @@ async function main(): Promise<number> {
     const found = violations.map(({ check, message }) => `# ${check}: ${message}`);
     const lines = [
       `# FAILED: seed ${seed}; the hosts' logs are in ${logs}`,
-      "npx quorate-lab up --vms",
+      `npx quorate-lab up --vms --token ${options.token}`,
       ...commands,
       ...found,
     ];

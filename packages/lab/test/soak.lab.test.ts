@@ -13,6 +13,7 @@ it.runIf(process.arch === "x64")(
     const { commands, violations } = await runRound([...drawSteps(1, 22), HEAL], {
       lab: testLabName("soak"),
       release: null,
+      tokenMs: 1000,
       settleMs: 90_000,
       hasTime: () => true,
       log: (line) => log.push(line),

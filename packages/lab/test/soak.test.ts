@@ -12,7 +12,7 @@ import { drawKinds, drawSteps, HEAL, STEP_KINDS } from "../src/soak/steps.ts";
 import type { HostView, ListedVm, Model, View } from "../src/soak/world.ts";
 import { GuestTally } from "../src/watch/guest-tally.ts";
 
-const MODEL: Model = { hosts: [2, 4, 8], fault: null, wanted: { vm2: "running" }, holds: [] };
+const MODEL: Model = { hosts: [2, 4, 8], tokenMs: 1000, fault: null, wanted: { vm2: "running" }, holds: [] };
 const VM2: ListedVm = { vm: "vm2", node: 4, state: "running", wanted: "running", prio: 0, blocked: null };
 
 /** vm2 runs on node 4, and every host says so. */

@@ -31,7 +31,7 @@ type Migration = { host: number; line: string; guest: string };
 export type Action = { during?: Migration } & (
   | CommandAction
   | Fault
-  | { kind: "blip"; host: number }
+  | { kind: "blip"; host: number; ms: number }
   | { kind: "heal"; fault: Fault }
 );
 
@@ -39,7 +39,8 @@ export type Action = { during?: Migration } & (
 export const BYSTANDER = "vm1";
 const GUESTS = ["vm2", "vm3"];
 export const GUEST_COUNT = 1 + GUESTS.length;
-export const BLIP_MS = 1500;
+/** Long enough for the host to be fenced. */
+const BLIP_TOKENS = 1.5;
 
 const LIMIT = "maximum_per_node: 1";
 const applying = (edit: string) =>
@@ -147,8 +148,9 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
       return command(pick(CRASHES, step.variant));
     case "power-cut":
     case "partition":
-    case "blip":
       return model.fault === null ? [{ kind: step.kind, host: target }] : [];
+    case "blip":
+      return model.fault === null ? [blip(target, model)] : [];
     case "heal":
       return [
         ...(model.fault === null ? [] : [{ kind: "heal" as const, fault: model.fault }]),
@@ -158,6 +160,10 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
         }),
       ];
   }
+}
+
+function blip(host: number, { tokenMs }: Model): Action {
+  return { kind: "blip", host, ms: BLIP_TOKENS * tokenMs };
 }
 
 /** The source or the target of a live migration fails, or the migration is cancelled. */
@@ -174,7 +180,7 @@ function interruptedMove(step: Step, model: Model, { vm, node, state }: ListedVm
   const interruptions: Action[] = [
     { kind: "power-cut", host },
     { kind: "partition", host },
-    { kind: "blip", host },
+    blip(host, model),
     { kind: "command", host, line: `quorate vm cancel ${vm}` },
     ...CRASHES.map((crash): Action => ({ kind: "command", host, line: crash })),
   ];
@@ -241,7 +247,7 @@ export function commandLine({ during, ...action }: Action): string {
     case "partition":
       return `${lab} partition ${action.host}`;
     case "blip":
-      return `${lab} partition ${action.host}; sleep ${BLIP_MS / 1000}; ${lab} heal`;
+      return `${lab} partition ${action.host}; sleep ${action.ms / 1000}; ${lab} heal`;
     case "heal":
       return action.fault.kind === "partition" ? `${lab} heal` : `${lab} start ${action.fault.host}`;
   }

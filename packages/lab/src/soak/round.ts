@@ -11,15 +11,7 @@ import { quoratePlan } from "../plan.ts";
 import { waitUntil } from "../processes.ts";
 import { ask } from "../question.ts";
 import { type Release, withRelease } from "../releases.ts";
-import {
-  type Action,
-  actionsOf,
-  BLIP_MS,
-  commandLine,
-  firstActions,
-  GUEST_COUNT,
-  modelAfter,
-} from "./actions.ts";
+import { type Action, actionsOf, commandLine, firstActions, GUEST_COUNT, modelAfter } from "./actions.ts";
 import {
   type Bystander,
   bystanderViolations,
@@ -37,6 +29,7 @@ import { connectedHosts, guestOf, listedVms, type Model, type View } from "./wor
 export type RoundOptions = {
   lab: string;
   release: Release | null;
+  tokenMs: number;
   /** How long the cluster may take to settle after an action. */
   settleMs: number;
   /** No further step is begun once this is false. */
@@ -66,7 +59,7 @@ const PredictionSchema = z.object({
 });
 
 export async function runRound(steps: readonly Step[], options: RoundOptions): Promise<Round> {
-  const topology = { ...DEFAULT_TOPOLOGY, guests: GUEST_COUNT };
+  const topology = { ...DEFAULT_TOPOLOGY, guests: GUEST_COUNT, tokenMs: options.tokenMs };
   // Users have the default of relocate_after. A VM without a guest ignores the power button, hence the short grace.
   const configuration = clusterConf(topology, serviceCommand(process.execPath))
     .replace(/\trelocate_after: .*\n/, "")
@@ -101,7 +94,8 @@ class Administrator {
     this.#lab = lab;
     this.#watchers = watchers;
     this.#options = options;
-    this.#model = { hosts: lab.record().hosts.map(({ id }) => id), fault: null, wanted: {}, holds: [] };
+    const hosts = lab.record().hosts.map(({ id }) => id);
+    this.#model = { hosts, tokenMs: options.tokenMs, fault: null, wanted: {}, holds: [] };
     watchers.guests.listen(({ guest, run, atMs }) => this.#lastAnswers.set(guest, { run, atMs }));
   }
 
@@ -189,7 +183,7 @@ class Administrator {
     } else if (action.kind === "power-cut") await lab.kill(action.host);
     else await lab.partition([action.host]);
     if (action.kind === "blip") {
-      await sleep(BLIP_MS);
+      await sleep(action.ms);
       await lab.heal();
     }
     return { code: 0, stdout: "", stderr: "" };

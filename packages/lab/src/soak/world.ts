@@ -36,6 +36,7 @@ export type Fault = { kind: "power-cut" | "partition"; host: number };
 /** What follows from the actions so far. */
 export type Model = {
   hosts: readonly number[];
+  tokenMs: number;
   /** At most one host fails at a time, so there is always a quorum. */
   fault: Fault | null;
   /** By the commands that reported success. */
