@@ -96,7 +96,7 @@ tests:
           - exp_labels: { cluster: prod, severity: critical }
             exp_annotations:
               summary: "3 VMs of prod should run and do not."
-              remedy: "`quorate vm list` says of each what it waits for."
+              remedy: "`quorate vm list` says of each what it waits for, or that it is crashed or paused."
   - name: a VM that was left unprotected after some work
     interval: 1m
     input_series:

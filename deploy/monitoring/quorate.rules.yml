@@ -50,7 +50,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value }} VMs of {{ $labels.cluster }} should run and do not."
-          remedy: "`quorate vm list` says of each what it waits for."
+          remedy: "`quorate vm list` says of each what it waits for, or that it is crashed or paused."
       - alert: QuorateHostMissing
         expr: 'max by (cluster, peer) (quorate_membership_peer_state{state="joined"}) == 0'
         for: 2m

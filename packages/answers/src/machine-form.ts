@@ -45,8 +45,11 @@ const MachineLineSchema = z
       .describe("What hosts lack for it; missing when none is known to lack anything and none is unchecked."),
     noOtherHost: z
       .string()
+      .nullable()
       .optional()
-      .describe("Why no host but its own could start it now; missing when one could, or no master is known."),
+      .describe(
+        "Why no host but its own could start it now. Null: one could. Missing: no master of this version has checked it.",
+      ),
     hasDevice: z.boolean().describe("Its host has a power device, which fences what a lease does not."),
     watchdogS: z
       .number()
@@ -103,7 +106,9 @@ export const MachineListSchema = z.object({
   forgotten: z
     .array(z.object({ vm: z.string(), node: NodeIdSchema }))
     .optional()
-    .describe("VMs whose `vm forget` is recorded, and not yet confirmed by that host; missing: none."),
+    .describe(
+      "VMs that may still run, because that host has not confirmed their `vm forget`; missing: none.",
+    ),
 });
 /** `quorate vm list --json`. */
 export type MachineList = z.infer<typeof MachineListSchema>;

@@ -55,7 +55,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
     const migration = state === "migrating" ? copy?.migration?.progress : undefined;
     const ends = record.wanted === "running" ? (entry?.ends ?? 0) : 0;
     const offers = offersOf(vm, node ?? kept.node);
-    const whyNoHost = noOtherHost.get(vm);
+    const isChecked = master?.noOtherHost !== undefined && entry !== undefined;
     return [
       {
         vm,
@@ -71,7 +71,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
         obstacles: obstaclesOf(obstacles, record),
         elsewhere: [...new Set(notes)],
         ...(offers === undefined ? {} : { offers }),
-        ...(whyNoHost === undefined ? {} : { noOtherHost: whyNoHost }),
+        ...(isChecked ? { noOtherHost: noOtherHost.get(vm) ?? null } : {}),
         hasDevice: own.powerDevices?.includes(node ?? kept.node) === true,
         // Lost, it promises nothing.
         watchdogS:
@@ -216,9 +216,10 @@ export function relocatable(line: MachineLine): string {
   if (storage === "local") return "no: local disk";
   const [lack] = lackedEverywhere(line);
   if (lack !== undefined) return `no: ${lack.kind} missing`;
-  if (line.noOtherHost !== undefined) return "no: no other host";
+  if (typeof line.noOtherHost === "string") return "no: no other host";
   if (obstacles.length === 0 && line.unconfined === true) return "not confined";
-  if (obstacles.length === 0) return isUnconfirmed(line) ? "unknown" : "yes";
+  if (obstacles.length === 0)
+    return isUnconfirmed(line) || line.noOtherHost === undefined ? "unknown" : "yes";
   if (hasDevice) return "by power device";
   return watchdogS === null ? "not by lease" : "by watchdog";
 }
@@ -246,7 +247,7 @@ export function forgottenNote({ vm, node }: { vm: string; node: NodeId }): strin
 /** Empty where the notes on what hosts lack say it all, or the VM waits for a host and says why. */
 export function noOtherHostNotes(line: MachineLine): string[] {
   const isSaid = line.blocked !== null || lackedEverywhere(line).length > 0;
-  return line.noOtherHost === undefined || isSaid
+  return typeof line.noOtherHost !== "string" || isSaid
     ? []
     : [`no other host could start it now (${line.noOtherHost})`];
 }

@@ -12,6 +12,7 @@ import {
 import type { KnownAround, Said } from "./snapshot.ts";
 import { lostStorages } from "./status-storages.ts";
 import { lackedEverywhere, lackProblems, lackText } from "./vm-offers.ts";
+import { VmStates } from "./vm-state.ts";
 import type { MachinesStatus, Status } from "./status-form.ts";
 
 type Guarantee = Status["guarantees"][number];
@@ -24,15 +25,9 @@ export function machinesStatus(said: Said<KnownAround> | null): MachinesStatus |
   const running = wanted.filter((line) => line.state === "running" || line.state === "migrating");
   const unprotected = unprotectedOf(around.master ?? around.own);
   const { featuresInUse = [], fencingNotes = [] } = around.own;
-  // Such a VM has a host for as long as it may still run.
-  const unstopped = lines.filter(
-    ({ wanted: wish, node, state }) => wish !== "running" && node !== null && !isOff(state),
-  );
+  const unstopped = unstoppedVms(around, lines);
   const stopping = [
-    ...unstopped.map(({ vm, node, state }) => ({
-      vm,
-      why: `${vm} is to be stopped, and is ${state} on node ${node}.`,
-    })),
+    ...unstopped,
     ...((around.master ?? around.own).forgotten ?? []).map((each) => ({
       vm: each.vm,
       why: `${forgottenNote(each)}.`,
@@ -55,6 +50,25 @@ export function machinesStatus(said: Said<KnownAround> | null): MachinesStatus |
     power: powerOf(around.master),
     watchdog: around.own.watchdog ?? null,
   };
+}
+
+/** The VMs that are to be stopped and may still run: on their host, or started there without Quorate. */
+function unstoppedVms({ own, master }: KnownAround, lines: readonly MachineLine[]) {
+  const states = new VmStates(own, master);
+  const foreign = new Map(
+    (master ?? own).reports
+      .filter((report) => states.isCurrent(report))
+      .flatMap(({ node, copies }) =>
+        copies
+          .filter(({ placement }) => placement === null)
+          .map(({ vm, state }) => [vm, { node, state }] as const),
+      ),
+  );
+  return lines.flatMap((line) => {
+    const { node, state } = foreign.get(line.vm) ?? line;
+    if (line.wanted === "running" || node === null || isOff(state)) return [];
+    return { vm: line.vm, why: `${line.vm} is to be stopped, and is ${state} on node ${node}.` };
+  });
 }
 
 function powerOf(master: KnownMachines | null): MachinesStatus["power"] {
@@ -99,7 +113,7 @@ function hindranceOf(line: MachineLine): { vm: string; why: string }[] {
   const lacks = lackedEverywhere(line);
   if (lacks.length > 0) return [{ vm, why: `it stays down: ${lacks.map(lackText).join("; ")}` }];
   // A VM that waits has a line of its own.
-  if (line.noOtherHost !== undefined && line.wanted === "running" && line.blocked === null)
+  if (typeof line.noOtherHost === "string" && line.wanted === "running" && line.blocked === null)
     return [{ vm, why: `it stays down: no other host could start it now (${line.noOtherHost})` }];
   const proof = proofNeeded(line);
   return proof === null

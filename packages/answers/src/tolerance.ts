@@ -19,7 +19,7 @@ export const ToleranceSchema = z.object({
   waiting: z
     .array(VmIdSchema)
     .optional()
-    .describe("VMs that are down already, and are not counted; missing: none."),
+    .describe("VMs that wait already, and are not counted; missing: none."),
   sentence: z.string(),
 });
 /** `quorate plan --json`. */
@@ -89,7 +89,7 @@ export function sentenceOf(found: Found): string {
   const { waiting = [] } = found;
   if (waiting.length === 0) return verdictOf(found, "all VMs");
   const names = waiting.length > 3 ? `${waiting.length} VMs` : waiting.join(", ");
-  return `${verdictOf(found, "the VMs that run now")} Down already, and not counted: ${names}. See: quorate vm list`;
+  return `${verdictOf(found, "the other VMs")} Waiting already, and not counted: ${names}. See: quorate vm list`;
 }
 
 function verdictOf({ hosts, end, down, left }: Found, vms: string): string {

@@ -69,6 +69,7 @@ export function known(change: Partial<KnownMachines> = {}): KnownMachines {
     table: [entry("db", null), entry("disk", 4), entry("old", null), entry("raw", 4), entry("web", 2)],
     blocked: [{ vm: "db", reason: { code: "VM_NO_ROOM", message: WAITS } }],
     obstacles: [{ vm: "disk", obstacles: ["disk vda is on this host only (/var/disk.img)"] }],
+    noOtherHost: [],
     problems: [],
     ...change,
   };

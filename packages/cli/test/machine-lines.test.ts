@@ -38,6 +38,11 @@ raw: Quorate cannot cut off all of its disks and networks
     expect(status?.notRelocatable.map(({ vm }) => vm)).toEqual(["disk", "raw", "web"]);
   });
 
+  it("are of unknown relocatability while no master has checked it", () => {
+    for (const master of [null, known({ noOtherHost: undefined }), known({ table: [] })])
+      expect(machineTable(machineLines(known(), master))).toMatch(/^web .* unknown$/m);
+  });
+
   it("cost as much as there are, not their square", () => {
     const looksFor = (count: number) => {
       let looks = 0;
@@ -122,6 +127,12 @@ describe("machines in the status", () => {
     const status = machinesStatus(said(known({ reports, forgotten: [{ vm: "gone", node: 4 }] })));
     expect(status).toMatchObject({ stopped: 0, stopping: [{ vm: "web" }, { vm: "gone" }] });
     expect(machineRows(status).slice(1)).toEqual(status?.stopping?.map(({ why }) => why));
+  });
+
+  it("are not counted as stopped when somebody has started them without Quorate", () => {
+    const own = report(2, [record("old", { wanted: "stopped", released: { to: null } })], ["old"]);
+    const reports = [{ ...own, copies: own.copies.map((copy) => ({ ...copy, placement: null })) }];
+    expect(machinesStatus(said(known({ reports })))).toMatchObject({ stopped: 0, stopping: [{ vm: "old" }] });
   });
 
   it("are named while an older host does not confine them", () => {

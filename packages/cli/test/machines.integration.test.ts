@@ -325,7 +325,7 @@ Nothing was done (--dry-run).
     expect(wishes).toEqual([{ hosts: [{ node: 2, memoryMib: 1024, vcpus: 4 }] }]);
     expect((await quorate("vm", "adopt", "web5")).errors).toContain("--yes");
     expect((await quorate("vm", "adopt", "old1", "--yes")).out).toContain(
-      "old1 is managed by Quorate, on node 4.\n  warning: root_squash\n",
+      "old1:\n  warning: root_squash\nold1 is managed by Quorate, on node 4.\n",
     );
     expect((await quorate("vm", "adopt", "none")).errors).toContain(
       "has no VM none that Quorate does not manage yet",

@@ -124,7 +124,7 @@ const machinesShape = () => ({
   down: z.array(VmIdSchema).optional(),
   /** At the master: VMs that no host but their own could start now, by what stands in the way. */
   noOtherHost: z.array(z.object({ why: z.string(), vms: z.array(VmIdSchema) })).optional(),
-  /** VMs that were forgotten, although their host has not confirmed that yet. */
+  /** VMs that were forgotten and may still run, because their host has not confirmed the command. */
   forgotten: z.array(z.object({ vm: VmIdSchema, node: NodeIdSchema })).optional(),
   /** At the master, from when on it is sure: whose each machine is. */
   table: z.array(

@@ -81,4 +81,4 @@ export {
   settingsAfter,
   withDesired,
 } from "./vm/desired.ts";
-export { shadowedRecords, waitingSuccessors } from "./vm/forgotten.ts";
+export { forgottenVms, shadowedRecords, waitingSuccessors } from "./vm/forgotten.ts";

@@ -1,6 +1,13 @@
 import type { VmRecord, VmReport } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
-import { OPEN_POLICY, planWithout, vmsNotRunning, vmsWithoutOtherHost } from "../src/index.ts";
+import {
+  afterCommand,
+  forgottenVms,
+  OPEN_POLICY,
+  planWithout,
+  vmsNotRunning,
+  vmsWithoutOtherHost,
+} from "../src/index.ts";
 import { copy, type Desk, record, standing } from "./vm-desk.ts";
 
 const ALL = [1, 2, 3];
@@ -51,7 +58,23 @@ describe("a VM has no other host", () => {
     run(desk, 1, ["b"]);
     expect(stuck(desk)).toEqual([]);
     run(desk, 3, ["c"]);
-    expect(stuck(desk).flatMap(({ vms }) => vms)).toEqual(["a", "b", "c"]);
+    expect(stuck(desk)?.flatMap(({ vms }) => vms)).toEqual(["a", "b", "c"]);
+  });
+
+  it("when a member of its together group has a local disk, as the plan says too", () => {
+    const desk = standing({}, { policy: { ...OPEN_POLICY, together: [["a", "b"]] } });
+    const records = [record(), record({ vm: "b", storage: "local" })];
+    desk.hosts.set(2, { copies: [copy(), copy({ vm: "b" })], records, change: {} });
+    desk.go(ALL);
+    expect(stuck(desk)).toMatchObject([{ vms: ["a"] }]);
+    expect(planWithout(desk.state, [2], desk.nowUs).placed).toEqual([]);
+  });
+
+  it("when all others lack something, unless that is no obstacle", () => {
+    const desk = standing();
+    desk.input({ kind: "lacks", lacks: { a: [{ what: "br0", nodes: [1, 3] }] } });
+    expect(stuck(desk)).toMatchObject([{ vms: ["a"] }]);
+    expect(vmsWithoutOtherHost(desk.state, desk.nowUs, () => false)).toEqual([]);
   });
 
   it("not because of its together group, which fails over with it", () => {
@@ -65,6 +88,13 @@ describe("a VM has no other host", () => {
 describe("a VM that should run", () => {
   const idle = (desk: Desk) => vmsNotRunning(desk.state, desk.nowUs);
 
+  it("counts as not running while its host's libvirt is silent", () => {
+    const desk = standing();
+    desk.hosts.set(2, { copies: [copy()], records: [record()], change: { hypervisorSilent: true } });
+    desk.go(ALL);
+    expect(idle(desk)).toEqual(["a"]);
+  });
+
   it("counts as not running when its guest has panicked, and when it waits for a host", () => {
     const desk = standing();
     expect(idle(desk)).toEqual([]);
@@ -77,5 +107,22 @@ describe("a VM that should run", () => {
     waiting.fence(2);
     waiting.go([1, 3]);
     expect(idle(waiting)).toEqual(["a"]);
+  });
+});
+
+describe("a forgotten VM", () => {
+  const forgotten = (change: Partial<VmRecord>, nodes = ALL) => {
+    const kept = { node: 2, record: record(change) };
+    const entry = afterCommand(kept, undefined, { by: null, settings: { wanted: "undefined" } });
+    return forgottenVms({ a: entry }, new Map([["a", kept]]), nodes);
+  };
+
+  it("is named while its host may still run it", () => {
+    expect(forgotten({})).toEqual([{ vm: "a", node: 2 }]);
+  });
+
+  it("is not named if it was stopped, as every renamed one is, or if its host was removed", () => {
+    expect(forgotten({ wanted: "stopped", released: { to: null } })).toEqual([]);
+    expect(forgotten({}, [1, 3])).toEqual([]);
   });
 });

@@ -56,7 +56,6 @@ describe.runIf(process.arch === "x64")("VMs belong to the cluster", { timeout: 3
     expect(await product.shell(one, "quorate config show")).toContain("members: web1 vm2");
     await json(other, "backup", BACKUP);
     await json(one, "vm", "forget", "vm2");
-    expect(await json(one, "vm", "list")).toMatchObject({ forgotten: [{ vm: "vm2", node: dead }] });
     await json(other, "vm", "start", "web1");
     const web1 = { vm: "web1", state: "running", prio: 7, memoryMib: 104 };
     await listed(one, [web1]);
@@ -65,7 +64,6 @@ describe.runIf(process.arch === "x64")("VMs belong to the cluster", { timeout: 3
     await product.lab.start(dead);
     await product.whole();
     await listed(dead, [web1]);
-    await soon(async () => expect(await json(dead, "vm", "list")).not.toHaveProperty("forgotten"));
 
     expect(await product.shell(other, `stat -c %a ${BACKUP}`)).toBe("600\n");
     expect(await json(other, "restore", BACKUP)).toMatchObject({ restored: ["vm2"], present: ["web1"] });

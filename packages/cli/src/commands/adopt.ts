@@ -86,10 +86,12 @@ export async function adoptMachines(
       const began = performance.now();
       try {
         const notes = await defineDomain(bus, nodeId, step);
+        // Now, because the migration may fail, and a second attempt does not define it again.
+        if (notes !== "") say(`${step.vm}:\n${notes}`);
         const node = await moveAway(bus, nodeId, step, { places, say });
         adopted.push({ vm: step.vm, node, tookMs: Math.round(performance.now() - began) });
         say(
-          `${step.vm} is managed by Quorate, on node ${node}${step.kind === "move" ? "; it was not interrupted" : ""}.\n${notes}`,
+          `${step.vm} is managed by Quorate, on node ${node}${step.kind === "move" ? "; it was not interrupted" : ""}.\n`,
         );
       } catch (error) {
         // What stands against one is no reason to leave the others out.
@@ -312,7 +314,8 @@ async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind }: Step): P
   const running = isRunning ? { running: true } : {};
   const body = { xml: domain.xml, prio: null, wanted, ...running, by: issuer() };
   const answer = await bus.request("failover-actuator", "machine-define", nodeId, body, DEFINE_LIMIT_MS);
-  return pendingText(answer.recorded) + notesText(answer);
+  // A migration waits for the confirmation.
+  return (isRunning ? "" : pendingText(answer.recorded)) + notesText(answer);
 }
 
 /** Migrates a running VM to another host. Answers with the VM's host. */

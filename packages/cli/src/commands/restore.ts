@@ -45,7 +45,10 @@ export async function restoreBackup(places: Places, file: string, options: Resto
     // Whatever refuses the VMs should do so before the configuration is changed.
     const before = hasVms && config.machines !== undefined ? await untilReady(bus) : null;
     if (options.force !== true && backup.vms.some(({ vm }) => before?.managed.has(vm) !== true))
-      await refuseAbsentHosts(bus, config, file);
+      await refuseAbsentHosts(bus, config, [
+        file,
+        ...(fallback === null ? [] : ["--node", String(fallback)]),
+      ]);
     if (added.length > 0) {
       const reason = {
         code: "operator_restore_backup",
@@ -125,14 +128,18 @@ function hostsOf({ nodes }: ClusterConfig): string {
 }
 
 /** No gate holds an instance that Quorate did not start, so only its host can say that there is none. */
-async function refuseAbsentHosts(bus: Bus, { nodes }: ClusterConfig, file: string): Promise<void> {
+async function refuseAbsentHosts(
+  bus: Bus,
+  { nodes }: ClusterConfig,
+  typed: readonly string[],
+): Promise<void> {
   const { quorum } = await bus.request("quorum-evaluator", "status", bus.nodeId, {}, ASK_LIMIT_MS);
   const absent = nodes.flatMap(({ id }) => (quorum.view.members.some(({ node }) => node === id) ? [] : id));
   if (absent.length === 0) return;
   throw new QuorateError(
     "UNSAFE",
     `Node ${absent.join(", node ")} is not a member, and may still run VMs of this backup. Nothing was changed.`,
-    `Bring it back and repeat the command. If you know that it runs none of them: quorate restore ${quotedForShell(file)} --force`,
+    `Bring it back and repeat the command. If you know that it runs none of them: quorate restore ${typed.map(quotedForShell).join(" ")} --force`,
   );
 }
 

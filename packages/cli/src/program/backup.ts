@@ -17,7 +17,7 @@ export function addBackup(program: Command, shows: Shows): void {
     .description("add the settings and VMs of a backup that the cluster lacks; the VMs come back stopped")
     .argument("<file>")
     .option("--node <node>", "the host for VMs with local disks whose own host is not in the cluster")
-    .option("--force", "restore VMs although a host cannot be asked whether it still runs them")
+    .option("--force", "restore VMs although a host, which may still run them, is not a member")
     .option("--print-config", "print the saved configuration, and change nothing");
   shows(restore, (options) => restoreBackup(options, restore.args[0] ?? "", restore.opts()));
 }

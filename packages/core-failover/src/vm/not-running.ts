@@ -1,15 +1,22 @@
-import type { VmId } from "@quorate/contracts";
+import type { NodeId, VmId } from "@quorate/contracts";
 import type { RelocatorState } from "./relocator-state.ts";
+import { silentHosts } from "./silent-hosts.ts";
 import { caredFor, supposedTurn } from "./survey.ts";
 
-/** The VMs that should run and do not: they wait for a host, or are crashed or paused on theirs. Only the master knows. */
+/**
+ * The VMs that should run and are not known to: they wait for a host, are crashed, paused or cut off on theirs, or that host
+ * does not report. Only the master knows.
+ */
 export function vmsNotRunning(state: RelocatorState, nowUs: number): VmId[] {
   const { reign, judgement, blocked } = state;
   if (reign === null || judgement === null) return Object.keys(blocked);
   const turn = supposedTurn({ ...state, reign, judgement }, nowUs);
+  const silent = new Set(silentHosts(state, true, nowUs));
+  const isCurrent = (node: NodeId) => !silent.has(node) && state.reports[node]?.hypervisorSilent !== true;
   const idle = caredFor(turn).flatMap(({ entry: { vm, owner }, newest }) => {
-    const copy = owner === null ? undefined : turn.known.at.get(owner)?.copies.get(vm);
-    const runs = copy?.state === "running" || copy?.state === "migrating";
+    const copy = owner !== null && isCurrent(owner) ? turn.known.at.get(owner)?.copies.get(vm) : undefined;
+    const isConnected = copy?.confirmed === true || copy?.unprotected === true;
+    const runs = copy?.state === "migrating" || (copy?.state === "running" && isConnected);
     return newest.record.wanted === "running" && !runs ? vm : [];
   });
   return [...new Set([...Object.keys(blocked), ...idle])];

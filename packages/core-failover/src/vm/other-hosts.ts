@@ -7,17 +7,23 @@ import { caredFor, supposedTurn } from "./survey.ts";
 
 /**
  * The VMs that no host but their own could start, grouped by what stands in the way on those hosts. Each VM is tried
- * alone, beside all that run; `planWithout` tries all VMs of a host together. Empty on a node that is not master.
+ * alone, beside all that run; `planWithout` tries all VMs of a host together. Undefined on a node that is not
+ * master.
  */
-export function vmsWithoutOtherHost(state: RelocatorState, nowUs: number): { why: string; vms: VmId[] }[] {
+export function vmsWithoutOtherHost(
+  state: RelocatorState,
+  nowUs: number,
+  isObstacle: (lack: { what: string }) => boolean = () => true,
+): { why: string; vms: VmId[] }[] | undefined {
   const { reign, judgement, config } = state;
-  if (reign === null || judgement === null) return [];
+  if (reign === null || judgement === null) return undefined;
   const turn = supposedTurn({ ...state, reign, judgement }, nowUs);
   // A VM that is migrating has another host already.
   const asked = caredFor(turn).flatMap(({ entry, newest }) => {
     const { record, node } = newest;
     if (record.wanted === "undefined" || record.storage === "local" || entry.moving !== null) return [];
-    return { vm: planVmOf(turn, entry, newest, true), host: entry.owner ?? node, record };
+    const { lacks = [], ...vm } = planVmOf(turn, entry, newest, true);
+    return { vm: { ...vm, lacks: lacks.filter(isObstacle) }, host: entry.owner ?? node, record };
   });
   const refused = objectionsWithoutOwnHost(candidateNodes(turn), fixedVms(turn, []), asked, config.policy);
   const found = asked.flatMap(({ vm: { vm }, host, record }) => {

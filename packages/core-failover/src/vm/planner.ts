@@ -96,8 +96,8 @@ export function plan(nodes: readonly PlanNode[], vms: readonly PlanVm[], policy:
 }
 
 /**
- * For each VM that fits on no host but its own: the objection of every other host. The VMs of its own host count as gone,
- * as they are when that host fails.
+ * For each VM that fits on no host but its own: the objection of every other host. The other asked VMs of its host
+ * count as gone, because they fail over with it.
  */
 export function objectionsWithoutOwnHost(
   nodes: readonly PlanNode[],
@@ -109,7 +109,8 @@ export function objectionsWithoutOwnHost(
   const fixedAt = Map.groupBy(fixed, ({ at }) => at);
   const refused = new Map<VmId, Map<NodeId, string>>();
   for (const [host, group] of Map.groupBy(asked, (each) => each.host)) {
-    const own = fixedAt.get(host) ?? [];
+    const names = new Set(group.map(({ vm }) => vm.vm));
+    const own = (fixedAt.get(host) ?? []).filter(({ vm }) => names.has(vm));
     for (const vm of own) room.take(vm);
     for (const { vm } of group) {
       const objections = room.objectionsBut(vm, host);

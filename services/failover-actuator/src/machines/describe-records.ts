@@ -13,17 +13,6 @@ export function recordedVms({ records, inventory }: MachineParts) {
   });
 }
 
-/** Such a VM is in no list any more, and may still run. A host that was removed never confirms anything. */
-export function forgottenVms({ records, inventory, machines }: MachineParts) {
-  if (!records.isInUse) return [];
-  const all = inventory.ofHosts("saved");
-  return Object.entries(records.desired).flatMap(([vm, desired]) => {
-    if (desired.record.wanted !== "undefined" || isDone(all.get(vm), desired)) return [];
-    const { node } = withDesired(all.get(vm), desired);
-    return machines.relocator.config.nodes.includes(node) ? { vm, node } : [];
-  });
-}
-
 /**
  * An earlier version reads only the hosts' own records, so it would lose the commands that those do not have yet.
  * A command that is done but not confirmed would be applied again after the next upgrade, over what was changed meanwhile.

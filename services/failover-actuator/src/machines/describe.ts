@@ -1,10 +1,11 @@
 import type { Reason } from "@quorate/contracts";
-import { silentHosts, vmsDownWithHost, vmsWithoutOtherHost } from "@quorate/core-failover";
+import { forgottenVms, silentHosts, vmsDownWithHost, vmsWithoutOtherHost } from "@quorate/core-failover";
 import { monotonicUs } from "@quorate/runtime";
 import { blanksInUse, tableForAllHosts } from "./blank-names.ts";
-import { forgottenVms, recordedVms, recordsInUse } from "./describe-records.ts";
+import { recordedVms, recordsInUse } from "./describe-records.ts";
 import { firmwareInUse } from "./firmware/commands.ts";
 import type { MachineParts } from "./machine-parts.ts";
+import { NEWEST_STATE } from "./offer-watch.ts";
 import { gatedPortsInUse } from "./port-marks.ts";
 import { webServersInUse } from "./web-servers.ts";
 
@@ -18,8 +19,9 @@ export function describe(room: MachineParts) {
   return {
     silent: silentHosts(relocator, hasLease, nowUs),
     down: vmsDownWithHost(relocator, nowUs),
-    noOtherHost: vmsWithoutOtherHost(relocator, nowUs),
-    forgotten: forgottenVms(room),
+    // A VM whose newest firmware state is on an older host is started all the same, and shown as unknown.
+    noOtherHost: vmsWithoutOtherHost(relocator, nowUs, ({ what }) => what !== NEWEST_STATE),
+    forgotten: forgottenVms(room.records.desired, room.inventory.ofHosts("saved"), relocator.config.nodes),
     report: host.copiesSeenAtUs === null ? null : own,
     reports: room.inventory.reports,
     offers: room.offers.summary(),

@@ -37,7 +37,7 @@ export interface OfferWatchOptions {
 type Notes = Pick<MachineDefinition, "obstacles" | "elsewhere">;
 type Lack = { what: string; nodes: NodeId[]; only?: "start" | "live" };
 
-const NEWEST_STATE =
+export const NEWEST_STATE =
   "the newest UEFI variables and TPM state, which are not copied to or from an older version of Quorate";
 const POLL_MS = 1000;
 /** A definition or an offer that could not be fetched is asked for again after this time. */
