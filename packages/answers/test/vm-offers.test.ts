@@ -21,7 +21,8 @@ function known(offers: Partial<OfferSummary>, upgrading: number[] = []): KnownMa
     }),
   );
   return {
-    ...{ ok: true, report: null, reports, table: [], blocked: [], obstacles: [], problems: [] },
+    ...{ ok: true, report: null, reports, blocked: [], obstacles: [], problems: [], noOtherHost: [] },
+    table: [{ vm: "web", owner: 2, placement: PLACEMENT, movingTo: null }],
     offers: { hosts: [2, 4, 8], lacking: [], unchecked: [], ...offers },
   };
 }
@@ -38,7 +39,7 @@ it.each([
   ["unknown", unchecked(4, 8)],
   ["unknown", { ...lacking(4), ...unchecked(8) }],
 ])("RELOCATABLE is %s for %j", (word, offers) => {
-  expect(machineLines(known(offers), null).map(relocatable)).toEqual([word]);
+  expect(machineLines(known(offers), known(offers)).map(relocatable)).toEqual([word]);
 });
 
 it("a host that lacks something degrades the cluster", () => {
@@ -62,7 +63,7 @@ it("what an older version did not look for is a warning while any host that is h
 it("RELOCATABLE is not yes for a VM that its host does not confine", () => {
   const word = (isUnconfined: boolean) => {
     const fencingNotes = [{ vm: "web", message: "", remedy: "", isUnconfined }];
-    return machineLines({ ...known({}), fencingNotes }, null).map(relocatable);
+    return machineLines({ ...known({}), fencingNotes }, known({})).map(relocatable);
   };
   expect([word(true), word(false)]).toEqual([["not confined"], ["yes"]]);
 });
