@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { isAlive, type ProcessIdentity, pidFilePath, readPidFile } from "@quorate/runtime";
+import { identifyProcess, isAlive, type ProcessIdentity, pidFilePath, readPidFile } from "@quorate/runtime";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { lastWords, LOG_KEPT, openLog, rotateLog, rotateLogs } from "../src/node-run/log-file.ts";
@@ -204,6 +204,33 @@ describe("supervised process", () => {
     process.kill(second.pid, "SIGKILL");
     await until("a third", () => one.current !== null && one.current.pid !== second.pid);
     expect(seen.ended).toEqual(["killed by SIGKILL"]);
+  });
+
+  it("is replaced by its standby when it is killed, and takes the standby with it when it stops", async () => {
+    const loaded = join(folder, "loaded");
+    const one = supervise(service(`appendFileSync(${JSON.stringify(loaded)}, process.pid + "\\n");`));
+    const loadedPids = () => readFileSync(loaded, "utf8").trim().split("\n").map(Number);
+    const first = current(one);
+    await until("the first", () => said(one)[0] === `${first.pid} alone`, { timeoutMs: START_LIMIT_MS });
+    await one.loadStandby(signal);
+    await one.loadStandby(signal);
+    const [, standby, ...more] = loadedPids();
+    expect(more).toEqual([]);
+    expect(said(one)).toHaveLength(1);
+
+    rmSync(pidFilePath(places.runDir, "napper"));
+    expect(findRunning([one.program], places.runDir).get("napper")).toEqual(first);
+
+    process.kill(first.pid, "SIGKILL");
+    await until("the standby begins", () => said(one)[1]?.startsWith(`${standby} `) === true);
+    expect(seen.started).toEqual([first.pid, standby]);
+    expect(readPidFile(pidFilePath(places.runDir, "napper"))?.pid).toBe(standby);
+
+    await one.loadStandby(signal);
+    const next = identifyProcess(loadedPids()[2] ?? 0);
+    expect(next).not.toBeNull();
+    await one.stop(5000);
+    await until("the standby ends", () => next !== null && !isAlive(next));
   });
 
   it("runs on when its successor cannot load, or is broken off", async () => {

@@ -40,7 +40,10 @@ async function rehearseHearing(
   { credentials, nodeId, logger }: ServiceContext,
   { clusterName }: ClusterConfig,
 ): Promise<void> {
-  const bus = new Bus({ credentials, clusterName, nodeId, name: "successor of failover-actuator", logger });
+  // The log is the running process's too, where a new connection would look like a restart.
+  const quiet = logger.child({}, { level: "warn" });
+  const name = "successor of failover-actuator";
+  const bus = new Bus({ credentials, clusterName, nodeId, name, logger: quiet });
   await new Promise<void>((resolve) => {
     bus.subscribeLocal("grant", () => resolve());
     setTimeout(resolve, HEARD_WITHIN_MS);

@@ -56,7 +56,8 @@ export class SupervisedProcess {
   readonly #observer: ProcessObserver;
   #current: ProcessIdentity | null = null;
   #child: ChildProcess | null = null;
-  #previous: number | null = null;
+  #standby: Successor | null = null;
+  #previous: ProcessIdentity | null = null;
   #startedMs = 0;
   /** Where the log began to be the running process's. */
   #logFrom = 0;
@@ -114,6 +115,23 @@ export class SupervisedProcess {
     return { before, child, keep: () => signal.removeEventListener("abort", abandon) };
   }
 
+  /** Makes sure that a successor waits to take over if the running process dies. Throws as `load`. */
+  async loadStandby(signal: AbortSignal): Promise<void> {
+    if (this.#standby !== null) return;
+    const standby = await this.load(signal);
+    if (standby === null) return;
+    this.#standby = standby;
+    standby.child.once("exit", () => {
+      standby.keep();
+      if (this.#standby === standby) this.#standby = null;
+    });
+  }
+
+  endStandby(): void {
+    this.#standby?.child.kill("SIGKILL");
+    this.#standby = null;
+  }
+
   /**
    * Puts a new process in the place of the running one: `successor`, which begins when that is surely gone. No two act at any
    * time.
@@ -134,14 +152,18 @@ export class SupervisedProcess {
     this.#child = null;
     this.#current = null;
     this.#failures = 0;
-    if (successor?.child.pid !== undefined) setUrgency(successor.child.pid, getPriority());
-    const taken = this.#take(successor?.child ?? this.#launch(false));
-    if (taken === null) return;
-    if (successor !== null) {
-      const turn: SuccessorTurn = { after: before };
-      successor.child.send(turn);
-    }
-    this.#observer.renewed(this.program.name, taken, before.pid);
+    const taken = successor === null ? this.#take(this.#launch(false)) : this.#promote(successor, before);
+    if (taken !== null) this.#observer.renewed(this.program.name, taken, before.pid);
+  }
+
+  #promote(successor: Successor, after: ProcessIdentity): ProcessIdentity | null {
+    const { child } = successor;
+    successor.keep();
+    if (child.pid !== undefined) setUrgency(child.pid, getPriority());
+    const taken = this.#take(child);
+    const turn: SuccessorTurn = { after };
+    if (taken !== null) child.send(turn);
+    return taken;
   }
 
   async #untilGone(process: ProcessIdentity): Promise<void> {
@@ -196,6 +218,7 @@ export class SupervisedProcess {
   async stop(limitMs: number): Promise<void> {
     this.#stopping = true;
     clearTimeout(this.#timer);
+    this.endStandby();
     const target = this.#current;
     if (target === null) return;
     const gone = new Promise<void>((resolve) => {
@@ -220,8 +243,11 @@ export class SupervisedProcess {
   }
 
   #spawn(): void {
-    const taken = this.#take(this.#launch(false));
-    if (taken !== null) this.#observer.started(this.program.name, taken, this.#previous);
+    const [standby, previous] = [this.#standby, this.#previous];
+    const canPromote = standby !== null && previous !== null && isGone(previous);
+    if (canPromote) this.#standby = null;
+    const taken = canPromote ? this.#promote(standby, previous) : this.#take(this.#launch(false));
+    if (taken !== null) this.#observer.started(this.program.name, taken, previous?.pid ?? null);
   }
 
   /** Starts the program; a successor waits when it is loaded, and is nobody yet. */
@@ -273,7 +299,7 @@ export class SupervisedProcess {
 
   #ended(how: string): void {
     const pid = this.#current?.pid ?? 0;
-    this.#previous = pid;
+    this.#previous = this.#current ?? { pid, startTime: "0" };
     this.#current = null;
     this.#child = null;
     if (this.#stopping) {
@@ -341,7 +367,11 @@ export function findRunning(programs: readonly Program[], runDir: string): Map<s
       const commandLine = readFileSync(`/proc/${entry}/cmdline`, "utf8");
       const name = lost.get(commandLine.slice(commandLine.indexOf("\0") + 1, -1));
       const running = name === undefined ? null : identifyProcess(Number(entry));
-      if (name !== undefined && running !== null) found.set(name, running);
+      if (name === undefined || running === null) continue;
+      // A successor that still waits has the same arguments, and is younger.
+      const other = found.get(name);
+      if (other === undefined || Number(running.startTime) < Number(other.startTime))
+        found.set(name, running);
     } catch {
       // It ended while we looked.
     }

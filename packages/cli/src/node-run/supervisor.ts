@@ -19,6 +19,7 @@ import { evacuate } from "./evacuate.ts";
 import { rotateLogs } from "./log-file.ts";
 import { type NodeRunOptions, preflight, runFiles, writeRunFiles } from "./preflight.ts";
 import { renewOutdated } from "./renew-outdated.ts";
+import { keepStandby } from "./standby.ts";
 import { stopWish } from "./stop-wish.ts";
 import { SupervisedProcess } from "./supervised-process.ts";
 
@@ -127,7 +128,10 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   const renewing = renewOutdated(
     { node: options, clusterName, tokenMs, bus, adopted, isRestart: !wasKilled, tell },
     renewal.signal,
-  );
+  ).then(async () => {
+    const actuator = supervised.find(({ program }) => program.name === "failover-actuator");
+    if (actuator !== undefined) await keepStandby(actuator, { ...options, logger }, renewal.signal);
+  });
 
   const wish = await wished;
   renewal.abort();

@@ -1,0 +1,45 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { decodeText, hostConfig } from "@quorate/corosync-conf";
+import type { Logger } from "@quorate/runtime";
+import type { SupervisedProcess } from "./supervised-process.ts";
+
+const POLL_MS = 5000;
+/** A program that does not load is broken or half installed, and each attempt costs a second of CPU. */
+const RETRY_MS = 300_000;
+
+/**
+ * Keeps a standby process for the failover-actuator while the configuration has VMs, until `signal` aborts. The VMs' gates
+ * stay open for half a token after a crash, and on a busy host a cold start takes longer (ADR 15).
+ */
+export async function keepStandby(
+  actuator: SupervisedProcess,
+  { stateDir, logger }: { stateDir: string; logger: Logger },
+  signal: AbortSignal,
+): Promise<void> {
+  const managesVms = vmManagementOf(join(stateDir, "config", "running.conf"));
+  let waitMs = POLL_MS;
+  while (await sleep(waitMs, true, { signal }).catch(() => false)) {
+    waitMs = POLL_MS;
+    try {
+      if (managesVms()) await actuator.loadStandby(signal);
+      else actuator.endStandby();
+    } catch (error) {
+      if (signal.aborted) return;
+      waitMs = RETRY_MS;
+      const cause = error instanceof Error ? error.message : String(error);
+      logger.warn(`No standby for ${actuator.program.name}, so a restart after a crash is slower: ${cause}`);
+    }
+  }
+}
+
+/** The file is parsed only when it has changed, because this is polled on idle hosts. */
+function vmManagementOf(file: string): () => boolean {
+  let known = { text: "", isEnabled: false };
+  return () => {
+    const text = decodeText(readFileSync(file));
+    if (text !== known.text) known = { text, isEnabled: hostConfig(text, file).machines !== undefined };
+    return known.isEnabled;
+  };
+}
