@@ -55,7 +55,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
     const migration = state === "migrating" ? copy?.migration?.progress : undefined;
     const ends = record.wanted === "running" ? (entry?.ends ?? 0) : 0;
     const offers = offersOf(vm, node ?? kept.node);
-    const isChecked = master?.noOtherHost !== undefined && entry !== undefined;
+    const isChecked = master?.noOtherHost !== undefined && entry !== undefined && record.storage !== "local";
     return [
       {
         vm,
