@@ -3,6 +3,7 @@ import { actionsOf, BYSTANDER, commandLine, modelAfter } from "../src/soak/actio
 import {
   bystanderViolations,
   factsOf,
+  forgetViolations,
   planViolations,
   refusalViolations,
   stateViolations,
@@ -31,6 +32,26 @@ const failed = (model: Model, view: View) => [
 describe("the soak test's checks", () => {
   it("pass a healthy cluster", () => {
     expect(failed(MODEL, viewOf())).toEqual([]);
+  });
+
+  it("wait until a forgotten VM has shut down", () => {
+    const after = { ...MODEL, wanted: {} };
+    expect(forgetViolations(MODEL, after, viewOf())).toMatchObject([{ check: "lost-command" }]);
+    expect(
+      forgetViolations(
+        MODEL,
+        after,
+        viewOf(() => ({ domains: {} })),
+      ),
+    ).toEqual([]);
+  });
+
+  it("wait until a VM without a host is known to be down", () => {
+    const model: Model = { ...MODEL, holds: [{ kind: "limit", undo: "true" }] };
+    const listedAs = (state: string) =>
+      viewOf(() => ({ domains: {}, vms: [{ ...VM2, state, blocked: "no host" }] }), []);
+    expect(failed(model, listedAs("unknown"))).toEqual(["not-as-wanted"]);
+    expect(failed(model, listedAs("down"))).toEqual([]);
   });
 
   it("find a VM that is listed as running on a host without power, is silent, or runs twice", () => {

@@ -103,10 +103,28 @@ function lostCommands({ vms }: HostView, { wanted }: Model): string[] {
 function notAsWanted({ vm, state, wanted, blocked }: ListedVm, { holds }: Model): string[] {
   if (wanted === "stopped") return state === "stopped" ? [] : [`${vm} is ${state}, and should be stopped`];
   const isPaused = state === "paused" && holds.some((hold) => hold.vm === vm);
-  const hasNoHost = blocked !== null && holds.some(({ kind }) => kind === "limit");
+  // A VM on a lost host is unknown only until that host is fenced.
+  const hasNoHost = state !== "unknown" && blocked !== null && holds.some(({ kind }) => kind === "limit");
   return state === "running" || isPaused || hasNoHost
     ? []
     : [`${vm} is ${state}, and should run: ${blocked}`];
+}
+
+/** A VM is shut down after `vm forget` has returned, and is in no list meanwhile. */
+export function forgetViolations(before: Model, after: Model, { hosts }: View): Violation[] {
+  const forgotten = Object.keys(before.wanted).filter((vm) => !(vm in after.wanted));
+  return hosts
+    .filter(({ id }) => id !== after.fault?.host)
+    .flatMap(({ id, domains }) =>
+      forgotten
+        .filter((vm) => vm in domains)
+        .map(
+          (vm): Violation => ({
+            check: "lost-command",
+            message: `${vm} is forgotten, and node ${id} runs it`,
+          }),
+        ),
+    );
 }
 
 /** Everything that a refused command must leave as it is, a line for each fact. */

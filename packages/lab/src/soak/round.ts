@@ -16,6 +16,7 @@ import {
   type Bystander,
   bystanderViolations,
   factsOf,
+  forgetViolations,
   planViolations,
   type Prediction,
   refusalViolations,
@@ -141,9 +142,10 @@ class Administrator {
     const violations: Violation[] =
       code === TIMED_OUT
         ? [{ check: "hangs", message: `the command did not end: ${stdout}${stderr}` }]
-        : await this.#settle((view) =>
-            prediction === null ? [] : planViolations(prediction, this.#model, view),
-          );
+        : await this.#settle((view) => [
+            ...forgetViolations(modelBefore, this.#model, view),
+            ...(prediction === null ? [] : planViolations(prediction, this.#model, view)),
+          ]);
     if (isPredictable && prediction === null)
       violations.push({ check: "wrong-plan", message: "quorate plan --if gave no prediction" });
     if (isRefused && during === undefined)
