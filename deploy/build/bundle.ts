@@ -8,17 +8,17 @@ import { join } from "node:path";
 import { build } from "rolldown";
 import { leaveOut } from "./left-out.ts";
 
-const folder = process.cwd();
+const directory = process.cwd();
 const [source = "src/main.ts", name = "main.js"] = process.argv.slice(2);
-const entry = join(folder, source);
+const entry = join(directory, source);
 if (!existsSync(entry)) {
   process.stderr.write(`nothing to bundle: ${entry} does not exist\n`);
   process.exit(1);
 }
-const file = join(folder, "dist", name);
+const file = join(directory, "dist", name);
 await build({
   input: entry,
-  cwd: folder,
+  cwd: directory,
   platform: "node",
   logLevel: "warn",
   plugins: [leaveOut],

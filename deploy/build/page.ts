@@ -6,11 +6,11 @@ import { build } from "rolldown";
 
 const GZIP_LIMIT_BYTES = 60_000;
 
-const folder = process.cwd();
-const target = join(folder, "dist");
+const directory = process.cwd();
+const target = join(directory, "dist");
 await build({
-  input: join(folder, "src/main.tsx"),
-  cwd: folder,
+  input: join(directory, "src/main.tsx"),
+  cwd: directory,
   platform: "browser",
   logLevel: "warn",
   output: {
@@ -21,7 +21,7 @@ await build({
     codeSplitting: false,
   },
 });
-cpSync(join(folder, "assets"), target, { recursive: true });
+cpSync(join(directory, "assets"), target, { recursive: true });
 const bytes = readdirSync(target)
   .filter((name) => !name.endsWith(".map"))
   .map((name) => gzipSync(readFileSync(join(target, name))).length)

@@ -12,8 +12,8 @@ const isWriting = process.argv.includes("--write");
 let asked = 0;
 for (const group of ["packages", "services"]) {
   for (const name of readdirSync(join(root, group)).sort()) {
-    const folder = join(root, group, name);
-    const file = join(folder, "package.json");
+    const directory = join(root, group, name);
+    const file = join(directory, "package.json");
     if (!existsSync(file)) {
       continue;
     }
@@ -23,7 +23,7 @@ for (const group of ["packages", "services"]) {
     }
     asked += 1;
     const command = isWriting ? scripts.generate : `${scripts.generate} --check`;
-    const end = spawnSync("sh", ["-c", command], { cwd: folder, stdio: "inherit" });
+    const end = spawnSync("sh", ["-c", command], { cwd: directory, stdio: "inherit" });
     if (end.status !== 0) {
       process.stdout.write(
         `${group}/${name}: ${isWriting ? "could not generate" : "generated files are out of date"}\n`,

@@ -3,20 +3,21 @@ import { dirname, join } from "node:path";
 
 /** What the bundles contain of the registry, by name, with the licence of each; told by their source maps. */
 function bundled(bundles: readonly string[]): Map<string, string> {
-  const folders = new Map<string, string>();
+  const directories = new Map<string, string>();
   for (const bundle of bundles) {
     const { sources } = JSON.parse(readFileSync(`${bundle}.map`, "utf8")) as { sources: string[] };
     for (const source of sources) {
-      const [, folder, name] = /^(.*\/node_modules\/((?:@[^/]+\/)?[^/]+))\//.exec(source) ?? [];
-      if (folder !== undefined && name !== undefined) folders.set(name, join(dirname(bundle), folder));
+      const [, directory, name] = /^(.*\/node_modules\/((?:@[^/]+\/)?[^/]+))\//.exec(source) ?? [];
+      if (directory !== undefined && name !== undefined)
+        directories.set(name, join(dirname(bundle), directory));
     }
   }
-  return new Map([...folders].sort(([a], [b]) => (a < b ? -1 : 1)));
+  return new Map([...directories].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
 /** Debian's `copyright`: ours, and the licences of all that comes inside. */
 export function copyright(bundles: readonly string[], node: string): string {
-  const parts = [...bundled(bundles)].map(([name, folder]) => ({ name, text: licenceIn(folder) }));
+  const parts = [...bundled(bundles)].map(([name, directory]) => ({ name, text: licenceIn(directory) }));
   return [
     "Quorate, high availability for virtual-machine hosts.",
     "Copyright 2026 the maintainers of Quorate. All rights reserved.",
@@ -29,9 +30,11 @@ export function copyright(bundles: readonly string[], node: string): string {
   ].join("\n");
 }
 
-function licenceIn(folder: string): string {
-  const file = readdirSync(folder).find((name) => /^licen[cs]e/i.test(name));
-  if (file !== undefined) return readFileSync(join(folder, file), "utf8");
-  const { license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as { license?: string };
+function licenceIn(directory: string): string {
+  const file = readdirSync(directory).find((name) => /^licen[cs]e/i.test(name));
+  if (file !== undefined) return readFileSync(join(directory, file), "utf8");
+  const { license } = JSON.parse(readFileSync(join(directory, "package.json"), "utf8")) as {
+    license?: string;
+  };
   return `License: ${license}`;
 }

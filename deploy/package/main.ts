@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ARCHITECTURES, type Architecture, nodeFolder } from "./node-release.ts";
+import { ARCHITECTURES, type Architecture, nodeDirectory } from "./node-release.ts";
 import { describeRelease } from "./release.ts";
 import { stage } from "./stage.ts";
 
@@ -25,27 +25,31 @@ const release = describeRelease(root);
 const chosen = wanted(process.argv.slice(2));
 mkdirSync(target, { recursive: true });
 for (const architecture of chosen) {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-package-"));
+  const directory = mkdtempSync(join(tmpdir(), "quorate-package-"));
   try {
-    const node = nodeFolder(root, architecture);
-    const tree = join(folder, "tree");
+    const node = nodeDirectory(root, architecture);
+    const tree = join(directory, "tree");
     await stage({ root, tree, node, architecture, release });
     const name = `quorate_${release.version}_${architecture}.deb`;
     // xz would save a sixth, and take ten times as long.
-    execFileSync("dpkg-deb", ["--root-owner-group", "-Zgzip", "-z6", "--build", tree, join(folder, name)], {
-      env: { ...process.env, SOURCE_DATE_EPOCH: String(release.epoch) },
-      stdio: ["ignore", "ignore", "inherit"],
-    });
+    execFileSync(
+      "dpkg-deb",
+      ["--root-owner-group", "-Zgzip", "-z6", "--build", tree, join(directory, name)],
+      {
+        env: { ...process.env, SOURCE_DATE_EPOCH: String(release.epoch) },
+        stdio: ["ignore", "ignore", "inherit"],
+      },
+    );
     // One of each architecture: `dist/quorate_*_amd64.deb` is the newest.
     for (const old of readdirSync(target)) {
       if (old.startsWith("quorate_") && old.endsWith(`_${architecture}.deb`)) rmSync(join(target, old));
     }
-    execFileSync("mv", [join(folder, name), target]);
+    execFileSync("mv", [join(directory, name), target]);
     process.stdout.write(`dist/${name}\n`);
   } catch (error) {
     process.exitCode = 1;
     process.stderr.write(`quorate for ${architecture} was not made: ${(error as Error).message}\n`);
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }

@@ -13,7 +13,7 @@ interface Lock {
 }
 
 /** Unpacked, with its licence; fetched from npm's registry when the toolchain has another one. */
-export function nodeFolder(root: string, architecture: Architecture): string {
+export function nodeDirectory(root: string, architecture: Architecture): string {
   const name = `node-linux-${ARCHITECTURES[architecture]}`;
   const lock = JSON.parse(
     readFileSync(join(root, "deploy/setup/toolchain/package-lock.json"), "utf8"),

@@ -114,16 +114,16 @@ function bundles(root: string): string[] {
   const services = readdirSync(join(root, "services")).sort();
   const programs = ["packages/cli", "packages/console", ...services.map((name) => `services/${name}`)];
   return programs.flatMap((program) => {
-    const folder = join(root, program, "dist");
-    return readdirSync(folder)
+    const directory = join(root, program, "dist");
+    return readdirSync(directory)
       .filter((name) => name.endsWith(".js"))
-      .map((name) => join(folder, name));
+      .map((name) => join(directory, name));
   });
 }
 
 /** Regular files, in a fixed order. */
-function filesIn(folder: string): string[] {
-  return readdirSync(folder, { recursive: true, withFileTypes: true })
+function filesIn(directory: string): string[] {
+  return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name))
     .sort();

@@ -111,16 +111,16 @@ test("a service may not use another service", () => {
 });
 
 test("files may not import each other in a circle, not even for types", () => {
-  const files = ["packages/sim/src", "packages/cli/src", "services/membership/src"].map((folder) => {
+  const files = ["packages/sim/src", "packages/cli/src", "services/membership/src"].map((directory) => {
     const plant = (name: string, other: string) =>
       writeFileSync(
-        join(copy, folder, `${name}.ts`),
+        join(copy, directory, `${name}.ts`),
         `import type { ${other} } from "./${other}.ts";\nexport type ${name} = { next: ${other} | null };\n`,
       );
     plant("One", "Two");
     plant("Two", "Three");
     plant("Three", "One");
-    return `${folder}/One.ts`;
+    return `${directory}/One.ts`;
   });
   const { output } = run("oxlint", "--format=unix", ...files);
   for (const file of files) expect(output).toMatch(new RegExp(`${file}:.*no-cycle`));

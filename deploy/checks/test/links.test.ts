@@ -4,8 +4,8 @@ import { describe, expect, it } from "vitest";
 
 const root = resolve(import.meta.dirname, "../../..");
 
-function markdownIn(folder: string): string[] {
-  return readdirSync(folder, { withFileTypes: true, recursive: true })
+function markdownIn(directory: string): string[] {
+  return readdirSync(directory, { withFileTypes: true, recursive: true })
     .filter((entry) => entry.isFile() && entry.name.endsWith(".md"))
     .map((entry) => join(entry.parentPath, entry.name))
     .filter((path) => !path.includes("/node_modules/"))

@@ -20,8 +20,8 @@ export async function ensurePromtool(root) {
   if (!isKnown() && process.getuid?.() === 0) {
     await aptUpdate();
   }
-  const folder = `${place}.next`;
-  await unpackPackage("prometheus", folder);
-  renameSync(join(folder, "unpacked/usr/bin/promtool"), place);
-  rmSync(folder, { recursive: true, force: true });
+  const directory = `${place}.next`;
+  await unpackPackage("prometheus", directory);
+  renameSync(join(directory, "unpacked/usr/bin/promtool"), place);
+  rmSync(directory, { recursive: true, force: true });
 }

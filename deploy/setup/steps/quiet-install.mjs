@@ -126,20 +126,20 @@ export function beginQuietInstall(root = "/") {
 export function bootLinks(root = "/") {
   const links = new Map();
   const systemd = join(root, "etc/systemd/system");
-  const folders = [systemd];
-  for (const entry of listFolder(systemd)) {
+  const directories = [systemd];
+  for (const entry of listDirectory(systemd)) {
     if (entry.isDirectory() && /\.(wants|requires|upholds)$/.test(entry.name)) {
-      folders.push(join(systemd, entry.name));
+      directories.push(join(systemd, entry.name));
     }
   }
   for (const level of ["S", "2", "3", "4", "5"]) {
-    folders.push(join(root, `etc/rc${level}.d`));
+    directories.push(join(root, `etc/rc${level}.d`));
   }
-  for (const folder of folders) {
-    for (const entry of listFolder(folder)) {
-      const isStart = folder.startsWith(systemd) || entry.name.startsWith("S");
+  for (const directory of directories) {
+    for (const entry of listDirectory(directory)) {
+      const isStart = directory.startsWith(systemd) || entry.name.startsWith("S");
       if (entry.isSymbolicLink() && isStart) {
-        const path = join(folder, entry.name);
+        const path = join(directory, entry.name);
         links.set(path, readlinkSync(path));
       }
     }
@@ -147,10 +147,10 @@ export function bootLinks(root = "/") {
   return links;
 }
 
-/** @param {string} folder */
-function listFolder(folder) {
+/** @param {string} directory */
+function listDirectory(directory) {
   try {
-    return readdirSync(folder, { withFileTypes: true });
+    return readdirSync(directory, { withFileTypes: true });
   } catch {
     return [];
   }

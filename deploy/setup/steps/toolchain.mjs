@@ -39,9 +39,9 @@ function places(root) {
 
 /** What to install, with our Node or without it. @param {string} root @param {boolean} withNode */
 function wanted(root, withNode) {
-  const folder = join(root, "deploy/setup/toolchain");
-  const manifest = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
-  const lock = JSON.parse(readFileSync(join(folder, "package-lock.json"), "utf8"));
+  const directory = join(root, "deploy/setup/toolchain");
+  const manifest = JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
+  const lock = JSON.parse(readFileSync(join(directory, "package-lock.json"), "utf8"));
   if (!withNode) {
     delete manifest.optionalDependencies;
     delete lock.packages[""].optionalDependencies;

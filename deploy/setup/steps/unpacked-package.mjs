@@ -6,16 +6,16 @@ import { SetupStop } from "./report.mjs";
 
 /**
  * Fetches the package into an empty `folder` and leaves its files in `folder`/unpacked.
- * @param {string} name @param {string} folder
+ * @param {string} name @param {string} directory
  */
-export async function unpackPackage(name, folder) {
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true });
+export async function unpackPackage(name, directory) {
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory, { recursive: true });
   // As the user that runs us: apt's own sandbox user cannot write here. Apt checks the file against the signed lists.
-  await orStop("apt-get", ["-o", "APT::Sandbox::User=root", "download", name], folder);
-  const [file = ""] = readdirSync(folder).filter((entry) => entry.endsWith(".deb"));
-  await orStop("dpkg-deb", ["--extract", file, "unpacked"], folder);
-  rmSync(join(folder, file));
+  await orStop("apt-get", ["-o", "APT::Sandbox::User=root", "download", name], directory);
+  const [file = ""] = readdirSync(directory).filter((entry) => entry.endsWith(".deb"));
+  await orStop("dpkg-deb", ["--extract", file, "unpacked"], directory);
+  rmSync(join(directory, file));
 }
 
 /** @param {string} command @param {readonly string[]} args @param {string} cwd */

@@ -81,8 +81,8 @@ export async function ensurePackage(root) {
  * @param {string} root
  */
 export function linkCommands(root) {
-  const folder = join(root, "node_modules/.bin");
-  mkdirSync(folder, { recursive: true });
+  const directory = join(root, "node_modules/.bin");
+  mkdirSync(directory, { recursive: true });
   for (const name of readdirSync(join(root, "packages")).sort()) {
     const manifest = join(root, "packages", name, "package.json");
     if (!existsSync(manifest)) {
@@ -90,7 +90,7 @@ export function linkCommands(root) {
     }
     const bin = JSON.parse(readFileSync(manifest, "utf8")).bin ?? {};
     for (const [command, file] of Object.entries(bin)) {
-      const link = join(folder, command);
+      const link = join(directory, command);
       const target = join("../../packages", name, file);
       if (lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() && readlinkSync(link) === target) {
         continue;

@@ -107,16 +107,16 @@ describe("launch", () => {
   });
 
   test("a link of another name to the launcher is the same program", () => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-launch-"));
+    const directory = mkdtempSync(join(tmpdir(), "quorate-launch-"));
     try {
-      symlinkSync(join(root, "packages/cli/bin/quorate"), join(folder, "corolistener"));
+      symlinkSync(join(root, "packages/cli/bin/quorate"), join(directory, "corolistener"));
       const { version } = JSON.parse(readFileSync(join(root, "packages/cli/package.json"), "utf8")) as {
         version: string;
       };
-      const end = spawnSync(join(folder, "corolistener"), ["--version"], { encoding: "utf8" });
+      const end = spawnSync(join(directory, "corolistener"), ["--version"], { encoding: "utf8" });
       expect(end.stdout + end.stderr).toContain(version);
     } finally {
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
     }
   });
 });

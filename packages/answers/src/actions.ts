@@ -7,7 +7,7 @@ import {
   quotedForShell,
 } from "@quorate/contracts";
 import { z } from "zod";
-import type { MachineLine, MachineList, MachinePlan } from "./machine-form.ts";
+import type { VmLine, VmList, VmPlan } from "./machine-form.ts";
 import { parseDuration } from "./moment.ts";
 import type { NodeLine, Status } from "./status-form.ts";
 
@@ -99,8 +99,8 @@ export type ActionPreview = z.infer<typeof ActionPreviewSchema>;
 /** What is known when the preview is made. `plan`: of the cluster without the node that is drained; null: nobody says. */
 export interface KnownBefore {
   status: Status;
-  machines: MachineList | null;
-  plan: MachinePlan | null;
+  machines: VmList | null;
+  plan: VmPlan | null;
 }
 
 export function previewOf(action: Action, known: KnownBefore): ActionPreview {
@@ -233,7 +233,7 @@ function drainProspect(node: NodeId, time: string, { status, machines, plan }: K
 
 function vmMoveProspect(
   { vm, node }: { vm: string; node: NodeId },
-  line: MachineLine | undefined,
+  line: VmLine | undefined,
   status: Status,
 ): Prospect {
   const target = nodeOf(status, node);

@@ -1,9 +1,9 @@
 /** Group rules are kept when Quorate places a VM. A manual move or a new rule can break them, and nothing moves a VM to repair that. */
-import type { MachinesConfig, NodeId } from "@quorate/contracts";
-import type { MachineLine } from "./machine-form.ts";
+import type { VmsConfig, NodeId } from "@quorate/contracts";
+import type { VmLine } from "./machine-form.ts";
 
-type Groups = Pick<MachinesConfig, "together" | "apart">;
-type Placed = Pick<MachineLine, "vm" | "node" | "state">;
+type Groups = Pick<VmsConfig, "together" | "apart">;
+type Placed = Pick<VmLine, "vm" | "node" | "state">;
 
 export interface BrokenGroup {
   placement: "together" | "apart";
@@ -35,7 +35,7 @@ export function isOff(state: string): boolean {
 }
 
 /** The lines, with a note for each VM that breaks a rule. The note names one other member, because a group may have thousands. */
-export function withGroupNotes(groups: Groups | undefined, lines: MachineLine[]): MachineLine[] {
+export function withGroupNotes(groups: Groups | undefined, lines: VmLine[]): VmLine[] {
   const notes = new Map<string, string[]>();
   for (const broken of brokenGroups(groups, lines))
     for (const { vm } of broken.vms) notes.set(vm, [...(notes.get(vm) ?? []), noteOn(broken, vm)]);

@@ -6,7 +6,7 @@ import type { ClusterConfig } from "@quorate/contracts";
 import { writeRunFileSync } from "@quorate/runtime";
 import { z } from "zod";
 
-const FOLDER = "console-logins";
+const DIRECTORY = "console-logins";
 const VALID_MS = 15 * 60_000;
 
 export const SessionSchema = z.object({
@@ -32,23 +32,23 @@ export function consoleAddresses({ console, clusterIps }: ClusterConfig): string
 
 /** Answers the secret; only its fingerprint is written down. */
 export function offerLogin(runDir: string, by: string): { secret: string; untilMs: number } {
-  const folder = join(runDir, FOLDER);
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const directory = join(runDir, DIRECTORY);
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
   const now = Date.now();
-  for (const name of readdirSync(folder)) {
-    const path = join(folder, name);
+  for (const name of readdirSync(directory)) {
+    const path = join(directory, name);
     const madeMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? now;
     if (madeMs < now - VALID_MS) rmSync(path, { force: true });
   }
   const secret = randomBytes(18).toString("base64url");
   const untilMs = now + VALID_MS;
-  writeRunFileSync(join(folder, fingerprint(secret)), { by, untilMs }, 0o600);
+  writeRunFileSync(join(directory, fingerprint(secret)), { by, untilMs }, 0o600);
   return { secret, untilMs };
 }
 
 /** Whose login it is; null where there is none, or none any more. It is used up by this. */
 export function takeLogin(runDir: string, secret: string): string | null {
-  const path = join(runDir, FOLDER, fingerprint(secret));
+  const path = join(runDir, DIRECTORY, fingerprint(secret));
   try {
     const text = readFileSync(path, "utf8");
     // Whoever removes it has it: of two at the same time one fails.

@@ -3,7 +3,7 @@ import { LITTLE_ROOM_BYTES } from "@quorate/runtime";
 import { groupProblems } from "./group-problems.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { Status } from "./status-form.ts";
-import { hostsThatLack, machineProblems, vmsThatKeepEnding } from "./status-machines.ts";
+import { hostsThatLack, vmProblems, vmsThatKeepEnding } from "./status-machines.ts";
 import { partedText } from "./status-networks.ts";
 import { lostStorageText } from "./status-storages.ts";
 
@@ -17,7 +17,7 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
     ...(snapshot.report.value?.problems ?? []),
     ...(snapshot.distributor.value?.problems ?? []),
     ...(snapshot.peers.value?.problems ?? []),
-    ...machineProblems(snapshot.machines),
+    ...vmProblems(snapshot.machines),
   ];
   const isSaid = (code: ReasonCode) => services.some((problem) => problem.code === code);
   const found: Reason[] = [];

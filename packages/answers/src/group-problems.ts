@@ -1,6 +1,6 @@
 import { quotedForShell } from "@quorate/contracts";
 import { type BrokenGroup, brokenGroups } from "./broken-groups.ts";
-import { machineLines } from "./machine-lines.ts";
+import { vmLines } from "./machine-lines.ts";
 import type { KnownAround } from "./snapshot.ts";
 
 /** The broken group rules, as `status` lists them. */
@@ -8,7 +8,7 @@ export function groupProblems(around: KnownAround | null) {
   const groups = around?.own.groups;
   if (around === null || groups === undefined || groups.together.length + groups.apart.length === 0)
     return [];
-  return brokenGroups(groups, machineLines(around.own, around.master)).map(problemOf);
+  return brokenGroups(groups, vmLines(around.own, around.master)).map(problemOf);
 }
 
 function problemOf({ placement, vms }: BrokenGroup) {

@@ -25,17 +25,17 @@ export { consoleAddresses, offerLogin, type Session, SessionSchema, takeLogin } 
 export { type Drill, DrillSchema, type HandOver, keepDrill, keptDrills } from "./kept-drills.ts";
 export { lookIntoJournal } from "./journal-source.ts";
 export {
-  type MachineLine,
-  type MachineList,
+  type VmLine,
+  type VmList,
   MachineListSchema,
-  type MachinePlan,
-  MachinePlanSchema,
+  type VmPlan,
+  VmPlanSchema,
 } from "./machine-form.ts";
 export {
-  type KnownMachines,
+  type KnownVms,
   forgottenNote,
-  machineLines,
-  machineTable,
+  vmLines,
+  vmTable,
   noOtherHostNotes,
   pendingNote,
   proofNeeded,
@@ -57,7 +57,7 @@ export {
 } from "./snapshot.ts";
 export { quotedForShell } from "@quorate/contracts";
 export { VmStates } from "./vm-state.ts";
-export { machineGuarantees, machineRows, machinesStatus } from "./status-machines.ts";
+export { vmGuarantees, machineRows, vmsStatus } from "./status-machines.ts";
 export { networkRows } from "./status-networks.ts";
 export { lostStorageText } from "./status-storages.ts";
 export { hostVersions, type HostVersion, HostVersionSchema } from "./host-versions.ts";
@@ -72,7 +72,7 @@ export {
   hostsBehind,
   toldByAll,
 } from "./why/accounts.ts";
-export { asJournal, testimonies, testimony } from "./why/ask-hosts.ts";
+export { asJournal, peerLogs, peerLog } from "./why/ask-hosts.ts";
 export { awayIn, awayText } from "./why/away.ts";
 export { choose } from "./why/choose.ts";
 export { explain, type Explanation } from "./why/explain.ts";
@@ -86,12 +86,12 @@ export { heirOf } from "./losses.ts";
 export {
   downNode,
   lookAround,
-  machineList,
+  vmList,
   lostNetwork,
   type NetworkPlan,
   planCutOff,
   planWithout,
-  unlessMachinesOff,
+  unlessVmsOff,
 } from "./machines.ts";
 export { otherNodes, whyFrom, type WhyAnswer, whyJson, whyOf } from "./why/answer.ts";
 export { type Account, type Away, type WhyJson, WhySchema } from "./why/form.ts";

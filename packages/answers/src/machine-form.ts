@@ -12,7 +12,7 @@ import { z } from "zod";
 const { wanted, storage } = VmRecordSchema.shape;
 const texts = z.array(z.string()).readonly();
 
-const MachineLineSchema = z
+const VmLineSchema = z
   .object({
     vm: z.string(),
     node: NodeIdSchema.nullable(),
@@ -95,10 +95,10 @@ const MachineLineSchema = z
   })
   .readonly();
 /** One machine, from what its owner says and what the master has decided. */
-export type MachineLine = z.infer<typeof MachineLineSchema>;
+export type VmLine = z.infer<typeof VmLineSchema>;
 
 export const MachineListSchema = z.object({
-  machines: z.array(MachineLineSchema),
+  machines: z.array(VmLineSchema),
   hosts: z
     .array(z.object({ node: NodeIdSchema, memoryMib: z.int(), vcpus: z.int() }))
     .describe("What each host has for machines."),
@@ -111,12 +111,12 @@ export const MachineListSchema = z.object({
     ),
 });
 /** `quorate vm list --json`. */
-export type MachineList = z.infer<typeof MachineListSchema>;
+export type VmList = z.infer<typeof MachineListSchema>;
 
 const [planned] = REQUESTS["failover-actuator"]["machine-plan"].answer.options;
 const { elsewhere, placed, left, unreachable, orderedWithinMs } = planned.shape;
 
-export const MachinePlanSchema = z.object({
+export const VmPlanSchema = z.object({
   down: z.array(NodeIdSchema),
   placed,
   left,
@@ -125,4 +125,4 @@ export const MachinePlanSchema = z.object({
   elsewhere: elsewhere.unwrap(),
 });
 /** `quorate plan --json`: what would happen to machines without these nodes, by the code that would do it. */
-export type MachinePlan = z.infer<typeof MachinePlanSchema>;
+export type VmPlan = z.infer<typeof VmPlanSchema>;

@@ -1,5 +1,5 @@
 import {
-  type CopyReport,
+  type InstanceReport,
   type NodeId,
   OUTSIDE_PROCESS,
   quotedForShell,
@@ -8,7 +8,7 @@ import {
 } from "@quorate/contracts";
 import type { Answer } from "@quorate/runtime";
 import { withGroupNotes } from "./broken-groups.ts";
-import type { MachineLine } from "./machine-form.ts";
+import type { VmLine } from "./machine-form.ts";
 import { isUnconfirmed, lackedEverywhere, offerNotes, offersByVm } from "./vm-offers.ts";
 import { VmStates } from "./vm-state.ts";
 import { migrationText } from "./migration-text.ts";
@@ -19,10 +19,10 @@ const REPEATED_ENDS = 3;
 export type Wish = VmRecord["wanted"];
 
 /** What a node knows of machines. */
-export type KnownMachines = Extract<Answer<"failover-actuator", "machines">, { ok: true }>;
+export type KnownVms = Extract<Answer<"failover-actuator", "machines">, { ok: true }>;
 
 /** All machines under care, by name. */
-export function machineLines(own: KnownMachines, master: KnownMachines | null): MachineLine[] {
+export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
   const reports = (master ?? own).reports;
   const states = new VmStates(own, master);
   const current = reports.filter((report) => states.isCurrent(report));
@@ -38,7 +38,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
     obstacles: byName(known?.obstacles),
     elsewhere: byName(known?.elsewhere),
   }));
-  const lines = [...newest.keys()].sort().flatMap((vm): MachineLine[] => {
+  const lines = [...newest.keys()].sort().flatMap((vm): VmLine[] => {
     const kept = newest.get(vm);
     if (kept === undefined || kept.record.wanted === "undefined") return [];
     const { record } = kept;
@@ -98,7 +98,7 @@ export function machineLines(own: KnownMachines, master: KnownMachines | null): 
 }
 
 /** The VMs that may run without a lease, and where. By the hosts' marks too: its own host may not have been heard. */
-export function unprotectedOf({ reports }: KnownMachines): { vm: string; node: NodeId }[] {
+export function unprotectedOf({ reports }: KnownVms): { vm: string; node: NodeId }[] {
   const nodes = new Map(
     reports.flatMap(({ marks = [] }) => marks.map(({ vm, node }) => [vm, node] as const)),
   );
@@ -142,7 +142,7 @@ function troublesOf(
   reports: readonly VmReport[],
   node: NodeId | null,
   record: VmRecord,
-  copy: CopyReport | undefined,
+  copy: InstanceReport | undefined,
 ): string[] {
   const report = reports.find((each) => each.node === node);
   if (report === undefined || record.wanted !== "running") return [];
@@ -169,7 +169,7 @@ function troublesOf(
   return [...silent, ...networks, ...storages, ...relapses, ...held, ...given];
 }
 
-function pauseText({ vm, pausedBy }: CopyReport): string {
+function pauseText({ vm, pausedBy }: InstanceReport): string {
   const restart = `To have it started again, run on its host: virsh destroy ${quotedForShell(vm)}`;
   if (pausedBy === "panic")
     return `its guest has panicked, and is preserved as its definition says (on_crash). ${restart}`;
@@ -194,22 +194,22 @@ function ungatedOf(named: readonly string[], { gated, started }: VmRecord): stri
 }
 
 const COLUMNS = [
-  { title: "NAME", of: (line: MachineLine) => line.vm },
-  { title: "NODE", of: (line: MachineLine) => (line.node === null ? "-" : String(line.node)) },
+  { title: "NAME", of: (line: VmLine) => line.vm },
+  { title: "NODE", of: (line: VmLine) => (line.node === null ? "-" : String(line.node)) },
   {
     title: "STATE",
-    of: (line: MachineLine) =>
+    of: (line: VmLine) =>
       line.movingTo === null || line.state === "unknown" ? line.state : `moving to ${line.movingTo}`,
   },
-  { title: "WANTED", of: (line: MachineLine) => line.wanted },
-  { title: "PRIO", of: (line: MachineLine) => String(line.prio) },
-  { title: "MEMORY", of: (line: MachineLine) => `${line.memoryMib} MiB` },
-  { title: "VCPUS", of: (line: MachineLine) => String(line.vcpus) },
+  { title: "WANTED", of: (line: VmLine) => line.wanted },
+  { title: "PRIO", of: (line: VmLine) => String(line.prio) },
+  { title: "MEMORY", of: (line: VmLine) => `${line.memoryMib} MiB` },
+  { title: "VCPUS", of: (line: VmLine) => String(line.vcpus) },
   { title: "RELOCATABLE", of: relocatable },
 ];
 
 /** Said beforehand, not after the failure. */
-export function relocatable(line: MachineLine): string {
+export function relocatable(line: VmLine): string {
   const { storage, snapshot, obstacles, hasDevice, watchdogS } = line;
   if (line.unprotected) return "no: unprotected";
   if (snapshot !== null) return "no: snapshot";
@@ -225,7 +225,7 @@ export function relocatable(line: MachineLine): string {
 }
 
 /** What it takes to start it elsewhere when its host is silent; null where the lease is enough, or nothing is. */
-export function proofNeeded(line: MachineLine): string | null {
+export function proofNeeded(line: VmLine): string | null {
   const { storage, obstacles, hasDevice, watchdogS, node, keeper } = line;
   if (storage === "local" || obstacles.length === 0) return null;
   const host = node ?? keeper;
@@ -236,7 +236,7 @@ export function proofNeeded(line: MachineLine): string | null {
   return `${silent}, it waits until you switch that host off and confirm it: quorate node confirm-off ${host}`;
 }
 
-export function pendingNote({ keeper }: Pick<MachineLine, "keeper">): string {
+export function pendingNote({ keeper }: Pick<VmLine, "keeper">): string {
   return `the last command is recorded, not yet done: node ${keeper} has not confirmed it`;
 }
 
@@ -245,14 +245,14 @@ export function forgottenNote({ vm, node }: { vm: string; node: NodeId }): strin
 }
 
 /** Empty where the notes on what hosts lack say it all, or the VM waits for a host and says why. */
-export function noOtherHostNotes(line: MachineLine): string[] {
+export function noOtherHostNotes(line: VmLine): string[] {
   const isSaid = line.blocked !== null || lackedEverywhere(line).length > 0;
   return typeof line.noOtherHost !== "string" || isSaid
     ? []
     : [`no other host could start it now (${line.noOtherHost})`];
 }
 
-export function machineTable(lines: readonly MachineLine[]): string {
+export function vmTable(lines: readonly VmLine[]): string {
   if (lines.length === 0) return "Quorate manages no VMs yet. To add one: quorate vm define FILE\n";
   const rows = [COLUMNS.map(({ title }) => title), ...lines.map((line) => COLUMNS.map(({ of }) => of(line)))];
   const widths = COLUMNS.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));

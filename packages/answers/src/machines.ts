@@ -2,11 +2,11 @@ import { EXIT_CODES, type NodeId, QuorateError } from "@quorate/contracts";
 import type { Answer, Bus } from "@quorate/runtime";
 import { ASK_LIMIT_MS } from "./bus-client.ts";
 import { parseConfiguration } from "./configuration-file.ts";
-import type { MachineList, MachinePlan } from "./machine-form.ts";
-import { type KnownMachines, machineLines } from "./machine-lines.ts";
+import type { VmList, VmPlan } from "./machine-form.ts";
+import { type KnownVms, vmLines } from "./machine-lines.ts";
 
 /** Where no machine is under care nobody answers for them, which must not look like a service that is down. */
-export async function unlessMachinesOff<Result>(
+export async function unlessVmsOff<Result>(
   bus: Bus,
   nodeId: NodeId,
   act: () => Promise<Result>,
@@ -34,7 +34,7 @@ async function hasMachines(bus: Bus, nodeId: NodeId): Promise<boolean> {
   }
 }
 
-async function ask(bus: Bus, node: NodeId): Promise<KnownMachines> {
+async function ask(bus: Bus, node: NodeId): Promise<KnownVms> {
   return await bus.request("failover-actuator", "machines", node, {}, ASK_LIMIT_MS);
 }
 
@@ -42,7 +42,7 @@ async function ask(bus: Bus, node: NodeId): Promise<KnownMachines> {
 export async function lookAround(
   bus: Bus,
   nodeId: NodeId,
-): Promise<{ own: KnownMachines; master: KnownMachines | null }> {
+): Promise<{ own: KnownVms; master: KnownVms | null }> {
   const own = await ask(bus, nodeId);
   const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
   if (quorum.leader === null) return { own, master: null };
@@ -55,18 +55,12 @@ export async function lookAround(
   }
 }
 
-export function machineList({
-  own,
-  master,
-}: {
-  own: KnownMachines;
-  master: KnownMachines | null;
-}): MachineList {
+export function vmList({ own, master }: { own: KnownVms; master: KnownVms | null }): VmList {
   const hosts = (master ?? own).reports.map(({ node, memoryMib, vcpus }) => ({ node, memoryMib, vcpus }));
   const { forgotten = [] } = master ?? own;
   return {
     ...(forgotten.length === 0 ? {} : { forgotten }),
-    machines: machineLines(own, master),
+    machines: vmLines(own, master),
     hosts: hosts.toSorted((left, right) => left.node - right.node),
     masterKnown: master !== null,
   };
@@ -104,7 +98,7 @@ export async function planCutOff(
   return { ...loss, moved, left };
 }
 
-export async function planWithout(bus: Bus, nodeId: NodeId, down: readonly NodeId[]): Promise<MachinePlan> {
+export async function planWithout(bus: Bus, nodeId: NodeId, down: readonly NodeId[]): Promise<VmPlan> {
   const master = await planner(bus, nodeId);
   const {
     placed,

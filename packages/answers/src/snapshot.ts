@@ -34,7 +34,7 @@ import { ASK_LIMIT_MS, openBus } from "./bus-client.ts";
 import { parseConfiguration } from "./configuration-file.ts";
 import { readRenewalProblem, type RenewalProblem } from "./renewal-problem.ts";
 import { askJournal, type JournalAnswer } from "./journal-source.ts";
-import type { KnownMachines } from "./machine-lines.ts";
+import type { KnownVms } from "./machine-lines.ts";
 
 export interface Places {
   runDir?: string | undefined;
@@ -43,8 +43,8 @@ export interface Places {
 
 /** What this node knows of machines, and the master where it could be asked. */
 export interface KnownAround {
-  readonly own: KnownMachines;
-  readonly master: KnownMachines | null;
+  readonly own: KnownVms;
+  readonly master: KnownVms | null;
 }
 
 /** What one service said when asked, or why it said nothing. */
@@ -185,7 +185,7 @@ export async function ask(bus: Bus | null, where: ReturnType<typeof locateNode>)
     quorum.value === null ? readDurable(stateDir) : { value: null, ageMs: null, problem: "" };
   const document = readDocument(distributor, stateDir);
   const isCared = document.config?.machines !== undefined;
-  const machines = isCared ? await askMachines(bus, nodeId, quorum.value?.leader ?? null) : null;
+  const machines = isCared ? await askVms(bus, nodeId, quorum.value?.leader ?? null) : null;
   return {
     ...where,
     nowUs: monotonicUs(),
@@ -210,11 +210,7 @@ export async function ask(bus: Bus | null, where: ReturnType<typeof locateNode>)
 }
 
 /** This node, and the master where there is another one: only he knows what waits, and why. */
-async function askMachines(
-  bus: Bus | null,
-  nodeId: NodeId,
-  leader: NodeId | null,
-): Promise<Said<KnownAround>> {
+async function askVms(bus: Bus | null, nodeId: NodeId, leader: NodeId | null): Promise<Said<KnownAround>> {
   const askNode = (node: NodeId) =>
     said(bus, async (open) => {
       const value = await open.request("failover-actuator", "machines", node, {}, ASK_LIMIT_MS);

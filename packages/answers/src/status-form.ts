@@ -37,7 +37,7 @@ const LostStorageSchema = z
 /** A storage that does not answer at least one of the nodes that say what they have. */
 export type LostStorage = z.infer<typeof LostStorageSchema>;
 
-const MachinesStatusSchema = z
+const VmsStatusSchema = z
   .object({
     running: z.int(),
     waiting: z
@@ -87,7 +87,7 @@ const MachinesStatusSchema = z
       .describe("Of this host; null: none is configured."),
   })
   .readonly();
-export type MachinesStatus = z.infer<typeof MachinesStatusSchema>;
+export type VmsStatus = z.infer<typeof VmsStatusSchema>;
 
 const NodeLineSchema = z.object({
   id: NodeIdSchema,
@@ -188,7 +188,7 @@ export const StatusSchema = z.object({
     ),
   console: z.array(z.string()).describe("Where the master serves it over the network; empty: nowhere."),
   service: z.object({ state: z.string(), ports: z.array(z.int()) }),
-  machines: MachinesStatusSchema.nullable().describe(
+  machines: VmsStatusSchema.nullable().describe(
     "Null without a section `machines`, and while nothing is known of them.",
   ),
   disarmedUntil: z.string().nullable(),

@@ -1,11 +1,11 @@
 import { quotedForShell, type Reason } from "@quorate/contracts";
 import { isOff } from "./broken-groups.ts";
-import type { MachineLine } from "./machine-form.ts";
+import type { VmLine } from "./machine-form.ts";
 import {
   endsText,
   forgottenNote,
-  type KnownMachines,
-  machineLines,
+  type KnownVms,
+  vmLines,
   proofNeeded,
   unprotectedOf,
 } from "./machine-lines.ts";
@@ -13,14 +13,14 @@ import type { KnownAround, Said } from "./snapshot.ts";
 import { lostStorages } from "./status-storages.ts";
 import { lackedEverywhere, lackProblems, lackText } from "./vm-offers.ts";
 import { VmStates } from "./vm-state.ts";
-import type { MachinesStatus, Status } from "./status-form.ts";
+import type { VmsStatus, Status } from "./status-form.ts";
 
 type Guarantee = Status["guarantees"][number];
 
-export function machinesStatus(said: Said<KnownAround> | null): MachinesStatus | null {
+export function vmsStatus(said: Said<KnownAround> | null): VmsStatus | null {
   const around = said?.value ?? null;
   if (around === null) return null;
-  const lines = machineLines(around.own, around.master);
+  const lines = vmLines(around.own, around.master);
   const wanted = lines.filter((line) => line.wanted === "running");
   const running = wanted.filter((line) => line.state === "running" || line.state === "migrating");
   const unprotected = unprotectedOf(around.master ?? around.own);
@@ -53,7 +53,7 @@ export function machinesStatus(said: Said<KnownAround> | null): MachinesStatus |
 }
 
 /** The VMs that are to be stopped and may still run: on their host, or started there without Quorate. */
-function unstoppedVms({ own, master }: KnownAround, lines: readonly MachineLine[]) {
+function unstoppedVms({ own, master }: KnownAround, lines: readonly VmLine[]) {
   const states = new VmStates(own, master);
   const foreign = new Map(
     (master ?? own).reports
@@ -71,7 +71,7 @@ function unstoppedVms({ own, master }: KnownAround, lines: readonly MachineLine[
   });
 }
 
-function powerOf(master: KnownMachines | null): MachinesStatus["power"] {
+function powerOf(master: KnownVms | null): VmsStatus["power"] {
   const proved = (master?.offProofs ?? []).map(({ node, witness, agoMs }) => {
     const whose = witness === "operator" ? "as an operator confirmed" : "as its power device reported";
     return { node, text: `node ${node} is off, ${whose} ${Math.round(agoMs / 1000)} s ago` };
@@ -83,7 +83,7 @@ function powerOf(master: KnownMachines | null): MachinesStatus["power"] {
   return [...proved, ...asked];
 }
 
-function whyNot({ vm, state, blocked, node, troubles }: MachineLine): string {
+function whyNot({ vm, state, blocked, node, troubles }: VmLine): string {
   if (blocked !== null) return blocked;
   if (node === null)
     return state === "unknown"
@@ -104,7 +104,7 @@ function endsInCommand(text: string): boolean {
   return /: (virsh|quorate) [^:]*$/.test(text);
 }
 
-function hindranceOf(line: MachineLine): { vm: string; why: string }[] {
+function hindranceOf(line: VmLine): { vm: string; why: string }[] {
   const { vm, storage, obstacles } = line;
   if (storage === "local") {
     const why = obstacles.length === 0 ? "its disk is on that host" : obstacles.join("; ");
@@ -125,7 +125,7 @@ function hindranceOf(line: MachineLine): { vm: string; why: string }[] {
 export function vmsThatKeepEnding(said: Said<KnownAround> | null): Reason[] {
   const around = said?.value ?? null;
   if (around === null || around.master?.table.some(({ ends = 0 }) => ends > 0) !== true) return [];
-  return machineLines(around.own, around.master).flatMap(({ vm, ends }) => {
+  return vmLines(around.own, around.master).flatMap(({ vm, ends }) => {
     if (ends === undefined) return [];
     const remedy = `Check the guest's console and its definition. How it ended: quorate why ${quotedForShell(vm)}`;
     return { code: "machine_keeps_ending", message: `${vm} ${endsText(ends)}.`, facts: { vm, ends, remedy } };
@@ -137,19 +137,19 @@ export function hostsThatLack(said: Said<KnownAround> | null): Reason[] {
   if (around === null) return [];
   const { offers } = around.master ?? around.own;
   if (offers === undefined || offers.lacking.length === 0) return [];
-  return lackProblems(machineLines(around.own, around.master));
+  return lackProblems(vmLines(around.own, around.master));
 }
 
 /** The hypervisor's and the gates' troubles on this host, as its service says them. */
-export function machineProblems(said: Said<KnownAround> | null): readonly Reason[] {
+export function vmProblems(said: Said<KnownAround> | null): readonly Reason[] {
   return said?.value?.own.problems ?? [];
 }
 
 /** What fences machines on this host in truth, and what does not. */
-export function machineGuarantees(said: Said<KnownAround> | null): Guarantee[] {
+export function vmGuarantees(said: Said<KnownAround> | null): Guarantee[] {
   if (said === null) return [];
   const own = said.value?.own ?? null;
-  const troubled = machineProblems(said).find(({ facts }) => String(facts?.["subject"]).endsWith("-gates"));
+  const troubled = vmProblems(said).find(({ facts }) => String(facts?.["subject"]).endsWith("-gates"));
   const isExcepted = own?.report?.copies.some(({ unprotected }) => unprotected === true) === true;
   const which = isExcepted ? "Protected VMs" : "VMs";
   const held = `${which} reach their bridges and their network storage only while this host belongs to a quorum.`;
@@ -160,7 +160,7 @@ export function machineGuarantees(said: Said<KnownAround> | null): Guarantee[] {
 const NOT_HELD = "Local disks, macvtap, host devices and the kernel's own storage clients are not covered";
 
 /** In force where every host's device can be used, as far as this node can tell; a watchdog is each machine's own. */
-function besideTheGates(own: KnownMachines | null): Guarantee {
+function besideTheGates(own: KnownVms | null): Guarantee {
   const devices = own?.powerDevices ?? [];
   const without = (own?.reports ?? []).map(({ node }) => node).filter((node) => !devices.includes(node));
   const name = "machines beside the gates";
@@ -191,7 +191,7 @@ const WATCHDOG_WORDS = {
 };
 
 /** The part of the text; empty where there is nothing to say. */
-export function machineRows(machines: MachinesStatus | null): string[] {
+export function machineRows(machines: VmsStatus | null): string[] {
   if (machines === null) return [];
   const { running, waiting, stopped, notRelocatable, masterKnown, powerDevices, power, watchdog } = machines;
   const unknown = masterKnown ? "" : "; no master is known, so this is what the nodes last reported";

@@ -1,8 +1,8 @@
-import type { KnownMachines } from "./machine-lines.ts";
+import type { KnownVms } from "./machine-lines.ts";
 import type { LostStorage } from "./status-form.ts";
 
 /** By name. Of a node that does not speak nothing is known. */
-export function lostStorages({ reports }: Pick<KnownMachines, "reports">): LostStorage[] {
+export function lostStorages({ reports }: Pick<KnownVms, "reports">): LostStorage[] {
   const names = [...new Set(reports.flatMap(({ storageGone }) => storageGone))].sort();
   return names.map((storage) => {
     const without = reports.filter(({ storageGone }) => storageGone.includes(storage));

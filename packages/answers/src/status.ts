@@ -3,7 +3,7 @@ import { drainLeftMs, type NodeId, type Role } from "@quorate/contracts";
 import { degradation } from "./degradation.ts";
 import { enduranceOf, lossesOf } from "./losses.ts";
 import { type Snapshot, storedRef } from "./snapshot.ts";
-import { machineGuarantees, machinesStatus } from "./status-machines.ts";
+import { vmGuarantees, vmsStatus } from "./status-machines.ts";
 import type { NodeLine, Status } from "./status-form.ts";
 import { withUpgradeWarnings } from "./upgrade-warnings.ts";
 
@@ -92,10 +92,10 @@ export function statusOf(snapshot: Snapshot): Status {
     networks: snapshot.peers.value?.message.networks ?? [],
     console: config === null ? [] : consoleAddresses(config),
     service: { state: report?.service ?? "unknown", ports: config?.ihttpdPorts ?? [] },
-    machines: machinesStatus(snapshot.machines),
+    machines: vmsStatus(snapshot.machines),
     disarmedUntil: quorum?.disarmedUntil ?? config?.disarmedUntil ?? null,
     degraded: [],
-    guarantees: [...(report?.guarantees ?? []), ...machineGuarantees(snapshot.machines)],
+    guarantees: [...(report?.guarantees ?? []), ...vmGuarantees(snapshot.machines)],
     reason: quorum?.reason ?? null,
     ages: {
       quorum: snapshot.quorum.ageMs,

@@ -2,7 +2,7 @@
 import { NodeIdSchema, type NodeId, ReasonSchema, VmIdSchema } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { z } from "zod";
-import type { MachinePlan } from "./machine-form.ts";
+import type { VmPlan } from "./machine-form.ts";
 import { planWithout } from "./machines.ts";
 import type { Status } from "./status-form.ts";
 
@@ -25,7 +25,7 @@ export const ToleranceSchema = z.object({
 /** `quorate plan --json`. */
 export type Tolerance = z.infer<typeof ToleranceSchema>;
 
-type Left = MachinePlan["left"];
+type Left = VmPlan["left"];
 type Found = Omit<Tolerance, "sentence">;
 
 export async function toleranceOf(bus: Bus, { node, nodes, votes }: Status): Promise<Tolerance> {

@@ -1,8 +1,8 @@
 /** Which hosts could start a VM, for `vm list`, `vm define` and `status`. */
 import type { HostLack, NodeId, OfferSummary, Reason } from "@quorate/contracts";
-import type { MachineLine } from "./machine-form.ts";
+import type { VmLine } from "./machine-form.ts";
 
-type VmOffers = NonNullable<MachineLine["offers"]>;
+type VmOffers = NonNullable<VmLine["offers"]>;
 
 /** How many VMs one line of `status` names. */
 const NAMED_AT_MOST = 5;
@@ -25,13 +25,13 @@ export function offersByVm(
 }
 
 /** What other hosts lack, if that leaves none of them that could start the VM. */
-export function lackedEverywhere({ offers, node, keeper }: MachineLine): HostLack[] {
+export function lackedEverywhere({ offers, node, keeper }: VmLine): HostLack[] {
   if (offers === undefined || offers.able.length + offers.unchecked.length > 0) return [];
   return offers.lacking.filter(({ nodes }) => nodes.some((each) => each !== (node ?? keeper)));
 }
 
 /** Whether no other host has confirmed that it could start the VM, and some have not said. */
-export function isUnconfirmed({ offers }: Pick<MachineLine, "offers">): boolean {
+export function isUnconfirmed({ offers }: Pick<VmLine, "offers">): boolean {
   return offers !== undefined && offers.able.length === 0 && offers.unchecked.length > 0;
 }
 
@@ -53,13 +53,13 @@ function uncheckedText(nodes: readonly NodeId[]): string {
 }
 
 /** The lines below the table of `vm list`. */
-export function offerNotes(line: Pick<MachineLine, "offers">): string[] {
+export function offerNotes(line: Pick<VmLine, "offers">): string[] {
   const { lacking = [], unchecked = [] } = line.offers ?? {};
   return [...lacking.map(lackWithRemedy), ...(isUnconfirmed(line) ? [uncheckedText(unchecked)] : [])];
 }
 
 /** One problem for each thing that hosts lack for VMs which should run. */
-export function lackProblems(lines: readonly MachineLine[]): Reason[] {
+export function lackProblems(lines: readonly VmLine[]): Reason[] {
   const all = lines.flatMap(({ vm, wanted, offers }) =>
     wanted === "running" ? (offers?.lacking ?? []).map((lack) => ({ vm, lack })) : [],
   );

@@ -1,5 +1,5 @@
 /** The state that is shown for a VM. A report counts only while its host still sends them. */
-import type { CopyReport, NodeId, VmReport } from "@quorate/contracts";
+import type { InstanceReport, NodeId, VmReport } from "@quorate/contracts";
 import type { Answer } from "@quorate/runtime";
 
 type Known = Extract<Answer<"failover-actuator", "machines">, { ok: true }>;
@@ -25,7 +25,7 @@ export class VmStates {
   }
 
   /** `node` is null for a VM that no host has; `keeper` is the host with its newest record. */
-  of(vm: string, node: NodeId | null, keeper: NodeId, copy: CopyReport | undefined): string {
+  of(vm: string, node: NodeId | null, keeper: NodeId, copy: InstanceReport | undefined): string {
     if (node === null) {
       // Without a master, this host would not have heard of a start.
       return this.#hasMaster || !this.#silent.has(keeper) ? "stopped" : "unknown";

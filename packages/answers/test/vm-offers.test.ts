@@ -1,6 +1,6 @@
 import type { OfferSummary, VmReport } from "@quorate/contracts";
 import { expect, it } from "vitest";
-import { type KnownMachines, machineLines, relocatable } from "../src/index.ts";
+import { type KnownVms, vmLines, relocatable } from "../src/index.ts";
 import { hostsThatLack } from "../src/status-machines.ts";
 import { withUpgradeWarnings } from "../src/upgrade-warnings.ts";
 
@@ -8,7 +8,7 @@ const PLACEMENT = { term: 1, number: 1 };
 const BRIDGE = { kind: "bridge", what: "the bridge br20", remedy: "Create it.", vms: ["web"] };
 
 /** `web` belongs to node 2, of the nodes 2, 4 and 8. */
-function known(offers: Partial<OfferSummary>, upgrading: number[] = []): KnownMachines {
+function known(offers: Partial<OfferSummary>, upgrading: number[] = []): KnownVms {
   const record = {
     ...{ vm: "web", placement: PLACEMENT, revision: 1, definition: "d", memoryMib: 96, vcpus: 1, prio: 0 },
     ...{ wanted: "running" as const, storage: "shared" as const, storages: [], gated: true, released: null },
@@ -39,12 +39,11 @@ it.each([
   ["unknown", unchecked(4, 8)],
   ["unknown", { ...lacking(4), ...unchecked(8) }],
 ])("RELOCATABLE is %s for %j", (word, offers) => {
-  expect(machineLines(known(offers), known(offers)).map(relocatable)).toEqual([word]);
+  expect(vmLines(known(offers), known(offers)).map(relocatable)).toEqual([word]);
 });
 
 it("a host that lacks something degrades the cluster", () => {
-  const problems = (own: KnownMachines) =>
-    hostsThatLack({ value: { own, master: own }, problem: "", ageMs: 0 });
+  const problems = (own: KnownVms) => hostsThatLack({ value: { own, master: own }, problem: "", ageMs: 0 });
   expect(problems(known(lacking(4)))).toMatchObject([
     { code: "host_lacks", facts: { nodes: "4", remedy: "Create it." } },
   ]);
@@ -54,7 +53,7 @@ it("a host that lacks something degrades the cluster", () => {
 it("what an older version did not look for is a warning while any host that is heard reports an upgrade", () => {
   const codes = ["peer_away", "group_broken", "host_lacks", "machine_keeps_ending", "BRIDGE_FILTERED"];
   const found = codes.map((code) => ({ code, message: "" }));
-  const sorted = (own: KnownMachines) => withUpgradeWarnings(found, { own, master: own });
+  const sorted = (own: KnownVms) => withUpgradeWarnings(found, { own, master: own });
   expect(sorted(known({}, [8]))).toEqual({ degraded: found.slice(0, 1), warnings: found.slice(1) });
   expect(sorted(known({}))).toEqual({ degraded: found });
   expect(sorted({ ...known({}, [8]), silent: [8] })).toEqual({ degraded: found });
@@ -63,7 +62,7 @@ it("what an older version did not look for is a warning while any host that is h
 it("RELOCATABLE is not yes for a VM that its host does not confine", () => {
   const word = (isUnconfined: boolean) => {
     const fencingNotes = [{ vm: "web", message: "", remedy: "", isUnconfined }];
-    return machineLines({ ...known({}), fencingNotes }, known({})).map(relocatable);
+    return vmLines({ ...known({}), fencingNotes }, known({})).map(relocatable);
   };
   expect([word(true), word(false)]).toEqual([["not confined"], ["yes"]]);
 });

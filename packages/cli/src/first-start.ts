@@ -1,6 +1,6 @@
 /** The master decides where a VM starts, so `vm define` names a node only after it has seen the VM run there. */
 import { setTimeout as delay } from "node:timers/promises";
-import { lookAround, type MachineLine, machineLines } from "@quorate/answers";
+import { lookAround, type VmLine, vmLines } from "@quorate/answers";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
@@ -31,7 +31,7 @@ export async function firstStarts(
       throw error;
     });
     if (around?.master == null) break;
-    for (const line of machineLines(around.own, around.master)) {
+    for (const line of vmLines(around.own, around.master)) {
       const start = open.has(line.vm) ? startOf(line) : null;
       if (start === null) continue;
       starts.set(line.vm, start);
@@ -42,7 +42,7 @@ export async function firstStarts(
   return starts;
 }
 
-function startOf({ wanted, node, state, blocked }: MachineLine): FirstStart | null {
+function startOf({ wanted, node, state, blocked }: VmLine): FirstStart | null {
   if (wanted !== "running") return STOPPED;
   if (node !== null && ["running", "paused", "migrating"].includes(state)) return { runsOn: node };
   return blocked === null ? null : { runsOn: null, isStopped: false, waits: blocked };

@@ -1,11 +1,11 @@
-import { type KnownMachines, type MachineLine, migrationText } from "@quorate/answers";
+import { type KnownVms, type VmLine, migrationText } from "@quorate/answers";
 import { printable } from "@quorate/contracts";
 
 const PROGRESS_EVERY_MS = 5000;
 /** A failure's time is computed from its age at each poll, so it varies by the duration of a request. */
 const SAME_FAILURE_MS = 2000;
 
-type MoveFailure = NonNullable<KnownMachines["table"][number]["moveFailure"]>;
+type MoveFailure = NonNullable<KnownVms["table"][number]["moveFailure"]>;
 
 /** Turns the polls of a command that waits for VMs to move into lines: changes, progress now and then, and each failure. */
 export class MoveLog {
@@ -24,7 +24,7 @@ export class MoveLog {
   }
 
   /** What is new about this VM. `state` describes it in the command's own words. */
-  lines(line: MachineLine, state: string, failure: MoveFailure | undefined, nowMs: number): string {
+  lines(line: VmLine, state: string, failure: MoveFailure | undefined, nowMs: number): string {
     const { vm, movingTo, blocked, migration } = line;
     const printed = this.#printed.get(vm) ?? {};
     this.#printed.set(vm, printed);

@@ -15,7 +15,7 @@ import { addCheck, addInvitation, addKeys, addRecover, addUp, addUpgrade } from 
 import { addBackup } from "./program/backup.ts";
 import { addConfig } from "./program/configuration.ts";
 import { addEvents, addHistory, addRecording } from "./program/history.ts";
-import { addMachines } from "./program/machines.ts";
+import { addVms } from "./program/machines.ts";
 import { addMastership } from "./program/mastership.ts";
 import { addNodes } from "./program/nodes.ts";
 import { type Common, located, type Shows } from "./program/registration.ts";
@@ -125,7 +125,7 @@ function buildProgram(output: Output, args: readonly string[], end: (code: numbe
   addConfig(program, shows);
   addBackup(program, shows);
   addNodes(program, output, shows);
-  addMachines(program, output, shows);
+  addVms(program, output, shows);
   addMastership(program, output, shows);
   addEvents(program, output);
   addHistory(program, output, shows);

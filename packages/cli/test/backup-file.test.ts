@@ -4,9 +4,9 @@ import { parseConfiguration } from "@quorate/answers";
 import { renameGroupMember, withMissingSettings } from "@quorate/corosync-conf";
 import { afterAll, expect, it } from "vitest";
 import { readBackup, writeBackup } from "../src/backup-file.ts";
-import { CLUSTER_CONF, temporaryFolder } from "./fixture.ts";
+import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
 
-const directory = temporaryFolder();
+const directory = temporaryDirectory();
 afterAll(() => rmSync(directory, { recursive: true }));
 const backup = {
   cluster: "c",

@@ -1,11 +1,11 @@
-import { groupWarnings, machineLines } from "@quorate/answers";
+import { groupWarnings, vmLines } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
 import { known } from "./machine-fixture.ts";
 
 /** web runs on node 2, disk and raw on node 4; old is stopped and db has no host. */
 function notes(together: string[][], apart: string[][]) {
   const own = known({ groups: { together, apart } });
-  return machineLines(own, own).flatMap(({ vm, troubles }) => (troubles.length === 0 ? [] : vm));
+  return vmLines(own, own).flatMap(({ vm, troubles }) => (troubles.length === 0 ? [] : vm));
 }
 
 describe("a group rule", () => {
@@ -19,7 +19,7 @@ describe("a group rule", () => {
   });
 
   it("gets a warning for a move that would break it, and none for one that repairs it", () => {
-    const lines = machineLines(known(), known());
+    const lines = vmLines(known(), known());
     const apart = { together: [], apart: [["raw", "web"]] };
     const together = { together: [["raw", "web"]], apart: [] };
     expect(groupWarnings(apart, lines, "web", 4)).toEqual([expect.stringContaining("raw")]);

@@ -12,14 +12,14 @@ import { eventLine } from "../src/commands/events.ts";
 import { initNode } from "../src/commands/init.ts";
 import { logLine } from "../src/commands/log.ts";
 import { lackWithout } from "../src/commands/drain.ts";
-import { CLUSTER_CONF, temporaryFolder } from "./fixture.ts";
+import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
 import { runProgramAs } from "./run-program.ts";
 
 const MAIN = join(import.meta.dirname, "../src/main.ts");
 
 const quorate = (args: string[], calledAs?: string) => runProgramAs(calledAs, args);
 
-let folder: string;
+let directory: string;
 let runDir: string;
 let stateDir: string;
 let file: string;
@@ -101,17 +101,24 @@ function serveEvaluator(): void {
 }
 
 beforeAll(async () => {
-  folder = temporaryFolder();
-  runDir = join(folder, "run");
-  stateDir = join(folder, "state");
-  file = join(folder, "cluster.conf");
+  directory = temporaryDirectory();
+  runDir = join(directory, "run");
+  stateDir = join(directory, "state");
+  file = join(directory, "cluster.conf");
   where = ["--run-dir", runDir];
   writeFileSync(file, CLUSTER_CONF);
-  await initNode({ config: file, nodeId: 4, stateDir, keysDir: join(folder, "keys"), force: false });
+  await initNode({ config: file, nodeId: 4, stateDir, keysDir: join(directory, "keys"), force: false });
   const port = await freePort();
   mkdirSync(runDir);
   mkdirSync(join(stateDir, "log"));
-  const node = { nodeId: 4, clusterName: "VMmanager", stateDir, runDir, keysDir: folder, configFile: file };
+  const node = {
+    nodeId: 4,
+    clusterName: "VMmanager",
+    stateDir,
+    runDir,
+    keysDir: directory,
+    configFile: file,
+  };
   writeFileSync(join(runDir, "node.json"), JSON.stringify({ ...node, busPort: port, healthBase: 0 }));
   const url = `nats://127.0.0.1:${port}`;
   writeFileSync(join(runDir, "bus.json"), JSON.stringify({ url, user: "service", password: "x" }));
@@ -134,7 +141,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await bus.close();
   server.kill("SIGKILL");
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 describe("commands on a node whose membership and actuator are down", () => {
@@ -151,7 +158,7 @@ describe("commands on a node whose membership and actuator are down", () => {
     expect(status.code).toBe(0);
     expect(status.out).toContain("\nQuorate:          Yes\n");
     // The field's scripts know 1 where nothing runs; ours is told apart from other errors.
-    const nowhere = ["-s", "--run-dir", join(folder, "nowhere")];
+    const nowhere = ["-s", "--run-dir", join(directory, "nowhere")];
     expect((await quorate(nowhere, "corosync-quorumtool")).code).toBe(1);
     expect((await quorate(["quorum", ...nowhere])).code).toBe(69);
     const list = await quorate(["-l", ...where], "corosync-quorumtool");
@@ -193,7 +200,7 @@ describe("commands on a node whose membership and actuator are down", () => {
   });
 
   it("say what is likely not meant in a file that is applied", async () => {
-    const seconds = join(folder, "seconds.conf");
+    const seconds = join(directory, "seconds.conf");
     writeFileSync(seconds, `${CLUSTER_CONF}machines {\n\tshutdown_grace: 60\n}\n`);
     const applied = await quorate(["config", "apply", seconds, ...where]);
     expect(applied).toMatchObject({ code: 0, out: expect.stringContaining("Committed as version") });
@@ -202,7 +209,7 @@ describe("commands on a node whose membership and actuator are down", () => {
   });
 
   it("apply no interface that is missing here: the address would answer nowhere", async () => {
-    const wrong = join(folder, "wrong-interface.conf");
+    const wrong = join(directory, "wrong-interface.conf");
     writeFileSync(wrong, CLUSTER_CONF.replace("vmbr0", "vmbr-typo"));
     const before = text;
     expect(await quorate(["config", "apply", wrong, ...where])).toMatchObject({
@@ -297,8 +304,8 @@ describe("commands on a node whose membership and actuator are down", () => {
       [["node", "prio", "4", "-1", ...where], 64, "Give a whole number from 0"],
       [["node", "prio", "4", "2147483648", ...where], 64, "Give a whole number from 0 to 2147483647"],
       [["bogus"], 64, "unknown command"],
-      [["config", "check", join(folder, "none")], 78, "Cannot read"],
-      [["status", "--run-dir", join(folder, "no")], 69, "what to do:"],
+      [["config", "check", join(directory, "none")], 78, "Cannot read"],
+      [["status", "--run-dir", join(directory, "no")], 69, "what to do:"],
     ];
     const ends = await Promise.all(expected.map(([args]) => quorate(args)));
     ends.forEach((end, index) => {
@@ -306,7 +313,7 @@ describe("commands on a node whose membership and actuator are down", () => {
       expect([args, end.code], end.errors).toEqual([args, code]);
       expect(end.errors).toContain(words);
     });
-    const broken = join(folder, "broken.conf");
+    const broken = join(directory, "broken.conf");
     writeFileSync(broken, CLUSTER_CONF.replace("prio: 99", "prio: high"));
     const check = await quorate(["config", "check", broken, "--json"]);
     expect(check.code).toBe(78);
@@ -322,7 +329,7 @@ describe("commands on a node whose membership and actuator are down", () => {
   });
 
   it("look into the state folder when the bus is down", async () => {
-    const dead = join(folder, "dead");
+    const dead = join(directory, "dead");
     mkdirSync(dead);
     const args = ["--run-dir", dead, "--state-dir", stateDir];
     const status = JSON.parse((await quorate(["status", "--json", ...args])).out);
@@ -340,9 +347,9 @@ describe("commands on a node whose membership and actuator are down", () => {
 
 describe("quorate config", () => {
   it("say to anybody but root that they are root's, not that the node is down", () => {
-    const open = join(folder, "open");
+    const open = join(directory, "open");
     mkdirSync(open);
-    for (const path of [folder, open]) chmodSync(path, 0o755);
+    for (const path of [directory, open]) chmodSync(path, 0o755);
     for (const name of ["node.json", "bus.json"]) copyFileSync(join(runDir, name), join(open, name));
     chmodSync(join(open, "bus.json"), 0o600);
     const nobody = { uid: 65_534, gid: 65_534, cwd: "/", encoding: "utf8" } as const;
@@ -353,9 +360,9 @@ describe("quorate config", () => {
   });
 
   it("show fails where there is nothing to show, so that nobody takes an empty file for it", async () => {
-    const bare = join(folder, "bare");
+    const bare = join(directory, "bare");
     mkdirSync(bare);
-    const node = { nodeId: 4, clusterName: "VMmanager", stateDir: bare, runDir: bare, keysDir: folder };
+    const node = { nodeId: 4, clusterName: "VMmanager", stateDir: bare, runDir: bare, keysDir: directory };
     writeFileSync(
       join(bare, "node.json"),
       JSON.stringify({ ...node, configFile: file, busPort: 1, healthBase: 0 }),
@@ -365,7 +372,7 @@ describe("quorate config", () => {
   });
 
   it("check says everything at once, warnings too when it refuses", async () => {
-    const conf = join(folder, "checked.conf");
+    const conf = join(directory, "checked.conf");
     const warned = CLUSTER_CONF.replace("expected_votes: 3", "expected_votes: 2");
     writeFileSync(conf, warned);
     const good = await quorate(["config", "check", conf, "--json"]);

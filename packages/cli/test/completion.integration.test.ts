@@ -36,15 +36,15 @@ async function describedBy(path: string[] = []): Promise<Described[]> {
 }
 
 let described: Described[];
-let folder: string;
+let directory: string;
 beforeAll(async () => {
   described = await describedBy();
-  folder = mkdtempSync(join(tmpdir(), "quorate-completion-"));
-  writeFileSync(join(folder, "a file.conf"), "");
+  directory = mkdtempSync(join(tmpdir(), "quorate-completion-"));
+  writeFileSync(join(directory, "a file.conf"), "");
   for (const shell of ["bash", "zsh", "fish"])
-    writeFileSync(join(folder, shell), await said("completion", shell));
+    writeFileSync(join(directory, shell), await said("completion", shell));
 });
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 /** What a real bash offers for each of these lines; the last word, which may be empty, is the one to complete. */
 function offered(lines: readonly (readonly string[])[]): string[][] {
@@ -53,7 +53,11 @@ function offered(lines: readonly (readonly string[])[]): string[][] {
     return `COMP_WORDS=(${all}); COMP_CWORD=${words.length}; _quorate; printf '%s\\n' "\${COMPREPLY[@]}" END`;
   });
   const script = ["source ./bash", "complete -p quorate > /dev/null || exit 9", ...asks].join("\n");
-  const bash = spawnSync("bash", ["--norc", "--noprofile"], { cwd: folder, input: script, encoding: "utf8" });
+  const bash = spawnSync("bash", ["--norc", "--noprofile"], {
+    cwd: directory,
+    input: script,
+    encoding: "utf8",
+  });
   expect(bash.stderr).toBe("");
   expect(bash.status).toBe(0);
   return bash.stdout

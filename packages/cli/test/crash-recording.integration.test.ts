@@ -8,33 +8,33 @@ import { crashRecordings } from "@quorate/runtime";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { replay } from "../src/commands/recording.ts";
 
-let folder: string;
+let directory: string;
 let run: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "quorate-crash-"));
-  run = join(folder, "run");
+  directory = mkdtempSync(join(tmpdir(), "quorate-crash-"));
+  run = join(directory, "run");
   mkdirSync(run);
   const bus = { url: "nats://127.0.0.1:1", user: "a", password: "b" };
   writeFileSync(join(run, "bus.json"), JSON.stringify(bus));
   const node = {
     nodeId: 2,
     clusterName: "crashing",
-    stateDir: folder,
+    stateDir: directory,
     runDir: run,
-    keysDir: folder,
+    keysDir: directory,
     configFile: "x",
     busPort: 1,
     healthBase: 0,
   };
   writeFileSync(join(run, "node.json"), JSON.stringify(node));
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const source = (path: string) => JSON.stringify(join(import.meta.dirname, "../..", path));
 
 /** The evaluator's core, stepped as the evaluator does, `ticks` times and then with what it does not know. */
 async function crash(ticks: number): Promise<{ code: unknown; said: string }> {
-  const script = join(folder, "main.ts");
+  const script = join(directory, "main.ts");
   writeFileSync(
     script,
     `import { InputRecorder, runService } from ${source("runtime/src/index.ts")};
@@ -56,7 +56,7 @@ async function crash(ticks: number): Promise<{ code: unknown; said: string }> {
        await new Promise((resolve) => setTimeout(resolve, 60000));
      });`,
   );
-  const args = [script, "--node-id", "2", "--state-dir", folder, "--run-dir", run];
+  const args = [script, "--node-id", "2", "--state-dir", directory, "--run-dir", run];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] });
   let said = "";
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (part: Buffer) => void (said += part));
@@ -67,7 +67,7 @@ async function crash(ticks: number): Promise<{ code: unknown; said: string }> {
 it("replays to the same error, and the log names the file", { timeout: 60_000 }, async () => {
   const { code, said } = await crash(300);
   expect(code).toBe(1);
-  const [left, ...more] = crashRecordings(folder);
+  const [left, ...more] = crashRecordings(directory);
   expect(more).toEqual([]);
   expect(left?.service).toBe("quorum-evaluator");
   const path = left?.path ?? "";
@@ -85,8 +85,8 @@ it("replays to the same error, and the log names the file", { timeout: 60_000 },
 });
 
 it("ends all the same when there is no place for it", { timeout: 60_000 }, async () => {
-  writeFileSync(join(folder, "crash"), "in the way");
-  chmodSync(join(folder, "crash"), 0o400);
+  writeFileSync(join(directory, "crash"), "in the way");
+  chmodSync(join(directory, "crash"), 0o400);
   const { code, said } = await crash(3);
   expect(code).toBe(1);
   expect(said).toMatch(/not kept: .*EEXIST/);

@@ -4,18 +4,18 @@ import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { readDefinitionFile } from "../src/definition-file.ts";
 import { failureText } from "../src/output.ts";
-import { temporaryFolder } from "./fixture.ts";
+import { temporaryDirectory } from "./fixture.ts";
 import { runProgram } from "./run-program.ts";
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = temporaryFolder();
+  directory = temporaryDirectory();
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 /** There is no node here: what is refused is refused before anybody is asked. */
 async function refusal(file: string): Promise<{ code: number; said: string }> {
-  const { code, errors } = await runProgram("vm", "define", file, "--run-dir", folder);
+  const { code, errors } = await runProgram("vm", "define", file, "--run-dir", directory);
   return { code, said: errors };
 }
 
@@ -26,7 +26,7 @@ it("does not let what others wrote move the cursor", () => {
 
 describe("the file of a definition", () => {
   it("is a regular one, of a definition's size", async () => {
-    const file = join(folder, "large.xml");
+    const file = join(directory, "large.xml");
     writeFileSync(file, "x".repeat(20_000_000));
     expect(await refusal(file)).toMatchObject({
       code: EXIT_CODES.configuration,
@@ -36,14 +36,14 @@ describe("the file of a definition", () => {
       code: EXIT_CODES.configuration,
       said: expect.stringContaining("/dev/null is not a regular file."),
     });
-    expect((await refusal(folder)).said).toContain("is not a regular file.");
-    const latin = join(folder, "latin.xml");
+    expect((await refusal(directory)).said).toContain("is not a regular file.");
+    const latin = join(directory, "latin.xml");
     writeFileSync(latin, Buffer.from("<domain><title>f\u00fcr</title></domain>", "latin1"));
     expect(await refusal(latin)).toMatchObject({
       code: EXIT_CODES.configuration,
       said: expect.stringMatching(/latin\.xml is not UTF-8\.[^]*iconv/),
     });
-    expect((await refusal(join(folder, "none.xml"))).said).toContain("ENOENT");
+    expect((await refusal(join(directory, "none.xml"))).said).toContain("ENOENT");
   });
 
   it.each([
@@ -52,7 +52,7 @@ describe("the file of a definition", () => {
     ["a new disk image", Buffer.concat([Buffer.from("QFI\u00fb", "latin1"), Buffer.alloc(193_000, 0xfb)])],
     ["nothing", ""],
   ])("that has %s is refused with the way to a definition", async (_what, content) => {
-    const file = join(folder, "web1");
+    const file = join(directory, "web1");
     writeFileSync(file, content);
     const { code, said } = await refusal(file);
     expect(code).toBe(EXIT_CODES.configuration);
@@ -61,13 +61,13 @@ describe("the file of a definition", () => {
   });
 
   it("may have an empty line before its declaration, as copied text has", () => {
-    const file = join(folder, "web1.xml");
+    const file = join(directory, "web1.xml");
     writeFileSync(file, '\n<?xml version="1.0" encoding="UTF-8"?>\n<domain/>\n');
     expect(readDefinitionFile(file)).toBe("\n\n<domain/>\n");
   });
 
   it("is read by its mark, or by what it says of itself", () => {
-    const file = join(folder, "web1.xml");
+    const file = join(directory, "web1.xml");
     const read = (bytes: Buffer) => {
       writeFileSync(file, bytes);
       return readDefinitionFile(file);

@@ -7,7 +7,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { handOverLine } from "../src/drill/drill-text.ts";
 import { Reach } from "../src/drill/reach.ts";
 import { Silence } from "../src/drill/silence.ts";
-import { temporaryFolder } from "./fixture.ts";
+import { temporaryDirectory } from "./fixture.ts";
 
 function heardAt(...times: number[]): Silence {
   const silence = new Silence();
@@ -81,12 +81,12 @@ const DRILL: Drill = {
 
 describe("the figures of drills", () => {
   it("are kept, past a line that was torn", () => {
-    const folder = temporaryFolder();
-    expect(keptDrills(folder)).toEqual([]);
-    keepDrill(folder, DRILL);
-    appendFileSync(join(folder, "drills.jsonl"), '{"at":"2026\n');
-    keepDrill(folder, { ...DRILL, seenFrom: 2 });
-    expect(keptDrills(folder)).toEqual([DRILL, { ...DRILL, seenFrom: 2 }]);
+    const directory = temporaryDirectory();
+    expect(keptDrills(directory)).toEqual([]);
+    keepDrill(directory, DRILL);
+    appendFileSync(join(directory, "drills.jsonl"), '{"at":"2026\n');
+    keepDrill(directory, { ...DRILL, seenFrom: 2 });
+    expect(keptDrills(directory)).toEqual([DRILL, { ...DRILL, seenFrom: 2 }]);
   });
 
   it("are said in one line", () => {

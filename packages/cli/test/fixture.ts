@@ -38,6 +38,6 @@ nodelist {
 }
 `;
 
-export function temporaryFolder(): string {
+export function temporaryDirectory(): string {
   return mkdtempSync(join(tmpdir(), "quorate-cli-"));
 }

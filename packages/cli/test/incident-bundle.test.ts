@@ -7,9 +7,9 @@ import { writeBundle } from "../src/incident/bundle.ts";
 import { runProgram } from "./run-program.ts";
 import { A, decisions, link, LOST, M, MASTER, peer, SLAVE, WALL_MS, WON } from "./why-story.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "quorate-bundle-"));
-afterAll(() => rmSync(folder, { recursive: true }));
-const file = join(folder, "incident.gz");
+const directory = mkdtempSync(join(tmpdir(), "quorate-bundle-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+const file = join(directory, "incident.gz");
 
 const CONFIGURATION = `totem {
 	version: 2
@@ -68,7 +68,7 @@ const why = (...args: string[]) => runProgram("why", "--bundle", file, ...args);
 /** Another file with a change. */
 function changed(change: object): string {
   const bundle = JSON.parse(gunzipSync(readFileSync(file)).toString()) as object;
-  const path = join(folder, `${Object.keys(change).join("-")}.gz`);
+  const path = join(directory, `${Object.keys(change).join("-")}.gz`);
   writeFileSync(path, gzipSync(JSON.stringify({ ...bundle, ...change })));
   return path;
 }
@@ -97,11 +97,11 @@ describe("an incident in a file", () => {
   });
 
   it("is refused when it is damaged, something else, or of a later version, which is named", async () => {
-    const cut = join(folder, "cut.gz");
+    const cut = join(directory, "cut.gz");
     writeFileSync(cut, readFileSync(file).subarray(0, written - 100));
     const later = changed({ format: 2, version: "9.1" });
     for (const [path, words] of [
-      [join(folder, "none.gz"), /ENOENT[^]*incident --bundle/],
+      [join(directory, "none.gz"), /ENOENT[^]*incident --bundle/],
       [cut, /cut\.gz cannot be read/],
       [later, /format 2[^]*version 9\.1/],
       [changed({ kind: "recording" }), /is not an incident file: kind/],

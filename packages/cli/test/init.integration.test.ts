@@ -3,28 +3,28 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EvaluatorStateSchema, QuorateError } from "@quorate/contracts";
-import { holdFolder, readStateFile, writeStateFileSync } from "@quorate/runtime";
+import { holdDirectory, readStateFile, writeStateFileSync } from "@quorate/runtime";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { initNode } from "../src/commands/init.ts";
 import { documentDigest } from "@quorate/corosync-conf";
 import { checkClusterKeys } from "../src/keys/cluster-keys.ts";
-import { CLUSTER_CONF, temporaryFolder } from "./fixture.ts";
+import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
 
-let folder: string;
+let directory: string;
 let options: { config: string; nodeId: number; stateDir: string; keysDir: string; force: boolean };
 
 beforeEach(() => {
-  folder = temporaryFolder();
+  directory = temporaryDirectory();
   options = {
-    config: join(folder, "cluster.conf"),
+    config: join(directory, "cluster.conf"),
     nodeId: 4,
-    stateDir: join(folder, "state"),
-    keysDir: join(folder, "keys"),
+    stateDir: join(directory, "state"),
+    keysDir: join(directory, "keys"),
     force: false,
   };
   writeFileSync(options.config, CLUSTER_CONF);
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 async function failure(act: () => unknown): Promise<QuorateError> {
   try {
@@ -85,7 +85,7 @@ describe("quorate init", () => {
     writeFileSync(options.config, CLUSTER_CONF.replace("nodeid: 4", "nodeid: 4\n    name: Zürich"));
     await initNode(options);
     const at = (name: string) => join(options.keysDir, name);
-    const server = join(folder, "nats-server.conf");
+    const server = join(directory, "nats-server.conf");
     const files = `cert_file: "${at("cluster.crt")}", key_file: "${at("cluster.key")}", ca_file: "${at("ca.crt")}"`;
     writeFileSync(server, `cluster { name: x, listen: "127.0.0.1:1", tls { ${files} } }`);
     const said = spawnSync("nats-server", ["-t", "-c", server], { encoding: "utf8" });
@@ -113,7 +113,7 @@ describe("quorate init", () => {
     expect(await failure(() => initNode(options))).toMatchObject({ code: "UNSAFE", exitCode: 107 });
     await initNode({ ...options, force: true });
     expect(readFileSync(join(options.keysDir, "authkey"))).toEqual(key);
-    await initNode({ ...options, nodeId: 2, stateDir: join(folder, "other") });
+    await initNode({ ...options, nodeId: 2, stateDir: join(directory, "other") });
     expect(readFileSync(join(options.keysDir, "authkey"))).toEqual(key);
   });
 
@@ -137,7 +137,7 @@ describe("quorate init", () => {
 
   it("is refused while the node runs, which would write its memory over the new state", async () => {
     await initNode(options);
-    const evaluator = await holdFolder(options.stateDir);
+    const evaluator = await holdDirectory(options.stateDir);
     try {
       const refusal = await failure(() => initNode({ ...options, force: true }));
       expect(refusal).toMatchObject({ code: "ALREADY_RUNNING" });
@@ -166,7 +166,11 @@ describe("quorate init", () => {
     expect(await failure(() => checkClusterKeys(options.keysDir))).toMatchObject({ code: "KEY_INVALID" });
     rmSync(key);
     expect(await failure(() => checkClusterKeys(options.keysDir))).toMatchObject({ code: "KEY_INVALID" });
-    const ofAnother = { ...options, keysDir: join(folder, "others"), stateDir: join(folder, "elsewhere") };
+    const ofAnother = {
+      ...options,
+      keysDir: join(directory, "others"),
+      stateDir: join(directory, "elsewhere"),
+    };
     await initNode(ofAnother);
     writeFileSync(join(ofAnother.keysDir, "cluster.key"), readFileSync(join(options.keysDir, "cluster.key")));
     expect((await failure(() => checkClusterKeys(ofAnother.keysDir))).message).toContain(

@@ -4,17 +4,17 @@ import { setHostKeys } from "@quorate/corosync-conf";
 import { afterAll, describe, expect, it } from "vitest";
 import { nextText } from "../src/commands/change.ts";
 import { acceptKey, ownKey } from "../src/commands/keys.ts";
-import { CLUSTER_CONF, temporaryFolder } from "./fixture.ts";
+import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
 
-const folder = temporaryFolder();
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = temporaryDirectory();
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 describe("a host's own key", () => {
-  const key = ownKey({ nodeId: 4, keysDir: folder }).text.trim();
+  const key = ownKey({ nodeId: 4, keysDir: directory }).text.trim();
 
   it("is made once", () => {
-    expect(ownKey({ nodeId: 4, keysDir: folder }).text.trim()).toBe(key);
-    expect(ownKey({ nodeId: 8, keysDir: folder }).text.trim()).not.toBe(key);
+    expect(ownKey({ nodeId: 4, keysDir: directory }).text.trim()).toBe(key);
+    expect(ownKey({ nodeId: 8, keysDir: directory }).text.trim()).not.toBe(key);
   });
 
   it("stays in the node list whatever a file says that is applied, or an earlier version", () => {
@@ -31,7 +31,7 @@ describe("a host's own key", () => {
   });
 
   it("is refused when it was mistyped, before anybody is asked", async () => {
-    const mistyped = acceptKey({ runDir: folder, stateDir: folder }, "4", key.slice(1));
+    const mistyped = acceptKey({ runDir: directory, stateDir: directory }, "4", key.slice(1));
     await expect(mistyped).rejects.toMatchObject({ code: "KEY_INVALID" });
   });
 });

@@ -1,4 +1,4 @@
-import type { KnownMachines } from "@quorate/answers";
+import type { KnownVms } from "@quorate/answers";
 import type { VmRecord, VmReport } from "@quorate/contracts";
 
 export const GIVEN = { term: 3, number: 100 };
@@ -46,7 +46,7 @@ export function report(node: number, records: VmRecord[], running: string[] = []
 export const WAITS = "db waits: no host has room for 4096 MiB.";
 
 /** web runs, db has no room, old is stopped on a host that a move took it from, disk lies on one host. */
-export function known(change: Partial<KnownMachines> = {}): KnownMachines {
+export function known(change: Partial<KnownVms> = {}): KnownVms {
   const reports = [
     report(2, [record("old", { wanted: "stopped", released: { to: null } }), record("web")], ["web"]),
     report(

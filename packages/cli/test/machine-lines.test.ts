@@ -1,11 +1,11 @@
 import {
-  type KnownMachines,
+  type KnownVms,
   lostStorageText,
-  machineGuarantees,
-  machineLines,
+  vmGuarantees,
+  vmLines,
   machineRows,
-  machinesStatus,
-  machineTable,
+  vmsStatus,
+  vmTable,
   proofNeeded,
   relocatable,
 } from "@quorate/answers";
@@ -14,7 +14,7 @@ import { GIVEN, known, record, report, WAITS } from "./machine-fixture.ts";
 
 describe("machines under care", () => {
   it("stand in one table with what each waits for and what no lease fences", () => {
-    expect(machineTable(machineLines(known(), known()))).toBe(
+    expect(vmTable(vmLines(known(), known()))).toBe(
       `NAME  NODE  STATE    WANTED   PRIO  MEMORY    VCPUS  RELOCATABLE
 db    -     stopped  running  5     4096 MiB  2      yes
 disk  4     running  running  0     96 MiB    1      no: local disk
@@ -26,21 +26,21 @@ disk: disk vda is on this host only (/var/disk.img)
 raw: Quorate cannot cut off all of its disks and networks
 `,
     );
-    expect(machineTable([])).toContain("quorate vm define FILE");
+    expect(vmTable([])).toContain("quorate vm define FILE");
   });
 
   it("are not called relocatable while no other host could start them", () => {
     const own = known({ noOtherHost: [{ why: "node 4: drained", vms: ["db", "web"] }] });
-    const text = machineTable(machineLines(own, own));
+    const text = vmTable(vmLines(own, own));
     expect(text.match(/^\w+(?= .* no: no other host$)/gm)).toEqual(["db", "web"]);
     expect(text.match(/^\w+(?=: .*node 4: drained)/gm)).toEqual(["web"]);
-    const status = machinesStatus({ value: { own, master: own }, ageMs: 0, problem: "" });
+    const status = vmsStatus({ value: { own, master: own }, ageMs: 0, problem: "" });
     expect(status?.notRelocatable.map(({ vm }) => vm)).toEqual(["disk", "raw", "web"]);
   });
 
   it("are of unknown relocatability while no master has checked it", () => {
     for (const master of [null, known({ noOtherHost: undefined }), known({ table: [] })])
-      expect(machineTable(machineLines(known(), master))).toMatch(/^web .* unknown$/m);
+      expect(vmTable(vmLines(known(), master))).toMatch(/^web .* unknown$/m);
   });
 
   it("cost as much as there are, not their square", () => {
@@ -49,7 +49,7 @@ raw: Quorate cannot cut off all of its disks and networks
       const counted = (vm: string) =>
         Object.defineProperty(record(vm), "vm", { enumerable: true, get: () => ((looks += 1), vm) });
       const records = Array.from({ length: count }, (_, index) => counted(`vm${index}`));
-      machineLines(known({ reports: [report(2, records)] }), null);
+      vmLines(known({ reports: [report(2, records)] }), null);
       return looks;
     };
     expect(looksFor(400) / looksFor(200)).toBeLessThan(2.5);
@@ -74,7 +74,7 @@ raw: Quorate cannot cut off all of its disks and networks
       },
       report(8, [record("nic", { started: given })], ["nic"]),
     ];
-    const text = machineTable(machineLines({ ...own, reports, table: [] }, null));
+    const text = vmTable(vmLines({ ...own, reports, table: [] }, null));
     expect(text).toMatch(/^web .* paused .* no: snapshot$/m);
     expect(text).toMatch(/^web: somebody paused it without Quorate.*virsh resume web$/m);
     expect(text).toMatch(/^nic .* not by lease$/m);
@@ -83,7 +83,7 @@ raw: Quorate cannot cut off all of its disks and networks
   });
 
   it("are told by the newest word, and where that is kept", () => {
-    const lines = machineLines(known(), null);
+    const lines = vmLines(known(), null);
     expect(lines.map(({ vm, node, keeper }) => [vm, node, keeper])).toEqual([
       ["db", null, 4],
       ["disk", 4, 4],
@@ -98,33 +98,33 @@ raw: Quorate cannot cut off all of its disks and networks
     const copy = cut.reports[0]?.copies[0];
     if (copy !== undefined) copy.confirmed = false;
     const moving = { vm: "raw", owner: 4, placement: GIVEN, movingTo: 8 };
-    const text = machineTable(machineLines(cut, { ...cut, table: [moving] }));
+    const text = vmTable(vmLines(cut, { ...cut, table: [moving] }));
     expect(text).toMatch(/^web +2 +running, cut off/m);
     expect(text).toMatch(/^raw +4 +moving to 8/m);
   });
 });
 
 describe("machines in the status", () => {
-  const said = (own: KnownMachines, master: KnownMachines | null = own) => ({
+  const said = (own: KnownVms, master: KnownVms | null = own) => ({
     value: { own, master },
     ageMs: 0,
     problem: "",
   });
 
   it("are counted, with what waits and what cannot be relocated, beforehand", () => {
-    expect(machineRows(machinesStatus(said(known())))).toEqual([
+    expect(machineRows(vmsStatus(said(known())))).toEqual([
       "3 run, 1 waits, 1 stopped",
       WAITS,
       "disk: if its host fails, it stays down: disk vda is on this host only (/var/disk.img)",
       "raw: if its host fails, it is not started elsewhere at once: Quorate cannot cut off all of its disks and networks; when node 4 is silent, it waits until you switch that host off and confirm it: quorate node confirm-off 4",
     ]);
-    expect(machineRows(machinesStatus(said(known(), null)))[0]).toContain("no master is known");
-    expect(machineRows(machinesStatus(null))).toEqual([]);
+    expect(machineRows(vmsStatus(said(known(), null)))[0]).toContain("no master is known");
+    expect(machineRows(vmsStatus(null))).toEqual([]);
   });
 
   it("are not counted as stopped while they may still run", () => {
     const reports = [report(2, [record("web", { wanted: "stopped" })], ["web"])];
-    const status = machinesStatus(said(known({ reports, forgotten: [{ vm: "gone", node: 4 }] })));
+    const status = vmsStatus(said(known({ reports, forgotten: [{ vm: "gone", node: 4 }] })));
     expect(status).toMatchObject({ stopped: 0, stopping: [{ vm: "web" }, { vm: "gone" }] });
     expect(machineRows(status).slice(1)).toEqual(status?.stopping?.map(({ why }) => why));
   });
@@ -132,13 +132,13 @@ describe("machines in the status", () => {
   it("are not counted as stopped when somebody has started them without Quorate", () => {
     const own = report(2, [record("old", { wanted: "stopped", released: { to: null } })], ["old"]);
     const reports = [{ ...own, copies: own.copies.map((copy) => ({ ...copy, placement: null })) }];
-    expect(machinesStatus(said(known({ reports })))).toMatchObject({ stopped: 0, stopping: [{ vm: "old" }] });
+    expect(vmsStatus(said(known({ reports })))).toMatchObject({ stopped: 0, stopping: [{ vm: "old" }] });
   });
 
   it("are named while an older host does not confine them", () => {
     const note = { vm: "web", message: "Two writers.", remedy: "Upgrade." };
     const rows = (isUnconfined: boolean) =>
-      machineRows(machinesStatus(said(known({ fencingNotes: [{ ...note, isUnconfined }] }))));
+      machineRows(vmsStatus(said(known({ fencingNotes: [{ ...note, isUnconfined }] }))));
     expect(rows(true)).toContain("web: Two writers. Upgrade.");
     expect(rows(false)).not.toContain("web: Two writers. Upgrade.");
   });
@@ -149,14 +149,14 @@ describe("machines in the status", () => {
       offProofs: [{ node: 8, witness: "operator", agoMs: 4200 }],
       offAttempts: [{ node: 2, failures: 3, why: "no route." }],
     });
-    expect(machineRows(machinesStatus(said(own))).slice(3)).toEqual([
+    expect(machineRows(vmsStatus(said(own))).slice(3)).toEqual([
       "raw: if its host fails, it is not started elsewhere at once: Quorate cannot cut off all of its disks and networks; when node 4 is silent, its power device switches it off first",
       "power devices: node 2, 4",
       "node 8 is off, as an operator confirmed 4 s ago",
       "node 2 is being switched off by its power device; it failed 3 times, the last time: no route.",
     ]);
-    expect(machineTable(machineLines(own, own))).toMatch(/^raw +.* by power device$/m);
-    const beside = (change: Partial<KnownMachines>) => machineGuarantees(said(known(change)))[1];
+    expect(vmTable(vmLines(own, own))).toMatch(/^raw +.* by power device$/m);
+    const beside = (change: Partial<KnownVms>) => vmGuarantees(said(known(change)))[1];
     expect(beside({})).toMatchObject({ inForce: false, detail: expect.stringContaining("confirm-off") });
     expect(beside({ powerDevices: [2] })).toMatchObject({
       inForce: false,
@@ -179,14 +179,13 @@ describe("machines in the status", () => {
       }));
       return { ...base, reports };
     };
-    const textOf = (own: KnownMachines) =>
-      machinesStatus(said(own))?.lostStorages.map((each) => lostStorageText(each));
+    const textOf = (own: KnownVms) => vmsStatus(said(own))?.lostStorages.map((each) => lostStorageText(each));
     expect(textOf(lost())).toEqual([]);
     expect(textOf(lost(2))).toEqual([
       `Storage ${SAN} does not answer node 2: no VM that needs it is started there. Needed there by web.`,
     ]);
     expect(textOf(lost(2, 4))?.[0]).toContain(`answers none of the nodes 2, 4: the fault is in the storage`);
-    const table = machineTable(machineLines(lost(2), lost(2)));
+    const table = vmTable(vmLines(lost(2), lost(2)));
     expect(table).toContain(`web: its storage ${SAN} does not answer node 2`);
   });
 
@@ -194,20 +193,18 @@ describe("machines in the status", () => {
     const raw = record("raw", { gated: false, watchdogUs: 10_000_000 });
     const watchdog = { timeoutMs: 10_000, state: "starving" as const };
     const own = known({ reports: [report(4, [raw], ["raw"])], watchdog });
-    const [line] = machineLines(own, own);
+    const [line] = vmLines(own, own);
     expect(line === undefined ? "" : relocatable(line)).toBe("by watchdog");
     expect(line === undefined ? "" : proofNeeded(line)).toContain("a token and 33 s");
-    const rows = machineRows(machinesStatus(said(own)));
+    const rows = machineRows(vmsStatus(said(own)));
     expect(rows).toContain("the watchdog of this host IS NOT FED and resets it within 10 s");
-    expect(machineGuarantees(said(own)).at(-1)?.detail).toContain(
-      "33 s and a token after that host is fenced",
-    );
+    expect(vmGuarantees(said(own)).at(-1)?.detail).toContain("33 s and a token after that host is fenced");
   });
 
   it("are fenced by what is truly in force, which is said", () => {
-    expect(machineGuarantees(null)).toEqual([]);
-    const inForce = (own: KnownMachines) =>
-      machineGuarantees(said(own)).map(({ name, inForce: is }) => `${name}: ${is}`);
+    expect(vmGuarantees(null)).toEqual([]);
+    const inForce = (own: KnownVms) =>
+      vmGuarantees(said(own)).map(({ name, inForce: is }) => `${name}: ${is}`);
     expect(inForce(known())).toEqual(["machines' gates: true", "machines beside the gates: false"]);
     const trouble = {
       code: "TOOL_FAILED",
@@ -216,6 +213,6 @@ describe("machines in the status", () => {
     };
     expect(inForce(known({ problems: [trouble] }))[0]).toBe("machines' gates: false");
     const silent = { value: null, ageMs: null, problem: "Nobody answers." };
-    expect(machineGuarantees(silent)[0]).toMatchObject({ inForce: false, detail: "Nobody answers." });
+    expect(vmGuarantees(silent)[0]).toMatchObject({ inForce: false, detail: "Nobody answers." });
   });
 });

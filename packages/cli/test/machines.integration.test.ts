@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { machineLines, machineTable } from "@quorate/answers";
+import { vmLines, vmTable } from "@quorate/answers";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { documentDigest } from "@quorate/corosync-conf";
 import { Bus, createLogger } from "@quorate/runtime";
@@ -13,12 +13,12 @@ import { DOMAINS, HUGE_DOMAIN, RUNNING_DOMAINS } from "./domains.ts";
 import { person } from "../src/issuer.ts";
 import { confirmOff } from "../src/commands/confirm-off.ts";
 import { initNode } from "../src/commands/init.ts";
-import { CLUSTER_CONF, temporaryFolder } from "./fixture.ts";
+import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
 import { GIVEN, known, record, report, WAITS } from "./machine-fixture.ts";
 import { runProgram } from "./run-program.ts";
 
 describe("the commands", () => {
-  let folder: string;
+  let directory: string;
   let server: ChildProcess;
   const buses: Bus[] = [];
   let where: string[];
@@ -45,13 +45,13 @@ describe("the commands", () => {
   }
 
   beforeAll(async () => {
-    folder = temporaryFolder();
-    const runDir = join(folder, "run");
-    const stateDir = join(folder, "state");
-    const config = join(folder, "cluster.conf");
+    directory = temporaryDirectory();
+    const runDir = join(directory, "run");
+    const stateDir = join(directory, "state");
+    const config = join(directory, "cluster.conf");
     where = ["--run-dir", runDir];
     writeFileSync(config, CLUSTER_CONF);
-    await initNode({ config, nodeId: 4, stateDir, keysDir: join(folder, "keys"), force: false });
+    await initNode({ config, nodeId: 4, stateDir, keysDir: join(directory, "keys"), force: false });
     const port = await freePort();
     mkdirSync(runDir);
     const node = {
@@ -59,7 +59,7 @@ describe("the commands", () => {
       clusterName: "VMmanager",
       stateDir,
       runDir,
-      keysDir: folder,
+      keysDir: directory,
       configFile: config,
     };
     writeFileSync(join(runDir, "node.json"), JSON.stringify({ ...node, busPort: port, healthBase: 0 }));
@@ -133,7 +133,7 @@ describe("the commands", () => {
     for (const bus of buses) await bus.close();
     server.kill("SIGKILL");
     await once(server, "exit");
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   });
   beforeEach(() => {
     leader = 4;
@@ -172,7 +172,7 @@ describe("the commands", () => {
   const quorate = (...args: string[]) => runProgram(...args, ...where);
 
   it("list and show what is known, and say when no master decides", async () => {
-    expect((await quorate("vm", "list")).out).toBe(machineTable(machineLines(own, own)));
+    expect((await quorate("vm", "list")).out).toBe(vmTable(vmLines(own, own)));
     expect((await quorate("vm", "show", "web")).out).toBe(
       `name         web
 node         2
@@ -264,7 +264,7 @@ db: stays there, and cannot be reached. The disk of db is on node 2 only.
   });
 
   it("pass a refusal on as it is", async () => {
-    const file = join(folder, "vm.xml");
+    const file = join(directory, "vm.xml");
     writeFileSync(file, "<domain/>");
     const refused = await quorate("vm", "define", file);
     expect(refused.code).toBe(EXIT_CODES.configuration);
@@ -273,7 +273,7 @@ db: stays there, and cannot be reached. The disk of db is on node 2 only.
   });
 
   it("take many files at once, and leave out but those that are refused", async () => {
-    const files = ["one", "broken", "two"].map((name) => join(folder, `${name}.xml`));
+    const files = ["one", "broken", "two"].map((name) => join(directory, `${name}.xml`));
     for (const file of files) writeFileSync(file, file.includes("broken") ? "<domain/>" : "<old1/>");
     const said = await quorate("vm", "define", ...files);
     expect(said.code).toBe(EXIT_CODES.configuration);
@@ -285,7 +285,7 @@ db: stays there, and cannot be reached. The disk of db is on node 2 only.
   });
 
   it("name the node on which a defined VM has started, and none for one that has not", async () => {
-    const file = join(folder, "first.xml");
+    const file = join(directory, "first.xml");
     writeFileSync(file, "<db/>");
     expect((await quorate("vm", "define", file)).out).toBe(
       `db is managed by Quorate, and does not run yet. ${WAITS}\n`,

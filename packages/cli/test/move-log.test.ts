@@ -1,9 +1,9 @@
-import { machineLines } from "@quorate/answers";
+import { vmLines } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
 import { MoveLog } from "../src/move-log.ts";
 import { known } from "./machine-fixture.ts";
 
-const [web] = machineLines(known(), known()).filter(({ vm }) => vm === "web");
+const [web] = vmLines(known(), known()).filter(({ vm }) => vm === "web");
 if (web === undefined) throw new Error("the fixture has no VM web");
 const line = { ...web, blocked: null };
 const failure = { to: 8, why: "REASON", hint: "HINT" };

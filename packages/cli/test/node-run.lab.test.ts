@@ -8,7 +8,7 @@ import { pidFilePath, readPidFile } from "@quorate/runtime";
 import { until } from "@quorate/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { initNode } from "../src/commands/init.ts";
-import { temporaryFolder } from "./fixture.ts";
+import { temporaryDirectory } from "./fixture.ts";
 
 /** As systemd starts it: the supervisor is another program than the rest of the command line. */
 const QUORATE = join(import.meta.dirname, "../bin/quorate");
@@ -33,7 +33,7 @@ nodelist {
 }
 `;
 
-let folder: string;
+let directory: string;
 let runDir: string;
 let config: string;
 let supervisors: ChildProcess[];
@@ -46,11 +46,11 @@ function inNamespace(...args: string[]): string[] {
 function run(extra: string[] = [], before: string[] = []): { child: ChildProcess; said: () => string } {
   const where = [
     "--state-dir",
-    join(folder, "state"),
+    join(directory, "state"),
     "--run-dir",
     runDir,
     "--keys-dir",
-    join(folder, "keys"),
+    join(directory, "keys"),
   ];
   const command = [
     ...before,
@@ -85,9 +85,9 @@ function pids(): Array<number | undefined> {
 }
 
 beforeAll(() => {
-  folder = temporaryFolder();
-  runDir = join(folder, "run");
-  config = join(folder, "cluster.conf");
+  directory = temporaryDirectory();
+  runDir = join(directory, "run");
+  config = join(directory, "cluster.conf");
   supervisors = [];
   writeFileSync(config, CONF);
   const ip = (...args: string[]) => execFileSync("ip", args);
@@ -102,7 +102,7 @@ afterAll(() => {
   const left = execFileSync("ip", ["netns", "pids", NAMESPACE], { encoding: "utf8" });
   for (const pid of left.split("\n").filter((line) => line !== "")) process.kill(Number(pid), "SIGKILL");
   execFileSync("ip", ["netns", "del", NAMESPACE]);
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 async function refused(extra: string[] = [], before: string[] = []): Promise<{ code: number; said: string }> {
@@ -120,8 +120,8 @@ describe("quorate node run", () => {
     const init = {
       config,
       nodeId: 2,
-      stateDir: join(folder, "state"),
-      keysDir: join(folder, "keys"),
+      stateDir: join(directory, "state"),
+      keysDir: join(directory, "keys"),
       force: false,
     };
     await initNode(init);
@@ -133,9 +133,9 @@ describe("quorate node run", () => {
     });
     writeFileSync(config, CONF);
 
-    chmodSync(join(folder, "keys", "authkey"), 0o644);
+    chmodSync(join(directory, "keys", "authkey"), 0o644);
     expect(await refused()).toMatchObject({ code: 78, said: expect.stringContaining("chmod go=") });
-    chmodSync(join(folder, "keys", "authkey"), 0o400);
+    chmodSync(join(directory, "keys", "authkey"), 0o400);
 
     execFileSync("ip", ["-n", NAMESPACE, "address", "del", "10.98.0.2/24", "dev", "vmbr0"]);
     expect(await refused()).toMatchObject({
@@ -236,7 +236,7 @@ describe("quorate node run", () => {
     expect(readdirSync(join(runDir, "pids"))).toEqual([]);
     expect(execFileSync("ip", ["netns", "pids", NAMESPACE], { encoding: "utf8" })).toBe("");
     for (const name of NAMES) {
-      expect(readFileSync(join(folder, "state", "log", `${name}.log`), "utf8")).not.toBe("");
+      expect(readFileSync(join(directory, "state", "log", `${name}.log`), "utf8")).not.toBe("");
     }
   });
 

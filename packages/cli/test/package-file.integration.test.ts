@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { readPackage } from "../src/remote/package-file.ts";
-import { temporaryFolder } from "./fixture.ts";
+import { temporaryDirectory } from "./fixture.ts";
 
 const CONTROL = `Package: quorate
 Version: 1.2+3
@@ -14,12 +14,12 @@ Description: for a test
 `;
 
 test("the version and architecture of a package, however it is packed, and nothing of another file", () => {
-  const folder = temporaryFolder();
+  const directory = temporaryDirectory();
   const pack = (control: string, packing: string) => {
-    const tree = join(folder, "tree");
+    const tree = join(directory, "tree");
     mkdirSync(join(tree, "DEBIAN"), { recursive: true });
     writeFileSync(join(tree, "DEBIAN/control"), control);
-    const file = join(folder, `${packing}.deb`);
+    const file = join(directory, `${packing}.deb`);
     const { status, stderr } = spawnSync("dpkg-deb", [`-Z${packing}`, "--build", tree, file]);
     expect(status, String(stderr)).toBe(0);
     return file;
@@ -37,5 +37,5 @@ test("the version and architecture of a package, however it is packed, and nothi
   const foreign = pack(CONTROL.replace("quorate", "corosync"), "gzip");
   expect(() => readPackage(foreign)).toThrow("is not a package of Quorate");
   expect(() => readPackage(import.meta.filename)).toThrow("is not a package of Quorate");
-  expect(() => readPackage(join(folder, "none"))).toThrow("There is no");
+  expect(() => readPackage(join(directory, "none"))).toThrow("There is no");
 });

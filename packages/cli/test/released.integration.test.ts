@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { brokenPromises } from "@quorate/contracts";
 import { beforeAll, describe, expect, it } from "vitest";
-import { temporaryFolder } from "./fixture.ts";
+import { temporaryDirectory } from "./fixture.ts";
 import { helpAsData } from "./help-as-data.ts";
 import { runProgram } from "./run-program.ts";
 
@@ -57,23 +57,28 @@ it.each(RELEASES)(
 describe.each(RELEASES)(
   "a disk of $release, its node not running",
   ({ release, newest, versions, decided }) => {
-    let folder: string;
+    let directory: string;
     beforeAll(() => {
-      folder = temporaryFolder();
+      directory = temporaryDirectory();
       for (const id of [2, 4, 8]) {
-        mkdirSync(join(folder, String(id)));
+        mkdirSync(join(directory, String(id)));
         execFileSync("tar", [
           "-xzf",
           fileOf(release, `state/node-${id}.tar.gz`),
           "-C",
-          join(folder, String(id)),
+          join(directory, String(id)),
         ]);
       }
-      return () => rmSync(folder, { recursive: true });
+      return () => rmSync(directory, { recursive: true });
     });
 
     async function ask(id: number, ...args: string[]): Promise<string> {
-      const places = ["--state-dir", join(folder, String(id), "state"), "--run-dir", join(folder, "none")];
+      const places = [
+        "--state-dir",
+        join(directory, String(id), "state"),
+        "--run-dir",
+        join(directory, "none"),
+      ];
       const { code, out } = await runProgram(...args, ...places, "--json");
       expect(code, out).toBe(0);
       return out;

@@ -8,7 +8,7 @@ import {
   encodeTagged,
   InputRecorder,
   MACHINE_CORES,
-  type MachineCore,
+  type VmCore,
   QUORATE_VERSION,
 } from "@quorate/runtime";
 import { runSeed } from "@quorate/sim";
@@ -25,8 +25,8 @@ const CORES = [
   ...["vm-host", "vm-master"],
 ];
 
-const folder = memoryDirectory("quorate-replay-");
-const path = join(folder, "one.recording.gz");
+const directory = memoryDirectory("quorate-replay-");
+const path = join(directory, "one.recording.gz");
 /** By core: every life of it, the longest first. */
 const parts = new Map<string, Uint8Array[]>();
 const steps = new Map<string, number>();
@@ -41,9 +41,9 @@ beforeAll(async () => {
     recorder: Pick<InputRecorder<object, object>, "steps" | "dump" | "forget">;
   }[] = [];
   const recorderOf = <State, Input>(core: string, node: number) => {
-    const isOfMachines = (MACHINE_CORES as readonly string[]).includes(core);
-    const source = isOfMachines
-      ? { service: "failover-actuator", node, core: core as MachineCore }
+    const isOfVms = (MACHINE_CORES as readonly string[]).includes(core);
+    const source = isOfVms
+      ? { service: "failover-actuator", node, core: core as VmCore }
       : { service: core, node };
     const recorder = new InputRecorder<State, Input>(source, { steps: SEGMENT_STEPS });
     recorders.push({ core, recorder });
@@ -64,7 +64,7 @@ beforeAll(async () => {
   }
   writeFileSync(path, recordingBytes(header(), all));
 }, 240_000);
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 type Line = { kind: string; decided?: Record<string, unknown[]>; state?: object };
 
@@ -75,7 +75,7 @@ function changed(core: string, change: (line: Line) => Line | null): string {
     const at = lines.findLastIndex((text) => change(decodeTagged(text) as Line) !== null);
     if (at < 0) continue;
     lines[at] = encodeTagged(change(decodeTagged(lines[at] ?? "") as Line));
-    const other = join(folder, "changed.recording.gz");
+    const other = join(directory, "changed.recording.gz");
     writeFileSync(other, recordingBytes(header(), [gzipSync(`${lines.join("\n")}\n`)]));
     return other;
   }
@@ -127,7 +127,7 @@ describe("what the simulator's cores decided", { timeout: 120_000 }, () => {
 
 describe("a recording that cannot be used", () => {
   async function refusal(name: string, bytes: Uint8Array, ...options: string[]): Promise<string> {
-    const bad = join(folder, name);
+    const bad = join(directory, name);
     writeFileSync(bad, bytes);
     const { code: exit, errors: complaint } = await runProgram("replay", bad, ...options);
     expect(exit).toBe(78);
@@ -150,7 +150,7 @@ describe("a recording that cannot be used", () => {
     const edited = lines();
     edited[4] = (edited[4] ?? "").replace(/\d/, "7").replace(/"kind"/, '"kind" ');
     expect(await refusal("edited", zipped(edited))).toContain("do not match the digest");
-    const { code: exit, errors: complaint } = await runProgram("replay", join(folder, "none"));
+    const { code: exit, errors: complaint } = await runProgram("replay", join(directory, "none"));
     expect({ exit, complaint }).toMatchObject({
       exit: 78,
       complaint: expect.stringContaining("cannot be read"),
@@ -159,7 +159,7 @@ describe("a recording that cannot be used", () => {
 
   it("every single bit flip is refused or changes nothing", { timeout: 120_000 }, () => {
     const tiny = recordingBytes(header(), []);
-    const bad = join(folder, "flip");
+    const bad = join(directory, "flip");
     for (let bit = 0; bit < tiny.length * 8; bit++) {
       const flipped = Buffer.from(tiny);
       flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7));
@@ -175,7 +175,7 @@ describe("a recording that cannot be used", () => {
   });
 
   it("of another version is refused, and replayed with --force", async () => {
-    const other = join(folder, "other");
+    const other = join(directory, "other");
     const text = gunzipSync(recordingBytes(header(), [])).toString("utf8");
     expect(text).toContain(`"version":"${QUORATE_VERSION}"`);
     const sealed = await otherVersion(text);

@@ -4,16 +4,16 @@ import { join } from "node:path";
 import { EXIT_CODES } from "@quorate/contracts";
 import { type RunOptions, runSeed } from "@quorate/sim";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { readKeptRun, SearchFolder } from "../src/sim/search-folder.ts";
+import { readKeptRun, SearchDirectory } from "../src/sim/search-folder.ts";
 import { runProgram } from "./run-program.ts";
 
-let folder: string;
+let directory: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "quorate-search-"));
+  directory = mkdtempSync(join(tmpdir(), "quorate-search-"));
 });
 afterEach(() => {
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 const sim = (...args: string[]) => runProgram("sim", ...args);
@@ -33,18 +33,18 @@ async function keepBroken(): Promise<string> {
   };
   const result = await runSeed(run);
   expect(result.violations.map(({ invariant }) => invariant)).toEqual(["INV-1"]);
-  return new SearchFolder(folder).keep(run, result, false);
+  return new SearchDirectory(directory).keep(run, result, false);
 }
 
 describe("a search for faults", () => {
   const brief = ["--minutes", "0.01", "--seconds", "20", "--generator", "clean-cut", "--workers", "1"];
 
   it("goes on where it ended", async () => {
-    expect((await sim(...brief, "--keep", folder)).code).toBe(EXIT_CODES.ok);
-    const first = new SearchFolder(folder).progress();
+    expect((await sim(...brief, "--keep", directory)).code).toBe(EXIT_CODES.ok);
+    const first = new SearchDirectory(directory).progress();
     expect(first?.seeds).toBeGreaterThan(0);
-    await sim(...brief, "--keep", folder, "--resume");
-    const second = new SearchFolder(folder).progress();
+    await sim(...brief, "--keep", directory, "--resume");
+    const second = new SearchDirectory(directory).progress();
     expect((second?.next ?? 0) - (first?.next ?? 0)).toBe((second?.seeds ?? 0) - (first?.seeds ?? 0));
     expect(second?.seeds).toBeGreaterThan(first?.seeds ?? 0);
   });
@@ -52,7 +52,7 @@ describe("a search for faults", () => {
   it("keeps what breaks as a file that breaks again, and shrinks it", async () => {
     const file = await keepBroken();
     expect((await sim("--replay", file)).code).toBe(EXIT_CODES.error);
-    const { out } = await sim(...brief, "--keep", folder);
+    const { out } = await sim(...brief, "--keep", directory);
     expect(out).toContain(`again: quorate sim --replay ${file}`);
     expect(readKeptRun(file)).toMatchObject({ isShrunk: true, violations: ["INV-1"] });
     expect((await sim("--replay", file)).out).toContain("VIOLATED");
@@ -70,15 +70,15 @@ describe("a search for faults", () => {
     ["a file that is none of its own", "{}", "run: "],
     ["a file that was cut off", '{"run": {', "cannot be read"],
   ])("refuses %s", async (_what, text, why) => {
-    const file = join(folder, "seed-1.json");
+    const file = join(directory, "seed-1.json");
     writeFileSync(file, text);
     const { code, errors } = await sim("--replay", file);
     expect(code).toBe(EXIT_CODES.usage);
     expect(errors).toContain(why);
-    expect(readdirSync(folder)).toEqual(["seed-1.json"]);
+    expect(readdirSync(directory)).toEqual(["seed-1.json"]);
   });
 
   it("has nothing to go on with in an empty folder", async () => {
-    expect(await sim(...brief, "--keep", folder, "--resume")).toMatchObject({ code: EXIT_CODES.usage });
+    expect(await sim(...brief, "--keep", directory, "--resume")).toMatchObject({ code: EXIT_CODES.usage });
   });
 });

@@ -3,11 +3,11 @@ import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { Connections } from "../src/remote/ssh.ts";
-import { temporaryFolder } from "./fixture.ts";
+import { temporaryDirectory } from "./fixture.ts";
 
 /** Connects through an `ssh` that fails with this message the first time. Nothing is sent anywhere. */
 async function connectAfter(stderr: string) {
-  const directory = temporaryFolder();
+  const directory = temporaryDirectory();
   const calls = join(directory, "calls");
   const script = `#!/bin/sh
 # With another port, loopback counts as a remote host.

@@ -16,9 +16,9 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { lastWords, LOG_KEPT, openLog, rotateLog, rotateLogs } from "../src/node-run/log-file.ts";
 import type { Program } from "../src/node-run/programs.ts";
 import { findRunning, SupervisedProcess } from "../src/node-run/supervised-process.ts";
-import { temporaryFolder } from "./fixture.ts";
+import { temporaryDirectory } from "./fixture.ts";
 
-let folder: string;
+let directory: string;
 let places: { runDir: string; stateDir: string };
 let supervised: SupervisedProcess[];
 let supervisors: ChildProcess[];
@@ -31,8 +31,8 @@ const seen = {
 };
 
 beforeEach(() => {
-  folder = temporaryFolder();
-  places = { runDir: join(folder, "run"), stateDir: join(folder, "state") };
+  directory = temporaryDirectory();
+  places = { runDir: join(directory, "run"), stateDir: join(directory, "state") };
   mkdirSync(join(places.runDir, "pids"), { recursive: true });
   mkdirSync(join(places.stateDir, "log"), { recursive: true });
   supervised = [];
@@ -45,7 +45,7 @@ afterEach(async () => {
   const running = readPidFile(pidFilePath(places.runDir, "napper"));
   await Promise.all(supervised.map((one) => one.stop(1000)));
   if (running !== null && isAlive(running)) process.kill(running.pid, "SIGKILL");
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 const PLAIN = { urgent: false, hasSuccessors: false, content: () => [""] };
@@ -135,7 +135,7 @@ describe("supervised process", () => {
   });
 
   it("lives on when its supervisor is killed with -9, and is adopted by the next", async () => {
-    const script = join(folder, "supervisor.ts");
+    const script = join(directory, "supervisor.ts");
     const module = join(import.meta.dirname, "../src/node-run/supervised-process.ts");
     writeFileSync(
       script,
@@ -169,7 +169,7 @@ describe("supervised process", () => {
 
   /** A service of a few lines: one that begins says so, with the number of those that ran then. */
   const service = (rest = ""): Program => {
-    const script = join(folder, "service.ts");
+    const script = join(directory, "service.ts");
     const runtime = JSON.stringify(join(import.meta.dirname, "../../runtime/src/successor.ts"));
     writeFileSync(
       script,
@@ -177,7 +177,7 @@ describe("supervised process", () => {
        import { waitForTurn } from ${runtime};
        ${rest}
        await waitForTurn(() => Promise.resolve());
-       const held = ${JSON.stringify(join(folder, "held"))};
+       const held = ${JSON.stringify(join(directory, "held"))};
        console.log(process.pid, existsSync(held) ? "beside another" : "alone");
        writeFileSync(held, "");
        process.on("SIGUSR2", () => { rmSync(held); process.exit(0); });
@@ -207,7 +207,7 @@ describe("supervised process", () => {
   });
 
   it("is replaced by its standby when it is killed, and takes the standby with it when it stops", async () => {
-    const loaded = join(folder, "loaded");
+    const loaded = join(directory, "loaded");
     const one = supervise(service(`appendFileSync(${JSON.stringify(loaded)}, process.pid + "\\n");`));
     const loadedPids = () => readFileSync(loaded, "utf8").trim().split("\n").map(Number);
     const first = current(one);
@@ -273,7 +273,7 @@ describe("supervised process", () => {
 
 describe("log files", () => {
   it("are kept small: copied, emptied, three old ones kept, the writer goes on at the new end", () => {
-    const path = join(folder, "x.log");
+    const path = join(directory, "x.log");
     const writer = openLog(path);
     for (let round = 1; round <= 5; round++) {
       writeFileSync(writer, `round ${round} ${"x".repeat(100)}\n`);
@@ -286,11 +286,11 @@ describe("log files", () => {
     expect(readFileSync(`${path}.${LOG_KEPT}`, "utf8")).toContain("round 3");
     expect(existsSync(`${path}.${LOG_KEPT + 1}`)).toBe(false);
     expect(lastWords(path)).toBe("now");
-    expect(lastWords(join(folder, "none"))).toBe("");
+    expect(lastWords(join(directory, "none"))).toBe("");
   });
 
   it("are kept small, the managed service's too, which is no program of the supervisor", () => {
-    const log = join(folder, "log");
+    const log = join(directory, "log");
     mkdirSync(log, { recursive: true });
     for (const name of ["membership", "managed-service"]) writeFileSync(join(log, `${name}.log`), "12345\n");
     writeFileSync(join(log, "small.log"), "1\n");
@@ -306,7 +306,7 @@ describe("log files", () => {
   });
 
   it("are emptied even if there is no room for a copy", () => {
-    const path = join(folder, "x.log");
+    const path = join(directory, "x.log");
     writeFileSync(path, "12345\n");
     // A folder cannot be written over: it stands for a disk that refuses.
     mkdirSync(join(`${path}.1`, "in the way"), { recursive: true });

@@ -1,10 +1,10 @@
-import type { MachineLine, MachineList, Status } from "@quorate/answers";
+import type { VmLine, VmList, Status } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
 import { PLAIN } from "../src/status-text.ts";
 import type { Happening } from "../src/top/happenings.ts";
 import { topText } from "../src/top/picture.ts";
 
-function vm(name: string, given: Partial<MachineLine> = {}): MachineLine {
+function vm(name: string, given: Partial<VmLine> = {}): VmLine {
   return {
     vm: name,
     node: 2,
@@ -55,12 +55,12 @@ const status = {
 } as unknown as Status;
 
 function shown(
-  lines: MachineLine[],
+  lines: VmLine[],
   size: { columns: number; rows: number },
   events: Happening[] = [],
   given: Partial<Status> = {},
 ): string[] {
-  const machines: MachineList = {
+  const machines: VmList = {
     machines: lines,
     hosts: [{ node: 2, memoryMib: 24_576, vcpus: 8 }],
     masterKnown: true,

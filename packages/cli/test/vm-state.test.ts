@@ -1,25 +1,21 @@
-import { type KnownMachines, machineLines, machinesStatus, VmStates } from "@quorate/answers";
-import type { CopyReport, VmReport } from "@quorate/contracts";
+import { type KnownVms, vmLines, vmsStatus, VmStates } from "@quorate/answers";
+import type { InstanceReport, VmReport } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { GIVEN, known, record, report } from "./machine-fixture.ts";
 
 /** web was last reported running on node 2. */
-function answer(
-  change: Partial<KnownMachines>,
-  copy: Partial<CopyReport> = {},
-  host: Partial<VmReport> = {},
-) {
+function answer(change: Partial<KnownVms>, copy: Partial<InstanceReport> = {}, host: Partial<VmReport> = {}) {
   const last = report(2, [record("web")], ["web"]);
   const reports = [{ ...last, ...host, copies: last.copies.map((each) => ({ ...each, ...copy })) }];
   const table = [{ vm: "web", owner: 2, placement: GIVEN, movingTo: null }];
   return known({ reports, table, blocked: [], silent: [], ...change });
 }
 
-function shown(own: KnownMachines, master: KnownMachines | null = own) {
-  const status = machinesStatus({ value: { own, master }, ageMs: 0, problem: "" });
+function shown(own: KnownVms, master: KnownVms | null = own) {
+  const status = vmsStatus({ value: { own, master }, ageMs: 0, problem: "" });
   const instances = new VmStates(own, master).instancesOf("web", (master ?? own).reports);
   return {
-    states: [machineLines(own, master)[0]?.state, ...instances.map(({ state }) => state)],
+    states: [vmLines(own, master)[0]?.state, ...instances.map(({ state }) => state)],
     running: status?.running,
     waiting: status?.waiting.map(({ vm }) => vm),
   };
@@ -52,22 +48,22 @@ describe("the state of a VM that was last reported running", () => {
     const started = { definition: "d", gated: true, given: ["a CPU"] };
     const crashed = { state: "paused", held: true, pausedBy: "panic" } as const;
     const own = answer({}, crashed, { records: [record("web", { started })] });
-    const status = machinesStatus({ value: { own, master: own }, ageMs: 0, problem: "" });
+    const status = vmsStatus({ value: { own, master: own }, ageMs: 0, problem: "" });
     expect(status?.waiting[0]?.why).toMatch(/virsh destroy web$/);
   });
 
   it("does not repeat what a silent host last said was wrong", () => {
     const own = answer({ silent: [2] }, { state: "paused", held: true });
-    expect(machineLines(own, own)[0]?.troubles).toEqual([]);
+    expect(vmLines(own, own)[0]?.troubles).toEqual([]);
   });
 });
 
 describe("a VM that runs with more memory and CPUs than its definition", () => {
   it("is shown with them until it is down", () => {
     const started = { definition: "d", gated: true, size: { memoryMib: 512, vcpus: 2 } };
-    const grown = (change: Partial<KnownMachines>) => {
+    const grown = (change: Partial<KnownVms>) => {
       const own = answer(change, {}, { records: [record("web", { started })] });
-      return machineLines(own, own)[0];
+      return vmLines(own, own)[0];
     };
     expect(grown({})).toMatchObject({ memoryMib: 512, vcpus: 2 });
     expect(grown({ silent: [2], down: ["web"] })).toMatchObject({ memoryMib: 96, vcpus: 1 });

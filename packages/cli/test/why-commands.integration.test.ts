@@ -7,29 +7,29 @@ import { initialState } from "@quorate/core-quorum";
 import { JournalStore } from "@quorate/journal-file";
 import { writeStateFileSync } from "@quorate/runtime";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { CLUSTER_CONF, temporaryFolder } from "./fixture.ts";
+import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
 import { M, SLAVE, WON, decisions, peer } from "./why-story.ts";
 import { runProgram } from "./run-program.ts";
 
 describe("the commands, on a node that does not run", () => {
-  let folder: string;
+  let directory: string;
   let where: string[];
 
   beforeAll(() => {
-    folder = temporaryFolder();
+    directory = temporaryDirectory();
     const { config } = parseConfiguration(CLUSTER_CONF, "test.conf");
-    mkdirSync(join(folder, "config"));
-    writeFileSync(join(folder, "config", "running.conf"), CLUSTER_CONF);
+    mkdirSync(join(directory, "config"));
+    writeFileSync(join(directory, "config", "running.conf"), CLUSTER_CONF);
     const ref = { term: 0, version: 1, digest: documentDigest(CLUSTER_CONF) };
     const state: EvaluatorState = { ...initialState(config, ref, 4), voters: votersOf(config) };
-    writeStateFileSync(join(folder, "evaluator.json"), state);
-    where = ["--state-dir", folder, "--run-dir", join(folder, "none")];
+    writeStateFileSync(join(directory, "evaluator.json"), state);
+    where = ["--state-dir", directory, "--run-dir", join(directory, "none")];
   });
-  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+  afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   it("why says that there is no journal; then what is in it; then that it knows nothing of something", async () => {
     expect((await runProgram("why", ...where)).code).toBe(105);
-    const { store } = JournalStore.open(join(folder, JOURNAL_FILE));
+    const { store } = JournalStore.open(join(directory, JOURNAL_FILE));
     store.insert(
       decisions([...SLAVE, [60_950, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1000 })], ...WON]),
     );
@@ -77,7 +77,7 @@ describe("the commands, on a node that does not run", () => {
   });
 
   it("a damaged journal is named, not guessed at", async () => {
-    writeFileSync(join(folder, JOURNAL_FILE), "no database at all, only words ".repeat(100));
+    writeFileSync(join(directory, JOURNAL_FILE), "no database at all, only words ".repeat(100));
     const told = await runProgram("why", ...where);
     expect(told.code).toBe(1);
     expect(told.errors).toContain("cannot be read");

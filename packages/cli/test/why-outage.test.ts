@@ -18,7 +18,7 @@ import {
 } from "./why-story.ts";
 
 const OPENED = { event: "failover.gate_opened", old: "shut", new: "open" };
-const SHUT = { event: "failover.gate_shut", old: "open", new: "shut" };
+const CLOSE = { event: "failover.gate_shut", old: "open", new: "shut" };
 const VM = { facts: { vm: "web" } };
 const WAIT = { facts: { vm: "web", node: 4 } };
 
@@ -38,7 +38,7 @@ const CUT_OFF: Told[] = [
   ...MASTER,
   ...LOST,
   [61_012, A, "VM_LEASE_LAPSED", "web: this host has lost its quorum.", VM],
-  [61_015, A, "LEASE_LAPSED", "The gate is closed.", SHUT],
+  [61_015, A, "LEASE_LAPSED", "The gate is closed.", CLOSE],
   [61_090, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1010 })],
   [61_090, M, "silent", "Silent.", peer(8, "failed", { silentMs: 1010 })],
   [64_000, A, "VM_REACHABLE", "web is connected.", VM],

@@ -1,5 +1,5 @@
 /** A made-up cluster of any size, in the words of a real one's console. */
-import type { MachineLine, MachineList, NodeLine, Status } from "@quorate/answers";
+import type { VmLine, VmList, NodeLine, Status } from "@quorate/answers";
 import type { JournalRow } from "@quorate/journal-file";
 
 export interface Size {
@@ -11,26 +11,26 @@ const BOOT = "0123456789abcdef";
 
 export class MadeUpCluster {
   readonly status: Status;
-  readonly #vms: MachineLine[];
+  readonly #vms: VmLine[];
   readonly #size: Size;
   #seq = 0;
 
   constructor(size: Size) {
     this.#size = size;
-    this.#vms = Array.from({ length: size.vms }, (_, index) => machineOf(index, size.hosts));
+    this.#vms = Array.from({ length: size.vms }, (_, index) => vmOf(index, size.hosts));
     this.status = statusOf(size);
   }
 
-  get machines(): MachineList {
+  get machines(): VmList {
     const hosts = this.status.nodes.map(({ id }) => ({ node: id, memoryMib: 262_144, vcpus: 64 }));
     return { machines: this.#vms, hosts, masterKnown: true };
   }
 
   /** Some machines get another size: what changed, as the stream tells it. */
-  change(count: number, memoryMib: number): MachineList & { gone: string[] } {
+  change(count: number, memoryMib: number): VmList & { gone: string[] } {
     const changed = Array.from({ length: count }, (_, index) => {
       const at = (index * 97 + this.#seq * 31) % this.#size.vms;
-      const line = { ...(this.#vms[at] ?? machineOf(at, this.#size.hosts)), memoryMib };
+      const line = { ...(this.#vms[at] ?? vmOf(at, this.#size.hosts)), memoryMib };
       this.#vms[at] = line;
       return line;
     });
@@ -69,7 +69,7 @@ export class MadeUpCluster {
   }
 }
 
-function machineOf(index: number, hosts: number): MachineLine {
+function vmOf(index: number, hosts: number): VmLine {
   const node = (index % hosts) + 1;
   return {
     vm: `vm-${index}`,

@@ -1,4 +1,4 @@
-import type { HostVersion, MachineLine, NodeLine, Status } from "@quorate/answers";
+import type { HostVersion, VmLine, NodeLine, Status } from "@quorate/answers";
 import { useAnswer } from "./answer.ts";
 import { freshness, linesByHost, machines } from "./feed.ts";
 import { Mark, type Mood } from "./mark.tsx";
@@ -55,7 +55,7 @@ export function Board({ status }: { status: Status }) {
   );
 }
 
-const NONE: readonly MachineLine[] = [];
+const NONE: readonly VmLine[] = [];
 
 /** Those whom a lease is not enough for are listed below the hosts. */
 function fencedBy({ machines }: Status, { id }: NodeLine): string {
@@ -73,7 +73,7 @@ interface HostGiven extends Prospect {
   version: string | null;
   /** What would keep it from doing harm. */
   fencedBy: string;
-  lines: readonly MachineLine[];
+  lines: readonly VmLine[];
   base: string;
 }
 
@@ -119,7 +119,7 @@ const Host = memo(
 );
 
 /** What the machines were given, of what the host has. */
-function Room({ node, lines }: { node: NodeLine; lines: readonly MachineLine[] }) {
+function Room({ node, lines }: { node: NodeLine; lines: readonly VmLine[] }) {
   const host = machines.value?.hosts.find((each) => each.node === node.id);
   if (host === undefined || host.memoryMib === 0) return null;
   const here = lines.filter((line) => line.node === node.id && line.state !== "stopped");
@@ -148,7 +148,7 @@ interface Given {
   base: string;
 }
 
-const Machines = memo(({ lines, ...given }: Given & { lines: readonly MachineLine[] }) =>
+const Machines = memo(({ lines, ...given }: Given & { lines: readonly VmLine[] }) =>
   lines.length === 0 ? null : (
     <ul class="machines">
       {lines.map((line) => (
@@ -158,7 +158,7 @@ const Machines = memo(({ lines, ...given }: Given & { lines: readonly MachineLin
   ),
 );
 
-const Machine = memo(({ line, here, isKnown, base }: Given & { line: MachineLine }) => (
+const Machine = memo(({ line, here, isKnown, base }: Given & { line: VmLine }) => (
   <li>
     <a class="machine" href={whyLink(base, `vm:${line.vm}`)}>
       <Mark mood={isKnown ? moodOfMachine(line) : "unknown"} label={isKnown ? line.state : "unknown"} />
@@ -168,7 +168,7 @@ const Machine = memo(({ line, here, isKnown, base }: Given & { line: MachineLine
   </li>
 ));
 
-function noteOf(line: MachineLine, here: number | null): string {
+function noteOf(line: VmLine, here: number | null): string {
   if (line.movingTo !== null && line.state !== "unknown")
     return line.movingTo === here ? `comes from node ${line.node ?? "?"}` : `moves to node ${line.movingTo}`;
   if (line.state !== "running") return line.state;

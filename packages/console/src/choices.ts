@@ -1,5 +1,5 @@
 /** What can be done with a host, a VM or the cluster, and what has to be said for it. */
-import type { MachineLine, Status } from "@quorate/answers";
+import type { VmLine, Status } from "@quorate/answers";
 
 export interface Field {
   name: string;
@@ -47,7 +47,7 @@ const DEFINE: readonly Choice[] = [
 export function choicesFor(
   subject: string,
   status: Status,
-  lines: readonly MachineLine[],
+  lines: readonly VmLine[],
 ): { title: string; choices: readonly Choice[] } | null {
   const [kind = "", name = ""] = subject.split(/:(.*)/s);
   if (kind === "cluster") return { title: "Automatic failover", choices: forCluster(status) };
@@ -107,7 +107,7 @@ function forNode(id: string, status: Status): Choice[] | null {
   ];
 }
 
-function forVm(line: MachineLine, status: Status): Choice[] {
+function forVm(line: VmLine, status: Status): Choice[] {
   const { vm, node, prio, wanted } = line;
   const targets = status.nodes
     .filter((each) => each.isMember && each.id !== node && each.prio > 0)

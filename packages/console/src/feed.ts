@@ -1,5 +1,5 @@
 /** What the page knows, and since when: one stream of server-sent events, nothing else is asked on its own. */
-import type { MachineLine, MachineList, Status } from "@quorate/answers";
+import type { VmLine, VmList, Status } from "@quorate/answers";
 import type { JournalRow } from "@quorate/journal-file";
 import { computed, signal } from "@preact/signals";
 
@@ -14,9 +14,9 @@ const ASLEEP_MS = 60_000;
 const ROWS_LIMIT = 1000;
 
 export const lastStatus = signal<Status | null>(null);
-export const machines = signal<MachineList | null>(null);
+export const machines = signal<VmList | null>(null);
 /** Of each host, and of none; what has not changed since the last time is the same object. */
-export const linesByHost = signal<ReadonlyMap<number | null, readonly MachineLine[]>>(new Map());
+export const linesByHost = signal<ReadonlyMap<number | null, readonly VmLine[]>>(new Map());
 export const decisions = signal<readonly JournalRow[]>([]);
 
 /** By the browser's own steady clock. */
@@ -78,12 +78,12 @@ function open(): EventSource {
     nowMs.value = heardMs.value;
     heardAt.value = new Date();
   });
-  on("machines", (data) => takeMachines(data as MachineList | null, []));
+  on("machines", (data) => takeVms(data as VmList | null, []));
   on("machines-changed", (data) => {
-    const { gone, machines: changed, ...rest } = data as MachineList & { gone: string[] };
+    const { gone, machines: changed, ...rest } = data as VmList & { gone: string[] };
     const isOld = new Set([...gone, ...changed.map(({ vm }) => vm)]);
     const kept = (machines.value?.machines ?? []).filter(({ vm }) => !isOld.has(vm));
-    takeMachines({ ...rest, machines: changed }, kept);
+    takeVms({ ...rest, machines: changed }, kept);
   });
   on("decisions", (data) => addDecisions(data as JournalRow[]));
   return stream;
@@ -97,14 +97,14 @@ function kept<Of>(before: readonly Of[], now: readonly Of[]): Of[] {
   });
 }
 
-function takeMachines(list: MachineList | null, kept: readonly MachineLine[]): void {
+function takeVms(list: VmList | null, kept: readonly VmLine[]): void {
   const lines = [...kept, ...(list?.machines ?? [])].toSorted((left, right) => (left.vm < right.vm ? -1 : 1));
   machines.value = list === null ? null : { ...list, machines: lines };
   linesByHost.value = grouped(lines);
 }
 
-function grouped(lines: readonly MachineLine[]): ReadonlyMap<number | null, readonly MachineLine[]> {
-  const groups = new Map<number | null, MachineLine[]>();
+function grouped(lines: readonly VmLine[]): ReadonlyMap<number | null, readonly VmLine[]> {
+  const groups = new Map<number | null, VmLine[]>();
   for (const line of lines) {
     // One that moves is shown on both.
     for (const host of new Set([line.node, line.movingTo ?? line.node])) {

@@ -1,4 +1,4 @@
-import type { Loss, MachinePlan } from "@quorate/answers";
+import type { Loss, VmPlan } from "@quorate/answers";
 import { useSignal } from "@preact/signals";
 import { queryOf, useAnswer } from "./answer.ts";
 import { machines } from "./feed.ts";
@@ -23,7 +23,7 @@ export function WhatIf({ node, loss, needed, total, isLed, isFew }: Prospect & {
   const isOpen = useSignal(false);
   const isAsked = loss?.quorate === true && isLed && machines.value !== null && (isOpen.value || isFew);
   const question = isAsked ? `plan?${queryOf({ if: `node ${node} down` })}` : null;
-  const { answer, failure } = useAnswer<MachinePlan>(question, machines.value);
+  const { answer, failure } = useAnswer<VmPlan>(question, machines.value);
   if (loss === null || !isLed) return null;
   const { quorate, votesLeft, nextMaster } = loss;
   const mood: Mood =
@@ -55,7 +55,7 @@ export function WhatIf({ node, loss, needed, total, isLed, isFew }: Prospect & {
   );
 }
 
-function inShort(plan: MachinePlan | null): string {
+function inShort(plan: VmPlan | null): string {
   if (plan === null) return "quorum holds";
   const { placed, left } = plan;
   if (placed.length + left.length === 0) return "no VM has to move";
@@ -67,7 +67,7 @@ function inShort(plan: MachinePlan | null): string {
   return [...moves, ...stays].join(", ");
 }
 
-function Moves({ plan: { placed, left, elsewhere, unreachable, orderedWithinMs } }: { plan: MachinePlan }) {
+function Moves({ plan: { placed, left, elsewhere, unreachable, orderedWithinMs } }: { plan: VmPlan }) {
   return (
     <>
       {placed.length > 0 && (

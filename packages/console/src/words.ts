@@ -1,4 +1,4 @@
-import type { MachineLine, NodeLine } from "@quorate/answers";
+import type { VmLine, NodeLine } from "@quorate/answers";
 import type { Mood } from "./mark.tsx";
 
 export function moodOfNode({ state }: NodeLine): Mood {
@@ -18,10 +18,7 @@ export function moodOfNode({ state }: NodeLine): Mood {
 }
 
 /** A fence closes the host's gates. It does not end a VM that no gate holds, or one that is unprotected. */
-export function fenceText(
-  fence: "yes" | "pending",
-  lines: readonly Pick<MachineLine, "vm" | "state">[],
-): string {
+export function fenceText(fence: "yes" | "pending", lines: readonly Pick<VmLine, "vm" | "state">[]): string {
   if (fence === "pending") return "Not fenced yet: it may still run VMs.";
   const unknown = lines.filter(({ state }) => state === "unknown").map(({ vm }) => vm);
   const fenced = "Fenced: its lease has expired, and its gates are closed.";
@@ -29,7 +26,7 @@ export function fenceText(
   return `${fenced} ${unknown.length > 3 ? `${unknown.length} VMs` : unknown.join(", ")} may still run there.`;
 }
 
-export function moodOfMachine({ state, wanted, movingTo, blocked, troubles }: MachineLine): Mood {
+export function moodOfMachine({ state, wanted, movingTo, blocked, troubles }: VmLine): Mood {
   if (state === "unknown") return "unknown";
   if (movingTo !== null || state === "migrating" || state === "starting") return "busy";
   if (wanted !== "running") return troubles.length === 0 ? "off" : "warn";

@@ -12,8 +12,8 @@ export const BootIdSchema = z.string().regex(/^[0-9a-f]{16}$/);
 export const TermSchema = z.int().min(0);
 
 /** Names one ballot for ever: who built it is known from the envelope, this says in which boot and when. */
-export const BallotNameSchema = z.object({ bootId: BootIdSchema, atUs: MicrosecondsSchema });
-export type BallotName = z.infer<typeof BallotNameSchema>;
+export const VoterStateNameSchema = z.object({ bootId: BootIdSchema, atUs: MicrosecondsSchema });
+export type VoterStateName = z.infer<typeof VoterStateNameSchema>;
 
 /** Names one content of the configuration register. Newer is the higher (term, version), term first. */
 export const ConfigRefSchema = z.object({
@@ -55,9 +55,9 @@ export function compareViews(
 export const EchoSchema = z.object({
   node: NodeIdSchema,
   /** The newest ballot received from the peer. */
-  received: BallotNameSchema.extend({ ageUs: MicrosecondsSchema }).nullable(),
+  received: VoterStateNameSchema.extend({ ageUs: MicrosecondsSchema }).nullable(),
   /** The newest ballot that the sender granted. */
-  granted: BallotNameSchema.nullable(),
+  granted: VoterStateNameSchema.nullable(),
   /** Time since the sender's last grant to the peer, or since the sender started if it knows of none. */
   sinceLastGrantUs: MicrosecondsSchema,
 });
@@ -71,12 +71,12 @@ export const OtherHostSchema = z.enum(["unknown", "met", "off"]);
 export type OtherHost = z.infer<typeof OtherHostSchema>;
 
 /**
- * What a quorum-evaluator says to every other. Membership carries it unread (`CarriedBallot`).
+ * What a quorum-evaluator says to every other. Membership carries it unread (`CarriedVoterState`).
  * protocol.md, "Ballots, leases, promises".
  */
-export const BallotSchema = z.object({
+export const VoterStateSchema = z.object({
   node: NodeIdSchema,
-  name: BallotNameSchema,
+  name: VoterStateNameSchema,
   /** Its content is new: an answer is wanted at once. An answer to it does not set this, or it would never end. */
   changed: z.boolean(),
   /** The sender's token: its promise lasts as long, so no lease may count on more. */
@@ -125,33 +125,33 @@ export const BallotSchema = z.object({
   /** Sorted by node. */
   echoes: z.array(EchoSchema),
 });
-export type Ballot = z.infer<typeof BallotSchema>;
+export type VoterState = z.infer<typeof VoterStateSchema>;
 
 /** More than 64 nodes need; a longer one is not believed. */
-export const BALLOT_TEXT_MAX = 64 * 1024;
+export const VOTER_STATE_TEXT_MAX = 64 * 1024;
 
 /**
  * A ballot as membership carries it: in the open what membership itself goes by, the rest a text that it never
- * reads. Only quorum-evaluators look into it, at one door (`readBallot`).
+ * reads. Only quorum-evaluators look into it, at one door (`readVoterState`).
  */
-export const CarriedBallotSchema = z.object({
+export const CarriedVoterStateSchema = z.object({
   node: NodeIdSchema,
-  name: BallotNameSchema,
+  name: VoterStateNameSchema,
   leaving: z.boolean(),
   stored: ConfigRefSchema,
-  text: z.string().max(BALLOT_TEXT_MAX),
+  text: z.string().max(VOTER_STATE_TEXT_MAX),
 });
-export type CarriedBallot = z.infer<typeof CarriedBallotSchema>;
+export type CarriedVoterState = z.infer<typeof CarriedVoterStateSchema>;
 
-export function carryBallot(ballot: Ballot): CarriedBallot {
-  const { node, name, leaving, stored } = ballot;
+export function carryVoterState(voterState: VoterState): CarriedVoterState {
+  const { node, name, leaving, stored } = voterState;
   // JSON leaves out what is undefined. A rest pattern would copy field by field, outside of compiled code.
-  const rest = { ...ballot, node: undefined, name: undefined, leaving: undefined, stored: undefined };
+  const rest = { ...voterState, node: undefined, name: undefined, leaving: undefined, stored: undefined };
   return { node, name, leaving, stored, text: JSON.stringify(rest) };
 }
 
 /** Null when the text has not the agreed form. */
-export function readBallot(carried: CarriedBallot): Ballot | null {
+export function readVoterState(carried: CarriedVoterState): VoterState | null {
   const { node, name, leaving, stored, text } = carried;
   let rest: unknown;
   try {
@@ -160,6 +160,6 @@ export function readBallot(carried: CarriedBallot): Ballot | null {
     return null;
   }
   if (typeof rest !== "object" || rest === null) return null;
-  const parsed = compiled(BallotSchema).safeParse(Object.assign(rest, { node, name, leaving, stored }));
+  const parsed = compiled(VoterStateSchema).safeParse(Object.assign(rest, { node, name, leaving, stored }));
   return parsed.success ? parsed.data : null;
 }

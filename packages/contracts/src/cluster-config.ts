@@ -78,7 +78,7 @@ export const ManagedServiceSchema = z.discriminatedUnion("kind", [
 export type ManagedServiceConfig = z.infer<typeof ManagedServiceSchema>;
 
 /** Virtual machines under care. Where the section is missing no machine is touched, or even looked at. */
-export const MachinesConfigSchema = z.object({
+export const VmsConfigSchema = z.object({
   /** Libvirt's URI of the own host. */
   hypervisor: z.string(),
   /** TCP port of the hosts' libvirtd, for live moves. */
@@ -113,7 +113,7 @@ export const MachinesConfigSchema = z.object({
   /** Machines of one group run on different hosts. */
   apart: z.array(z.array(z.string())),
 });
-export type MachinesConfig = z.infer<typeof MachinesConfigSchema>;
+export type VmsConfig = z.infer<typeof VmsConfigSchema>;
 
 /** What switches a host off, of Debian's fence-agents; its secrets are not here but in a file of each host. */
 export const PowerDeviceSchema = z.object({
@@ -202,7 +202,7 @@ export const ClusterConfigSchema = z.object({
   witness: WitnessConfigSchema.optional(),
   clusterIps: z.array(ClusterIpSchema),
   managedService: ManagedServiceSchema,
-  machines: MachinesConfigSchema.optional(),
+  machines: VmsConfigSchema.optional(),
   /** Sorted by node, one for each at most. */
   powerDevices: z.array(PowerDeviceSchema).optional(),
   /** Two hosts, each with a power device, and no third vote: one goes on alone when the other is proved off. */

@@ -1,7 +1,7 @@
 import type { DecisionTable } from "./decision-table.ts";
 
 /** Virtual machines: what a host does with its own, and where the master lets them run. */
-export const MACHINE_DECISIONS = {
+export const VM_DECISIONS = {
   VM_REIGN: {
     weight: "notable",
     rule: "A new master first asks every node which VMs run there. It places VMs only after that.",

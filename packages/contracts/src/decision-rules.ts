@@ -5,7 +5,7 @@
  */
 import { CONFIG_DECISIONS } from "./decision-rules-config.ts";
 import { FAILOVER_DECISIONS } from "./decision-rules-failover.ts";
-import { MACHINE_DECISIONS } from "./decision-rules-machines.ts";
+import { VM_DECISIONS } from "./decision-rules-machines.ts";
 import { MEMBERSHIP_DECISIONS } from "./decision-rules-membership.ts";
 import { JOURNAL_DECISIONS, SHARED_DECISIONS, SUPERVISOR_DECISIONS } from "./decision-rules-node.ts";
 import { QUORUM_DECISIONS } from "./decision-rules-quorum.ts";
@@ -22,7 +22,7 @@ export type ReasonCode =
   | keyof typeof MEMBERSHIP_DECISIONS
   | keyof typeof QUORUM_DECISIONS
   | keyof typeof FAILOVER_DECISIONS
-  | keyof typeof MACHINE_DECISIONS
+  | keyof typeof VM_DECISIONS
   | keyof typeof CONFIG_DECISIONS
   | keyof typeof SUPERVISOR_DECISIONS
   | keyof typeof JOURNAL_DECISIONS
@@ -33,7 +33,7 @@ export type ReasonCode =
 export const DECISION_RULES: Readonly<Record<string, DecisionTable>> = {
   membership: MEMBERSHIP_DECISIONS,
   "quorum-evaluator": QUORUM_DECISIONS,
-  "failover-actuator": { ...FAILOVER_DECISIONS, ...MACHINE_DECISIONS },
+  "failover-actuator": { ...FAILOVER_DECISIONS, ...VM_DECISIONS },
   "config-distributor": CONFIG_DECISIONS,
   supervisor: SUPERVISOR_DECISIONS,
   journal: JOURNAL_DECISIONS,

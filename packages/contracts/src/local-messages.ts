@@ -6,7 +6,7 @@
 import { z } from "zod";
 import {
   BootIdSchema,
-  CarriedBallotSchema,
+  CarriedVoterStateSchema,
   ConfigRefSchema,
   MicrosecondsSchema,
   TermSchema,
@@ -23,18 +23,18 @@ export const ReasonSchema = z.object({
 export type Reason = z.infer<typeof ReasonSchema>;
 
 /** quorum-evaluator to membership: carry this ballot in a heartbeat at once. Comes by the clock, and sooner on news. */
-export const BallotMessageSchema = z.object({
+export const VoterStateMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
-  ballot: CarriedBallotSchema,
+  ballot: CarriedVoterStateSchema,
 });
-export type BallotMessage = z.infer<typeof BallotMessageSchema>;
+export type VoterStateMessage = z.infer<typeof VoterStateMessageSchema>;
 
 /** membership to quorum-evaluator: a ballot that was never heard before. Older than T/5: dropped. */
 export const HeardMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
   receivedAtUs: MicrosecondsSchema,
   from: NodeIdSchema,
-  ballot: CarriedBallotSchema,
+  ballot: CarriedVoterStateSchema,
 });
 export type HeardMessage = z.infer<typeof HeardMessageSchema>;
 
@@ -141,7 +141,7 @@ export const GrantMessageSchema = z.object({
   masterLeaseEndUs: MicrosecondsSchema,
   /** Virtual machines' gates may be open until then. */
   nodeLeaseEndUs: MicrosecondsSchema,
-  /** Shut the VIP's gate now, read it back, and report `shutConfirmed` with this (term, generation). */
+  /** Shut the VIP's gate now, read it back, and report `closeConfirmed` with this (term, generation). */
   close: z.boolean(),
   view: z.object({ term: TermSchema, number: z.int() }),
   /** Automation is off: keep what runs as it is, repair and move nothing; gates still follow the lease. */

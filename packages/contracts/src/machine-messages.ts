@@ -156,7 +156,7 @@ export const ArmedWatchdogFileSchema = z.object({ watchdog: WatchdogConfigSchema
  * `incoming`: a live migration's target, paused, its memory not yet complete; `incoming-complete`: complete, paused;
  * `moved-out`: its source after it, stopped for good; `ended`: there, and will never run again.
  */
-export const CopyStateSchema = z.enum([
+export const InstanceStateSchema = z.enum([
   "starting",
   "running",
   "paused",
@@ -166,12 +166,12 @@ export const CopyStateSchema = z.enum([
   "moved-out",
   "ended",
 ]);
-export type CopyState = z.infer<typeof CopyStateSchema>;
+export type InstanceState = z.infer<typeof InstanceStateSchema>;
 
 /** A copy of a machine on a host, in whatever state. None in a report means that there is none. */
-export const CopyReportSchema = z.object({
+export const InstanceReportSchema = z.object({
   vm: VmIdSchema,
-  state: CopyStateSchema,
+  state: InstanceStateSchema,
   /** The placement that it was started under; null for one that nobody here ordered. */
   placement: PlacementNameSchema.nullable(),
   /** Its owner still has the word of a master on it and the lease has not lapsed since. */
@@ -209,10 +209,10 @@ export const CopyReportSchema = z.object({
     })
     .optional(),
 });
-export type CopyReport = z.infer<typeof CopyReportSchema>;
+export type InstanceReport = z.infer<typeof InstanceReportSchema>;
 
 /** Why a placement came to nothing on a host. */
-export const CopyFailureSchema = z.object({
+export const InstanceFailureSchema = z.object({
   vm: VmIdSchema,
   placement: PlacementNameSchema,
   /** The target of the live move that failed; null or missing: something else did. */
@@ -222,7 +222,7 @@ export const CopyFailureSchema = z.object({
   /** What an operator can do about a failed live migration. */
   hint: z.string().optional(),
 });
-export type CopyFailure = z.infer<typeof CopyFailureSchema>;
+export type InstanceFailure = z.infer<typeof InstanceFailureSchema>;
 
 /** A host to everybody: what it has. Sent only after it has looked. On change and every T/2. */
 export const VmReportSchema = z.object({
@@ -234,13 +234,13 @@ export const VmReportSchema = z.object({
   adopted: PlacementNameSchema,
   view: ViewNameSchema,
   /** Sorted by machine. */
-  copies: z.array(CopyReportSchema),
+  copies: z.array(InstanceReportSchema),
   records: z.array(VmRecordSchema),
   /** Those on its disk, sorted by machine. */
   marks: z.array(UnprotectedMarkSchema).optional(),
   /** This life found its records damaged: a machine that it does not name it may have had all the same. */
   recordsLost: z.boolean().optional(),
-  failures: z.array(CopyFailureSchema),
+  failures: z.array(InstanceFailureSchema),
   memoryMib: z.int().min(0),
   vcpus: z.int().min(0),
   /** Names of storages that this host cannot reach. */
@@ -321,7 +321,7 @@ export const VmOrderSchema = z.discriminatedUnion("kind", [
 export type VmOrder = z.infer<typeof VmOrderSchema>;
 
 /** The master of `term` to one life of one host. Without orders it only asks. */
-export const VmStatementSchema = z.object({
+export const VmAssignmentSchema = z.object({
   term: TermSchema,
   view: ViewNameSchema,
   /** Rises with every change of the orders to this host. */
@@ -339,7 +339,7 @@ export const VmStatementSchema = z.object({
   /** Sorted by machine, one for each at most. */
   orders: z.array(VmOrderSchema),
 });
-export type VmStatement = z.infer<typeof VmStatementSchema>;
+export type VmAssignment = z.infer<typeof VmAssignmentSchema>;
 
 /** A piece of what one host's libvirt says to another's for a live move, in the order of `number`. */
 export const VmTunnelSchema = z.object({

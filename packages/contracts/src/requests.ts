@@ -109,7 +109,7 @@ const RECORDED = z
   })
   .optional();
 
-const machinesShape = () => ({
+const vmsShape = () => ({
   /** Missing: by a version that does not compare VMs with hosts. */
   offers: OfferSummarySchema.optional(),
   /** Records as the cluster's records have them, where no report shows that. Missing: those are not in use. */
@@ -223,7 +223,7 @@ export const REQUESTS = {
       answer: answer({ interfaces: z.array(z.object({ name: z.string(), mac: z.string() })) }),
     })),
     /** What this node has and knows of machines. MACHINES_OFF without a section `machines`. */
-    machines: verb(() => ({ request: z.object({}), answer: answer(machinesShape()) })),
+    machines: verb(() => ({ request: z.object({}), answer: answer(vmsShape()) })),
     /** What this node's libvirt knows and nobody has taken under care. */
     "machine-discover": verb(() => ({
       request: z.object({}),

@@ -62,11 +62,11 @@ export function requestSubject(
   return `${nodePrefix(clusterName, node)}.request.${service}.${verb}`;
 }
 
-export const MACHINE_TOPICS = ["report", "statement", "tunnel", "records"] as const;
-export type MachineTopic = (typeof MACHINE_TOPICS)[number];
+export const VM_TOPICS = ["report", "statement", "tunnel", "records"] as const;
+export type VmTopic = (typeof VM_TOPICS)[number];
 
 /** What hosts of machines and the master say to each other: a report of `node` to everybody, a statement to `node`, what two libvirts say for a live move to `node`, and the newest commit of the master `node`. */
-export function machineSubject(clusterName: string, node: NodeId | "*", topic: MachineTopic): string {
+export function vmSubject(clusterName: string, node: NodeId | "*", topic: VmTopic): string {
   return `${nodePrefix(clusterName, node)}.machines.${topic}`;
 }
 

@@ -1,7 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { type Ballot, BALLOT_TEXT_MAX, CarriedBallotSchema, carryBallot, readBallot } from "../src/index.ts";
+import {
+  type VoterState,
+  VOTER_STATE_TEXT_MAX,
+  CarriedVoterStateSchema,
+  carryVoterState,
+  readVoterState,
+} from "../src/index.ts";
 
-const BALLOT: Ballot = {
+const VOTER_STATE: VoterState = {
   node: 4,
   name: { bootId: "0".repeat(16), atUs: 5 },
   changed: true,
@@ -25,27 +31,29 @@ const BALLOT: Ballot = {
 
 describe("a carried ballot", () => {
   it("is read as it was given", () => {
-    const carried = carryBallot(BALLOT);
-    expect(readBallot(CarriedBallotSchema.parse(JSON.parse(JSON.stringify(carried))))).toEqual(BALLOT);
+    const carried = carryVoterState(VOTER_STATE);
+    expect(readVoterState(CarriedVoterStateSchema.parse(JSON.parse(JSON.stringify(carried))))).toEqual(
+      VOTER_STATE,
+    );
   });
 
   it("says in the open whose it is: its text cannot claim otherwise", () => {
-    const carried = carryBallot(BALLOT);
-    const { stored: _stored, ...foreign } = BALLOT;
+    const carried = carryVoterState(VOTER_STATE);
+    const { stored: _stored, ...foreign } = VOTER_STATE;
     const forged = {
       ...carried,
       text: JSON.stringify({ ...foreign, node: 8, name: { bootId: "x", atUs: 9 } }),
     };
-    expect(readBallot(forged)).toEqual(BALLOT);
+    expect(readVoterState(forged)).toEqual(VOTER_STATE);
   });
 
   it("is refused when its text has not the form", () => {
-    const carried = carryBallot(BALLOT);
+    const carried = carryVoterState(VOTER_STATE);
     for (const text of ["", "{", "null", "[]", "7", "{}", carried.text.replace('"term":3', '"term":-3')]) {
-      expect(readBallot({ ...carried, text })).toBe(null);
+      expect(readVoterState({ ...carried, text })).toBe(null);
     }
-    expect(CarriedBallotSchema.safeParse({ ...carried, text: "x".repeat(BALLOT_TEXT_MAX + 1) }).success).toBe(
-      false,
-    );
+    expect(
+      CarriedVoterStateSchema.safeParse({ ...carried, text: "x".repeat(VOTER_STATE_TEXT_MAX + 1) }).success,
+    ).toBe(false);
   });
 });

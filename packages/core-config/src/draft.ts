@@ -1,20 +1,20 @@
 import { compareConfigRefs, type ConfigRef, type QuorumMessage, type Reason } from "@quorate/contracts";
 import type { DocumentTools, StoredDocument } from "./documents.ts";
-import type { ProposalResult, RegisterEffect, RegisterEvent, RegisterState } from "./state.ts";
+import type { ProposalResult, ConfigStoreEffect, ConfigStoreEvent, ConfigStoreState } from "./state.ts";
 
 /** One step in the making: the state to be, and what is to be done about it. */
 export interface Draft {
-  state: RegisterState;
-  readonly effects: RegisterEffect[];
+  state: ConfigStoreState;
+  readonly effects: ConfigStoreEffect[];
   readonly nowUs: number;
   readonly tools: DocumentTools;
 }
 
-export function change(draft: Draft, part: Partial<RegisterState>): void {
+export function change(draft: Draft, part: Partial<ConfigStoreState>): void {
   draft.state = { ...draft.state, ...part };
 }
 
-export function tell(draft: Draft, event: RegisterEvent, reason: Reason): void {
+export function tell(draft: Draft, event: ConfigStoreEvent, reason: Reason): void {
   draft.effects.push({ kind: "event", event, reason });
 }
 
@@ -23,7 +23,7 @@ export function answer(draft: Draft, id: number, result: ProposalResult): void {
 }
 
 /** The evaluator's judgement while it is fresh; null when it is unknown: old data is unknown. */
-export function freshQuorum(state: RegisterState, nowUs: number): QuorumMessage | null {
+export function freshQuorum(state: ConfigStoreState, nowUs: number): QuorumMessage | null {
   if (state.quorum === null) return null;
   const limitUs = Math.max(2_000_000, 2 * state.config.tokenMs * 1000);
   return nowUs - state.quorum.stampUs <= limitUs ? state.quorum : null;
@@ -35,7 +35,7 @@ export function committedRef(quorum: QuorumMessage): ConfigRef | null {
 }
 
 /** The evaluator promised something newer than what lies here: this disk went back in time. */
-export function isBehindEvaluator(state: RegisterState, quorum: QuorumMessage): boolean {
+export function isBehindEvaluator(state: ConfigStoreState, quorum: QuorumMessage): boolean {
   return compareConfigRefs(quorum.stored, state.stored.ref) > 0;
 }
 

@@ -25,7 +25,7 @@ import {
   LEADERLESS_LEAST_US,
   LEADERLESS_TOKENS,
   REFUSED_FOR_US,
-  type RegisterInput,
+  type ConfigStoreInput,
 } from "./state.ts";
 
 /** The newest document that the leader has under the term in which it is followed. */
@@ -160,7 +160,10 @@ function failed(draft: Draft): void {
   });
 }
 
-export function onFetchFailed(draft: Draft, input: Extract<RegisterInput, { kind: "fetch-failed" }>): void {
+export function onFetchFailed(
+  draft: Draft,
+  input: Extract<ConfigStoreInput, { kind: "fetch-failed" }>,
+): void {
   if (draft.state.fetching?.attempt === input.attempt) failed(draft);
 }
 
@@ -243,7 +246,7 @@ function reasonToTake({ from, leaderless }: Fetching, ref: ConfigRef): Reason {
       };
 }
 
-export function onFetched(draft: Draft, input: Extract<RegisterInput, { kind: "fetched" }>): void {
+export function onFetched(draft: Draft, input: Extract<ConfigStoreInput, { kind: "fetched" }>): void {
   const { fetching, stored } = draft.state;
   if (fetching === null || fetching.attempt !== input.attempt) return;
   const quorum = freshQuorum(draft.state, draft.nowUs);

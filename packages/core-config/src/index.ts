@@ -11,18 +11,18 @@ export {
 export {
   type FetchResult,
   type ProposalRequest,
-  RegisterLoop,
-  type RegisterWorld,
+  ConfigStoreLoop,
+  type ConfigStoreWorld,
   type WriteResult,
-  type RegisterGiven,
+  type ConfigStoreGiven,
 } from "./loop.ts";
 export {
-  judgeOperatorFile,
+  evaluateOperatorFile,
   type OperatorFileContent,
   type OperatorFileQuestion,
   type OperatorFileVerdict,
 } from "./operator-file.ts";
-export { registerProblems } from "./problems.ts";
+export { configStoreProblems } from "./problems.ts";
 export { RecordedTools, replayTools, type ToolAnswer } from "./recorded-tools.ts";
 export {
   createRecordsState,
@@ -38,12 +38,12 @@ export { stepRecords } from "./records/step.ts";
 export { compareRecordsRefs, deltaSince } from "./records/table.ts";
 export { chooseRings, type RouteRings } from "./route-rings.ts";
 export {
-  createRegister,
+  createConfigStore,
   type Proposal,
   type ProposalResult,
-  type RegisterEffect,
-  type RegisterEvent,
-  type RegisterInput,
-  type RegisterState,
+  type ConfigStoreEffect,
+  type ConfigStoreEvent,
+  type ConfigStoreInput,
+  type ConfigStoreState,
 } from "./state.ts";
-export { stepRegister } from "./step.ts";
+export { stepConfigStore } from "./step.ts";

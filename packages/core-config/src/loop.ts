@@ -12,17 +12,17 @@ import {
   type StepRecorder,
 } from "@quorate/contracts";
 import type { DocumentTools, StoredDocument } from "./documents.ts";
-import { registerProblems } from "./problems.ts";
+import { configStoreProblems } from "./problems.ts";
 import { RecordedTools, type ToolAnswer } from "./recorded-tools.ts";
 import {
-  createRegister,
+  createConfigStore,
   type ProposalResult,
-  type RegisterEffect,
-  type RegisterEvent,
-  type RegisterInput,
-  type RegisterState,
+  type ConfigStoreEffect,
+  type ConfigStoreEvent,
+  type ConfigStoreInput,
+  type ConfigStoreState,
 } from "./state.ts";
-import { stepRegister } from "./step.ts";
+import { stepConfigStore } from "./step.ts";
 
 export type WriteResult =
   | { readonly ok: true }
@@ -44,12 +44,12 @@ export interface ProposalRequest {
 }
 
 /** With what its tools answered. */
-export interface RegisterGiven extends Given<RegisterInput> {
+export interface ConfigStoreGiven extends Given<ConfigStoreInput> {
   readonly answers: readonly ToolAnswer[];
 }
 
-export interface RegisterWorld extends LoopWorld {
-  readonly recorder: StepRecorder<RegisterState, RegisterGiven>;
+export interface ConfigStoreWorld extends LoopWorld {
+  readonly recorder: StepRecorder<ConfigStoreState, ConfigStoreGiven>;
   readonly tools: DocumentTools;
   /** Makes it durable beside the loop, which goes on. */
   write(document: StoredDocument, answer: (result: WriteResult) => void): void;
@@ -57,7 +57,7 @@ export interface RegisterWorld extends LoopWorld {
   announce(document: StoredDocument): void;
   /** Asks another node for the document; answers within the limit. */
   fetch(
-    effect: Extract<RegisterEffect, { kind: "fetch" }>,
+    effect: Extract<ConfigStoreEffect, { kind: "fetch" }>,
     limitMs: number,
     answer: (result: FetchResult) => void,
   ): void;
@@ -68,7 +68,7 @@ export interface RegisterWorld extends LoopWorld {
     limitMs: number,
     answer: (result: ProposalResult) => void,
   ): void;
-  tell(event: RegisterEvent, reason: Reason, document: StoredDocument): void;
+  tell(event: ConfigStoreEvent, reason: Reason, document: StoredDocument): void;
   /** After every step. */
   stepped(): void;
 }
@@ -78,28 +78,28 @@ const FETCH_LIMIT_MS = 1000;
 const FORWARD_LIMIT_MS = 6500;
 
 /** Turns the register: inputs in, effects out to the disk and the bus. */
-export class RegisterLoop {
-  readonly #world: RegisterWorld;
+export class ConfigStoreLoop {
+  readonly #world: ConfigStoreWorld;
   readonly #tools: RecordedTools;
   readonly #waiting = new Map<number, (result: ProposalResult) => void>();
-  #state: RegisterState;
+  #state: ConfigStoreState;
   #nextProposal = 1;
-  readonly #queue: Given<RegisterInput>[] = [];
+  readonly #queue: Given<ConfigStoreInput>[] = [];
   #isStepping = false;
   readonly #tick = () => this.#input({ kind: "tick" });
 
-  constructor(self: NodeId, document: StoredDocument, config: ClusterConfig, world: RegisterWorld) {
+  constructor(self: NodeId, document: StoredDocument, config: ClusterConfig, world: ConfigStoreWorld) {
     this.#world = world;
     this.#tools = new RecordedTools(world.tools);
-    this.#state = createRegister(self, document, config);
+    this.#state = createConfigStore(self, document, config);
   }
 
-  get state(): RegisterState {
+  get state(): ConfigStoreState {
     return this.#state;
   }
 
   problems(): Reason[] {
-    return registerProblems(this.#state, this.#world.nowUs());
+    return configStoreProblems(this.#state, this.#world.nowUs());
   }
 
   start(): void {
@@ -133,7 +133,7 @@ export class RegisterLoop {
     return compareConfigRefs(stored.ref, ref) < 0 ? "CONFIG_STALE" : null;
   }
 
-  #input(input: RegisterInput): void {
+  #input(input: ConfigStoreInput): void {
     this.#queue.push({ input, nowUs: this.#world.nowUs() });
     // An effect's answer may come while its step still runs: one step at a time, in order.
     if (this.#isStepping) return;
@@ -144,7 +144,7 @@ export class RegisterLoop {
         const { input, nowUs } = next;
         const given = { input, nowUs, answers: this.#tools.begin() };
         const result = this.#world.recorder.run(this.#state, given, () =>
-          stepRegister(this.#state, input, nowUs, this.#tools),
+          stepConfigStore(this.#state, input, nowUs, this.#tools),
         );
         this.#state = result.state;
         wakeAtUs = result.wakeAtUs;
@@ -157,7 +157,7 @@ export class RegisterLoop {
     this.#world.stepped();
   }
 
-  #perform(effect: RegisterEffect): void {
+  #perform(effect: ConfigStoreEffect): void {
     const world = this.#world;
     switch (effect.kind) {
       case "persist": {

@@ -30,7 +30,10 @@ export interface OperatorFileQuestion {
  * written and follows the register; anything else was edited by hand and is never overwritten.
  * Not promised: an edit that is saved in the instant between our last look and our rename is lost.
  */
-export function judgeOperatorFile(question: OperatorFileQuestion, tools: DocumentTools): OperatorFileVerdict {
+export function evaluateOperatorFile(
+  question: OperatorFileQuestion,
+  tools: DocumentTools,
+): OperatorFileVerdict {
   const { fileName, content, ref, text, isCommitted } = question;
   if (content.kind === "missing") return { write: isCommitted, note: null };
   if (content.kind === "unreadable") {

@@ -1,10 +1,10 @@
 import type { Reason } from "@quorate/contracts";
 import { formatRef } from "./documents.ts";
 import { freshQuorum, isBehindEvaluator } from "./draft.ts";
-import type { RegisterState } from "./state.ts";
+import type { ConfigStoreState } from "./state.ts";
 
 /** What is degraded, worst first; empty when all is well. */
-export function registerProblems(state: RegisterState, nowUs: number): Reason[] {
+export function configStoreProblems(state: ConfigStoreState, nowUs: number): Reason[] {
   const problems: Reason[] = [];
   const quorum = freshQuorum(state, nowUs);
   if (state.storeProblem !== null) problems.push(state.storeProblem);

@@ -6,7 +6,7 @@ import {
   PROPOSAL_LIMIT_US,
   PROPOSALS_MAX,
   type ProposalResult,
-  type RegisterInput,
+  type ConfigStoreInput,
 } from "./state.ts";
 
 export function isMaster(quorum: QuorumMessage | null, self: number): boolean {
@@ -36,7 +36,7 @@ function notHere(draft: Draft, quorum: QuorumMessage | null): ProposalResult {
   };
 }
 
-export function onPropose(draft: Draft, input: Extract<RegisterInput, { kind: "propose" }>): void {
+export function onPropose(draft: Draft, input: Extract<ConfigStoreInput, { kind: "propose" }>): void {
   const quorum = freshQuorum(draft.state, draft.nowUs);
   const proposal: Proposal = {
     id: input.id,

@@ -47,7 +47,7 @@ export interface Fetching {
   readonly leaderless: boolean;
 }
 
-export interface RegisterState {
+export interface ConfigStoreState {
   readonly self: NodeId;
   /** The newest document that is durably here. */
   readonly stored: StoredDocument;
@@ -84,7 +84,7 @@ export interface RegisterState {
   readonly announcedAtUs: number;
 }
 
-export type RegisterInput =
+export type ConfigStoreInput =
   | { readonly kind: "tick" }
   | { readonly kind: "quorum"; readonly message: QuorumMessage }
   | { readonly kind: "peers"; readonly message: PeersMessage }
@@ -122,7 +122,7 @@ export type ProposalResult =
   | { readonly ok: true; readonly ref: ConfigRef }
   | { readonly ok: false; readonly code: ErrorCode; readonly message: string; readonly hint: string };
 
-export type RegisterEffect =
+export type ConfigStoreEffect =
   /** Make it durable, then say `persisted`; until then nothing may tell anybody of it. One at a time. */
   | { readonly kind: "persist"; readonly document: StoredDocument }
   /** Publish `local.stored` and `local.config`. */
@@ -136,9 +136,9 @@ export type RegisterEffect =
     }
   | { readonly kind: "forward"; readonly id: number; readonly to: NodeId; readonly proposal: Proposal }
   | { readonly kind: "answer"; readonly id: number; readonly result: ProposalResult }
-  | { readonly kind: "event"; readonly event: RegisterEvent; readonly reason: Reason };
+  | { readonly kind: "event"; readonly event: ConfigStoreEvent; readonly reason: Reason };
 
-export type RegisterEvent =
+export type ConfigStoreEvent =
   | { readonly type: "proposed"; readonly old: ConfigRef; readonly new: ConfigRef }
   | {
       readonly type: "stored";
@@ -172,7 +172,11 @@ export function fetchRetryUs(failures: number): number {
   return Math.min(FETCH_RETRY_MAX_US, FETCH_RETRY_MIN_US * 2 ** Math.min(failures, 8));
 }
 
-export function createRegister(self: NodeId, stored: StoredDocument, config: ClusterConfig): RegisterState {
+export function createConfigStore(
+  self: NodeId,
+  stored: StoredDocument,
+  config: ClusterConfig,
+): ConfigStoreState {
   return {
     self,
     stored,

@@ -23,9 +23,9 @@ import {
   ANNOUNCE_EVERY_US,
   type Hint,
   PERSIST_RETRY_US,
-  type RegisterEffect,
-  type RegisterInput,
-  type RegisterState,
+  type ConfigStoreEffect,
+  type ConfigStoreInput,
+  type ConfigStoreState,
 } from "./state.ts";
 
 /**
@@ -78,7 +78,7 @@ function announce(draft: Draft): void {
   draft.effects.push({ kind: "announce", document: draft.state.stored });
 }
 
-function onPersisted(draft: Draft, input: Extract<RegisterInput, { kind: "persisted" }>): void {
+function onPersisted(draft: Draft, input: Extract<ConfigStoreInput, { kind: "persisted" }>): void {
   const { persisting, stored, storeProblem } = draft.state;
   if (persisting === null || !sameRef(persisting.ref, input.ref)) return;
   const verdict = draft.tools.read(persisting.text, `version ${persisting.ref.version}`);
@@ -101,7 +101,7 @@ function onPersisted(draft: Draft, input: Extract<RegisterInput, { kind: "persis
   }
 }
 
-function onPersistFailed(draft: Draft, input: Extract<RegisterInput, { kind: "persist-failed" }>): void {
+function onPersistFailed(draft: Draft, input: Extract<ConfigStoreInput, { kind: "persist-failed" }>): void {
   const { persisting, persistingMayExist, storeProblem } = draft.state;
   if (persisting === null || !sameRef(persisting.ref, input.ref)) return;
   const isAbsent = input.surelyAbsent && !persistingMayExist;
@@ -152,7 +152,7 @@ function converge(draft: Draft): void {
 const TICK_BUSY_US = 250_000;
 const TICK_IDLE_US = 3_000_000;
 
-function tickUs(state: RegisterState, nowUs: number): number {
+function tickUs(state: ConfigStoreState, nowUs: number): number {
   const { fetching, fetchFailures, persisting, persistAgain, proposals, inFlight, stampNotBeforeUs } = state;
   const works = fetching !== null || persisting !== null || inFlight !== null || proposals.length > 0;
   const waits = fetchFailures > 0 || persistAgain !== null || stampNotBeforeUs > nowUs;
@@ -163,12 +163,12 @@ function tickUs(state: RegisterState, nowUs: number): number {
  * One step of the register. Promises: nothing is announced or served as stored before `persisted`; one
  * `persist` runs at a time; every proposal is answered exactly once, or forwarded.
  */
-export function stepRegister(
-  state: RegisterState,
-  input: RegisterInput,
+export function stepConfigStore(
+  state: ConfigStoreState,
+  input: ConfigStoreInput,
   nowUs: number,
   tools: DocumentTools,
-): Stepped<RegisterState, RegisterEffect> {
+): Stepped<ConfigStoreState, ConfigStoreEffect> {
   const draft: Draft = { state, effects: [], nowUs, tools };
   switch (input.kind) {
     case "tick":

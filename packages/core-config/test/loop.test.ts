@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from "vitest";
-import { RegisterLoop, type RegisterWorld, type WriteResult } from "../src/index.ts";
+import { ConfigStoreLoop, type ConfigStoreWorld, type WriteResult } from "../src/index.ts";
 import { configFrom, documentText, modelTools, quorumMessage, storedDocument } from "./model-document.ts";
 
 const text = documentText(1, [{ id: 1, prio: 100 }]);
@@ -8,7 +8,7 @@ let waitUs = 0;
 let calls: string[];
 let write: (answer: (result: WriteResult) => void) => void;
 
-const world: RegisterWorld = {
+const world: ConfigStoreWorld = {
   recorder: { run: (_state, _input, step) => step() },
   tools: modelTools,
   nowUs: () => nowUs,
@@ -27,9 +27,9 @@ const world: RegisterWorld = {
 };
 
 /** Master of term 1: it stamps the document, which is a write. */
-function lead(): RegisterLoop {
+function lead(): ConfigStoreLoop {
   const document = storedDocument(0, text);
-  const loop = new RegisterLoop(1, document, configFrom(text), world);
+  const loop = new ConfigStoreLoop(1, document, configFrom(text), world);
   loop.start();
   calls = [];
   const message = quorumMessage({ stored: document.ref, node: 1, role: "master", term: 1, leader: 1 });

@@ -5,14 +5,14 @@
  */
 import { compareConfigRefs, type ConfigRef, type NodeId } from "@quorate/contracts";
 import {
-  createRegister,
+  createConfigStore,
   type ProposalResult,
-  type RegisterEffect,
-  type RegisterInput,
-  type RegisterState,
+  type ConfigStoreEffect,
+  type ConfigStoreInput,
+  type ConfigStoreState,
   type StoredDocument,
   sameRef,
-  stepRegister,
+  stepConfigStore,
 } from "../src/index.ts";
 import { configFrom, documentText, modelTools, quorumMessage, storedDocument } from "./model-document.ts";
 
@@ -29,7 +29,7 @@ interface Evaluator {
 interface Node {
   readonly id: NodeId;
   disk: StoredDocument;
-  register: RegisterState;
+  register: ConfigStoreState;
   evaluator: Evaluator;
   pendingPersist: StoredDocument | null;
   /** Rises with every crash of the distributor: what was on its way to the old process is lost. */
@@ -75,7 +75,7 @@ export class ModelCluster {
       this.nodes.push({
         id,
         disk,
-        register: createRegister(id, disk, configFrom(text)),
+        register: createConfigStore(id, disk, configFrom(text)),
         evaluator: {
           term: 0,
           follows: null,
@@ -156,7 +156,7 @@ export class ModelCluster {
     if (node.pendingPersist !== null && this.#happens(0.5)) this.#write(node, node.pendingPersist);
     node.pendingPersist = null;
     node.process += 1;
-    node.register = createRegister(node.id, node.disk, configFrom(node.disk.text));
+    node.register = createConfigStore(node.id, node.disk, configFrom(node.disk.text));
   }
 
   #crashEvaluator(node: Node): void {
@@ -179,7 +179,7 @@ export class ModelCluster {
     this.#send(`quorum ${node.id}`, () => {
       if (node.process === process) this.#input(node, { kind: "quorum", message });
     });
-    const ballot = {
+    const voterState = {
       term: evaluator.term,
       follows: evaluator.follows,
       master: evaluator.master,
@@ -189,9 +189,9 @@ export class ModelCluster {
     for (const peer of this.nodes) {
       if (peer === node) continue;
       this.#send(`ballot ${node.id} to ${peer.id}`, () => {
-        this.#hearBallot(peer, node.id, ballot);
+        this.#hearVoterState(peer, node.id, voterState);
         const known = peer.register.hints.filter((hint) => hint.node !== node.id);
-        const peers = [...known, { node: node.id, ref: ballot.stored }].map((hint) => ({
+        const peers = [...known, { node: node.id, ref: voterState.stored }].map((hint) => ({
           node: hint.node,
           state: "joined" as const,
           sinceUs: 0,
@@ -218,10 +218,10 @@ export class ModelCluster {
     }
   }
 
-  #hearBallot(
+  #hearVoterState(
     node: Node,
     from: NodeId,
-    ballot: {
+    voterState: {
       term: number;
       follows: NodeId | null;
       master: boolean;
@@ -231,21 +231,21 @@ export class ModelCluster {
   ): void {
     const { evaluator } = node;
     // A lifted term of the master that is followed already, or the word of a master that won.
-    if (ballot.master && ballot.term > evaluator.term) {
-      Object.assign(evaluator, { term: ballot.term, follows: from, master: false, committed: null });
+    if (voterState.master && voterState.term > evaluator.term) {
+      Object.assign(evaluator, { term: voterState.term, follows: from, master: false, committed: null });
       evaluator.ballots.clear();
     }
     const known = evaluator.ballots.get(from);
     if (
       known === undefined ||
-      known.term < ballot.term ||
-      compareConfigRefs(known.stored, ballot.stored) <= 0
+      known.term < voterState.term ||
+      compareConfigRefs(known.stored, voterState.stored) <= 0
     ) {
-      evaluator.ballots.set(from, ballot);
+      evaluator.ballots.set(from, voterState);
     }
     if (!evaluator.master) {
-      const isTold = ballot.master && ballot.term === evaluator.term && evaluator.follows === from;
-      if (isTold && ballot.committed !== null) evaluator.committed = ballot.committed;
+      const isTold = voterState.master && voterState.term === evaluator.term && evaluator.follows === from;
+      if (isTold && voterState.committed !== null) evaluator.committed = voterState.committed;
       return;
     }
     const votes = [...evaluator.ballots].filter(
@@ -285,13 +285,13 @@ export class ModelCluster {
     });
   }
 
-  #input(node: Node, input: RegisterInput): void {
-    const { state, effects } = stepRegister(node.register, input, this.nowUs, modelTools);
+  #input(node: Node, input: ConfigStoreInput): void {
+    const { state, effects } = stepConfigStore(node.register, input, this.nowUs, modelTools);
     node.register = state;
     for (const effect of effects) this.#perform(node, effect);
   }
 
-  #perform(node: Node, effect: RegisterEffect): void {
+  #perform(node: Node, effect: ConfigStoreEffect): void {
     const { process } = node;
     switch (effect.kind) {
       case "persist":

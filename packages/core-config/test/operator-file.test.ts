@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { judgeOperatorFile, type OperatorFileContent } from "../src/index.ts";
+import { evaluateOperatorFile, type OperatorFileContent } from "../src/index.ts";
 import { digestOf, documentText, modelTools, refOf } from "./model-document.ts";
 
 const nodes = [{ id: 1, prio: 100 }];
@@ -8,7 +8,7 @@ const running = documentText(2, nodes, "running");
 
 function judge(content: OperatorFileContent, isCommitted = true) {
   const isKnownDigest = (digest: string) => [old, running].some((text) => digestOf(text) === digest);
-  return judgeOperatorFile(
+  return evaluateOperatorFile(
     { fileName: "cluster.conf", content, ref: refOf(1, running), text: running, isCommitted, isKnownDigest },
     modelTools,
   );

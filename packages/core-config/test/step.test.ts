@@ -1,12 +1,12 @@
 import type { QuorumMessage } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import {
-  createRegister,
-  type RegisterEffect,
-  type RegisterInput,
-  type RegisterState,
-  registerProblems,
-  stepRegister,
+  createConfigStore,
+  type ConfigStoreEffect,
+  type ConfigStoreInput,
+  type ConfigStoreState,
+  configStoreProblems,
+  stepConfigStore,
 } from "../src/index.ts";
 import {
   configFrom,
@@ -26,20 +26,20 @@ const first = documentText(1, nodes);
 
 /** A register of one node, fed by hand. */
 class Hand {
-  state: RegisterState;
+  state: ConfigStoreState;
   nowUs = 1_000_000;
 
   constructor(self: number, text = first, term = 0, from: number | null = null) {
-    this.state = createRegister(self, storedDocument(term, text, { from }), configFrom(text));
+    this.state = createConfigStore(self, storedDocument(term, text, { from }), configFrom(text));
   }
 
-  give(input: RegisterInput): readonly RegisterEffect[] {
-    const { state, effects } = stepRegister(this.state, input, this.nowUs, modelTools);
+  give(input: ConfigStoreInput): readonly ConfigStoreEffect[] {
+    const { state, effects } = stepConfigStore(this.state, input, this.nowUs, modelTools);
     this.state = state;
     return effects.filter((effect) => effect.kind !== "announce" && effect.kind !== "event");
   }
 
-  quorum(part: Partial<QuorumMessage>): readonly RegisterEffect[] {
+  quorum(part: Partial<QuorumMessage>): readonly ConfigStoreEffect[] {
     this.nowUs += 1000;
     const message = quorumMessage({
       stored: this.state.stored.ref,
@@ -51,17 +51,17 @@ class Hand {
   }
 
   /** The disk does what is asked. */
-  persist(effects: readonly RegisterEffect[]): readonly RegisterEffect[] {
+  persist(effects: readonly ConfigStoreEffect[]): readonly ConfigStoreEffect[] {
     const [effect] = effects;
     if (effect?.kind !== "persist") throw new Error(`no persist but ${effect?.kind}`);
     return this.give({ kind: "persisted", ref: effect.document.ref });
   }
 
-  committed(part: Partial<QuorumMessage>): readonly RegisterEffect[] {
+  committed(part: Partial<QuorumMessage>): readonly ConfigStoreEffect[] {
     return this.quorum({ committed: this.state.stored.ref, ...part });
   }
 
-  propose(id: number, text: string): readonly RegisterEffect[] {
+  propose(id: number, text: string): readonly ConfigStoreEffect[] {
     const reason = { code: "operator", message: "test" };
     return this.give({ kind: "propose", id, base: this.state.stored.ref, text, reason, forwarded: false });
   }
@@ -149,13 +149,13 @@ describe("a master", () => {
     const reason = { code: "DISK_FULL", message: "full" };
     const { ref } = effect.document;
     expect(hand.give({ kind: "persist-failed", ref, surelyAbsent: false, reason })).toEqual([]);
-    expect(registerProblems(hand.state, hand.nowUs)).toEqual([reason]);
+    expect(configStoreProblems(hand.state, hand.nowUs)).toEqual([reason]);
     hand.nowUs += 1_000_000;
     expect(hand.committed(leading)).toEqual([{ kind: "persist", document: effect.document }]);
     expect(hand.give({ kind: "persist-failed", ref, surelyAbsent: true, reason })).toEqual([]);
     hand.nowUs += 1_000_000;
     hand.persist(hand.committed(leading));
-    expect(registerProblems(hand.state, hand.nowUs)).toEqual([]);
+    expect(configStoreProblems(hand.state, hand.nowUs)).toEqual([]);
   });
 
   it("that lost its role answers what waits", () => {
@@ -170,7 +170,7 @@ describe("a master", () => {
   it("is not undone by its own lifted term: an operator's later prio stays", () => {
     const hand = master();
     const raised = documentText(1, [nodes[0] ?? { id: 1, prio: 1 }, { id: 2, prio: 500 }], "raised");
-    hand.state = createRegister(1, storedDocument(1, raised, { from: 1 }), configFrom(raised));
+    hand.state = createConfigStore(1, storedDocument(1, raised, { from: 1 }), configFrom(raised));
     hand.quorum(leading);
     hand.persist(hand.quorum({ ...leading, term: 2 }));
     expect(hand.committed({ ...leading, term: 2 })).toEqual([]);
@@ -219,7 +219,7 @@ describe("a follower", () => {
   it("refuses a second content of what it has: the register is forked", () => {
     const hand = new Hand(1, first, 3, 2);
     hand.quorum({ ...following, committed: { ...refOf(3, first), digest: "f".repeat(64) } });
-    expect(registerProblems(hand.state, hand.nowUs)).toMatchObject([{ code: "CONFIG_FORKED" }]);
+    expect(configStoreProblems(hand.state, hand.nowUs)).toMatchObject([{ code: "CONFIG_FORKED" }]);
   });
 
   it("whose disk went back in time behind its promise is repaired before it does anything, even as master", () => {
@@ -228,7 +228,7 @@ describe("a follower", () => {
     const promised = refOf(2, text);
     const asMaster = { role: "master", leader: 1, term: 3, stored: promised } as const;
     expect(hand.quorum(asMaster)).toEqual([]);
-    expect(registerProblems(hand.state, hand.nowUs)).toMatchObject([{ code: "REGISTER_BEHIND" }]);
+    expect(configStoreProblems(hand.state, hand.nowUs)).toMatchObject([{ code: "REGISTER_BEHIND" }]);
     const peer = {
       node: 3,
       state: "joined" as const,
@@ -266,7 +266,7 @@ describe("a follower", () => {
     });
     hand.nowUs = 10_000_000;
     expect(hand.give({ kind: "quorum", message })).toEqual([]);
-    expect(registerProblems(hand.state, hand.nowUs)).toMatchObject([{ code: "EVALUATOR_SILENT" }]);
+    expect(configStoreProblems(hand.state, hand.nowUs)).toMatchObject([{ code: "EVALUATOR_SILENT" }]);
   });
 });
 
@@ -274,7 +274,7 @@ describe("a node that knows of no leader", () => {
   const alone = { role: "suspended", leader: null, term: 4, quorate: "no" } as const;
   const newest = documentText(8, [...nodes, { id: 4, prio: 200 }]);
 
-  function hint(hand: Hand, node: number, term: number, text: string): readonly RegisterEffect[] {
+  function hint(hand: Hand, node: number, term: number, text: string): readonly ConfigStoreEffect[] {
     const peer = {
       node,
       state: "joined" as const,
@@ -345,7 +345,11 @@ describe("a node that knows of no leader", () => {
   });
 
   /** Answers what the hand has just asked for. */
-  function answered(hand: Hand, [fetch]: readonly RegisterEffect[], text: string): readonly RegisterEffect[] {
+  function answered(
+    hand: Hand,
+    [fetch]: readonly ConfigStoreEffect[],
+    text: string,
+  ): readonly ConfigStoreEffect[] {
     if (fetch?.kind !== "fetch") throw new Error("nothing was fetched");
     const reason = { code: "TEST", message: "test" };
     return hand.give({ kind: "fetched", attempt: fetch.attempt, ref: fetch.ref, text, reason });
@@ -361,7 +365,7 @@ describe("a node that knows of no leader", () => {
     hand.nowUs += 3_000_000;
     expect(answered(hand, hand.quorum(alone), without)).toEqual([]);
     expect(hand.state.config.nodes.map(({ id }) => id)).toContain(4);
-    expect(registerProblems(hand.state, hand.nowUs).map(({ code }) => code)).toContain("NOT_LISTED");
+    expect(configStoreProblems(hand.state, hand.nowUs).map(({ code }) => code)).toContain("NOT_LISTED");
   });
 
   /** A document without this node, told by a master while the own list is of version 8. */
@@ -377,7 +381,7 @@ describe("a node that knows of no leader", () => {
   it("does not run on what a master of long ago had, told in a datagram that was under way for seconds", () => {
     const { state, nowUs } = toldWithout(5);
     expect(state.config.nodes.map(({ id }) => id)).toEqual([1, 2, 3, 4]);
-    expect(registerProblems(state, nowUs).map(({ code }) => code)).toContain("NOT_LISTED");
+    expect(configStoreProblems(state, nowUs).map(({ code }) => code)).toContain("NOT_LISTED");
   });
 
   it("runs on the list of a master who has taken it off", () => {
@@ -412,7 +416,12 @@ it("announces again what the evaluator has missed, as soon as it shows", () => {
   const heard = (stored: typeof ref, laterUs: number) => {
     hand.nowUs += laterUs;
     const message = quorumMessage({ ...leading, node: 1, stampUs: hand.nowUs, stored });
-    const { state, effects } = stepRegister(hand.state, { kind: "quorum", message }, hand.nowUs, modelTools);
+    const { state, effects } = stepConfigStore(
+      hand.state,
+      { kind: "quorum", message },
+      hand.nowUs,
+      modelTools,
+    );
     hand.state = state;
     return effects.some(({ kind }) => kind === "announce");
   };

@@ -1,5 +1,5 @@
 import { assertNever } from "@quorate/contracts";
-import { note, type Turn, tell, type FailoverFlight } from "./state.ts";
+import { note, type Turn, tell, type FailoverOperation } from "./state.ts";
 import type { StepOutcome } from "./step.ts";
 import { clearTrouble, count, noteTrouble } from "./turn.ts";
 
@@ -28,16 +28,16 @@ export function applyLoaded(turn: Turn, loadedFor: string): void {
 export function applyRenewal(
   turn: Turn,
   key: string,
-  flight: FailoverFlight,
+  operation: FailoverOperation,
   outcome: StepOutcome & { kind: "renewed" | "refused" },
 ): void {
   const { state, nowUs } = turn;
   const { gate } = state;
-  const { step } = flight;
+  const { step } = operation;
   if (step.kind !== "renew-gate") return;
   if (outcome.kind === "renewed") {
     count(turn, "gate_renewals");
-    if (flight.overtaken) {
+    if (operation.overtaken) {
       // It may have been committed before or after the shut: only the kernel knows.
       gate.open = "unknown";
       gate.readBackFor = null;
@@ -60,7 +60,7 @@ export function applyRenewal(
         reason: {
           code: "LEASE",
           message: `The gate of ${address} is open for as long as the master lease lasts.`,
-          facts: { address, leaseMs, tookMs: (nowUs - flight.startedAtUs) / 1000 },
+          facts: { address, leaseMs, tookMs: (nowUs - operation.startedAtUs) / 1000 },
         },
       });
     }
@@ -92,7 +92,7 @@ export function applyRenewal(
   }
 }
 
-export function applyShut(
+export function applyClose(
   turn: Turn,
   key: string,
   outcome: StepOutcome & { kind: "shut-confirmed" | "shut-unconfirmed" },

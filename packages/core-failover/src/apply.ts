@@ -1,6 +1,6 @@
 import { assertNever, type ClusterIp, type Reason } from "@quorate/contracts";
 import { isRepeating } from "./announcing.ts";
-import { applyGateSeen, applyLoaded, applyRenewal, applyShut } from "./apply-gate.ts";
+import { applyGateSeen, applyLoaded, applyRenewal, applyClose } from "./apply-gate.ts";
 import { noteReadiness, noteServiceFailure } from "./plan-service.ts";
 import { applyAnswer } from "./plan-witness.ts";
 import {
@@ -9,7 +9,7 @@ import {
   ipsKey,
   type Turn,
   tell,
-  type FailoverFlight,
+  type FailoverOperation,
 } from "./state.ts";
 import type { Carrier, FileName, FileState, StepError, StepOutcome } from "./step.ts";
 import type { Verdict } from "./grant.ts";
@@ -27,27 +27,27 @@ export function takeOutcome(turn: Turn, id: number, outcome: StepOutcome, verdic
   const { state } = turn;
   const landed = land(state, id);
   if (landed === null) return;
-  const { key, flight } = landed;
-  const { step } = flight;
-  if (outcome.kind === "failed") return applyFailure(turn, key, flight, outcome.error);
+  const { key, operation } = landed;
+  const { step } = operation;
+  if (outcome.kind === "failed") return applyFailure(turn, key, operation, outcome.error);
   if (outcome.kind !== "refused" && outcome.kind !== "shut-unconfirmed") clearTrouble(state, key, step.kind);
   const isHeld = verdict.kind === "hold";
   switch (outcome.kind) {
     case "done":
-      return applyDone(turn, flight, verdict.kind === "release" ? verdict.reason : null);
+      return applyDone(turn, operation, verdict.kind === "release" ? verdict.reason : null);
     case "renewed":
     case "refused":
-      return applyRenewal(turn, key, flight, outcome);
+      return applyRenewal(turn, key, operation, outcome);
     case "shut-confirmed":
     case "shut-unconfirmed":
-      return applyShut(turn, key, outcome);
+      return applyClose(turn, key, outcome);
     case "gate-seen":
       return applyGateSeen(turn, outcome);
     case "address-seen":
       if (step.kind === "inspect-address") applyAddressSeen(turn, step.ip, outcome, isHeld);
       return;
     case "probed":
-      return applyProbed(turn, flight, outcome);
+      return applyProbed(turn, operation, outcome);
     case "witness-asked":
       if (step.kind === "ask-witness") applyAnswer(turn, step.ip, outcome.isThere);
       return;
@@ -58,8 +58,8 @@ export function takeOutcome(turn: Turn, id: number, outcome: StepOutcome, verdic
       if (step.kind === "inspect-file") applyFileSeen(turn, step.file, outcome.state, isHeld);
       return;
     case "power-seen":
-      Object.assign(state.power, { askedAtUs: flight.startedAtUs, answered: true });
-      state.power.offAskedAtUs = outcome.isOff ? flight.startedAtUs : null;
+      Object.assign(state.power, { askedAtUs: operation.startedAtUs, answered: true });
+      state.power.offAskedAtUs = outcome.isOff ? operation.startedAtUs : null;
       return;
     case "service-seen":
       return applyServiceSeen(turn, outcome);
@@ -74,9 +74,9 @@ export function takeOutcome(turn: Turn, id: number, outcome: StepOutcome, verdic
 /** So many looks at the gate must fail in a row before its tables are loaded anew. */
 const LOOKS_BEFORE_DOUBT = 3;
 
-function applyFailure(turn: Turn, key: string, flight: FailoverFlight, error: StepError): void {
+function applyFailure(turn: Turn, key: string, operation: FailoverOperation, error: StepError): void {
   const { state } = turn;
-  const { step } = flight;
+  const { step } = operation;
   noteTrouble(turn, key, step.kind, error);
   switch (step.kind) {
     case "load-gate":
@@ -105,7 +105,7 @@ function applyFailure(turn: Turn, key: string, flight: FailoverFlight, error: St
     case "probe-address": {
       // The question could not be asked. What keeps two of ours apart is the gate, not the probe: go on without.
       const facts = state.addresses[step.ip.address];
-      if (facts !== undefined && error.code !== "INTERFACE_MISSING" && isOfClaim(state, flight))
+      if (facts !== undefined && error.code !== "INTERFACE_MISSING" && isOfClaim(state, operation))
         facts.taken = true;
       break;
     }
@@ -141,9 +141,9 @@ function setSeen(facts: AddressFacts, seen: AddressFacts["seen"], devices: strin
 }
 
 /** `release`: why this node does not act as master; null: it does, or does not know yet. */
-function applyDone(turn: Turn, flight: FailoverFlight, release: Reason | null): void {
+function applyDone(turn: Turn, operation: FailoverOperation, release: Reason | null): void {
   const { state, nowUs } = turn;
-  const { step } = flight;
+  const { step } = operation;
   switch (step.kind) {
     case "load-gate":
       return applyLoaded(turn, ipsKey(step.ips));
@@ -236,7 +236,7 @@ function applyDone(turn: Turn, flight: FailoverFlight, release: Reason | null): 
       const { service } = state;
       Object.assign(service, { seen: "stopped", startedAtUs: null, ready: false, sweptUp: true });
       service.inspectedAtUs = nowUs;
-      if (nowUs - flight.startedAtUs >= step.graceUs) {
+      if (nowUs - operation.startedAtUs >= step.graceUs) {
         const message = `The managed service had not ended after ${step.graceUs / 1_000_000} s (stop_timeout) and was killed.`;
         const remedy = "If it needs longer to stop cleanly, raise stop_timeout in managed_service.";
         turn.say("SERVICE_KILLED", message, { remedy });
@@ -289,18 +289,18 @@ function applyAddressSeen(turn: Turn, ip: ClusterIp, outcome: Outcome<"address-s
 }
 
 /** A probe that began before this node stood for master says nothing about its mastership. */
-function isOfClaim({ claim }: FailoverState, flight: FailoverFlight): boolean {
-  return claim !== null && flight.startedAtUs >= claim.sinceUs;
+function isOfClaim({ claim }: FailoverState, operation: FailoverOperation): boolean {
+  return claim !== null && operation.startedAtUs >= claim.sinceUs;
 }
 
-function applyProbed(turn: Turn, flight: FailoverFlight, outcome: Outcome<"probed">): void {
-  if (flight.step.kind !== "probe-address") return;
-  const { address } = flight.step.ip;
+function applyProbed(turn: Turn, operation: FailoverOperation, outcome: Outcome<"probed">): void {
+  if (operation.step.kind !== "probe-address") return;
+  const { address } = operation.step.ip;
   const facts = turn.state.addresses[address];
   if (facts === undefined) return;
   facts.probedAtUs = turn.nowUs;
   if (outcome.foreignMac === null) {
-    if (isOfClaim(turn.state, flight)) facts.taken = true;
+    if (isOfClaim(turn.state, operation)) facts.taken = true;
     facts.foreign = null;
     return;
   }

@@ -83,7 +83,7 @@ export function step(
  */
 export function isTakenDown(state: FailoverState, nowUs: number): boolean {
   const isOfMastership = (key: string) => !key.startsWith("carrier:") && !key.startsWith("power:");
-  if (Object.keys(state.flights).some(isOfMastership)) return false;
+  if (Object.keys(state.operations).some(isOfMastership)) return false;
   if (gateNow(state, nowUs) !== "shut" || !areAddressesGone(state)) return false;
   const verdict = judge(state, nowUs);
   if (verdict.kind !== "release") return false;

@@ -23,7 +23,7 @@ export type Verdict =
 export function isUneventful(state: FailoverState, grant: GrantMessage, nowUs: number): boolean {
   const { grant: known, last, gate, config } = state;
   if (state.stopping || known === null || last === null || nowUs >= last.rideAtUs) return false;
-  for (const key in state.flights) if (state.flights[key] !== undefined) return false;
+  for (const key in state.operations) if (state.operations[key] !== undefined) return false;
   const timing = timingOf(config.tokenUs);
   const fresh =
     grant.stampUs >= known.stampUs &&

@@ -2,8 +2,8 @@ export { type FailoverConfig, failoverConfigOf } from "./config.ts";
 export { type FailoverInput, isTakenDown, step } from "./failover.ts";
 export { judge } from "./grant.ts";
 export { FailoverLoop, type FailoverWorld } from "./loop.ts";
-export { rehearseTakeOvers } from "./rehearsal.ts";
-export { rehearseRestart } from "./vm/rehearsal.ts";
+export { warmUpTakeOvers } from "./rehearsal.ts";
+export { warmUpRestart } from "./vm/rehearsal.ts";
 export { createFailoverState, type FailoverEvent, type FailoverState } from "./state.ts";
 export type { OrderedStep } from "./turn.ts";
 export {
@@ -17,12 +17,12 @@ export {
 export { type Departure, departureOf } from "./vm/departure.ts";
 export { type VmHostInput, stepVmHost } from "./vm/host.ts";
 export { refusalsToUnprotect } from "./vm/host-protection.ts";
-export type { RunningMachine } from "./vm/host-running.ts";
+export type { RunningVm } from "./vm/host-running.ts";
 export {
-  type CopyEnd,
+  type InstanceEnd,
   createVmHostState,
   type GateOpening,
-  type SeenCopy,
+  type SeenInstance,
   type VmHostState,
   type VmOutcome,
   type VmStep,
@@ -32,9 +32,9 @@ export { type Arrival, planArrival } from "./vm/plan-arrival.ts";
 export { planCutOff } from "./vm/plan-cut-off.ts";
 export { planWithout } from "./vm/plan-without.ts";
 export {
-  MachinesLoop,
-  type MachinesSettings,
-  type MachinesWorld,
+  VmsLoop,
+  type VmsSettings,
+  type VmsWorld,
 } from "./vm/loop.ts";
 export { OPEN_POLICY, plan, type PlanNode, type PlanPolicy, type PlanVm } from "./vm/planner.ts";
 export { vmsWithoutOtherHost } from "./vm/other-hosts.ts";
@@ -60,14 +60,14 @@ export {
 } from "./vm/relocator-state.ts";
 export { comparePlacements, compareRecords, FIRST_PLACEMENT, isGivenUp, samePlacement } from "./vm/words.ts";
 export type {
-  CopyFailure,
-  CopyReport,
+  InstanceFailure,
+  InstanceReport,
   PlacementName,
   VmInventory,
   VmOrder,
   VmRecord,
   VmReport,
-  VmStatement,
+  VmAssignment,
 } from "@quorate/contracts";
 export {
   afterCommand,

@@ -183,6 +183,6 @@ function dropIfForgotten(turn: Turn, facts: AddressFacts): void {
   const { address } = facts.ip;
   if (facts.seen !== "absent" || isConfigured(state, address)) return;
   const busy = [addressKey(address), `probe:${address}`, `announce:${address}`];
-  if (busy.some((key) => state.flights[key] !== undefined)) return;
+  if (busy.some((key) => state.operations[key] !== undefined)) return;
   delete state.addresses[address];
 }

@@ -23,9 +23,9 @@ export function gateNow(state: FailoverState, nowUs: number): "unknown" | "shut"
   const lapsed = state.gate.open === "open" && nowUs > state.gate.openUntilUs;
   const known = lapsed ? "shut" : state.gate.open;
   // An opening under way may have been committed already.
-  const flight = state.flights["gate"];
-  const settled = flight?.overtaken === true && state.flights["gate-shut"] === undefined;
-  if (known === "shut" && flight?.step.kind === "renew-gate" && !settled) return "unknown";
+  const operation = state.operations["gate"];
+  const settled = operation?.overtaken === true && state.operations["gate-shut"] === undefined;
+  if (known === "shut" && operation?.step.kind === "renew-gate" && !settled) return "unknown";
   return known;
 }
 
@@ -63,7 +63,7 @@ export function planGate(turn: Turn, verdict: Verdict): void {
   }
   if (gate.suspect) {
     orderStep(turn, "gate", { kind: "inspect-gate" });
-    if (verdict.kind === "release") planShut(turn);
+    if (verdict.kind === "release") planClose(turn);
     return;
   }
   if (gate.tables !== "intact" || gate.loadedFor !== ipsKey(ips)) {
@@ -72,7 +72,7 @@ export function planGate(turn: Turn, verdict: Verdict): void {
   }
   switch (verdict.kind) {
     case "release":
-      planShut(turn);
+      planClose(turn);
       // Nobody asks any more whether it could be opened.
       clearTrouble(state, "gate", "renew-gate");
       if (verdict.standing) planPrepared(turn);
@@ -116,8 +116,8 @@ function planPersistClosed(turn: Turn): void {
 /** A close is confirmed when it is written down and the kernel was read back as shut since. */
 function confirmClose(turn: Turn): void {
   const { state } = turn;
-  const { closed, closedPersisted, gate, shutConfirmed } = state;
-  if (closed === null || compareGrantNames(shutConfirmed, closed) >= 0) return;
+  const { closed, closedPersisted, gate, shutConfirmed: closeConfirmed } = state;
+  if (closed === null || compareGrantNames(closeConfirmed, closed) >= 0) return;
   if (compareGrantNames(closedPersisted, closed) < 0 || compareGrantNames(gate.readBackFor, closed) < 0)
     return;
   state.shutConfirmed = closed;
@@ -128,20 +128,20 @@ function confirmClose(turn: Turn): void {
   });
 }
 
-function planShut(turn: Turn): void {
+function planClose(turn: Turn): void {
   const { state, nowUs } = turn;
   const confirmWanted = state.closed !== null && compareGrantNames(state.gate.readBackFor, state.closed) < 0;
   if (gateNow(state, nowUs) === "shut" && !confirmWanted) return;
   if (!orderStep(turn, "gate-shut", { kind: "shut-gate" })) return;
-  const flight = state.flights["gate"];
-  if (flight !== undefined) flight.overtaken = true;
+  const operation = state.operations["gate"];
+  if (operation !== undefined) operation.overtaken = true;
 }
 
 /** The votes take about as long as a permit lives. What comes too late costs nothing: then another one is made. */
 function planPrepared(turn: Turn): void {
   const { state, nowUs, timing } = turn;
-  const { claim, flights } = state;
-  if (claim === null || claim.prepared || flights["gate-shut"] !== undefined) return;
+  const { claim, operations } = state;
+  if (claim === null || claim.prepared || operations["gate-shut"] !== undefined) return;
   if (gateNow(state, nowUs) !== "shut") return;
   claim.prepared = orderStep(turn, "gate", { kind: "prepare-gate", permitUs: timing.permitUs });
 }
@@ -150,7 +150,7 @@ function planRenew(turn: Turn, leaseEndUs: number): void {
   const { state, nowUs, timing } = turn;
   const { gate } = state;
   // A shut under way goes first, or it could shut what this opens.
-  if (state.flights["gate-shut"] !== undefined) return;
+  if (state.operations["gate-shut"] !== undefined) return;
   const mine = sortedAddresses(state).filter(
     (facts) =>
       facts.taken &&
@@ -163,7 +163,7 @@ function planRenew(turn: Turn, leaseEndUs: number): void {
   const known = gateNow(state, nowUs);
   if (addresses.length === 0) {
     const leftOpen = known === "open" && foreignOpen.some((address) => !canAdopt(state, address));
-    if (leftOpen) planShut(turn);
+    if (leftOpen) planClose(turn);
     return;
   }
   const renewal = renewalOf(timing, leaseEndUs - nowUs, troubleOf(state, "gate", "renew-gate")?.failures);

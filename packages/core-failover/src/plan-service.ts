@@ -55,7 +55,7 @@ function planWanted(turn: Turn, term: number): void {
   const { state, nowUs } = turn;
   const { service } = state;
   // On its way out: it must be gone before it can be started.
-  if (state.flights["service"]?.step.kind === "stop-service") return;
+  if (state.operations["service"]?.step.kind === "stop-service") return;
   if (service.seen === "running") {
     if (service.startedAtUs === null) {
       service.startedAtUs = nowUs;

@@ -22,7 +22,7 @@ const MASTERSHIPS = 3;
  * rehearsal, functions are compiled when they are first called, and a node may wait for months for its first take-over.
  * The first one here costs 14 to 22 ms of CPU, the third 5 to 10.
  */
-export function* rehearseTakeOvers(tell: Tell = () => {}): Generator<void, ReadonlySet<string>> {
+export function* warmUpTakeOvers(tell: Tell = () => {}): Generator<void, ReadonlySet<string>> {
   const events = new Set<string>();
   const host: Host = { isPresent: false, isServing: false, files: new Map() };
   const issued: OrderedStep<Step>[] = [];

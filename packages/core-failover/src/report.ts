@@ -86,8 +86,8 @@ function ableOf(state: FailoverState, verdict: Verdict, nowUs: number): Able {
     return no("SERVICE_FAILED", `The managed service does not work on this node: ${state.service.message}`);
   }
   if (state.service.slow && armed) return no("SERVICE_SLOW", slowStart(state));
-  const flight = state.flights["service"];
-  const stoppingUs = flight?.step.kind === "stop-service" ? nowUs - flight.startedAtUs : 0;
+  const operation = state.operations["service"];
+  const stoppingUs = operation?.step.kind === "stop-service" ? nowUs - operation.startedAtUs : 0;
   // It can be started only when it has ended: whoever else is there serves sooner.
   if (verdict.kind !== "hold" && stoppingUs > state.config.tokenUs) {
     const limit = `${(state.config.service?.stopTimeoutUs ?? 0) / 1_000_000} s`;
@@ -119,9 +119,9 @@ function addressOf(state: FailoverState): ReportMessage["address"] {
 }
 
 function serviceOf(state: FailoverState, verdict: Verdict): ReportMessage["service"] {
-  const { service, config, flights } = state;
+  const { service, config, operations } = state;
   if (config.service === null) return "none";
-  if (flights["service"]?.step.kind === "stop-service") return "stopping";
+  if (operations["service"]?.step.kind === "stop-service") return "stopping";
   if (service.seen === "running") {
     if (service.ready) return "ready";
     return service.unable || service.lastReadyAtUs !== null ? "failing" : "starting";

@@ -288,7 +288,7 @@ export function ipsKey(ips: readonly ClusterIp[]): string {
 
 const ipKey = memoized((ip: ClusterIp) => `${ip.address}/${ip.prefixLength}@${ip.device}`);
 
-export type FailoverFlight = Flight<Step>;
+export type FailoverOperation = Flight<Step>;
 
 export type FailoverEffect = OrderedStep<Step> | { kind: "event"; event: FailoverEvent };
 
@@ -317,7 +317,7 @@ export function copyState(state: FailoverState): FailoverState {
     service: { ...state.service },
     power: { ...state.power },
     reported: { ...state.reported },
-    flights: copyEach(state.flights),
+    operations: copyEach(state.operations),
     troubles: { ...state.troubles },
   };
 }

@@ -54,7 +54,7 @@ export interface Trouble {
 export interface OrderBook<Step> {
   nextStepId: number;
   /** By key. */
-  flights: Record<string, Flight<Step>>;
+  operations: Record<string, Flight<Step>>;
   /** By key and kind of step. */
   troubles: Record<string, Trouble>;
   /** Replaced, never changed. */
@@ -69,7 +69,7 @@ interface OrderingTurn<Step> extends Pick<CoreTurn<never, never>, "nowUs" | "tim
 type Named = { kind: string };
 
 export function emptyOrderBook<Step>(): OrderBook<Step> {
-  return { nextStepId: 1, flights: {}, troubles: {}, counters: {} };
+  return { nextStepId: 1, operations: {}, troubles: {}, counters: {} };
 }
 
 export function copyEach<Value extends object>(record: Record<string, Value>): Record<string, Value> {
@@ -99,12 +99,12 @@ export function orderStep<Step extends Named>(
   step: NoInfer<Step>,
 ): boolean {
   const { state, nowUs } = turn;
-  if (state.flights[key] !== undefined) return false;
+  if (state.operations[key] !== undefined) return false;
   const trouble = troubleOf(state, key, step.kind);
   if (trouble !== undefined && waitsUntil(turn, trouble.retryAtUs)) return false;
   const id = state.nextStepId;
   state.nextStepId += 1;
-  state.flights[key] = { id, step, startedAtUs: nowUs, overtaken: false };
+  state.operations[key] = { id, step, startedAtUs: nowUs, overtaken: false };
   turn.effects.push({ kind: "step", id, key, step });
   return true;
 }
@@ -113,16 +113,16 @@ export function orderStep<Step extends Named>(
 export function land<Step extends Named>(
   book: OrderBook<Step>,
   id: number,
-): { key: string; flight: Flight<Step> } | null {
+): { key: string; operation: Flight<Step> } | null {
   // Made anew: an object from which a key was deleted is slow to read and to copy.
-  const others: OrderBook<Step>["flights"] = {};
+  const others: OrderBook<Step>["operations"] = {};
   let landed = null;
-  for (const key in book.flights) {
-    const flight = book.flights[key];
-    if (flight?.id === id) landed = { key, flight };
-    else if (flight !== undefined) others[key] = flight;
+  for (const key in book.operations) {
+    const operation = book.operations[key];
+    if (operation?.id === id) landed = { key, operation };
+    else if (operation !== undefined) others[key] = operation;
   }
-  book.flights = others;
+  book.operations = others;
   return landed;
 }
 

@@ -1,11 +1,11 @@
-import type { MachinesConfig } from "@quorate/contracts";
+import type { VmsConfig } from "@quorate/contracts";
 import { beforeEach, expect, it } from "vitest";
 import {
   createFailoverState,
   FailoverLoop,
   type FailoverWorld,
-  MachinesLoop,
-  type MachinesWorld,
+  VmsLoop,
+  type VmsWorld,
 } from "../src/index.ts";
 import { CONFIG } from "./world.ts";
 
@@ -41,7 +41,7 @@ function failoverLoop(): FailoverLoop {
   return new FailoverLoop(createFailoverState(CONFIG, nowUs, null), world);
 }
 
-const machines: MachinesConfig = {
+const machines: VmsConfig = {
   hypervisor: "test:///default",
   migrationPort: 16_509,
   storageSettleMs: 0,
@@ -57,8 +57,8 @@ const machines: MachinesConfig = {
   apart: [],
 };
 
-function machinesLoop(): MachinesLoop {
-  const world: MachinesWorld = {
+function vmsLoop(): VmsLoop {
+  const world: VmsWorld = {
     ...clocks,
     recorders: { host: recorder, master: recorder },
     wakeAfter: () => undefined,
@@ -74,7 +74,7 @@ function machinesLoop(): MachinesLoop {
     ...{ node: 1, nodes: [1, 2, 3], tokenUs: 1_000_000, machines, blocked: [], devices: [] },
     ...{ devicesKey: "", watchdog: null },
   };
-  return new MachinesLoop({ settings, inventory: { records: [] }, incarnation: 1, bootedAtUs: 0 }, world);
+  return new VmsLoop({ settings, inventory: { records: [] }, incarnation: 1, bootedAtUs: 0 }, world);
 }
 
 beforeEach(() => {
@@ -93,7 +93,7 @@ it("hears that the kernel stood still before anything else is taken in", () => {
 });
 
 it("the machines' hears it too", () => {
-  const loop = machinesLoop();
+  const loop = vmsLoop();
   loop.start();
   stoodStillUs = 500_000;
   nowUs += 100_000;
@@ -102,16 +102,16 @@ it("the machines' hears it too", () => {
 });
 
 it("takes nothing in once it has stopped; whoever waits for a move is let go", () => {
-  const [loop, ofMachines] = [failoverLoop(), machinesLoop()];
+  const [loop, ofVms] = [failoverLoop(), vmsLoop()];
   let isDone = false;
-  ofMachines.whenRelocated(3, () => {
+  ofVms.whenRelocated(3, () => {
     isDone = true;
   });
   expect(isDone).toBe(false);
   loop.stop();
-  ofMachines.stop();
+  ofVms.stop();
   loop.input({ kind: "tick" });
-  ofMachines.toMaster({ kind: "tick" });
+  ofVms.toMaster({ kind: "tick" });
   expect(given).toEqual([]);
   expect(isDone).toBe(true);
 });

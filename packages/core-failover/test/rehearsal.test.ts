@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import { rehearseRestart, rehearseTakeOvers } from "../src/index.ts";
+import { warmUpRestart, warmUpTakeOvers } from "../src/index.ts";
 
 test("the rehearsal takes the address over and gives it back", () => {
-  const rehearsal = rehearseTakeOvers();
-  let turn = rehearsal.next();
-  while (turn.done !== true) turn = rehearsal.next();
+  const warmUp = warmUpTakeOvers();
+  let turn = warmUp.next();
+  while (turn.done !== true) turn = warmUp.next();
   const wanted = ["gate_opened", "gate_shut", "address_added", "address_removed", "service_ready"];
   expect([...turn.value].filter((name) => wanted.includes(name)).sort()).toEqual(wanted.sort());
 });
 
 test("the rehearsal of a restart renews the gates that it finds open", () => {
-  expect(rehearseRestart()).toBeGreaterThan(3);
+  expect(warmUpRestart()).toBeGreaterThan(3);
 });

@@ -1,6 +1,6 @@
 import type { Reason } from "@quorate/contracts";
 import {
-  type CopyEnd,
+  type InstanceEnd,
   createVmHostState,
   type PlacementName,
   stepVmHost,
@@ -10,7 +10,7 @@ import {
   type VmOutcome,
   type VmRecord,
   type VmReport,
-  type VmStatement,
+  type VmAssignment,
   type VmStep,
 } from "../src/index.ts";
 import { failed, recordOf } from "./vm-model.ts";
@@ -38,7 +38,7 @@ export class Bench {
     held?: true;
     pausedBy?: "panic" | "watchdog";
   }[] = [];
-  ends: Record<string, CopyEnd> = {};
+  ends: Record<string, InstanceEnd> = {};
   open: { vm: string; network: boolean; storage: boolean; remainingUs: number }[] = [];
   /** What an earlier life left armed. */
   armedUs: number | null = null;
@@ -102,7 +102,7 @@ export class Bench {
     this.answerAll();
   }
 
-  say(orders: VmOrder[], change: Partial<VmStatement> = {}): void {
+  say(orders: VmOrder[], change: Partial<VmAssignment> = {}): void {
     this.number += 1;
     const view = { term: this.term, number: 1 };
     const { incarnation } = this.state;

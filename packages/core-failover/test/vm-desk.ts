@@ -1,6 +1,6 @@
 import type { NodeId, Reason } from "@quorate/contracts";
 import {
-  type CopyReport,
+  type InstanceReport,
   createRelocatorState,
   type Judgement,
   OPEN_POLICY,
@@ -12,7 +12,7 @@ import {
   type VmOrder,
   type VmRecord,
   type VmReport,
-  type VmStatement,
+  type VmAssignment,
 } from "../src/index.ts";
 import { recordOf } from "./vm-model.ts";
 
@@ -25,7 +25,7 @@ export class Desk {
   nowUs = START_US;
   wakeAtUs = START_US;
   state: RelocatorState;
-  statements = new Map<NodeId, VmStatement>();
+  statements = new Map<NodeId, VmAssignment>();
   effects: string[] = [];
   /** Of power devices. */
   asked: { node: NodeId; attempt: number }[] = [];
@@ -34,7 +34,7 @@ export class Desk {
   codes: string[] = [];
   messages: string[] = [];
   told: Reason[] = [];
-  hosts = new Map<NodeId, { copies: CopyReport[]; records: VmRecord[]; change: Partial<VmReport> }>();
+  hosts = new Map<NodeId, { copies: InstanceReport[]; records: VmRecord[]; change: Partial<VmReport> }>();
   fences: Judgement["fences"] = [];
   members: NodeId[] = [1, 2, 3];
   disarmed = false;
@@ -168,7 +168,7 @@ export function record(change: Partial<VmRecord> = {}): VmRecord {
   return { ...recordOf("a"), placement: OLD, revision: 1, released: null, ...change };
 }
 
-export function copy(change: Partial<CopyReport> = {}): CopyReport {
+export function copy(change: Partial<InstanceReport> = {}): InstanceReport {
   return { vm: "a", state: "running", placement: OLD, confirmed: true, wasOut: false, ...change };
 }
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import type { CopyFailure } from "../src/index.ts";
+import type { InstanceFailure } from "../src/index.ts";
 import { Bench, OURS, recordAt, running } from "./vm-bench.ts";
 import { copy, type Desk, record, standing, TOKEN_US } from "./vm-desk.ts";
 
@@ -7,7 +7,7 @@ import { copy, type Desk, record, standing, TOKEN_US } from "./vm-desk.ts";
 function ends(desk: Desk, node: number, code: string): void {
   const order = desk.orderTo(node);
   const placement = order?.kind === "run" ? order.placement : record().placement;
-  const failures: CopyFailure[] = [{ vm: "a", placement, code, message: "It ended." }];
+  const failures: InstanceFailure[] = [{ vm: "a", placement, code, message: "It ended." }];
   const over = record({ placement, revision: 2, released: { to: null } });
   desk.hosts.set(node, { copies: [], records: [over], change: { failures } });
   desk.go([1, 2, 3], 2 * TOKEN_US);
@@ -56,11 +56,11 @@ describe("a machine whose process was killed", () => {
       desk.go([1, 2, 3], 10 * TOKEN_US);
       runs(desk, desk.runsAt()[0] ?? 0);
       desk.go([1, 2, 3], TOKEN_US);
-      counted.push(desk.state.reign?.table["a"]?.ends);
+      counted.push(desk.state.masterState?.table["a"]?.ends);
     }
     expect(counted).toEqual([1, 1, 2, 3]);
     desk.go([1, 2, 3], 60 * TOKEN_US);
-    expect(desk.state.reign?.table["a"]?.ends).toBeUndefined();
+    expect(desk.state.masterState?.table["a"]?.ends).toBeUndefined();
   });
 
   it("stays away from a host that takes nothing any more", () => {

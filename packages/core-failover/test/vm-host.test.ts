@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import type { VmOrder, VmRecord, VmStatement } from "../src/index.ts";
+import type { VmOrder, VmRecord, VmAssignment } from "../src/index.ts";
 import { Bench, OURS, recordAt, run, running } from "./vm-bench.ts";
 import { recordOf } from "./vm-model.ts";
 
@@ -183,7 +183,7 @@ describe("a host of virtual machines", () => {
     ["older than the adopted one", { number: -1 }],
     ["an older list of members", { view: { term: 1, number: 0 } }],
     ["for another host", { to: 2 }],
-  ] satisfies [string, Partial<VmStatement>][])("refuses a statement %s", (_what, change) => {
+  ] satisfies [string, Partial<VmAssignment>][])("refuses a statement %s", (_what, change) => {
     const bench = new Bench();
     bench.run(1_200_000);
     bench.say([]);

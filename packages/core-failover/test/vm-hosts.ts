@@ -25,7 +25,7 @@ export function newHost(
     vms: createVmHostState(hostConfig(node, world.watchdogUs(node)), { records: [] }, 0, 0),
     relocator: createRelocatorState(relocatorConfig(node, 0)),
     clean: null,
-    pendingCopySteps: 0,
+    pendingInstanceSteps: 0,
     storageGone: false,
     migrating: new Map(),
     watchdog: null,

@@ -62,7 +62,7 @@ describe("what failed on a host", () => {
 });
 
 describe("a move that was asked for and comes to nothing", () => {
-  const refusal = (desk: Desk) => desk.state.reign?.refusals["a"];
+  const refusal = (desk: Desk) => desk.state.masterState?.refusals["a"];
 
   it("leaves the reason for who asked, until the next is asked for", () => {
     const desk = standing();
@@ -82,7 +82,7 @@ describe("a move that was asked for and comes to nothing", () => {
     desk.go([1, 2, 3], 300_000);
     const told = desk.told.find(({ code }) => code === "VM_MOVING");
     expect(told?.facts).toMatchObject({ vm: "a", by: "anna", via: "console" });
-    const target = desk.state.reign?.table["a"]?.moving?.target;
+    const target = desk.state.masterState?.table["a"]?.moving?.target;
     if (target === undefined) throw new Error("it does not move");
     const failure = { vm: "a", placement: target, code: "MIGRATION_FAILED", message: "No room." };
     desk.hosts.set(3, { copies: [], records: [], change: { failures: [failure] } });

@@ -5,7 +5,7 @@ import { TOKEN_US } from "./vm-oracle.ts";
 import type { Scene } from "./vm-scene.ts";
 
 /** INV-4 and INV-7 are promises of the decision: judged when it is made, against the world as it is. */
-export function judgeOrder(world: Scene, host: Host, step: VmStep): void {
+export function evaluateOrder(world: Scene, host: Host, step: VmStep): void {
   if (step.kind !== "start-copy" && step.kind !== "resume-copy" && step.kind !== "receive-copy") return;
   const { vm } = step;
   if (step.kind === "start-copy") world.counts.starts += 1;

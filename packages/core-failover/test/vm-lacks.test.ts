@@ -32,7 +32,7 @@ describe("a dead host's VM", () => {
     expect(planWithout(desk.state, [2], desk.nowUs).placed).toMatchObject([{ vm: "a", to: 3 }]);
     desk.fence(2);
     desk.go([1, 3]);
-    expect(desk.state.reign?.table["a"]?.owner).toBe(3);
+    expect(desk.state.masterState?.table["a"]?.owner).toBe(3);
   });
 
   it("is tried although all hosts lack something, which the plan does not promise", () => {
@@ -79,7 +79,7 @@ describe("a running VM", () => {
   it("is not migrated to a host that lacks something, and the refusal names it", () => {
     const desk = lacking([1]);
     expect(moved(desk, 1)).toBe(false);
-    expect(desk.state.reign?.refusals["a"]?.why).toContain(BRIDGE);
+    expect(desk.state.masterState?.refusals["a"]?.why).toContain(BRIDGE);
     expect(moved(desk, 3)).toBe(true);
   });
 
@@ -95,6 +95,6 @@ describe("a running VM", () => {
     const desk = lacking(nodes);
     desk.hosts.set(2, { copies: [copy()], records: [record()], change: { leaving: true } });
     desk.go(ALL);
-    expect(desk.state.reign?.table["a"]?.moving?.to).toBe(to);
+    expect(desk.state.masterState?.table["a"]?.moving?.to).toBe(to);
   });
 });

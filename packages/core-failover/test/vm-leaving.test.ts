@@ -19,7 +19,7 @@ describe("the master, when a host is being stopped", () => {
     const host = desk.hosts.get(node);
     if (host !== undefined) host.change = { leaving: true, ...change };
   };
-  const movingTo = (desk: Desk) => desk.state.reign?.table["a"]?.moving ?? null;
+  const movingTo = (desk: Desk) => desk.state.masterState?.table["a"]?.moving ?? null;
 
   it("moves its machines live, places nothing there, and tells it that he knows", () => {
     const desk = standing();
@@ -174,7 +174,7 @@ describe("the master, when a host is being stopped", () => {
     };
     /** Its live move is over. */
     const arrive = (desk: Desk, vm: string) => {
-      const moving = desk.state.reign?.table[vm]?.moving;
+      const moving = desk.state.masterState?.table[vm]?.moving;
       const [source, target] = [desk.hosts.get(2), desk.hosts.get(moving?.to ?? 0)];
       if (moving === undefined || moving === null || source === undefined || target === undefined)
         return null;
@@ -316,8 +316,8 @@ describe("a host that is being stopped", () => {
     bench.held.add("shutdown-copy");
     bench.say([{ kind: "stop", vm: "a", placement: OURS }]);
     bench.run(100_000);
-    const flight = bench.steps.find(({ step }) => step.kind === "shutdown-copy");
-    bench.input({ kind: "done", id: flight?.id ?? 0, outcome: { kind: "done", forced: true } });
+    const operation = bench.steps.find(({ step }) => step.kind === "shutdown-copy");
+    bench.input({ kind: "done", id: operation?.id ?? 0, outcome: { kind: "done", forced: true } });
     expect(bench.messages.at(-1)).toBe(
       "a had not shut down within 1 s and was killed, as if its power had been cut.",
     );

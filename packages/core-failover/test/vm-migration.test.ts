@@ -139,7 +139,7 @@ describe("the master, during a live migration", () => {
       desk.input({ kind: "move", vm: "a", to: 3 });
       fail(desk, begin(desk), "VM_MOVE_STALLED");
       expect(desk.orderTo(2)?.kind).toBe(order);
-      expect(desk.state.reign?.table["a"]?.moveFailure).toMatchObject({
+      expect(desk.state.masterState?.table["a"]?.moveFailure).toMatchObject({
         to: 3,
         why: "It failed",
         hint: "Do this.",
@@ -326,7 +326,9 @@ describe("a VM that uses its host's processor as it is", () => {
       desk.input({ kind: "move", vm: "a", to: 3 });
       desk.go(ALL, 3 * SECOND_US);
       expect([receivers(desk), desk.orderTo(2)?.kind]).toEqual([[], order]);
-      expect(desk.state.reign?.refusals["a"]?.why.includes("B 1")).toBe(move === "live" ? true : undefined);
+      expect(desk.state.masterState?.refusals["a"]?.why.includes("B 1")).toBe(
+        move === "live" ? true : undefined,
+      );
     }
   });
 

@@ -2,7 +2,7 @@ import type { NodeId } from "@quorate/contracts";
 import {
   OPEN_POLICY,
   type RelocatorState,
-  type SeenCopy,
+  type SeenInstance,
   type VmHostState,
   type VmOutcome,
   type VmRecord,
@@ -11,7 +11,7 @@ import {
 import { TOKEN_US } from "./vm-oracle.ts";
 
 export interface Copy {
-  state: SeenCopy["state"];
+  state: SeenInstance["state"];
   /** Which execution of the machine it is: a start is a new one, a live migration goes on with the same. */
   execution: number;
 }
@@ -38,7 +38,7 @@ export interface Host {
   vms: VmHostState;
   relocator: RelocatorState;
   clean: number | null;
-  pendingCopySteps: number;
+  pendingInstanceSteps: number;
   storageGone: boolean;
   migrating: Map<string, { cancelled: boolean }>;
   /** Resets the host when it runs out. Whose end, as the kernel closes the device, feeds it: a life of the process. */

@@ -80,7 +80,7 @@ describe("a VM has no other host", () => {
   it("not because of its together group, which fails over with it", () => {
     const desk = standing({}, { policy: { ...OPEN_POLICY, together: [["a", "b"]] } });
     run(desk, 2, ["a", "b"]);
-    expect(desk.state.reign?.table["b"]?.owner).toBe(2);
+    expect(desk.state.masterState?.table["b"]?.owner).toBe(2);
     expect(stuck(desk)).toEqual([]);
   });
 });

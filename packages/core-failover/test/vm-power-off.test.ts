@@ -191,7 +191,7 @@ describe("a power device", () => {
     confirm(desk);
     expect(desk.codes).toContain("VM_PLACED");
     desk.go([1, 3]);
-    expect(desk.state.reign?.attempts).toEqual({});
+    expect(desk.state.masterState?.attempts).toEqual({});
   });
 
   it.each<[string, () => Desk]>([

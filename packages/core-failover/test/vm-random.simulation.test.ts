@@ -60,13 +60,13 @@ describe("machines under random faults", () => {
     const total = { departures: 0, moves: 0 };
     for (let seed = 1; seed <= seeds; seed += 1) {
       const world = runStopSchedule(seed);
-      const story = () => `seed ${seed}\n${world.log.slice(-60).join("\n")}`;
-      expect(world.violations, story()).toEqual([]);
-      expect(hasConverged(world), `${story()}\n${blockedReasons(world)}`).toBe(true);
+      const incident = () => `seed ${seed}\n${world.log.slice(-60).join("\n")}`;
+      expect(world.violations, incident()).toEqual([]);
+      expect(hasConverged(world), `${incident()}\n${blockedReasons(world)}`).toBe(true);
       // With a fault in the middle there may be nobody left who could take it, or no quorum to shut it down under.
-      if (seed % 2 === 0) expect(world.counts.cutShort, story()).toBe(0);
+      if (seed % 2 === 0) expect(world.counts.cutShort, incident()).toBe(0);
       // One host alone, and every disk in reach of the others: all of them go on with their memory.
-      if (seed % 4 === 0 && seed % 3 !== 0) expect(world.counts.starts, story()).toBe(3);
+      if (seed % 4 === 0 && seed % 3 !== 0) expect(world.counts.starts, incident()).toBe(3);
       total.departures += world.counts.departures;
       total.moves += world.counts.moves;
     }

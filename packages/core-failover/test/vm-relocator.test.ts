@@ -1,7 +1,7 @@
 import type { NodeId } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import {
-  type CopyReport,
+  type InstanceReport,
   OPEN_POLICY,
   type PlacementName,
   type PlanPolicy,
@@ -268,7 +268,7 @@ describe("the master's care for machines", () => {
   });
 
   it("lets a machine run on whose host has taken it over but not yet resumed it when the last master left", () => {
-    const heir = (change: Partial<CopyReport>, records: VmRecord[]) => {
+    const heir = (change: Partial<InstanceReport>, records: VmRecord[]) => {
       const desk = new Desk();
       desk.hosts.set(2, {
         copies: [copy({ state: "incoming-complete", ...change })],
@@ -338,7 +338,7 @@ describe("live moves of one host", () => {
     return desk;
   };
   const underWay = (desk: Desk) =>
-    NAMES.filter((vm) => (desk.state.reign?.table[vm]?.moving ?? null) !== null);
+    NAMES.filter((vm) => (desk.state.masterState?.table[vm]?.moving ?? null) !== null);
 
   it("are two at a time, and the others say what they wait for, running on", () => {
     const desk = leaving();
@@ -353,7 +353,7 @@ describe("live moves of one host", () => {
     const desk = leaving();
     desk.input({ kind: "move", vm: "d", to: 3 });
     desk.go([1, 2, 3], 5_000_000);
-    const to = desk.state.reign?.table["a"]?.moving;
+    const to = desk.state.masterState?.table["a"]?.moving;
     const [first, ...others] = ofAll({});
     if (first === undefined || to === null || to === undefined) throw new Error("it does not move");
     const arrived = { ...first, placement: to.target };
@@ -370,7 +370,7 @@ describe("live moves of one host", () => {
     desk.go([1, 2, 3], 1_000_000);
     expect(underWay(desk)).toEqual(["b", "c"]);
     expect(desk.state.blocked["d"]?.code).toBe("VM_MOVE_WAITS");
-    expect(desk.state.reign?.moves["d"]?.to).toBe(3);
+    expect(desk.state.masterState?.moves["d"]?.to).toBe(3);
   });
 
   it("do not hold up those that go by a restart", () => {

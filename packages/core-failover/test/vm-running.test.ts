@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import type { RunningMachine } from "../src/index.ts";
+import type { RunningVm } from "../src/index.ts";
 import { Bench, OURS, recordAt, running } from "./vm-bench.ts";
 import { record, standing, TOKEN_US } from "./vm-desk.ts";
 
 const FILE = "/var/lib/libvirt/snap/o.qcow2";
-const SNAPSHOT: RunningMachine = {
+const SNAPSHOT: RunningVm = {
   vm: "a",
   seen: { definition: "a", started: "a" },
   next: { definition: "b", storage: "local", gated: false, storages: [FILE, "san"], snapshot: FILE },
@@ -92,7 +92,7 @@ describe("memory that was added to a running VM", () => {
     desk.hosts.set(1, { copies: [], records: [other], change: { memoryMib: 100 } });
     desk.hosts.set(3, { copies: [], records: [], change: { memoryMib: 100 } });
     desk.go([3, 1, 2]);
-    expect(desk.state.reign?.table["b"]?.owner).toBe(owner);
+    expect(desk.state.masterState?.table["b"]?.owner).toBe(owner);
   });
 
   it("must fit on the target of a live migration, but not after a failover", () => {
@@ -104,6 +104,6 @@ describe("memory that was added to a running VM", () => {
     expect(desk.codes).not.toContain("VM_MOVING");
     desk.fence(2);
     desk.go([1, 3]);
-    expect([1, 3]).toContain(desk.state.reign?.table["a"]?.owner);
+    expect([1, 3]).toContain(desk.state.masterState?.table["a"]?.owner);
   });
 });

@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import type { RunningMachine } from "../src/index.ts";
+import type { RunningVm } from "../src/index.ts";
 import type { Host } from "./vm-model.ts";
 import type { Oracle } from "./vm-oracle.ts";
 
@@ -18,5 +18,5 @@ export interface Scene {
   at(delayUs: number, act: () => void): void;
   say(text: string): void;
   /** The host's process finds out what runs. */
-  see(node: NodeId, running: RunningMachine): void;
+  see(node: NodeId, running: RunningVm): void;
 }

@@ -154,7 +154,7 @@ export function runSnapshotSchedule(seed: number): VmWorld {
       if (kind < 0.4) world.powerOff(node);
       else if (kind < 0.6) world.cut([node]);
       else if (kind < 0.7) world.crash(node);
-      else if (kind < 0.8) world.endCopy(node, vm);
+      else if (kind < 0.8) world.endInstance(node, vm);
       else world.powerOn(node);
       world.run(random() * 4_000_000);
     }
@@ -213,7 +213,7 @@ function crashAtRandom(world: VmWorld, at: NodeId, random: () => number): void {
     const kind = random();
     if (kind < 0.4) world.crash(at);
     else if (kind < 0.6) world.pause(at, random() * 2 * WATCHDOG_US);
-    else if (kind < 0.7) world.endCopy(at, UNGATED);
+    else if (kind < 0.7) world.endInstance(at, UNGATED);
     world.run((random() * WATCHDOG_US) / 2);
   }
 }
@@ -253,7 +253,7 @@ function fault(world: VmWorld, random: () => number, pick: () => NodeId): void {
   else if (kind === 5) for (const each of [1, 2, 3]) world.powerOn(each);
   else if (kind === 6) world.pause(node, random() * 4_000_000);
   else if (kind === 7) world.crash(node);
-  else if (kind === 8) world.endCopy(node, vm);
+  else if (kind === 8) world.endInstance(node, vm);
   else if (kind === 9 || kind === 10 || kind === 11) world.move(vm, node);
   else world.setStorage(node, random() < 0.4);
 }

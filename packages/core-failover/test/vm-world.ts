@@ -3,7 +3,7 @@ import {
   createRelocatorState,
   createVmHostState,
   type RelocatorInput,
-  type RunningMachine,
+  type RunningVm,
   stepRelocator,
   stepVmHost,
   type VmHostInput,
@@ -26,7 +26,7 @@ import {
   relocatorConfig,
 } from "./vm-model.ts";
 import { asReleased, newHost } from "./vm-hosts.ts";
-import { checkGates, judgeOrder } from "./vm-invariants.ts";
+import { checkGates, evaluateOrder } from "./vm-invariants.ts";
 import { Oracle, TOKEN_US } from "./vm-oracle.ts";
 import type { Snapshots } from "./vm-snapshots.ts";
 import { writeAll } from "./vm-writes.ts";
@@ -159,7 +159,7 @@ export class VmWorld {
     seat.out = false;
     const host = this.host(node);
     host.offsetUs = Math.floor(this.random() * 5_000_000) - this.nowUs;
-    host.pendingCopySteps = 0;
+    host.pendingInstanceSteps = 0;
     host.migrating.clear();
     this.#startProcess(host);
   }
@@ -185,7 +185,7 @@ export class VmWorld {
     });
   }
 
-  endCopy(node: NodeId, vm: string): void {
+  endInstance(node: NodeId, vm: string): void {
     const host = this.host(node);
     if (!host.copies.delete(vm)) return;
     this.say(`GUEST ENDS ${vm}@${node}`);
@@ -216,7 +216,7 @@ export class VmWorld {
   }
 
   /** The process compares what runs with its records. */
-  see(node: NodeId, running: RunningMachine): void {
+  see(node: NodeId, running: RunningVm): void {
     this.#vm(this.host(node), { kind: "runs", running });
   }
 
@@ -421,12 +421,12 @@ export class VmWorld {
   #perform(host: Host, id: number, step: VmStep): void {
     const { incarnation, boot } = host;
     const issuedAtUs = this.nowUs;
-    judgeOrder(this, host, step);
+    evaluateOrder(this, host, step);
     this.snapshots?.judge(host, step);
-    const touchesCopy = "vm" in step && step.kind !== "reset-storage";
-    if (touchesCopy) host.pendingCopySteps += 1;
+    const touchesInstance = "vm" in step && step.kind !== "reset-storage";
+    if (touchesInstance) host.pendingInstanceSteps += 1;
     const answer = (outcome: VmOutcome) => {
-      if (touchesCopy && host.boot === boot) host.pendingCopySteps -= 1;
+      if (touchesInstance && host.boot === boot) host.pendingInstanceSteps -= 1;
       if (host.boot !== boot || host.incarnation !== incarnation) return;
       this.at(this.random() * 2_000, () => {
         if (host.incarnation === incarnation) this.#vm(host, { kind: "done", id, outcome });
@@ -439,7 +439,11 @@ export class VmWorld {
       if (host.boot !== boot) return;
       // Only the process itself writes to the device, and not after its end.
       if (step.kind.endsWith("-watchdog") && (host.incarnation !== incarnation || !host.alive)) return;
-      if (step.kind === "inspect-copies" && host.pendingCopySteps > 0 && host.vms.copiesSeenAtUs === null) {
+      if (
+        step.kind === "inspect-copies" &&
+        host.pendingInstanceSteps > 0 &&
+        host.vms.instancesSeenAtUs === null
+      ) {
         if (host.incarnation === incarnation) this.at(20_000, carryOut);
         return;
       }

@@ -175,9 +175,9 @@ export class World {
   }
 
   #checkReport(report: ReportMessage): void {
-    const { shutConfirmed } = report;
-    if (shutConfirmed === null) return;
-    if (compareGrantNames(this.closedOnDisk, shutConfirmed) < 0) {
+    const { shutConfirmed: closeConfirmed } = report;
+    if (closeConfirmed === null) return;
+    if (compareGrantNames(this.closedOnDisk, closeConfirmed) < 0) {
       this.violations.push("confirmed before persisted");
     }
   }
@@ -197,7 +197,7 @@ export class World {
   #start(issued: OrderedStep<Step>): void {
     const { id, step: what } = issued;
     this.log.push(what);
-    this.#judgeOrder(what);
+    this.#evaluateOrder(what);
     switch (what.kind) {
       case "load-gate":
       case "renew-gate":
@@ -304,7 +304,7 @@ export class World {
   }
 
   /** What must be true when a step is ordered. */
-  #judgeOrder(what: Step): void {
+  #evaluateOrder(what: Step): void {
     const newest = this.state.grant;
     switch (what.kind) {
       case "renew-gate": {

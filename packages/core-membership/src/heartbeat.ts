@@ -1,4 +1,4 @@
-import type { CarriedBallot, ConfigRef, NodeId } from "@quorate/contracts";
+import type { CarriedVoterState, ConfigRef, NodeId } from "@quorate/contracts";
 
 /** What the sender hears of one peer. */
 export interface Hears {
@@ -47,7 +47,7 @@ export interface Heartbeat {
   /** For the witness, while it does not say that it has this or a newer one. */
   readonly note?: WitnessNote | undefined;
   /** Only ever a ballot that was not sent before; null when the evaluator is silent. */
-  readonly ballot: CarriedBallot | null;
+  readonly ballot: CarriedVoterState | null;
 }
 
 /** What stands in the clear on every datagram. All of it is authenticated, none of it is believed before. */

@@ -26,7 +26,7 @@ export interface LinkVerdict {
   readonly isOneWay: boolean;
 }
 
-export function judgeLink(state: MembershipState, link: LinkState, nowUs: number): LinkVerdict {
+export function evaluateLink(state: MembershipState, link: LinkState, nowUs: number): LinkVerdict {
   const limitUs = state.config.timing.suspectUs * state.health.patience;
   const silence = (instant: Instant | null): number =>
     instant === null ? Number.POSITIVE_INFINITY : silenceSince(instant, nowUs, state);
@@ -42,7 +42,7 @@ export function isJoinedAsBefore(state: MembershipState, peer: PeerRecord, nowUs
   if (peer.state !== "joined" || peer.saidGoodbye) return false;
   let rings = "";
   for (const link of peer.links) {
-    const { hears, heard } = judgeLink(state, link, nowUs);
+    const { hears, heard } = evaluateLink(state, link, nowUs);
     if (link.up !== (hears && heard)) return false;
     if (link.up) rings = rings === "" ? `${link.ring}` : `${rings},${link.ring}`;
   }
@@ -57,10 +57,10 @@ export interface Verdict {
 const ms = (us: number): number => Math.round(us / 1000);
 
 /** One function for every state a peer may be in; the first rule that fits decides. */
-export function judgePeer(state: MembershipState, peer: PeerRecord, nowUs: number): Verdict {
+export function evaluatePeer(state: MembershipState, peer: PeerRecord, nowUs: number): Verdict {
   const { timing } = state.config;
   const deadUs = timing.deadUs * state.health.patience;
-  const links = peer.links.map((link) => judgeLink(state, link, nowUs));
+  const links = peer.links.map((link) => evaluateLink(state, link, nowUs));
   if (peer.saidGoodbye) return left(peer);
   const working = links.filter((link) => link.hears && link.heard);
   if (working.length > 0) {
@@ -219,7 +219,7 @@ function withHints(
 
 /** Of several: that all others died is less likely than that this node is deaf. */
 function hearsNobody(state: MembershipState, nowUs: number): boolean {
-  const isHeard = (peer: PeerRecord) => peer.links.some((link) => judgeLink(state, link, nowUs).hears);
+  const isHeard = (peer: PeerRecord) => peer.links.some((link) => evaluateLink(state, link, nowUs).hears);
   return state.peers.length > 1 && !state.peers.some(isHeard);
 }
 

@@ -9,7 +9,7 @@ export function nextTickUs(state: MembershipState, nowUs: number): number {
   const { timing } = state.config;
   let nextUs = nowUs + timing.lookUs;
   if (!state.leaving) nextUs = Math.min(nextUs, ahead(Math.ceil(sendDueUs(state)), nowUs));
-  if (state.waitingBallot !== null)
+  if (state.waitingVoterState !== null)
     nextUs = Math.min(nextUs, ahead(state.budget.filledAtUs + timing.refillUs, nowUs));
   for (const { sinceUs } of state.partings)
     nextUs = Math.min(nextUs, ahead(sinceUs + timing.partedUs, nowUs));

@@ -79,10 +79,10 @@ export class MembershipLoop {
   }
 
   input(input: Exclude<MembershipInput, { kind: "tick" }>): void {
-    const { waitingBallot, health, config } = this.#state;
+    const { waitingVoterState, health, config } = this.#state;
     const nowUs = this.#world.nowUs();
     this.#step(input, nowUs);
-    const waits = waitingBallot === null && this.#state.waitingBallot !== null;
+    const waits = waitingVoterState === null && this.#state.waitingVoterState !== null;
     if (waits || this.#state.health.nextTickUs !== health.nextTickUs) this.#arm();
     // A look at the clock costs little in a turn that comes anyway. After the own ballot has left, nobody waits for it, and
     // no heartbeat is due before the next one.

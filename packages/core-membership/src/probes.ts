@@ -56,7 +56,11 @@ export function probesDue(state: MembershipState, nowUs: number): MembershipEffe
 }
 
 /** What the clear part of a probe already forbids. Only who is heard on a ring is heard here: probes introduce nobody. */
-export function judgeProbe(state: MembershipState, envelope: Envelope, device: string): CounterName | null {
+export function evaluateProbe(
+  state: MembershipState,
+  envelope: Envelope,
+  device: string,
+): CounterName | null {
   const peer = state.peers.find(({ node }) => node === envelope.node);
   if (peer === undefined) return "refused_unknown_node";
   if (peer.incarnation !== envelope.incarnation) return "refused_stale_incarnation";
@@ -65,7 +69,7 @@ export function judgeProbe(state: MembershipState, envelope: Envelope, device: s
 }
 
 export function onProbe(state: Draft, receivedAtUs: number, envelope: Envelope, device: string): void {
-  const refusal = judgeProbe(state, envelope, device);
+  const refusal = evaluateProbe(state, envelope, device);
   state.counters[refusal ?? "probes_heard"] += 1;
   const peer = state.peers.find(({ node }) => node === envelope.node);
   if (refusal !== null || peer === undefined) return;

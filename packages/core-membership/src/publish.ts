@@ -1,5 +1,5 @@
 import { isSameJson, type Peer, type PeersMessage } from "@quorate/contracts";
-import { judgeLink } from "./judge.ts";
+import { evaluateLink } from "./judge.ts";
 import { lossPercent } from "./replay-window.ts";
 import type { MembershipState, PeerRecord } from "./state.ts";
 import type { Turn } from "./turn.ts";
@@ -14,7 +14,7 @@ function peerOf(state: MembershipState, peer: PeerRecord, nowUs: number): Peer {
     incarnation: peer.incarnation,
     config: peer.config,
     links: peer.links.map((link) => {
-      const { hears, heard } = judgeLink(state, link, nowUs);
+      const { hears, heard } = evaluateLink(state, link, nowUs);
       return { ring: link.ring, hears, heard, lossPercent: hears ? lossPercent(link.window) : 100 };
     }),
     reason: peer.reason,
@@ -54,7 +54,7 @@ export function isNews(state: MembershipState, peer: PeerRecord, nowUs: number):
   if (told.reason.code !== peer.reason.code || !isSameJson(told.config, peer.config)) return true;
   // Other rings come with a configuration, and that is always told.
   return peer.links.some((link, index) => {
-    const { hears, heard } = judgeLink(state, link, nowUs);
+    const { hears, heard } = evaluateLink(state, link, nowUs);
     return hears !== told.links[index]?.hears || heard !== told.links[index].heard;
   });
 }

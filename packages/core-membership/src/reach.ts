@@ -13,7 +13,7 @@ import type { Turn } from "./turn.ts";
  * Looks at every network anew. That hosts reach each other again counts at once. That they don't has to last first:
  * they notice one after the other that a switch is gone, and the last to notice is not better off.
  */
-export function judgeNetworks({ state, nowUs, effects, reasons }: Turn): void {
+export function evaluateNetworks({ state, nowUs, effects, reasons }: Turn): void {
   const partings: Parting[] = [];
   const networks = state.config.networks.map((network): Network => {
     const { device } = network;

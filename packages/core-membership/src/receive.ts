@@ -1,11 +1,11 @@
-import type { CarriedBallot, NodeId } from "@quorate/contracts";
+import type { CarriedVoterState, NodeId } from "@quorate/contracts";
 import type { Envelope, Hears, Heartbeat } from "./heartbeat.ts";
 import { liftedIncarnation } from "./incarnation.ts";
 import { earliestArrivalUs } from "./own-health.ts";
 import { publish } from "./publish.ts";
 import { sameWays } from "./probes.ts";
 import { accept, EMPTY_WINDOW, isFresh } from "./replay-window.ts";
-import { answerAtOnce, isNewerBallot } from "./send.ts";
+import { answerAtOnce, isNewerVoterState } from "./send.ts";
 import type { CounterName, Instant, LinkState, MembershipState, PeerRecord } from "./state.ts";
 import { replacePeer, type Turn } from "./turn.ts";
 
@@ -23,7 +23,7 @@ import { replacePeer, type Turn } from "./turn.ts";
  * recording, so it extends no lease; the ballots in it are named by boot and time, and an evaluator that
  * knows a newer one ignores them, while one that knows none at most keeps a promise for longer.
  */
-export function judgeEnvelope(state: MembershipState, envelope: Envelope): CounterName | null {
+export function evaluateEnvelope(state: MembershipState, envelope: Envelope): CounterName | null {
   if (envelope.node === state.self) return "refused_own_node";
   const peer = state.peers.find((candidate) => candidate.node === envelope.node);
   if (peer === undefined) return "refused_unknown_node";
@@ -38,7 +38,7 @@ export function judgeEnvelope(state: MembershipState, envelope: Envelope): Count
 /** An opened and authenticated heartbeat. Its peer is to be judged anew afterwards. */
 export function onDatagram(turn: Turn, receivedAtUs: number, envelope: Envelope, heartbeat: Heartbeat): void {
   const { state, nowUs } = turn;
-  const refusal = judgeEnvelope(state, envelope);
+  const refusal = evaluateEnvelope(state, envelope);
   if (refusal !== null) state.counters[refusal] += 1;
   const known = state.peers.find((peer) => peer.node === envelope.node);
   if (refusal !== null || known === undefined) return;
@@ -49,16 +49,22 @@ export function onDatagram(turn: Turn, receivedAtUs: number, envelope: Envelope,
   }
   const greeted = restarted ? withNewIncarnation(state, known, heartbeat, nowUs) : known;
   const about = heartbeat.hears.find((hears) => hears.node === state.self);
-  const ballot = newBallotOf(turn, greeted, heartbeat);
-  const peer = withHeartbeat(state, greeted, { receivedAtUs, envelope, heartbeat, about, ballot });
+  const voterState = newVoterStateOf(turn, greeted, heartbeat);
+  const peer = withHeartbeat(state, greeted, {
+    receivedAtUs,
+    envelope,
+    heartbeat,
+    about,
+    ballot: voterState,
+  });
   replacePeer(state, peer);
   state.counters.heartbeats_accepted += 1;
   if (restarted && known.incarnation !== null) state.counters.peer_restarts += 1;
 
   // Since when its sender is joined says what a ballot is worth: where that begins anew, it is told before the ballot.
   if (peer.sinceUs !== greeted.sinceUs) publish(turn);
-  if (ballot !== null) {
-    const message = { stampUs: nowUs, receivedAtUs, from: peer.node, ballot };
+  if (voterState !== null) {
+    const message = { stampUs: nowUs, receivedAtUs, from: peer.node, ballot: voterState };
     turn.effects.push({ kind: "publish-heard", message });
   }
   if (about !== undefined && about.incarnation > state.incarnation)
@@ -78,7 +84,7 @@ function withNewIncarnation(
     incarnation: heartbeat.incarnation,
     bootId: heartbeat.bootId,
     saidGoodbye: false,
-    newestBallot: sameBoot ? peer.newestBallot : null,
+    newestVoterState: sameBoot ? peer.newestVoterState : null,
     hears: [],
     probes: peer.probes.map((probe) => ({ ...probe, window: EMPTY_WINDOW })),
     watched: { atUs: nowUs, blindUs: state.health.blindUs },
@@ -102,13 +108,13 @@ interface Arrival {
   /** What it says of this node. */
   readonly about: Hears | undefined;
   /** Null unless it is new. */
-  readonly ballot: CarriedBallot | null;
+  readonly ballot: CarriedVoterState | null;
 }
 
 function withHeartbeat(
   state: MembershipState,
   peer: PeerRecord,
-  { receivedAtUs, envelope, heartbeat, about, ballot }: Arrival,
+  { receivedAtUs, envelope, heartbeat, about, ballot: voterState }: Arrival,
 ): PeerRecord {
   const { blindUs } = state.health;
   // The time to which it proves that its sender was heard.
@@ -135,7 +141,7 @@ function withHeartbeat(
     watched: cameBack ? { atUs: receivedAtUs, blindUs } : peer.watched,
     lastHeardUs: Math.max(peer.lastHeardUs ?? cameAtUs, cameAtUs),
     saidGoodbye: peer.saidGoodbye || heartbeat.goodbye,
-    newestBallot: ballot?.name ?? peer.newestBallot,
+    newestVoterState: voterState?.name ?? peer.newestVoterState,
     config: heartbeat.config ?? peer.config,
     hears: heartbeat.hears,
     observes,
@@ -171,14 +177,18 @@ function later(known: Instant | null, atUs: number, blindUs: number): Instant {
 }
 
 /** The ballot to pass on, if it was never passed on before: over two rings, or doubled, it comes once. */
-function newBallotOf({ state }: Turn, peer: PeerRecord, { ballot, bootId }: Heartbeat): CarriedBallot | null {
+function newVoterStateOf(
+  { state }: Turn,
+  peer: PeerRecord,
+  { ballot: voterState, bootId }: Heartbeat,
+): CarriedVoterState | null {
   const { counters } = state;
-  if (ballot === null) return null;
-  if (ballot.node !== peer.node || ballot.name.bootId !== bootId) counters.ballots_refused += 1;
-  else if (!isNewerBallot(ballot.name, peer.newestBallot)) counters.ballots_repeated += 1;
+  if (voterState === null) return null;
+  if (voterState.node !== peer.node || voterState.name.bootId !== bootId) counters.ballots_refused += 1;
+  else if (!isNewerVoterState(voterState.name, peer.newestVoterState)) counters.ballots_repeated += 1;
   else {
     counters.ballots_heard += 1;
-    return ballot;
+    return voterState;
   }
   return null;
 }

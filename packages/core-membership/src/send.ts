@@ -1,4 +1,4 @@
-import type { BallotName, CarriedBallot } from "@quorate/contracts";
+import type { VoterStateName, CarriedVoterState } from "@quorate/contracts";
 import type { Hears, Heartbeat } from "./heartbeat.ts";
 import { observationsOf, probesDue } from "./probes.ts";
 import type { MembershipState } from "./state.ts";
@@ -7,7 +7,7 @@ import type { Turn } from "./turn.ts";
 import { noteForWitness } from "./witness.ts";
 
 /** Whether the one was built after the other; one of another boot always counts as later. */
-export function isNewerBallot(name: BallotName, than: BallotName | null): boolean {
+export function isNewerVoterState(name: VoterStateName, than: VoterStateName | null): boolean {
   return than === null || name.bootId !== than.bootId || name.atUs > than.atUs;
 }
 
@@ -28,7 +28,7 @@ function hearsOf(state: MembershipState, nowUs: number): Hears[] {
 function compose(
   state: MembershipState,
   nowUs: number,
-  ballot: CarriedBallot | null,
+  voterState: CarriedVoterState | null,
   goodbye: boolean,
 ): Heartbeat {
   const heartbeat: { -readonly [Key in keyof Heartbeat]: Heartbeat[Key] } = {
@@ -39,7 +39,7 @@ function compose(
     goodbye,
     config: state.storedConfig,
     hears: hearsOf(state, nowUs),
-    ballot,
+    ballot: voterState,
   };
   const networks = observationsOf(state, nowUs);
   if (networks.length > 0) heartbeat.networks = networks;
@@ -49,14 +49,14 @@ function compose(
 }
 
 /** Sends whatever the budget says: for the caller who has looked at it, and for goodbyes. */
-function send({ state, nowUs, effects }: Turn, ballot: CarriedBallot | null, goodbye = false): void {
-  effects.push({ kind: "send", heartbeat: compose(state, nowUs, ballot, goodbye) });
+function send({ state, nowUs, effects }: Turn, voterState: CarriedVoterState | null, goodbye = false): void {
+  effects.push({ kind: "send", heartbeat: compose(state, nowUs, voterState, goodbye) });
   state.counters.heartbeats_sent += 1;
   state.lastSentUs = nowUs;
   state.budget = { tokens: Math.max(0, state.budget.tokens - 1), filledAtUs: state.budget.filledAtUs };
-  if (ballot !== null) {
+  if (voterState !== null) {
     state.counters.ballots_sent += 1;
-    state.waitingBallot = null;
+    state.waitingVoterState = null;
   }
   for (const probe of probesDue(state, nowUs)) {
     effects.push(probe);
@@ -80,24 +80,25 @@ export function answerAtOnce(turn: Turn): void {
 }
 
 /** A ballot of our evaluator: it leaves at once, within the budget, and never twice. */
-export function onBallot(turn: Turn, stampUs: number, ballot: CarriedBallot): void {
+export function onVoterState(turn: Turn, stampUs: number, voterState: CarriedVoterState): void {
   const { state, nowUs } = turn;
   const { counters } = state;
-  if (ballot.node !== state.self || ballot.name.bootId !== state.bootId) counters.ballots_refused += 1;
+  if (voterState.node !== state.self || voterState.name.bootId !== state.bootId)
+    counters.ballots_refused += 1;
   else if (Math.abs(nowUs - stampUs) > state.config.timing.staleUs) counters.ballots_dropped_stale += 1;
-  else if (!isNewerBallot(ballot.name, state.newestOwnBallot)) counters.ballots_repeated += 1;
-  else if (!state.leaving) takeBallot(turn, stampUs, ballot);
+  else if (!isNewerVoterState(voterState.name, state.newestOwnVoterState)) counters.ballots_repeated += 1;
+  else if (!state.leaving) takeVoterState(turn, stampUs, voterState);
 }
 
-function takeBallot(turn: Turn, stampUs: number, ballot: CarriedBallot): void {
+function takeVoterState(turn: Turn, stampUs: number, voterState: CarriedVoterState): void {
   const { state, nowUs } = turn;
-  state.newestOwnBallot = ballot.name;
-  state.storedConfig = ballot.stored;
-  state.lastBallotUs = nowUs;
-  state.ballotSaysLeaving = ballot.leaving;
+  state.newestOwnVoterState = voterState.name;
+  state.storedConfig = voterState.stored;
+  state.lastVoterStateUs = nowUs;
+  state.voterStateSaysLeaving = voterState.leaving;
   refill(turn);
-  if (state.budget.tokens > 0) return send(turn, ballot);
-  state.waitingBallot = { ballot, stampUs };
+  if (state.budget.tokens > 0) return send(turn, voterState);
+  state.waitingVoterState = { ballot: voterState, stampUs };
   state.counters.sends_delayed += 1;
 }
 
@@ -109,10 +110,10 @@ export function sendByClock(turn: Turn): void {
   const { state, nowUs } = turn;
   if (state.leaving) return;
   refill(turn);
-  if (state.waitingBallot !== null && state.budget.tokens > 0) {
-    const { ballot, stampUs } = state.waitingBallot;
-    if (nowUs - stampUs <= state.config.timing.staleUs) return send(turn, ballot);
-    state.waitingBallot = null;
+  if (state.waitingVoterState !== null && state.budget.tokens > 0) {
+    const { ballot: voterState, stampUs } = state.waitingVoterState;
+    if (nowUs - stampUs <= state.config.timing.staleUs) return send(turn, voterState);
+    state.waitingVoterState = null;
     state.counters.ballots_dropped_stale += 1;
   } else if (nowUs >= sendDueUs(state)) send(turn, null);
 }
@@ -120,10 +121,10 @@ export function sendByClock(turn: Turn): void {
 /** When a heartbeat is due by our own clock, if no ballot comes before. */
 export function sendDueUs(state: MembershipState): number {
   const { heartbeatUs, calmUs } = state.config.timing;
-  const { lastBallotUs, lastSentUs } = state;
+  const { lastVoterStateUs, lastSentUs } = state;
   // While the evaluator's ballots clock us, one that is half a pace late; a while after the last, our own pace.
   const clockedUs = lastSentUs + calmUs * 1.5;
-  return lastBallotUs !== null && clockedUs <= lastBallotUs + 2 * calmUs
+  return lastVoterStateUs !== null && clockedUs <= lastVoterStateUs + 2 * calmUs
     ? clockedUs
     : lastSentUs + heartbeatUs;
 }
@@ -136,9 +137,10 @@ export function sendDueUs(state: MembershipState): number {
  */
 export function onLeave(turn: Turn): void {
   const { state, nowUs, reasons } = turn;
-  const alone = state.lastBallotUs === null || nowUs - state.lastBallotUs > state.config.timing.tokenUs;
+  const alone =
+    state.lastVoterStateUs === null || nowUs - state.lastVoterStateUs > state.config.timing.tokenUs;
   state.leaving = true;
-  if (state.ballotSaysLeaving || alone) {
+  if (state.voterStateSaysLeaving || alone) {
     send(turn, null, true);
     const message = "This node is being stopped and leaves the cluster.";
     reasons.push({ code: "goodbye", message, facts: { evaluator: !alone } });

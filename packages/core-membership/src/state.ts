@@ -1,6 +1,6 @@
 import type {
-  BallotName,
-  CarriedBallot,
+  VoterStateName,
+  CarriedVoterState,
   ConfigRef,
   Network,
   NodeId,
@@ -53,7 +53,7 @@ export interface PeerRecord {
   /** The goodbye of this incarnation was heard: whatever else it sent is late. */
   readonly saidGoodbye: boolean;
   /** The newest ballot passed on. */
-  readonly newestBallot: BallotName | null;
+  readonly newestVoterState: VoterStateName | null;
   readonly config: ConfigRef | null;
   /** What the peer last said to hear, for the reasons we give. */
   readonly hears: readonly Hears[];
@@ -103,11 +103,11 @@ export interface MembershipState {
   /** For the witness, and since when; null: there is none, or the configuration is not known yet. */
   readonly witnessNote: (WitnessNote & { readonly sinceUs: number }) | null;
   /** A ballot that waits for the budget; only the newest is kept. */
-  readonly waitingBallot: { readonly ballot: CarriedBallot; readonly stampUs: number } | null;
-  readonly newestOwnBallot: BallotName | null;
+  readonly waitingVoterState: { readonly ballot: CarriedVoterState; readonly stampUs: number } | null;
+  readonly newestOwnVoterState: VoterStateName | null;
   /** When the newest own ballot came, and whether it says that this node leaves. */
-  readonly lastBallotUs: number | null;
-  readonly ballotSaysLeaving: boolean;
+  readonly lastVoterStateUs: number | null;
+  readonly voterStateSaysLeaving: boolean;
   readonly lastSentUs: number;
   readonly lastProbedUs: number;
   readonly lastPublishedUs: number;

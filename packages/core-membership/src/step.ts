@@ -1,16 +1,16 @@
-import type { CarriedBallot, NodeId, Reason, Stepped } from "@quorate/contracts";
+import type { CarriedVoterState, NodeId, Reason, Stepped } from "@quorate/contracts";
 import { assertNever, compareConfigRefs } from "@quorate/contracts";
 import type { MembershipConfig } from "./configuration.ts";
 import type { Envelope, Heartbeat, Observed, WitnessNote } from "./heartbeat.ts";
-import { isJoinedAsBefore, judgeLink, type LinkVerdict, judgePeer } from "./judge.ts";
+import { isJoinedAsBefore, evaluateLink, type LinkVerdict, evaluatePeer } from "./judge.ts";
 import { nextTickUs } from "./look.ts";
 import { healthyAt, type OwnHealth, tickHealth } from "./own-health.ts";
 import { isNews, publish } from "./publish.ts";
 import { onProbe, sameWays } from "./probes.ts";
-import { judgeNetworks } from "./reach.ts";
+import { evaluateNetworks } from "./reach.ts";
 import { onDatagram } from "./receive.ts";
 import { EMPTY_WINDOW } from "./replay-window.ts";
-import { onBallot, onLeave, sendByClock } from "./send.ts";
+import { onVoterState, onLeave, sendByClock } from "./send.ts";
 import { type MembershipState, noCounters, type PeerRecord } from "./state.ts";
 import { SEND_BURST } from "./timing.ts";
 import { beginTurn, type MembershipEffect, replacePeer, type Turn } from "./turn.ts";
@@ -38,7 +38,7 @@ export type MembershipInput =
   /** A datagram that claims to be of `node` could not be believed; for the reasons we give, nothing else. */
   | { readonly kind: "refused"; readonly node: NodeId; readonly code: string }
   /** From the own evaluator. */
-  | { readonly kind: "ballot"; readonly stampUs: number; readonly ballot: CarriedBallot }
+  | { readonly kind: "ballot"; readonly stampUs: number; readonly ballot: CarriedVoterState }
   | { readonly kind: "configured"; readonly config: MembershipConfig }
   /** What the witness is to know of the configuration that this node has. */
   | { readonly kind: "witness-note"; readonly note: WitnessNote }
@@ -73,10 +73,10 @@ export function startMembership(options: StartOptions): Stepped<MembershipState,
     partings: [],
     storedConfig: null,
     witnessNote: null,
-    waitingBallot: null,
-    newestOwnBallot: null,
-    lastBallotUs: null,
-    ballotSaysLeaving: false,
+    waitingVoterState: null,
+    newestOwnVoterState: null,
+    lastVoterStateUs: null,
+    voterStateSaysLeaving: false,
     lastSentUs: nowUs - config.timing.tokenUs,
     lastProbedUs: nowUs - config.timing.tokenUs,
     lastPublishedUs: nowUs,
@@ -106,9 +106,9 @@ export function stepMembership(
 }
 
 function stepped({ state, nowUs, effects, reasons }: Turn): Stepped<MembershipState, MembershipEffect> {
-  const { health, waitingBallot, config } = state;
+  const { health, waitingVoterState, config } = state;
   // A ballot that waits for the send budget came after the tick was agreed on.
-  const wakeAtUs = waitingBallot === null ? health.nextTickUs : nowUs + config.timing.refillUs;
+  const wakeAtUs = waitingVoterState === null ? health.nextTickUs : nowUs + config.timing.refillUs;
   return { state, effects, reasons, wakeAtUs };
 }
 
@@ -120,7 +120,7 @@ function take(turn: Turn, input: MembershipInput): void {
     case "datagram": {
       const { envelope, heartbeat, receivedAtUs } = input;
       onDatagram(turn, receivedAtUs, envelope, heartbeat);
-      judgeOne(turn, envelope.node);
+      evaluateOne(turn, envelope.node);
       publishNews(turn, envelope.node);
       return lookLater(turn);
     }
@@ -129,7 +129,7 @@ function take(turn: Turn, input: MembershipInput): void {
     case "refused":
       return onRefused(turn, input.node, input.code);
     case "ballot":
-      return onBallot(turn, input.stampUs, input.ballot);
+      return onVoterState(turn, input.stampUs, input.ballot);
     case "configured":
       return onConfigured(turn, input.config);
     case "witness-note":
@@ -143,7 +143,7 @@ function take(turn: Turn, input: MembershipInput): void {
       return;
     case "own-problem":
       state.ownProblem = input.problem;
-      return judgeAll(turn);
+      return evaluateAll(turn);
     case "leave":
       return onLeave(turn);
     default:
@@ -172,7 +172,7 @@ function onTick(turn: Turn): void {
   }
   forgetOld(turn);
   sendByClock(turn);
-  judgeAll(turn);
+  evaluateAll(turn);
   state.health = { ...health, nextTickUs: nextTickUs(state, nowUs) };
 }
 
@@ -208,7 +208,7 @@ function onConfigured(turn: Turn, config: MembershipConfig): void {
   });
   state.health = withoutOldSilence(state, config);
   state.config = config;
-  judgeEach(turn);
+  evaluateEach(turn);
   publish(turn);
 }
 
@@ -230,7 +230,7 @@ function strangerAt(state: MembershipState, node: NodeId, nowUs: number): PeerRe
     bootId: null,
     lastHeardUs: null,
     saidGoodbye: false,
-    newestBallot: null,
+    newestVoterState: null,
     config: null,
     hears: [],
     observes: [],
@@ -243,30 +243,30 @@ function strangerAt(state: MembershipState, node: NodeId, nowUs: number): PeerRe
   };
 }
 
-function judgeAll(turn: Turn): void {
-  judgeEach(turn);
-  judgeNetworks(turn);
+function evaluateAll(turn: Turn): void {
+  evaluateEach(turn);
+  evaluateNetworks(turn);
   publishNews(turn);
 }
 
-function judgeEach(turn: Turn): void {
-  for (const { node } of turn.state.peers) judgeOne(turn, node);
+function evaluateEach(turn: Turn): void {
+  for (const { node } of turn.state.peers) evaluateOne(turn, node);
 }
 
 /** Losses remembered per peer: enough to tell flapping from an accident. */
 const LOSSES_MAX = 16;
 
-function judgeOne(turn: Turn, node: NodeId): void {
+function evaluateOne(turn: Turn, node: NodeId): void {
   const { state, nowUs } = turn;
   const peer = state.peers.find((candidate) => candidate.node === node);
   if (peer === undefined || isJoinedAsBefore(state, peer, nowUs)) return;
-  const judged = judgeState(turn, judgeLinks(turn, peer));
+  const judged = evaluateState(turn, evaluateLinks(turn, peer));
   if (judged !== peer) replacePeer(state, judged);
 }
 
-function judgeLinks({ state, nowUs, effects }: Turn, peer: PeerRecord): PeerRecord {
+function evaluateLinks({ state, nowUs, effects }: Turn, peer: PeerRecord): PeerRecord {
   const links = peer.links.map((link) => {
-    const verdict = judgeLink(state, link, nowUs);
+    const verdict = evaluateLink(state, link, nowUs);
     const up = verdict.hears && verdict.heard;
     if (up === link.up) return link;
     effects.push({
@@ -297,9 +297,9 @@ function linkReason(peer: PeerRecord, { ring, hears, heard, isOneWay }: LinkVerd
   return say("link-silent", `Node ${node} is not heard on ring ${ring}.`);
 }
 
-function judgeState({ state, nowUs, effects, reasons }: Turn, peer: PeerRecord): PeerRecord {
+function evaluateState({ state, nowUs, effects, reasons }: Turn, peer: PeerRecord): PeerRecord {
   const { node } = peer;
-  const verdict = judgePeer(state, peer, nowUs);
+  const verdict = evaluatePeer(state, peer, nowUs);
   if (verdict.state === peer.state)
     return verdict.reason.message === peer.reason.message ? peer : { ...peer, reason: verdict.reason };
   effects.push({ kind: "peer-changed", node, old: peer.state, new: verdict.state, reason: verdict.reason });

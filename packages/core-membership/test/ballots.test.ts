@@ -1,17 +1,17 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { stepMembership } from "../src/index.ts";
-import { ballotOf, T, TICK, World } from "./world.ts";
+import { voterStateOf, T, TICK, World } from "./world.ts";
 
 describe("ballots out", () => {
   it("leave at once in a heartbeat, each one once", () => {
     const world = new World([1, 2]);
     world.run(T);
-    const ballot = ballotOf(1, world.nowUs);
-    world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot });
-    world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot });
+    const voterState = voterStateOf(1, world.nowUs);
+    world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot: voterState });
+    world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot: voterState });
     const heard = world.effectsOf(2, "publish-heard");
-    expect(heard.map((effect) => effect.message.ballot)).toEqual([ballot]);
+    expect(heard.map((effect) => effect.message.ballot)).toEqual([voterState]);
     expect(heard[0]?.message.receivedAtUs).toBe(world.nowUs);
     expect(world.host(1).state.counters.ballots_repeated).toBe(1);
     world.run(T);
@@ -42,10 +42,10 @@ describe("ballots out", () => {
   it("older than T/5, of another node or another boot are dropped and counted", () => {
     const world = new World([1, 2]);
     world.run(T);
-    const ballot = ballotOf(1, world.nowUs);
-    world.input(1, { kind: "ballot", stampUs: world.nowUs - T / 5 - 1, ballot });
-    world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot: ballotOf(2, world.nowUs) });
-    const otherBoot = { ...ballot, name: { ...ballot.name, bootId: "f".repeat(16) } };
+    const voterState = voterStateOf(1, world.nowUs);
+    world.input(1, { kind: "ballot", stampUs: world.nowUs - T / 5 - 1, ballot: voterState });
+    world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot: voterStateOf(2, world.nowUs) });
+    const otherBoot = { ...voterState, name: { ...voterState.name, bootId: "f".repeat(16) } };
     world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot: otherBoot });
     const { counters } = world.host(1).state;
     expect([counters.ballots_dropped_stale, counters.ballots_refused]).toEqual([1, 2]);
@@ -57,8 +57,8 @@ describe("ballots out", () => {
     world.run(T);
     const from = world.wire.length;
     for (let count = 1; count <= 200; count += 1) {
-      const ballot = ballotOf(1, world.nowUs + count);
-      world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot });
+      const voterState = voterStateOf(1, world.nowUs + count);
+      world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot: voterState });
     }
     expect(world.wire.length - from).toBeLessThanOrEqual(10);
     const lastAtUs = world.nowUs + 200;
@@ -69,7 +69,11 @@ describe("ballots out", () => {
   it("carry what the evaluator has stored as the hint, kept when ballots cease", () => {
     const world = new World([1, 2]);
     const stored = { term: 3, version: 7, digest: "b".repeat(64) };
-    world.input(1, { kind: "ballot", stampUs: world.nowUs, ballot: ballotOf(1, world.nowUs, { stored }) });
+    world.input(1, {
+      kind: "ballot",
+      stampUs: world.nowUs,
+      ballot: voterStateOf(1, world.nowUs, { stored }),
+    });
     world.run(T);
     expect(world.lastPeers(2).peers[0]?.config).toEqual(stored);
     expect(world.wire.at(-1)?.heartbeat.config ?? world.wire.at(-2)?.heartbeat.config).toEqual(stored);
@@ -90,7 +94,7 @@ describe("ballots in", () => {
           world.input(1, {
             kind: "ballot",
             stampUs: world.nowUs,
-            ballot: ballotOf(1, world.nowUs),
+            ballot: voterStateOf(1, world.nowUs),
           });
         }
         const sent = world.wire.slice(before).filter((candidate) => candidate.from === 1);
@@ -110,7 +114,7 @@ describe("ballots in", () => {
     world.run(T);
     const sample = world.wire.filter((sent) => sent.from === 2).at(-1);
     if (sample === undefined) throw new Error("nothing sent");
-    const heartbeat = { ...sample.heartbeat, ballot: ballotOf(3, world.nowUs) };
+    const heartbeat = { ...sample.heartbeat, ballot: voterStateOf(3, world.nowUs) };
     world.deliver(1, { ...sample, counter: sample.counter + 1, heartbeat });
     expect(world.effectsOf(1, "publish-heard")).toEqual([]);
     expect(world.host(1).state.counters.ballots_refused).toBe(1);
@@ -129,7 +133,7 @@ describe("leaving", () => {
     const atUs = world.nowUs + 1;
     const told = stepMembership(
       state,
-      { kind: "ballot", stampUs: atUs, ballot: ballotOf(1, atUs, { leaving: true }) },
+      { kind: "ballot", stampUs: atUs, ballot: voterStateOf(1, atUs, { leaving: true }) },
       atUs,
     );
     const said = stepMembership(told.state, { kind: "leave" }, atUs);

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { INCARNATION_MAX, judgeEnvelope, nextIncarnation } from "../src/index.ts";
+import { INCARNATION_MAX, evaluateEnvelope, nextIncarnation } from "../src/index.ts";
 import { accept, EMPTY_WINDOW, isFresh, lossPercent, WINDOW_SIZE } from "../src/replay-window.ts";
 import { bootOf, T, World } from "./world.ts";
 
@@ -163,15 +163,17 @@ describe("replays", () => {
     const { state } = world.host(1);
     for (const sent of world.wire.filter((candidate) => candidate.from === 2)) {
       const { incarnation, ring, counter } = sent;
-      expect(judgeEnvelope(state, { node: 2, incarnation, ring, counter })).toBe("refused_replayed");
+      expect(evaluateEnvelope(state, { node: 2, incarnation, ring, counter })).toBe("refused_replayed");
     }
-    expect(judgeEnvelope(state, { node: 2, incarnation: 1e9, ring: 5, counter: 1 })).toBe(
+    expect(evaluateEnvelope(state, { node: 2, incarnation: 1e9, ring: 5, counter: 1 })).toBe(
       "refused_unknown_ring",
     );
-    expect(judgeEnvelope(state, { node: 9, incarnation: 1e9, ring: 0, counter: 1 })).toBe(
+    expect(evaluateEnvelope(state, { node: 9, incarnation: 1e9, ring: 0, counter: 1 })).toBe(
       "refused_unknown_node",
     );
-    expect(judgeEnvelope(state, { node: 1, incarnation: 1e9, ring: 0, counter: 1 })).toBe("refused_own_node");
+    expect(evaluateEnvelope(state, { node: 1, incarnation: 1e9, ring: 0, counter: 1 })).toBe(
+      "refused_own_node",
+    );
   });
 });
 

@@ -1,7 +1,7 @@
 import type { NodeId } from "@quorate/contracts";
 import { beforeEach, expect, it } from "vitest";
 import { type Heartbeat, type MembershipInput, MembershipLoop, type MembershipWorld } from "../src/index.ts";
-import { ballotOf, bootOf, configOf, T } from "./world.ts";
+import { voterStateOf, bootOf, configOf, T } from "./world.ts";
 
 let nowUs: number;
 /** Who waits until the sockets have been read. */
@@ -53,7 +53,7 @@ class Member {
   }
 
   vote(): void {
-    this.loop.input({ kind: "ballot", stampUs: nowUs, ballot: ballotOf(this.node, nowUs) });
+    this.loop.input({ kind: "ballot", stampUs: nowUs, ballot: voterStateOf(this.node, nowUs) });
   }
 
   get ticks(): number[] {

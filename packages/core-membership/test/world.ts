@@ -1,7 +1,7 @@
 import {
-  type Ballot,
-  type CarriedBallot,
-  carryBallot,
+  type VoterState,
+  type CarriedVoterState,
+  carryVoterState,
   type NodeId,
   type PeersMessage,
 } from "@quorate/contracts";
@@ -36,8 +36,8 @@ export function configOf(
   };
 }
 
-export function ballotOf(node: NodeId, atUs: number, more: Partial<Ballot> = {}): CarriedBallot {
-  return carryBallot({
+export function voterStateOf(node: NodeId, atUs: number, more: Partial<VoterState> = {}): CarriedVoterState {
+  return carryVoterState({
     node,
     name: { bootId: bootOf(node), atUs },
     changed: false,
@@ -96,10 +96,10 @@ export class World {
   readonly rings: readonly number[];
   readonly ballots: boolean;
 
-  constructor(nodes: readonly NodeId[], rings: readonly number[] = [0], ballots = false) {
+  constructor(nodes: readonly NodeId[], rings: readonly number[] = [0], voterStates = false) {
     this.nodes = nodes;
     this.rings = rings;
-    this.ballots = ballots;
+    this.ballots = voterStates;
     for (const node of nodes) this.start(node);
   }
 
@@ -229,7 +229,7 @@ export class World {
         const host = this.host(node);
         if (!host.alive || host.frozen) continue;
         if (this.ballots && this.nowUs % (2 * TICK) === 0) {
-          this.input(node, { kind: "ballot", stampUs: this.nowUs, ballot: ballotOf(node, this.nowUs) });
+          this.input(node, { kind: "ballot", stampUs: this.nowUs, ballot: voterStateOf(node, this.nowUs) });
         }
         if (this.nowUs >= host.nextTickUs) {
           this.input(node, { kind: "tick" });

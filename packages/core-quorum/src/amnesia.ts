@@ -1,4 +1,4 @@
-import { type Ballot, compareConfigRefs, type Reason } from "@quorate/contracts";
+import { type VoterState, compareConfigRefs, type Reason } from "@quorate/contracts";
 import { type QuorumState, remember } from "./state.ts";
 
 /**
@@ -6,14 +6,19 @@ import { type QuorumState, remember } from "./state.ts";
  * committed without it, after the loss, by a master that it hears: every voter of that commit stood in the
  * master's term by then, so no earlier vote of this node can still make somebody master.
  */
-export function considerReadmission(state: QuorumState, ballot: Ballot): Reason | null {
+export function considerReadmission(state: QuorumState, voterState: VoterState): Reason | null {
   const { durable } = state;
-  if (!durable.amnesic || !ballot.master || ballot.node !== durable.follows || ballot.term !== durable.term)
+  if (
+    !durable.amnesic ||
+    !voterState.master ||
+    voterState.node !== durable.follows ||
+    voterState.term !== durable.term
+  )
     return null;
   // A ballot from before the loss proves nothing: it must answer one that this process has sent.
-  const echo = ballot.echoes.find((entry) => entry.node === durable.node)?.received;
+  const echo = voterState.echoes.find((entry) => entry.node === durable.node)?.received;
   if (echo?.bootId !== state.bootId || echo.atUs < state.startedAtUs) return null;
-  const { committed } = ballot;
+  const { committed } = voterState;
   if (committed === null) return null;
   if (durable.amnesicSinceVersion === null) {
     remember(state, { amnesicSinceVersion: committed.version });

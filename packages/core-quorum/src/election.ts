@@ -1,4 +1,4 @@
-import { type Ballot, compareConfigRefs, type NodeId, type Reason } from "@quorate/contracts";
+import { type VoterState, compareConfigRefs, type NodeId, type Reason } from "@quorate/contracts";
 import { DRAINED, mayPromise } from "./health.ts";
 import { isMember } from "./lease.ts";
 import { isFreeFor, promise, runningPromise } from "./promise.ts";
@@ -37,7 +37,7 @@ export function mayVote(state: QuorumState, nowUs: number): boolean {
 }
 
 /** This node's own fitness to be master, as it tells its peers. */
-export function ownAbility(state: QuorumState, nowUs: number): Ballot["able"] {
+export function ownAbility(state: QuorumState, nowUs: number): VoterState["able"] {
   const { report, trouble } = state;
   if (trouble !== null) return { ok: false, code: trouble.code, message: trouble.message };
   if (report === null)
@@ -45,7 +45,7 @@ export function ownAbility(state: QuorumState, nowUs: number): Ballot["able"] {
   if (nowUs - report.stampUs > promiseTiming(state).tokenUs) {
     return { ok: false, code: "NO_ACTUATOR", message: "The failover-actuator has not reported for a token." };
   }
-  if (report.able.ok && isRegisterBehind(state)) {
+  if (report.able.ok && isConfigStoreBehind(state)) {
     const message = `The disk of this node has lost version ${state.durable.stored.version} of the configuration. Until the node has fetched it again, it cannot change the configuration.`;
     return { ok: false, code: "REGISTER_BEHIND", message };
   }
@@ -54,7 +54,7 @@ export function ownAbility(state: QuorumState, nowUs: number): Ballot["able"] {
 }
 
 /** Whether the disk has lost a configuration that this node promised to have: as master it could commit no change. */
-export function isRegisterBehind({ register, durable }: QuorumState): boolean {
+export function isConfigStoreBehind({ register, durable }: QuorumState): boolean {
   return register !== null && compareConfigRefs(register, durable.stored) < 0;
 }
 
@@ -326,76 +326,77 @@ function nextRandom(state: QuorumState): number {
 }
 
 /** Answers a peer's question whether it could win. */
-export function considerPreVote(state: QuorumState, ballot: Ballot, nowUs: number): void {
+export function considerPreVote(state: QuorumState, voterState: VoterState, nowUs: number): void {
   const { durable } = state;
-  if (ballot.preVote === null) {
-    if (state.preVoteFor?.node === ballot.node) state.preVoteFor = null;
+  if (voterState.preVote === null) {
+    if (state.preVoteFor?.node === voterState.node) state.preVoteFor = null;
     return;
   }
   const grants =
     mayVote(state, nowUs) &&
     mayPromise(state) &&
-    !ballot.amnesic &&
+    !voterState.amnesic &&
     state.wonTerm === null &&
-    ballot.preVote.term > durable.term &&
-    isFreeFor(state, ballot.node, nowUs) &&
-    configIsAsNew(state, ballot) &&
-    !isOwnTurn(state, ballot.node, nowUs);
+    voterState.preVote.term > durable.term &&
+    isFreeFor(state, voterState.node, nowUs) &&
+    configIsAsNew(state, voterState) &&
+    !isOwnTurn(state, voterState.node, nowUs);
   // The first to ask keeps the answer while it goes on asking: rivals do not take it from each other.
   const rival =
     state.preVoteFor !== null &&
-    state.preVoteFor.node !== ballot.node &&
+    state.preVoteFor.node !== voterState.node &&
     freshPeer(state, state.preVoteFor.node, nowUs)?.ballot.preVote != null;
-  if (grants && !rival) state.preVoteFor = { node: ballot.node, term: ballot.preVote.term };
-  else if (state.preVoteFor?.node === ballot.node) state.preVoteFor = null;
+  if (grants && !rival) state.preVoteFor = { node: voterState.node, term: voterState.preVote.term };
+  else if (state.preVoteFor?.node === voterState.node) state.preVoteFor = null;
 }
 
-function configIsAsNew(state: QuorumState, ballot: Ballot): boolean {
-  const order = compareConfigRefs(ballot.stored, state.durable.stored);
-  return order > 0 || (order === 0 && ballot.stored.digest === state.durable.stored.digest);
+function configIsAsNew(state: QuorumState, voterState: VoterState): boolean {
+  const order = compareConfigRefs(voterState.stored, state.durable.stored);
+  return order > 0 || (order === 0 && voterState.stored.digest === state.durable.stored.digest);
 }
 
 /** Votes for a candidate, or follows a winner; both bind alike. */
-export function considerFollowing(state: QuorumState, ballot: Ballot, nowUs: number): Reason | null {
+export function considerFollowing(state: QuorumState, voterState: VoterState, nowUs: number): Reason | null {
   const { durable } = state;
-  if (ballot.follows !== ballot.node || ballot.amnesic) return null;
-  if (ballot.released !== null && ballot.released.term >= ballot.term) return null;
-  if (state.wonTerm !== null || ballot.term < durable.term || !isFreeFor(state, ballot.node, nowUs))
+  if (voterState.follows !== voterState.node || voterState.amnesic) return null;
+  if (voterState.released !== null && voterState.released.term >= voterState.term) return null;
+  if (state.wonTerm !== null || voterState.term < durable.term || !isFreeFor(state, voterState.node, nowUs))
     return null;
-  if (ballot.master) {
-    if (ballot.term === durable.term && durable.follows === ballot.node) return null;
+  if (voterState.master) {
+    if (voterState.term === durable.term && durable.follows === voterState.node) return null;
     if (nowUs < state.silentUntilUs || state.resuming) return null;
-    const released = releasedFor(state, ballot.node);
-    follow(state, ballot, nowUs);
+    const released = releasedFor(state, voterState.node);
+    follow(state, voterState, nowUs);
     return {
       code: "FOLLOWING",
-      message: `Node ${ballot.node} is master of term ${ballot.term}.`,
-      facts: { master: ballot.node, term: ballot.term, ...released },
+      message: `Node ${voterState.node} is master of term ${voterState.term}.`,
+      facts: { master: voterState.node, term: voterState.term, ...released },
     };
   }
-  if (ballot.term === durable.term || !mayVote(state, nowUs) || !configIsAsNew(state, ballot)) return null;
+  if (voterState.term === durable.term || !mayVote(state, nowUs) || !configIsAsNew(state, voterState))
+    return null;
   if (!mayPromise(state)) return null;
-  const released = releasedFor(state, ballot.node);
-  follow(state, ballot, nowUs);
+  const released = releasedFor(state, voterState.node);
+  follow(state, voterState, nowUs);
   return {
     code: "VOTED",
-    message: `Voted for node ${ballot.node} in term ${ballot.term}.`,
-    facts: { candidate: ballot.node, term: ballot.term, ...released },
+    message: `Voted for node ${voterState.node} in term ${voterState.term}.`,
+    facts: { candidate: voterState.node, term: voterState.term, ...released },
   };
 }
 
-function follow(state: QuorumState, ballot: Ballot, nowUs: number): void {
+function follow(state: QuorumState, voterState: VoterState, nowUs: number): void {
   const ownCandidacy = state.durable.follows === state.durable.node;
   remember(state, {
-    term: ballot.term,
-    follows: ballot.node,
+    term: voterState.term,
+    follows: voterState.node,
     overTerm: ownCandidacy ? Math.max(state.durable.overTerm, state.durable.term) : state.durable.overTerm,
   });
   state.candidacy = null;
   state.preVote = null;
   state.preVoteFor = null;
   // Another has won: whoever gave the mastership away may stand again after it.
-  if (ballot.master) state.standNotBeforeUs = 0;
+  if (voterState.master) state.standNotBeforeUs = 0;
   // The promise to the one before is over, or is to this very node.
   promise(state, nowUs);
 }
@@ -406,12 +407,13 @@ export function tryWin(state: QuorumState, nowUs: number, resumed = false): Reas
   if (candidacy === null || candidacy.term !== durable.term) return [];
   // Its first view would have to be written down.
   if (!mayPromise(state) && !resumed) return [];
-  const votes: Ballot[] = [];
+  const votes: VoterState[] = [];
   const voted = (node: NodeId) => {
     if (node === durable.node) return true;
-    const ballot = freshPeer(state, node, nowUs)?.ballot;
-    const isVote = ballot !== undefined && ballot.term === durable.term && ballot.follows === durable.node;
-    if (isVote) votes.push(ballot);
+    const voterState = freshPeer(state, node, nowUs)?.ballot;
+    const isVote =
+      voterState !== undefined && voterState.term === durable.term && voterState.follows === durable.node;
+    if (isVote) votes.push(voterState);
     return isVote;
   };
   if (!isQuorum(electoratesOf(state), voted)) return [];
@@ -451,8 +453,8 @@ export function tryWin(state: QuorumState, nowUs: number, resumed = false): Reas
 /** Whoever could not serve before this node and handed the mastership on to it. */
 function inheritedFailures(state: QuorumState): NodeId[] {
   const { durable } = state;
-  for (const { ballot } of state.peers.values()) {
-    const { released } = ballot;
+  for (const { ballot: voterState } of state.peers.values()) {
+    const { released } = voterState;
     if (released?.successor === durable.node && released.term >= durable.view.term) return released.tried;
   }
   return [];

@@ -1,4 +1,4 @@
-import { type Ballot, compareViews, type NodeId, type Reason } from "@quorate/contracts";
+import { type VoterState, compareViews, type NodeId, type Reason } from "@quorate/contracts";
 import { quorumValue } from "./quorum.ts";
 import {
   electoratesOf,
@@ -15,32 +15,32 @@ import {
  * age) + T(1 + 2 rho)`: any quorum that could have renewed X's lease shares a voter with the adopters, and an
  * adopter grants X nothing more.
  */
-export function collectFenceReports(state: QuorumState, ballot: Ballot, receivedAtUs: number): void {
+export function collectFenceReports(state: QuorumState, voterState: VoterState, receivedAtUs: number): void {
   const { durable } = state;
-  if (state.wonTerm !== durable.term || ballot.term !== durable.term) return;
-  if (ballot.amnesic || compareViews(ballot.view, durable.view) !== 0) return;
+  if (state.wonTerm !== durable.term || voterState.term !== durable.term) return;
+  if (voterState.amnesic || compareViews(voterState.view, durable.view) !== 0) return;
   for (const node of absentNodes(state)) {
     const fencing = fencingOf(state, node);
-    if (ballot.node === node) {
+    if (voterState.node === node) {
       // The node itself says that it is out, and its actuator that it holds nothing.
-      const clean = ballot.clean;
+      const clean = voterState.clean;
       const isClean =
-        ballot.out &&
+        voterState.out &&
         clean !== null &&
         clean.term === durable.term &&
         compareViews({ term: clean.viewTerm, number: clean.viewNumber }, durable.view) === 0;
       if (isClean) changeFencing(state, node, { ownReport: true });
     }
-    const echo = ballot.echoes.find((entry) => entry.node === node);
+    const echo = voterState.echoes.find((entry) => entry.node === node);
     // Without an echo the adopter has never heard of the node: nothing granted since it started.
-    if (echo === undefined || fencing.reports.has(ballot.node)) continue;
-    const reports = withEntry(fencing.reports, ballot.node, receivedAtUs - echo.sinceLastGrantUs);
+    if (echo === undefined || fencing.reports.has(voterState.node)) continue;
+    const reports = withEntry(fencing.reports, voterState.node, receivedAtUs - echo.sinceLastGrantUs);
     changeFencing(state, node, { reports });
   }
 }
 
 /** Judges which absent nodes are fenced. A verdict stands until the node is a member again. */
-export function judgeFences(state: QuorumState, nowUs: number): Reason[] {
+export function evaluateFences(state: QuorumState, nowUs: number): Reason[] {
   const { durable } = state;
   if (state.wonTerm !== durable.term) {
     if (state.fencing.size > 0) state.fencing = new Map();

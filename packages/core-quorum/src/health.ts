@@ -68,7 +68,7 @@ export function takeBack(state: QuorumState, saved: EvaluatorState): void {
   const wasAlone = other?.is !== saved.other?.is;
   const isNewer = state.committed !== null && compareConfigRefs(state.committed, saved.stored) > 0;
   if (state.wonTerm !== null && (isNewer || wasAlone)) state.committed = null;
-  state.lastBallot = null;
+  state.lastVoterState = null;
   state.isGrantLost = true;
   state.lastQuorumKey = null;
 }

@@ -3,7 +3,7 @@ export { isSilenceShown, judgesBySilence } from "./inbox.ts";
 export { QuorumLoop, type QuorumWorld } from "./loop.ts";
 export { buildQuorumMessage, roleOf } from "./outgoing.ts";
 export { compareRank, countVotes, isQuorum, quorumValue, sameElectorate } from "./quorum.ts";
-export { rehearseHandOvers } from "./rehearsal.ts";
+export { warmUpHandOvers } from "./rehearsal.ts";
 export {
   amnesicState,
   type HostTrouble,

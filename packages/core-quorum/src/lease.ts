@@ -1,4 +1,4 @@
-import type { Ballot, NodeId } from "@quorate/contracts";
+import type { VoterState, NodeId } from "@quorate/contracts";
 import { leaseElectoratesOf, leaseTiming, type QuorumState, withEntry } from "./state.ts";
 import { quorumValue } from "./quorum.ts";
 import { timingOf } from "./timing.ts";
@@ -7,18 +7,18 @@ import { timingOf } from "./timing.ts";
  * Takes the acknowledgements out of a voter's ballot. A lease counts from the moment the acknowledged ballot
  * was built, as echoed, and lasts no longer than the voter's own promise.
  */
-export function takeAcknowledgements(state: QuorumState, ballot: Ballot): void {
-  const echo = ballot.echoes.find((entry) => entry.node === state.durable.node);
-  if (echo === undefined || ballot.amnesic) return;
-  const leaseUs = Math.min(leaseTiming(state).leaseUs, timingOf(ballot.tokenMs).leaseUs);
-  const follows = ballot.term === state.durable.term && ballot.follows === state.durable.node;
+export function takeAcknowledgements(state: QuorumState, voterState: VoterState): void {
+  const echo = voterState.echoes.find((entry) => entry.node === state.durable.node);
+  if (echo === undefined || voterState.amnesic) return;
+  const leaseUs = Math.min(leaseTiming(state).leaseUs, timingOf(voterState.tokenMs).leaseUs);
+  const follows = voterState.term === state.durable.term && voterState.follows === state.durable.node;
   // When resuming: the voter's clock tells what this host's may have slept through.
   const tooOld = state.resuming && (echo.received?.ageUs ?? 0) > 2 * leaseTiming(state).tokenUs;
   if (follows && !tooOld && isOwnName(state, echo.received)) {
-    state.receivedBy = raised(state.receivedBy, ballot.node, echo.received.atUs + leaseUs);
+    state.receivedBy = raised(state.receivedBy, voterState.node, echo.received.atUs + leaseUs);
   }
   if (isOwnName(state, echo.granted))
-    state.grantedBy = raised(state.grantedBy, ballot.node, echo.granted.atUs + leaseUs);
+    state.grantedBy = raised(state.grantedBy, voterState.node, echo.granted.atUs + leaseUs);
 }
 
 function isOwnName(

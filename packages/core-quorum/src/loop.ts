@@ -1,6 +1,6 @@
 import {
-  type Ballot,
-  type CarriedBallot,
+  type VoterState,
+  type CarriedVoterState,
   type ClusterConfig,
   type EvaluatorState,
   type Given,
@@ -44,7 +44,7 @@ export interface QuorumWorld extends LeaseWorld {
   /** Answers once all local messages sent before the call have been handed in; false if that is not known. */
   barrier(answer: (reached: boolean) => void): void;
   /** Null when this version does not know its form. */
-  readBallot(carried: CarriedBallot): Ballot | null;
+  readVoterState(carried: CarriedVoterState): VoterState | null;
   /** Null when it does not match its digest or cannot be read. Called with the same one again and again. */
   readDocument(message: StoredMessage): ClusterConfig | null;
 }
@@ -108,9 +108,9 @@ export class QuorumLoop {
     this.step({ kind: "tick" });
   }
 
-  heard({ stampUs, ballot, receivedAtUs }: HeardMessage): void {
+  heard({ stampUs, ballot: voterState, receivedAtUs }: HeardMessage): void {
     if (this.#isStale(stampUs)) return;
-    const read = this.#world.readBallot(ballot);
+    const read = this.#world.readVoterState(voterState);
     if (read !== null) this.step({ kind: "heard", ballot: read, receivedAtUs });
   }
 

@@ -1,5 +1,5 @@
 import {
-  type Ballot,
+  type VoterState,
   compareConfigRefs,
   issuedBy,
   type Issuer,
@@ -10,7 +10,7 @@ import {
 import {
   abandon,
   isOfTheNetwork,
-  isRegisterBehind,
+  isConfigStoreBehind,
   isSharedInability,
   ownAbility,
   tryWin,
@@ -108,17 +108,17 @@ export function expireMastership(state: QuorumState, nowUs: number): Reason[] {
 }
 
 /** A newer master shows that this node's own lapsed mastership, or its candidacy, is over. */
-export function yieldTo(state: QuorumState, ballot: Ballot, nowUs: number): Reason[] {
+export function yieldTo(state: QuorumState, voterState: VoterState, nowUs: number): Reason[] {
   const { durable } = state;
-  if (!ballot.master || ballot.term < durable.term || ballot.node === durable.node) return [];
-  if (state.wonTerm !== null && ballot.term > durable.term && nowUs >= state.selfPromiseUntilUs) {
+  if (!voterState.master || voterState.term < durable.term || voterState.node === durable.node) return [];
+  if (state.wonTerm !== null && voterState.term > durable.term && nowUs >= state.selfPromiseUntilUs) {
     const { term } = durable;
     endMastership(state);
     return [
       {
         code: "MASTERSHIP_OVER",
-        message: `Node ${ballot.node} is master of term ${ballot.term}; term ${term} is over.`,
-        facts: { term, master: ballot.node },
+        message: `Node ${voterState.node} is master of term ${voterState.term}; term ${term} is over.`,
+        facts: { term, master: voterState.node },
       },
     ];
   }
@@ -127,13 +127,13 @@ export function yieldTo(state: QuorumState, ballot: Ballot, nowUs: number): Reas
 }
 
 /** A master that hears a higher term from a joined node lifts its own above it; its followers may follow at once. */
-export function liftTerm(state: QuorumState, ballot: Ballot, nowUs: number): Reason | null {
-  if (ballot.amnesic || state.peerStates.get(ballot.node)?.state !== "joined") return null;
+export function liftTerm(state: QuorumState, voterState: VoterState, nowUs: number): Reason | null {
+  if (voterState.amnesic || state.peerStates.get(voterState.node)?.state !== "joined") return null;
   return liftAbove(
     state,
-    ballot.term,
-    `Node ${ballot.node} is already in term ${ballot.term}`,
-    ballot.node,
+    voterState.term,
+    `Node ${voterState.node} is already in term ${voterState.term}`,
+    voterState.node,
     nowUs,
   );
 }
@@ -174,22 +174,22 @@ export function canTakeOver(state: QuorumState, node: NodeId, nowUs: number): bo
   const peer = state.peers.get(node);
   if (entry === undefined || entry.prio === 0 || peer === undefined || node === state.durable.node)
     return false;
-  const { ballot, receivedAtUs } = peer;
+  const { ballot: voterState, receivedAtUs } = peer;
   return (
     isElectionPossible(state, nowUs) &&
     nowUs - receivedAtUs <= promiseTiming(state).heartbeatUs * 5 &&
     state.peerStates.get(node)?.state === "joined" &&
-    ballot.able.ok &&
-    !ballot.amnesic &&
-    !ballot.leaving &&
-    !ballot.out &&
-    ballot.term === state.durable.term &&
-    ballot.follows === state.durable.node &&
+    voterState.able.ok &&
+    !voterState.amnesic &&
+    !voterState.leaving &&
+    !voterState.out &&
+    voterState.term === state.durable.term &&
+    voterState.follows === state.durable.node &&
     // The same document under an earlier term is not current: a voter that has the newer one would refuse it. What
     // this node alone had and lost, nobody can have.
-    (isRegisterBehind(state) ||
-      (compareConfigRefs(ballot.stored, state.durable.stored) === 0 &&
-        ballot.stored.digest === state.durable.stored.digest))
+    (isConfigStoreBehind(state) ||
+      (compareConfigRefs(voterState.stored, state.durable.stored) === 0 &&
+        voterState.stored.digest === state.durable.stored.digest))
   );
 }
 
@@ -208,7 +208,7 @@ export function startClosing(state: QuorumState, successor: NodeId | null, reaso
 }
 
 /** The actuator read the shut gate back from the kernel: now, and not before, the term may be released. */
-export function takeShutConfirmation(
+export function takeCloseConfirmation(
   state: QuorumState,
   report: ReportMessage,
   nowUs: number,

@@ -1,6 +1,6 @@
 import type {
-  Ballot,
-  BallotName,
+  VoterState,
+  VoterStateName,
   Echo,
   GrantMessage,
   NodeId,
@@ -16,7 +16,7 @@ import { runningPromise } from "./promise.ts";
 import { countVotes } from "./quorum.ts";
 import { absenceOf } from "./removals.ts";
 import { setBackReason } from "./set-back.ts";
-import { costOfDisks, unwellHosts } from "./spare-hosts.ts";
+import { costOfDisks, unhealthyHosts } from "./spare-hosts.ts";
 import { leaseElectoratesOf, listedNodes, promiseTiming, type QuorumState } from "./state.ts";
 import { standingToOther } from "./two-hosts.ts";
 import { isClean, quarantines } from "./view.ts";
@@ -28,7 +28,7 @@ export function roleOf(state: QuorumState, nowUs: number): Role {
 }
 
 /** Builds and names the next ballot. `changed` and, if it leaves, `echoes` are for the step to fill in. */
-export function buildBallot(state: QuorumState, nowUs: number): Ballot {
+export function buildVoterState(state: QuorumState, nowUs: number): VoterState {
   const { durable } = state;
   const atUs = Math.max(nowUs, state.lastNameUs + 1);
   const released =
@@ -36,7 +36,7 @@ export function buildBallot(state: QuorumState, nowUs: number): Ballot {
       ? { term: durable.overTerm, successor: durable.successor, tried: durable.tried }
       : null;
   const other = standingToOther(state);
-  const ballot: Ballot = {
+  const voterState: VoterState = {
     node: durable.node,
     name: { bootId: state.bootId, atUs },
     changed: false,
@@ -60,9 +60,9 @@ export function buildBallot(state: QuorumState, nowUs: number): Ballot {
     votesSince: [durable.electorateRef.term, durable.electorateRef.version],
     echoes: [],
   };
-  if (other !== undefined) ballot.other = other;
-  if (durable.jointWith.length > 0) ballot.jointWith = durable.jointWith;
-  return ballot;
+  if (other !== undefined) voterState.other = other;
+  if (durable.jointWith.length > 0) voterState.jointWith = durable.jointWith;
+  return voterState;
 }
 
 export function buildEchoes(state: QuorumState, nowUs: number): Echo[] {
@@ -82,34 +82,34 @@ export function buildEchoes(state: QuorumState, nowUs: number): Echo[] {
   return echoes;
 }
 
-function receivedOf({ bootId, atUs }: BallotName, ageUs: number): Echo["received"] {
+function receivedOf({ bootId, atUs }: VoterStateName, ageUs: number): Echo["received"] {
   return { bootId, atUs, ageUs };
 }
 
 /** Whether a ballot says what the last one said; names, ages and the words for an inability are no news. */
-export function saysTheSame(ballot: Ballot, last: Ballot): boolean {
-  if (ballot.able.ok !== last.able.ok || (!ballot.able.ok && ballot.able.code !== last.able.code))
+export function saysTheSame(voterState: VoterState, last: VoterState): boolean {
+  if (voterState.able.ok !== last.able.ok || (!voterState.able.ok && voterState.able.code !== last.able.code))
     return false;
   // Field by field, as it is asked in every step; a test holds them against the schema.
   return (
-    ballot.tokenMs === last.tokenMs &&
-    ballot.term === last.term &&
-    ballot.follows === last.follows &&
-    ballot.master === last.master &&
-    ballot.out === last.out &&
-    ballot.amnesic === last.amnesic &&
-    ballot.leaving === last.leaving &&
-    isSameJson(ballot.released, last.released) &&
-    isSameJson(ballot.preVote, last.preVote) &&
-    isSameJson(ballot.preVoteFor, last.preVoteFor) &&
-    isSameJson(ballot.view, last.view) &&
-    isSameJson(ballot.clean, last.clean) &&
-    isSameJson(ballot.stored, last.stored) &&
-    isSameJson(ballot.committed, last.committed) &&
-    ballot.votesSince?.[0] === last.votesSince?.[0] &&
-    ballot.votesSince?.[1] === last.votesSince?.[1] &&
-    (ballot.other === undefined || isSameJson(ballot.other, last.other)) &&
-    (ballot.jointWith === undefined || isSameJson(ballot.jointWith, last.jointWith))
+    voterState.tokenMs === last.tokenMs &&
+    voterState.term === last.term &&
+    voterState.follows === last.follows &&
+    voterState.master === last.master &&
+    voterState.out === last.out &&
+    voterState.amnesic === last.amnesic &&
+    voterState.leaving === last.leaving &&
+    isSameJson(voterState.released, last.released) &&
+    isSameJson(voterState.preVote, last.preVote) &&
+    isSameJson(voterState.preVoteFor, last.preVoteFor) &&
+    isSameJson(voterState.view, last.view) &&
+    isSameJson(voterState.clean, last.clean) &&
+    isSameJson(voterState.stored, last.stored) &&
+    isSameJson(voterState.committed, last.committed) &&
+    voterState.votesSince?.[0] === last.votesSince?.[0] &&
+    voterState.votesSince?.[1] === last.votesSince?.[1] &&
+    (voterState.other === undefined || isSameJson(voterState.other, last.other)) &&
+    (voterState.jointWith === undefined || isSameJson(voterState.jointWith, last.jointWith))
   );
 }
 
@@ -268,8 +268,8 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
     problems: problems(state, nowUs),
     reason: roleReason(state, nowUs),
   };
-  const unwell = unwellHosts(state);
-  if (unwell.length > 0) message.unwell = unwell;
+  const unhealthy = unhealthyHosts(state);
+  if (unhealthy.length > 0) message.unwell = unhealthy;
   const witness = durable.voters.nodes.find((node) => node.isWitness === true);
   if (witness !== undefined) message.witness = witness.id;
   return message;
@@ -330,10 +330,10 @@ function problems(state: QuorumState, nowUs: number): Reason[] {
   return list;
 }
 
-export function noteFork(state: QuorumState, ballot: Ballot): void {
+export function noteFork(state: QuorumState, voterState: VoterState): void {
   const fork =
-    compareConfigRefs(ballot.stored, state.durable.stored) === 0 &&
-    ballot.stored.digest !== state.durable.stored.digest;
-  if (fork) state.forkedWith = ballot.node;
-  else if (state.forkedWith === ballot.node) state.forkedWith = null;
+    compareConfigRefs(voterState.stored, state.durable.stored) === 0 &&
+    voterState.stored.digest !== state.durable.stored.digest;
+  if (fork) state.forkedWith = voterState.node;
+  else if (state.forkedWith === voterState.node) state.forkedWith = null;
 }

@@ -1,4 +1,4 @@
-import { type Ballot, calmUsOf, type Reason } from "@quorate/contracts";
+import { type VoterState, calmUsOf, type Reason } from "@quorate/contracts";
 import { leaseTiming, listedNodes, promiseTiming, type QuorumState } from "./state.ts";
 import { type Timing, timingOf } from "./timing.ts";
 
@@ -52,7 +52,9 @@ function isSettled(state: QuorumState, nowUs: number): boolean {
 /** The newest ballot's lease lasts as leases did when it was built: what follows it must not take longer than that. */
 function renewalTiming(state: QuorumState): Timing {
   const timing = leaseTiming(state);
-  return timing.tokenUs <= state.lastBallotTokenUs ? timing : timingOf(state.lastBallotTokenUs / 1000);
+  return timing.tokenUs <= state.lastVoterStateTokenUs
+    ? timing
+    : timingOf(state.lastVoterStateTokenUs / 1000);
 }
 
 /** For how long a ballot may stay the newest before the next one is missed. */
@@ -83,10 +85,10 @@ function missesSomebody(state: QuorumState, nowUs: number): boolean {
  * not heard us since he was started, for their leases. Everybody else hears us with our next ballot. Were all answered, a
  * hand-over in a cluster of three would be 25 ballots.
  */
-export function isAnswerDue(state: QuorumState, ballot: Ballot): boolean {
-  if (!ballot.changed) return false;
-  if (ballot.follows === ballot.node && ballot.released?.term !== ballot.term) return true;
-  return ballot.echoes.some(({ node, received }) => node === state.durable.node && received === null);
+export function isAnswerDue(state: QuorumState, voterState: VoterState): boolean {
+  if (!voterState.changed) return false;
+  if (voterState.follows === voterState.node && voterState.released?.term !== voterState.term) return true;
+  return voterState.echoes.some(({ node, received }) => node === state.durable.node && received === null);
 }
 
 /**
@@ -97,18 +99,18 @@ export function isAnswerDue(state: QuorumState, ballot: Ballot): boolean {
  */
 export function ridesWithMaster(
   state: QuorumState,
-  master: Ballot,
+  master: VoterState,
   sinceLastUs: number,
   nowUs: number,
 ): boolean {
   if (!master.master || master.node !== state.durable.follows || state.wonTerm !== null) return false;
-  return nowUs - state.lastBallotUs >= Math.min(sinceLastUs, paceUs(state, nowUs)) / 4;
+  return nowUs - state.lastVoterStateUs >= Math.min(sinceLastUs, paceUs(state, nowUs)) / 4;
 }
 
 /** A follower's own clock is a little slower than its master's, so that the master's ballot comes first. */
-export function nextBallotAtUs(state: QuorumState, nowUs: number): number {
+export function nextVoterStateAtUs(state: QuorumState, nowUs: number): number {
   const { heartbeatUs } = renewalTiming(state);
   const pace = paceUs(state, nowUs);
   const follower = state.wonTerm === null && pace > heartbeatUs;
-  return state.lastBallotUs + pace + (follower ? heartbeatUs / 4 : 0);
+  return state.lastVoterStateUs + pace + (follower ? heartbeatUs / 4 : 0);
 }

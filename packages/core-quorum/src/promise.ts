@@ -1,4 +1,4 @@
-import type { Ballot, NodeId } from "@quorate/contracts";
+import type { VoterState, NodeId } from "@quorate/contracts";
 import { promiseTiming, type QuorumState } from "./state.ts";
 
 /**
@@ -6,10 +6,15 @@ import { promiseTiming, type QuorumState } from "./state.ts";
  * follows somebody else, which it may do only once its own lease has ended and its gate is shut.
  */
 function hasReleased(state: QuorumState, node: NodeId, term: number): boolean {
-  const ballot = state.peers.get(node)?.ballot;
-  if (ballot === undefined) return false;
-  if (ballot.released !== null && ballot.released.term >= term) return true;
-  return !ballot.amnesic && ballot.term >= term && ballot.follows !== null && ballot.follows !== node;
+  const voterState = state.peers.get(node)?.ballot;
+  if (voterState === undefined) return false;
+  if (voterState.released !== null && voterState.released.term >= term) return true;
+  return (
+    !voterState.amnesic &&
+    voterState.term >= term &&
+    voterState.follows !== null &&
+    voterState.follows !== node
+  );
 }
 
 /** Whom this node must not vote against, and until when; null when it is free. */
@@ -37,8 +42,8 @@ export function promise(state: QuorumState, fromUs: number): void {
 }
 
 /** A new ballot of the one this node follows renews the promise; one that lost its state holds no lease on it. */
-export function renewPromise(state: QuorumState, ballot: Ballot, receivedAtUs: number): void {
-  if (ballot.amnesic || ballot.follows !== ballot.node) return;
-  if (ballot.node === state.durable.follows && ballot.node !== state.durable.node)
+export function renewPromise(state: QuorumState, voterState: VoterState, receivedAtUs: number): void {
+  if (voterState.amnesic || voterState.follows !== voterState.node) return;
+  if (voterState.node === state.durable.follows && voterState.node !== state.durable.node)
     promise(state, receivedAtUs);
 }

@@ -1,4 +1,4 @@
-import { type Ballot, betterPlaced, type Network, type NodeId } from "@quorate/contracts";
+import { type VoterState, betterPlaced, type Network, type NodeId } from "@quorate/contracts";
 import type { QuorumState } from "./state.ts";
 
 /** A network of a cluster address on which others are better placed than this node, and who they are. */
@@ -16,7 +16,7 @@ export function apartFrom({ networks, durable }: QuorumState): Apart | null {
   return null;
 }
 
-export function notReached({ network, others }: Apart): Ballot["able"] {
+export function notReached({ network, others }: Apart): VoterState["able"] {
   const { device, addresses } = network;
   const message = `On ${device}, the network of ${addresses.join(" and ")}, nodes ${others.join(" ")} reach each other, but not this node.`;
   return { ok: false, code: "NOT_REACHED", message };

@@ -1,5 +1,5 @@
 import {
-  type Ballot,
+  type VoterState,
   type ConfigRef,
   compareConfigRefs,
   type EvaluatorState,
@@ -66,7 +66,11 @@ export function takeStored(state: QuorumState, stored: StoredInput): Reason | nu
  * Whose quorum begins to count beside that of `voters`: this node's until now, and any between the two that the master still
  * counts. A node that was away has missed those, and would be elected without them.
  */
-function joinedBy({ voters: before, jointWith }: EvaluatorState, voters: Voters, master?: Ballot): Voters[] {
+function joinedBy(
+  { voters: before, jointWith }: EvaluatorState,
+  voters: Voters,
+  master?: VoterState,
+): Voters[] {
   const joined: Voters[] = [];
   for (const other of [before, ...(master?.jointWith ?? [])]) {
     const isKnown = [voters, ...jointWith, ...joined].some((known) => sameElectorate(known, other));
@@ -76,8 +80,8 @@ function joinedBy({ voters: before, jointWith }: EvaluatorState, voters: Voters,
 }
 
 /** Whether a ballot was built with that document, or a later one, stored. */
-function knowsOf(ballot: Ballot | undefined, ref: ConfigRef): ballot is Ballot {
-  return ballot !== undefined && compareConfigRefs(ballot.stored, ref) >= 0;
+function knowsOf(voterState: VoterState | undefined, ref: ConfigRef): voterState is VoterState {
+  return voterState !== undefined && compareConfigRefs(voterState.stored, ref) >= 0;
 }
 
 /** The document that last changed the votes, up to `ref`: by the master's word and this node's own, whichever is newer. */
@@ -85,7 +89,7 @@ function electorateRefOf(
   { voters: before, electorateRef }: EvaluatorState,
   ref: ConfigRef,
   voters: Voters,
-  master?: Ballot,
+  master?: VoterState,
 ): ConfigRef {
   const [term, version] = master?.votesSince ?? [];
   if (term === undefined || version === undefined)
@@ -104,12 +108,12 @@ export function learnCommitted(state: QuorumState, nowUs: number): Reason | null
   if (state.wonTerm === durable.term) {
     const stored = durable.stored;
     const has = (node: NodeId) =>
-      node === durable.node || ballotShows(state.peers.get(node)?.ballot, state, stored);
+      node === durable.node || voterStateShows(state.peers.get(node)?.ballot, state, stored);
     if (stored.term === durable.term && isQuorum(electoratesOf(state), has)) committed = stored;
   } else if (durable.follows !== null) {
-    const ballot = state.peers.get(durable.follows)?.ballot;
-    if (ballot?.master === true && ballot.term === durable.term && ballot.committed !== null) {
-      committed = ballot.committed;
+    const voterState = state.peers.get(durable.follows)?.ballot;
+    if (voterState?.master === true && voterState.term === durable.term && voterState.committed !== null) {
+      committed = voterState.committed;
     }
   }
   state.committed = committed;
@@ -123,14 +127,14 @@ export function learnCommitted(state: QuorumState, nowUs: number): Reason | null
   };
 }
 
-function ballotShows(ballot: Ballot | undefined, state: QuorumState, ref: ConfigRef): boolean {
+function voterStateShows(voterState: VoterState | undefined, state: QuorumState, ref: ConfigRef): boolean {
   return (
-    ballot !== undefined &&
-    !ballot.amnesic &&
-    ballot.term === state.durable.term &&
-    ballot.follows === state.durable.node &&
-    ballot.stored.digest === ref.digest &&
-    compareConfigRefs(ballot.stored, ref) === 0
+    voterState !== undefined &&
+    !voterState.amnesic &&
+    voterState.term === state.durable.term &&
+    voterState.follows === state.durable.node &&
+    voterState.stored.digest === ref.digest &&
+    compareConfigRefs(voterState.stored, ref) === 0
   );
 }
 

@@ -1,4 +1,11 @@
-import type { Ballot, ClusterConfig, NodeId, QuorumMessage, Reason, ReportMessage } from "@quorate/contracts";
+import type {
+  VoterState,
+  ClusterConfig,
+  NodeId,
+  QuorumMessage,
+  Reason,
+  ReportMessage,
+} from "@quorate/contracts";
 import { initialState, type QuorumLoopInput, type QuorumState, startQuorum } from "./state.ts";
 import { stepQuorum } from "./step.ts";
 
@@ -35,7 +42,7 @@ const HAND_OVERS: readonly (readonly [NodeId, NodeId])[] = [
  * one moment when it matters: the first hand-over of a node took 15 ms longer than its later ones (measured), and a
  * node may run for months before its first.
  */
-export function* rehearseHandOvers(tell: Tell = () => {}): Generator<void, ReadonlySet<string>> {
+export function* warmUpHandOvers(tell: Tell = () => {}): Generator<void, ReadonlySet<string>> {
   const stage = new Stage(tell);
   for (let slice = 0; slice < ELECTION_SLICES; slice += 1) {
     stage.run(STEPS_PER_SLICE);
@@ -56,7 +63,7 @@ class Stage {
   #nowUs = 10_000_000;
   #steps = 0;
   readonly #actors: Actor[];
-  #post: { to: NodeId; ballot: Ballot }[] = [];
+  #post: { to: NodeId; ballot: VoterState }[] = [];
 
   readonly #tell: Tell;
 
@@ -83,7 +90,8 @@ class Stage {
       this.#steps += 1;
       const post = this.#post;
       this.#post = [];
-      for (const { to, ballot } of post) this.give(to, { kind: "heard", ballot, receivedAtUs: this.#nowUs });
+      for (const { to, ballot: voterState } of post)
+        this.give(to, { kind: "heard", ballot: voterState, receivedAtUs: this.#nowUs });
       for (const actor of this.#actors) {
         if (this.#steps % OBSERVE_EVERY_STEPS === 0) this.#observe(actor);
         if (this.#nowUs >= actor.wakeAtUs) this.give(actor.id, { kind: "tick" });

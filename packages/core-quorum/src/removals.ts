@@ -39,10 +39,10 @@ export function absencesKey(state: QuorumState): string {
 
 function isGone(state: QuorumState, node: NodeId, memberBootId: string | null): boolean {
   const { durable } = state;
-  const ballot = state.peers.get(node)?.ballot;
-  const bootId = node === durable.node ? state.bootId : ballot?.name.bootId;
+  const voterState = state.peers.get(node)?.ballot;
+  const bootId = node === durable.node ? state.bootId : voterState?.name.bootId;
   if (memberBootId !== null && bootId !== undefined && bootId !== memberBootId) return true;
-  if (ballot?.leaving === true || state.peerStates.get(node)?.state === "left") return true;
+  if (voterState?.leaving === true || state.peerStates.get(node)?.state === "left") return true;
   // Of two hosts, the other one also counts as off when it has only lost its stored votes.
-  return durable.other?.node === node && durable.other.is === "off" && ballot?.amnesic !== true;
+  return durable.other?.node === node && durable.other.is === "off" && voterState?.amnesic !== true;
 }

@@ -1,4 +1,10 @@
-import { type Ballot, compareConfigRefs, compareViews, type NodeId, type Reason } from "@quorate/contracts";
+import {
+  type VoterState,
+  compareConfigRefs,
+  compareViews,
+  type NodeId,
+  type Reason,
+} from "@quorate/contracts";
 import { electoratesOf, type PeerRecord, type QuorumState } from "./state.ts";
 
 /**
@@ -6,11 +12,13 @@ import { electoratesOf, type PeerRecord, type QuorumState } from "./state.ts";
  * forgotten votes, members that they removed, and configurations that were committed by their word. It is heard again once it
  * knows as much: from its master, by his heartbeats.
  */
-export function isSetBack(state: QuorumState, last: PeerRecord | undefined, ballot: Ballot): boolean {
-  if (last === undefined || ballot.amnesic || !isWitness(state, ballot.node)) return false;
+export function isSetBack(state: QuorumState, last: PeerRecord | undefined, voterState: VoterState): boolean {
+  if (last === undefined || voterState.amnesic || !isWitness(state, voterState.node)) return false;
   const { term, view, stored } = last.ballot;
   return (
-    ballot.term < term || compareViews(ballot.view, view) < 0 || compareConfigRefs(ballot.stored, stored) < 0
+    voterState.term < term ||
+    compareViews(voterState.view, view) < 0 ||
+    compareConfigRefs(voterState.stored, stored) < 0
   );
 }
 
@@ -21,7 +29,7 @@ function isWitness(state: QuorumState, node: NodeId): boolean {
 }
 
 /** Once for each time. */
-export function noteSetBack(state: QuorumState, { node }: Ballot): Reason | null {
+export function noteSetBack(state: QuorumState, { node }: VoterState): Reason | null {
   if (state.setBack === node) return null;
   state.setBack = node;
   return setBackReason(node);

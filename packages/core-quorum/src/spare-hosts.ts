@@ -8,19 +8,19 @@ import { electoratesOf, type QuorumState } from "./state.ts";
 const WITHOUT_A_VOTE: readonly string[] = ["DISK_REFUSED", "DISK_SLOW"];
 
 const WITHOUT_A_DISK = [...WITHOUT_A_VOTE, "DISK_FULL"];
-const UNWELL = [...WITHOUT_A_DISK, "MEMORY_LOW", "CPU_SHORT"];
+const UNHEALTHY = [...WITHOUT_A_DISK, "MEMORY_LOW", "CPU_SHORT"];
 
-type Unwell = NonNullable<QuorumMessage["unwell"]>[number];
+type Unhealthy = NonNullable<QuorumMessage["unwell"]>[number];
 
 /** For who places machines. A host's last word counts, however old: one that is short of CPU time is often late. */
-export function unwellHosts({ durable, peers, trouble, wonTerm }: QuorumState): Unwell[] {
-  const unwell: Unwell[] = [];
-  if (wonTerm !== durable.term) return unwell;
+export function unhealthyHosts({ durable, peers, trouble, wonTerm }: QuorumState): Unhealthy[] {
+  const unhealthy: Unhealthy[] = [];
+  if (wonTerm !== durable.term) return unhealthy;
   for (const { node } of durable.view.members) {
     const code = (node === durable.node ? trouble : peers.get(node)?.ballot.able)?.code ?? "";
-    if (UNWELL.includes(code)) unwell.push({ node, writes: !WITHOUT_A_DISK.includes(code) });
+    if (UNHEALTHY.includes(code)) unhealthy.push({ node, writes: !WITHOUT_A_DISK.includes(code) });
   }
-  return unwell;
+  return unhealthy;
 }
 
 function hasDiskTrouble(state: QuorumState, node: NodeId, nowUs: number): boolean {

@@ -1,6 +1,6 @@
 import {
-  type Ballot,
-  type BallotName,
+  type VoterState,
+  type VoterStateName,
   type ClusterConfig,
   type ConfigRef,
   type EvaluatorState,
@@ -27,7 +27,7 @@ export type HostTrouble = Reason & {
 
 /** What this process knows of one other node. Lost at a restart, on purpose. */
 export type PeerRecord = {
-  ballot: Ballot;
+  ballot: VoterState;
   /** First receipt of that ballot, own clock. */
   receivedAtUs: number;
   /** Since when it has said without a break that it could serve; null when it says that it cannot. */
@@ -77,7 +77,7 @@ export type QuorumState = {
   /** Membership's, see `own-health.ts` there. */
   patience: number;
   /** The last grant given to each node, own clock. */
-  lastGrants: ReadonlyMap<NodeId, { name: BallotName; atUs: number }>;
+  lastGrants: ReadonlyMap<NodeId, { name: VoterStateName; atUs: number }>;
   /** End of the promise to `durable.follows` when that is another node. */
   promiseUntilUs: number;
   /** End of the promise to oneself: no lease of ours can be in force after it. */
@@ -136,15 +136,15 @@ export type QuorumState = {
   troubleSinceUs: number;
   lastNameUs: number;
   /** When the newest ballot of this process left, and when the next unchanged one is due. */
-  lastBallotUs: number;
-  nextBallotUs: number;
+  lastVoterStateUs: number;
+  nextVoterStateUs: number;
   /** By which token leases lasted when the newest ballot left. */
-  lastBallotTokenUs: number;
+  lastVoterStateTokenUs: number;
   /** Ballots go out at the quarter of a heartbeat until then: see `pace.ts`. */
   urgentUntilUs: number;
   /** Ballots go out at the double pace until then. */
   restlessUntilUs: number;
-  lastBallot: Ballot | null;
+  lastVoterState: VoterState | null;
   /** What the actuator was told last, and whether it may not know that. */
   lastGrant: GrantMessage | null;
   isGrantLost: boolean;
@@ -179,7 +179,7 @@ export type StoredInput = {
 /** What came. */
 export type QuorumLoopInput =
   | { kind: "tick" }
-  | { kind: "heard"; ballot: Ballot; receivedAtUs: number }
+  | { kind: "heard"; ballot: VoterState; receivedAtUs: number }
   | {
       kind: "peers";
       stampUs: number;
@@ -206,7 +206,7 @@ export type QuorumInput = QuorumLoopInput & {
 /** In this order: persist, then send, then act. */
 export type QuorumEffect =
   | { kind: "persist"; state: EvaluatorState }
-  | { kind: "ballot"; ballot: Ballot }
+  | { kind: "ballot"; ballot: VoterState }
   | { kind: "grant"; grant: GrantMessage }
   | { kind: "quorum"; message: QuorumMessage }
   /** The operator's order that was just given is not obeyed. */
@@ -316,12 +316,12 @@ export function startQuorum(
     trouble: null,
     troubleSinceUs: world.nowUs,
     lastNameUs: 0,
-    lastBallotUs: 0,
-    lastBallotTokenUs: timing.tokenUs,
-    nextBallotUs: 0,
+    lastVoterStateUs: 0,
+    lastVoterStateTokenUs: timing.tokenUs,
+    nextVoterStateUs: 0,
     urgentUntilUs: 0,
     restlessUntilUs: 0,
-    lastBallot: null,
+    lastVoterState: null,
     lastGrant: null,
     isGrantLost: false,
     lastQuorumKey: null,

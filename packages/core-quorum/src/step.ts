@@ -1,6 +1,6 @@
 import {
   assertNever,
-  type Ballot,
+  type VoterState,
   compareConfigRefs,
   type GrantMessage,
   type Reason,
@@ -18,7 +18,7 @@ import {
   tryWin,
 } from "./election.ts";
 import { absencesKey } from "./removals.ts";
-import { collectFenceReports, judgeFences, nextFenceUs } from "./fencing.ts";
+import { collectFenceReports, evaluateFences, nextFenceUs } from "./fencing.ts";
 import { silencesEndUs } from "./inbox.ts";
 import { changeOfHealth, mayPromise, takeBack } from "./health.ts";
 import { isMember, renewLeases, takeAcknowledgements } from "./lease.ts";
@@ -30,12 +30,12 @@ import {
   orderDrain,
   orderMove,
   outgrowActuator,
-  takeShutConfirmation,
+  takeCloseConfirmation,
   voidLeases,
   yieldTo,
 } from "./mastership.ts";
 import {
-  buildBallot,
+  buildVoterState,
   buildEchoes,
   buildGrant,
   buildQuorumMessage,
@@ -45,7 +45,7 @@ import {
   roleReason,
   saysTheSame,
 } from "./outgoing.ts";
-import { isAnswerDue, missedAfterUs, nextBallotAtUs, noteUrgency, ridesWithMaster } from "./pace.ts";
+import { isAnswerDue, missedAfterUs, nextVoterStateAtUs, noteUrgency, ridesWithMaster } from "./pace.ts";
 import { renewPromise, runningPromise } from "./promise.ts";
 import { considerProof } from "./prove-off.ts";
 import { learnCommitted, takeStored } from "./register.ts";
@@ -89,7 +89,7 @@ export function stepQuorum(
     case "tick":
       break;
     case "heard":
-      answer = takeBallot(state, input.ballot, input.receivedAtUs, nowUs, reasons);
+      answer = takeVoterState(state, input.ballot, input.receivedAtUs, nowUs, reasons);
       break;
     case "peers":
       if (input.stampUs < state.peersStampUs) break;
@@ -107,7 +107,7 @@ export function stepQuorum(
         state.isGrantLost = true;
         state.lastQuorumKey = null;
       }
-      note(reasons, takeShutConfirmation(state, input.report, nowUs));
+      note(reasons, takeCloseConfirmation(state, input.report, nowUs));
       note(reasons, takeProof(state, input.report));
       break;
     case "stored":
@@ -151,7 +151,7 @@ export function stepQuorum(
   note(reasons, outgrowActuator(state, nowUs));
   note(reasons, learnCommitted(state, nowUs));
   noteAll(reasons, reviseView(state, nowUs, input.drainedUs));
-  noteAll(reasons, judgeFences(state, nowUs));
+  noteAll(reasons, evaluateFences(state, nowUs));
   note(reasons, considerLeaving(state, nowUs));
   note(reasons, considerHandOver(state, nowUs, input.drainedUs));
   standBack(state, nowUs);
@@ -194,33 +194,34 @@ function withStatesOf(known: QuorumState["peerStates"], { peers }: Extract<Quoru
 }
 
 /** Takes a ballot that was never heard before. Returns whether an answer is due at once. */
-function takeBallot(
+function takeVoterState(
   state: QuorumState,
-  ballot: Ballot,
+  voterState: VoterState,
   receivedAtUs: number,
   nowUs: number,
   reasons: Reason[],
 ): boolean {
   const timing = promiseTiming(state);
-  const { node } = ballot;
+  const { node } = voterState;
   if (node === state.durable.node || nowUs - receivedAtUs > timing.staleUs) return false;
   // Strangers are not heard. One who leads may be on a newer list than ours: it is to be had from him alone.
-  if (!ballot.master && !listedNodes(state).includes(node)) return false;
+  if (!voterState.master && !listedNodes(state).includes(node)) return false;
   const last = state.peers.get(node);
   const known = last?.ballot.name;
   const retired = state.retiredBoots.get(node) ?? [];
-  if (retired.includes(ballot.name.bootId) && !isAliveAfterAll(state, last, ballot, nowUs)) return false;
-  if (isSetBack(state, last, ballot)) {
-    note(reasons, noteSetBack(state, ballot));
+  if (retired.includes(voterState.name.bootId) && !isAliveAfterAll(state, last, voterState, nowUs))
+    return false;
+  if (isSetBack(state, last, voterState)) {
+    note(reasons, noteSetBack(state, voterState));
     return false;
   }
   if (state.setBack === node) state.setBack = null;
   if (known !== undefined) {
-    if (known.bootId === ballot.name.bootId) {
+    if (known.bootId === voterState.name.bootId) {
       // Cached, doubled or reordered: not heard, acknowledges nothing, renews nothing.
-      if (ballot.name.atUs <= known.atUs) return false;
+      if (voterState.name.atUs <= known.atUs) return false;
     } else {
-      const others = retired.filter((bootId) => bootId !== ballot.name.bootId);
+      const others = retired.filter((bootId) => bootId !== voterState.name.bootId);
       state.retiredBoots = withEntry(
         state.retiredBoots,
         node,
@@ -229,31 +230,31 @@ function takeBallot(
     }
   }
   const wasThere = last !== undefined && receivedAtUs - last.receivedAtUs < timing.tokenUs;
-  const ableSinceUs = ballot.able.ok ? ((wasThere ? last.ableSinceUs : null) ?? receivedAtUs) : null;
-  const silentSinceUs = silentActuatorSinceUs(last, ballot, receivedAtUs);
-  const peer = { ballot, receivedAtUs, ableSinceUs, silentActuatorSinceUs: silentSinceUs };
+  const ableSinceUs = voterState.able.ok ? ((wasThere ? last.ableSinceUs : null) ?? receivedAtUs) : null;
+  const silentSinceUs = silentActuatorSinceUs(last, voterState, receivedAtUs);
+  const peer = { ballot: voterState, receivedAtUs, ableSinceUs, silentActuatorSinceUs: silentSinceUs };
   state.peers = withEntry(state.peers, node, peer);
-  noteFork(state, ballot);
-  renewPromise(state, ballot, receivedAtUs);
-  noteAll(reasons, yieldTo(state, ballot, nowUs));
-  note(reasons, liftTerm(state, ballot, nowUs));
-  note(reasons, considerFollowing(state, ballot, nowUs));
-  considerPreVote(state, ballot, nowUs);
-  note(reasons, adoptView(state, ballot));
+  noteFork(state, voterState);
+  renewPromise(state, voterState, receivedAtUs);
+  noteAll(reasons, yieldTo(state, voterState, nowUs));
+  note(reasons, liftTerm(state, voterState, nowUs));
+  note(reasons, considerFollowing(state, voterState, nowUs));
+  considerPreVote(state, voterState, nowUs);
+  note(reasons, adoptView(state, voterState));
   if (state.storedAhead?.from === node) note(reasons, takeStored(state, state.storedAhead));
-  note(reasons, hearOther(state, ballot, nowUs));
-  if (mayPromise(state)) note(reasons, considerReadmission(state, ballot));
+  note(reasons, hearOther(state, voterState, nowUs));
+  if (mayPromise(state)) note(reasons, considerReadmission(state, voterState));
   // Who has not stored the last change of the votes would go on counting by the old ones.
-  const counts = compareConfigRefs(ballot.stored, state.durable.electorateRef) >= 0;
-  if (counts && mayVote(state, nowUs) && isMember(state, node, ballot.name.bootId)) {
-    state.lastGrants = withEntry(state.lastGrants, node, { name: ballot.name, atUs: receivedAtUs });
+  const counts = compareConfigRefs(voterState.stored, state.durable.electorateRef) >= 0;
+  if (counts && mayVote(state, nowUs) && isMember(state, node, voterState.name.bootId)) {
+    state.lastGrants = withEntry(state.lastGrants, node, { name: voterState.name, atUs: receivedAtUs });
   }
-  takeAcknowledgements(state, ballot);
-  collectFenceReports(state, ballot, receivedAtUs);
+  takeAcknowledgements(state, voterState);
+  collectFenceReports(state, voterState, receivedAtUs);
   noteAll(reasons, tryStand(state, nowUs));
   return (
-    isAnswerDue(state, ballot) ||
-    ridesWithMaster(state, ballot, receivedAtUs - (last?.receivedAtUs ?? 0), nowUs)
+    isAnswerDue(state, voterState) ||
+    ridesWithMaster(state, voterState, receivedAtUs - (last?.receivedAtUs ?? 0), nowUs)
   );
 }
 
@@ -264,7 +265,7 @@ function takeBallot(
 function isAliveAfterAll(
   state: QuorumState,
   last: PeerRecord | undefined,
-  { echoes }: Ballot,
+  { echoes }: VoterState,
   nowUs: number,
 ): boolean {
   const { tokenUs } = promiseTiming(state);
@@ -323,17 +324,17 @@ function outgoing(state: QuorumState, nowUs: number, answer: boolean, news: bool
   const { tokenUs } = leaseTiming(state);
   const effects: QuorumEffect[] = [];
   if (!isSilent(state, nowUs)) {
-    const ballot = buildBallot(state, nowUs);
-    ballot.changed = state.lastBallot === null || !saysTheSame(ballot, state.lastBallot);
-    state.nextBallotUs = nextBallotAtUs(state, nowUs);
-    if (ballot.changed || answer || nowUs >= state.nextBallotUs) {
-      ballot.echoes = buildEchoes(state, nowUs);
-      state.lastBallot = ballot;
-      state.lastNameUs = ballot.name.atUs;
-      state.lastBallotUs = nowUs;
-      state.lastBallotTokenUs = leaseTiming(state).tokenUs;
-      state.nextBallotUs = nextBallotAtUs(state, nowUs);
-      effects.push({ kind: "ballot", ballot });
+    const voterState = buildVoterState(state, nowUs);
+    voterState.changed = state.lastVoterState === null || !saysTheSame(voterState, state.lastVoterState);
+    state.nextVoterStateUs = nextVoterStateAtUs(state, nowUs);
+    if (voterState.changed || answer || nowUs >= state.nextVoterStateUs) {
+      voterState.echoes = buildEchoes(state, nowUs);
+      state.lastVoterState = voterState;
+      state.lastNameUs = voterState.name.atUs;
+      state.lastVoterStateUs = nowUs;
+      state.lastVoterStateTokenUs = leaseTiming(state).tokenUs;
+      state.nextVoterStateUs = nextVoterStateAtUs(state, nowUs);
+      effects.push({ kind: "ballot", ballot: voterState });
       renewLeases(state);
     }
     const grant = buildGrant(state, nowUs);
@@ -406,7 +407,7 @@ function quorumKey(state: QuorumState, nowUs: number): (string | number | boolea
 function wakeAtUs(state: QuorumState, nowUs: number): number {
   const { heartbeatUs } = promiseTiming(state);
   let nextUs = Math.min(state.nextQuorumUs, nowUs + nextFenceUs(state));
-  if (!isSilent(state, nowUs)) nextUs = Math.min(nextUs, state.nextBallotUs);
+  if (!isSilent(state, nowUs)) nextUs = Math.min(nextUs, state.nextVoterStateUs);
   if (state.resuming) nextUs = Math.min(nextUs, state.startedAtUs + 5 * heartbeatUs);
   // The instants at which something ends: silence, a promise, a lease, a wait, a rank's delay, a candidacy.
   const ahead = (edgeUs: number) => (edgeUs > nowUs ? edgeUs : Infinity);

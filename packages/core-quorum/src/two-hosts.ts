@@ -6,7 +6,7 @@
  * boot of the other one was `met` is over. At no instant is one of them `off` about the other, and that one `met` or `off`.
  */
 import {
-  type Ballot,
+  type VoterState,
   compareConfigRefs,
   compareViews,
   type NodeId,
@@ -25,41 +25,42 @@ export function standingToOther({ durable, headStartUs }: QuorumState): OtherHos
 }
 
 /** What follows from the other one's word. */
-export function hearOther(state: QuorumState, ballot: Ballot, nowUs: number): Reason | null {
+export function hearOther(state: QuorumState, voterState: VoterState, nowUs: number): Reason | null {
   const { durable } = state;
-  const { node } = ballot;
+  const { node } = voterState;
   if (otherHostOf(durable.voters, durable.node) !== node || !mayPromise(state)) return null;
   if (durable.amnesic || state.leaving) return null;
   // What it said before it heard this process may be from before this node was proved off.
-  const heard = ballot.echoes.find((echo) => echo.node === durable.node)?.received;
+  const heard = voterState.echoes.find((echo) => echo.node === durable.node)?.received;
   if (heard?.bootId !== state.bootId || heard.atUs < state.startedAtUs) return null;
   const known = durable.other?.node === node ? durable.other.is : "unknown";
   if (known === "met") {
     // Whoever lost his state is silent first, for longer than any lease: he holds nothing any more, and has no vote.
-    if (ballot.amnesic) return decideAlone(state, node, "has lost its stored votes");
-    if (!ballot.leaving || ballot.other !== "unknown") return null;
+    if (voterState.amnesic) return decideAlone(state, node, "has lost its stored votes");
+    if (!voterState.leaving || voterState.other !== "unknown") return null;
     state.otherStoppedAtUs = nowUs;
     return decideAlone(state, node, "was stopped");
   }
-  if (ballot.leaving || ballot.amnesic) return null;
-  if (known === "off") return countAgain(state, ballot);
-  if (ballot.other === undefined || ballot.other === "off" || knowsMore(state, ballot)) return null;
+  if (voterState.leaving || voterState.amnesic) return null;
+  if (known === "off") return countAgain(state, voterState);
+  if (voterState.other === undefined || voterState.other === "off" || knowsMore(state, voterState))
+    return null;
   remember(state, { other: { node, is: "met" } });
   return null;
 }
 
 /** Whether it may have decided something that this node has not got yet. */
-function knowsMore({ durable }: QuorumState, { term, stored, view }: Ballot): boolean {
+function knowsMore({ durable }: QuorumState, { term, stored, view }: VoterState): boolean {
   const order = compareConfigRefs(stored, durable.stored);
   const isForked = order === 0 && stored.digest !== durable.stored.digest;
   return term > durable.term || order > 0 || isForked || compareViews(view, durable.view) > 0;
 }
 
 /** Once it has all that was decided without it, nothing is decided without it any more. */
-function countAgain(state: QuorumState, ballot: Ballot): Reason | null {
+function countAgain(state: QuorumState, voterState: VoterState): Reason | null {
   const { durable } = state;
-  const { node, term, follows, other } = ballot;
-  const hasAll = compareConfigRefs(ballot.stored, durable.stored) === 0 && !knowsMore(state, ballot);
+  const { node, term, follows, other } = voterState;
+  const hasAll = compareConfigRefs(voterState.stored, durable.stored) === 0 && !knowsMore(state, voterState);
   if (term !== durable.term || follows !== durable.follows || !hasAll) return null;
   const isMet = other === "unknown" || other === "met";
   state.durable = isMet ? { ...durable, other: { node, is: "met" } } : withoutRights(durable);

@@ -1,5 +1,5 @@
 import {
-  type Ballot,
+  type VoterState,
   compareViews,
   type NodeId,
   type QuorumMessage,
@@ -18,10 +18,11 @@ const MAX_FLAP_DOUBLINGS = 5;
 const FLAP_MEMORY_TOKENS = 60;
 
 /** Adopts a newer view of the master that this node follows; learns from it whether it is out. */
-export function adoptView(state: QuorumState, ballot: Ballot): Reason | null {
+export function adoptView(state: QuorumState, voterState: VoterState): Reason | null {
   const { durable } = state;
-  if (!ballot.master || ballot.node !== durable.follows || ballot.term !== durable.term) return null;
-  return takeView(state, ballot.view);
+  if (!voterState.master || voterState.node !== durable.follows || voterState.term !== durable.term)
+    return null;
+  return takeView(state, voterState.view);
 }
 
 function takeView(state: QuorumState, view: View): Reason | null {
@@ -52,11 +53,11 @@ function takeView(state: QuorumState, view: View): Reason | null {
 }
 
 /** The winner's first view: the newest that its voters have adopted, removing nobody. */
-export function publishFirstView(state: QuorumState, votes: readonly Ballot[]): Reason | null {
+export function publishFirstView(state: QuorumState, votes: readonly VoterState[]): Reason | null {
   const { durable } = state;
   if (durable.view.term === durable.term) return null;
   let newest = durable.view;
-  for (const ballot of votes) if (compareViews(ballot.view, newest) > 0) newest = ballot.view;
+  for (const voterState of votes) if (compareViews(voterState.view, newest) > 0) newest = voterState.view;
   return takeView(state, { term: durable.term, number: 1, members: newest.members });
 }
 
@@ -187,16 +188,24 @@ function readmissibleBoot(state: QuorumState, node: NodeId, nowUs: number): stri
   if (node === durable.node) {
     return isClean(state) && nowUs - state.startedAtUs >= promiseTiming(state).tokenUs ? state.bootId : null;
   }
-  const ballot = state.peers.get(node)?.ballot;
-  if (ballot === undefined || ballot.amnesic || ballot.leaving || !ballot.out || ballot.clean === null)
+  const voterState = state.peers.get(node)?.ballot;
+  if (
+    voterState === undefined ||
+    voterState.amnesic ||
+    voterState.leaving ||
+    !voterState.out ||
+    voterState.clean === null
+  )
     return null;
-  if (ballot.term !== durable.term || ballot.clean.term !== durable.term) return null;
-  if (compareViews({ term: ballot.clean.viewTerm, number: ballot.clean.viewNumber }, durable.view) < 0)
+  if (voterState.term !== durable.term || voterState.clean.term !== durable.term) return null;
+  if (
+    compareViews({ term: voterState.clean.viewTerm, number: voterState.clean.viewNumber }, durable.view) < 0
+  )
     return null;
   if (state.report?.strays?.includes(node) === true) return null;
   const membership = state.peerStates.get(node);
   if (membership?.state !== "joined") return null;
-  return nowUs - membership.sinceUs >= readmissionDelayUs(state, node, nowUs) ? ballot.name.bootId : null;
+  return nowUs - membership.sinceUs >= readmissionDelayUs(state, node, nowUs) ? voterState.name.bootId : null;
 }
 
 /** Whether this node is out and its actuator, without a lease since, holds nothing under this term. */

@@ -1,4 +1,4 @@
-import type { Ballot, NodeId, Reason } from "@quorate/contracts";
+import type { VoterState, NodeId, Reason } from "@quorate/contracts";
 import { promiseTiming, type PeerRecord, type QuorumState } from "./state.ts";
 
 /** One that was killed is back within a lease; one that ends again and again is not. */
@@ -8,11 +8,11 @@ const LEAST_PATIENCE_US = 5_000_000;
 /** Since when a peer says without a break that its failover-actuator is silent; null: it is not. */
 export function silentActuatorSinceUs(
   last: PeerRecord | undefined,
-  ballot: Ballot,
+  voterState: VoterState,
   receivedAtUs: number,
 ): number | null {
-  if (ballot.able.ok || ballot.able.code !== "NO_ACTUATOR") return null;
-  const isSameBoot = last?.ballot.name.bootId === ballot.name.bootId;
+  if (voterState.able.ok || voterState.able.code !== "NO_ACTUATOR") return null;
+  const isSameBoot = last?.ballot.name.bootId === voterState.name.bootId;
   return (isSameBoot ? last?.silentActuatorSinceUs : null) ?? receivedAtUs;
 }
 

@@ -48,7 +48,7 @@ const world: QuorumWorld = {
   soon: (work) => work(),
   later: (work) => putOff.push(work),
   barrier: () => undefined,
-  readBallot: () => null,
+  readVoterState: () => null,
   readDocument: () => document,
 };
 

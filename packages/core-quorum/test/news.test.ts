@@ -1,6 +1,6 @@
-import { type Ballot, BallotSchema, GrantMessageSchema } from "@quorate/contracts";
+import { type VoterState, VoterStateSchema, GrantMessageSchema } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
-import { buildBallot, buildGrant, grantsTheSame, saysTheSame } from "../src/outgoing.ts";
+import { buildVoterState, buildGrant, grantsTheSame, saysTheSame } from "../src/outgoing.ts";
 import { TestCluster } from "./test-cluster.ts";
 
 const cluster = new TestCluster([{ id: 1, prio: 100 }]);
@@ -12,8 +12,8 @@ const OTHER = { term: -1, number: -1 };
 
 describe("what leaves at once when it changes", () => {
   it("is every field of a ballot but those that differ in each", () => {
-    const last: Ballot = buildBallot(cluster.core(1), cluster.nowUs);
-    const fields = Object.keys(BallotSchema.shape);
+    const last: VoterState = buildVoterState(cluster.core(1), cluster.nowUs);
+    const fields = Object.keys(VoterStateSchema.shape);
     const noNews = fields.filter((field) => saysTheSame({ ...structuredClone(last), [field]: OTHER }, last));
     expect(noNews).toEqual(["node", "name", "changed", "echoes"]);
   });

@@ -44,9 +44,9 @@ describe("the pace of ballots", () => {
     const mastersAtUs = cluster
       .member(master)
       .ballots.slice(-10, -1)
-      .map((ballot) => ballot.name.atUs);
+      .map((voterState) => voterState.name.atUs);
     for (const { id } of NODES.filter((node) => node.id !== master)) {
-      const atUs = cluster.member(id).ballots.map((ballot) => ballot.name.atUs);
+      const atUs = cluster.member(id).ballots.map((voterState) => voterState.name.atUs);
       for (const sentUs of mastersAtUs) {
         expect(atUs.some((own) => own > sentUs && own <= sentUs + 3000)).toBe(true);
       }
@@ -59,7 +59,7 @@ describe("the pace of ballots", () => {
     const master = state.peers.get(1)?.ballot;
     if (master === undefined) throw new Error("no master");
     const after = (us: number, sinceLastUs: number) =>
-      ridesWithMaster(state, master, sinceLastUs, state.lastBallotUs + us);
+      ridesWithMaster(state, master, sinceLastUs, state.lastVoterStateUs + us);
     expect(after(70_000, 5_000_000)).toBe(true);
     expect(after(10_000, 5_000_000)).toBe(false);
     // His token is shorter than ours.

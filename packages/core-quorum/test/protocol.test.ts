@@ -1,4 +1,4 @@
-import { type Ballot, compareConfigRefs } from "@quorate/contracts";
+import { type VoterState, compareConfigRefs } from "@quorate/contracts";
 import { describe, expect, test } from "vitest";
 import { amnesicState } from "../src/index.ts";
 import { buildQuorumMessage } from "../src/outgoing.ts";
@@ -393,8 +393,12 @@ describe("changes of the votes", () => {
     cluster.member(8).deafTo = new Set([2, 4]);
     cluster.store(4, 4, back);
     cluster.run(100);
-    const { votesSince: _since, jointWith: _joint, ...ballot } = cluster.member(4).ballots.at(-1) as Ballot;
-    cluster.give(8, { kind: "heard", ballot, receivedAtUs: cluster.nowUs });
+    const {
+      votesSince: _since,
+      jointWith: _joint,
+      ...voterState
+    } = cluster.member(4).ballots.at(-1) as VoterState;
+    cluster.give(8, { kind: "heard", ballot: voterState, receivedAtUs: cluster.nowUs });
     cluster.store(8, 4, back);
     expect(cluster.core(8).durable).toMatchObject({ stored: { version: 3 }, jointWith: [] });
   });
@@ -403,8 +407,8 @@ describe("changes of the votes", () => {
 describe("ballots", () => {
   test("a ballot heard twice, or out of order, acknowledges nothing", () => {
     const { cluster } = settled();
-    const { ballots } = cluster.member(4);
-    const [old] = ballots.slice(-5);
+    const { ballots: voterStates } = cluster.member(4);
+    const [old] = voterStates.slice(-5);
     const before = cluster.core(2).promiseUntilUs;
     if (old !== undefined) cluster.give(2, { kind: "heard", ballot: old, receivedAtUs: cluster.nowUs });
     expect(cluster.core(2).promiseUntilUs).toBe(before);

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { rehearseHandOvers } from "../src/index.ts";
+import { warmUpHandOvers } from "../src/index.ts";
 
 test("the rehearsal plays an election and hand-overs to their end", () => {
-  const rehearsal = rehearseHandOvers();
-  let turn = rehearsal.next();
-  while (turn.done !== true) turn = rehearsal.next();
+  const warmUp = warmUpHandOvers();
+  let turn = warmUp.next();
+  while (turn.done !== true) turn = warmUp.next();
   const wanted = ["STANDING", "VOTED", "ELECTED", "VIEW_ADOPTED", "RELEASED"];
   expect([...turn.value].filter((code) => wanted.includes(code)).sort()).toEqual(wanted.sort());
 });

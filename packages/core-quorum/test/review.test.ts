@@ -83,13 +83,13 @@ describe("holes that were closed", () => {
   test("a master that lifts its term is master of the old term until its followers came along", () => {
     const cluster = settled();
     const { term } = cluster.core(1).durable;
-    const ballot = cluster.member(2).ballots.at(-1);
-    if (ballot === undefined) throw new Error("node 2 has sent nothing");
-    const name = { ...ballot.name, atUs: ballot.name.atUs + 50 };
+    const voterState = cluster.member(2).ballots.at(-1);
+    if (voterState === undefined) throw new Error("node 2 has sent nothing");
+    const name = { ...voterState.name, atUs: voterState.name.atUs + 50 };
     cluster.nowUs += 1000;
     cluster.give(1, {
       kind: "heard",
-      ballot: { ...ballot, name, term: term + 4, follows: 2 },
+      ballot: { ...voterState, name, term: term + 4, follows: 2 },
       receivedAtUs: cluster.nowUs,
     });
     expect(cluster.core(1).durable.term).toBe(term + 5);
@@ -218,14 +218,14 @@ describe("holes that were closed", () => {
     // Found by the simulator: added while a node was cut off, and master by the time it came back.
     const cluster = settled();
     const config = makeConfig([...nodes, { id: 4, prio: 40 }], 2);
-    const { ballots } = cluster.member(1);
-    const said = ballots.at(-1);
+    const { ballots: voterStates } = cluster.member(1);
+    const said = voterStates.at(-1);
     if (said === undefined) throw new Error("node 1 has said nothing");
     cluster.kill(1);
     cluster.kill(3);
     cluster.run(2500);
     const stored = refOf(config, 9);
-    const ballot = {
+    const voterState = {
       ...said,
       node: 4,
       name: { bootId: "4".padStart(16, "0"), atUs: 1 },
@@ -234,10 +234,10 @@ describe("holes that were closed", () => {
       stored,
     };
     const heard = (more: Partial<typeof said>) =>
-      cluster.give(2, { kind: "heard", ballot: { ...ballot, ...more }, receivedAtUs: cluster.nowUs });
+      cluster.give(2, { kind: "heard", ballot: { ...voterState, ...more }, receivedAtUs: cluster.nowUs });
     heard({ master: false });
     expect(cluster.core(2).durable.follows).toBe(1);
-    heard({ name: { ...ballot.name, atUs: 2 } });
+    heard({ name: { ...voterState.name, atUs: 2 } });
     expect(cluster.core(2).durable).toMatchObject({ term: 9, follows: 4 });
     cluster.give(2, { kind: "stored", ref: stored, from: 4, config });
     expect(cluster.core(2).durable.stored).toEqual(stored);
@@ -246,7 +246,7 @@ describe("holes that were closed", () => {
 
   test("a recording of an earlier boot does not shut its node out for good", () => {
     const cluster = settled();
-    const said = cluster.core(3).lastBallot;
+    const said = cluster.core(3).lastVoterState;
     if (said === null) throw new Error("node 3 has said nothing");
     const bootOf3 = () => cluster.core(2).peers.get(3)?.ballot.name.bootId;
     const recorded = { ...said, name: { bootId: "f".repeat(16), atUs: 1 }, echoes: [] };

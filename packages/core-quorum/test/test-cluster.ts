@@ -1,5 +1,5 @@
 import type {
-  Ballot,
+  VoterState,
   ClusterConfig,
   ConfigRef,
   EvaluatorState,
@@ -61,7 +61,7 @@ type Member = {
   durable: EvaluatorState;
   core: QuorumState | null;
   wakeAtUs: number;
-  ballots: Ballot[];
+  ballots: VoterState[];
   grants: GrantMessage[];
   able: boolean;
   inability: string;
@@ -90,7 +90,7 @@ export class TestCluster {
   unknown: NodeId[] = [];
   /** Whether a ballot is lost on its way. */
   loses: (from: NodeId, to: NodeId) => boolean = () => false;
-  private readonly mail: { atUs: number; to: NodeId; ballot: Ballot }[] = [];
+  private readonly mail: { atUs: number; to: NodeId; ballot: VoterState }[] = [];
 
   constructor(nodes: readonly { id: NodeId; prio: number; votes?: number }[]) {
     this.config = makeConfig(nodes);

@@ -1,1 +1,1 @@
-export { type WitnessDoors, WitnessLoop, type WitnessStart } from "./loop.ts";
+export { type WitnessDeps, WitnessLoop, type WitnessStart } from "./loop.ts";

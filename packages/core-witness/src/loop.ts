@@ -1,6 +1,6 @@
 import {
-  type Ballot,
-  type CarriedBallot,
+  type VoterState,
+  type CarriedVoterState,
   type ClusterConfig,
   compareConfigRefs,
   type EvaluatorState,
@@ -24,7 +24,7 @@ import {
 import { type QuorumInput, QuorumLoop, type QuorumState, startQuorum } from "@quorate/core-quorum";
 import { SharedWake } from "./shared-wake.ts";
 
-export interface WitnessDoors extends LeaseWorld {
+export interface WitnessDeps extends LeaseWorld {
   readonly membershipRecorder: StepRecorder<MembershipState, Given<MembershipInput>>;
   readonly quorumRecorder: StepRecorder<QuorumState, Given<QuorumInput>>;
   /** As `MembershipWorld.whenRead`. */
@@ -38,8 +38,8 @@ export interface WitnessDoors extends LeaseWorld {
   keep(note: WitnessNote): void;
   /** Null when it cannot be read. */
   readNote(note: WitnessNote): ClusterConfig | null;
-  carryBallot(ballot: Ballot): CarriedBallot;
-  readBallot(carried: CarriedBallot): Ballot | null;
+  carryVoterState(voterState: VoterState): CarriedVoterState;
+  readVoterState(carried: CarriedVoterState): VoterState | null;
   /** Nothing can be kept, so nothing is said; null: that is over. */
   diskTrouble(error: Error | null): void;
   tell(reasons: readonly Reason[]): void;
@@ -69,7 +69,7 @@ const DISK_LOOK_US = 250_000;
  * what its master tells it.
  */
 export class WitnessLoop {
-  readonly #doors: WitnessDoors;
+  readonly #doors: WitnessDeps;
   readonly #self: NodeId;
   readonly #membership: MembershipLoop;
   readonly #quorum: QuorumLoop;
@@ -79,7 +79,7 @@ export class WitnessLoop {
   /** The disk has refused something: it is tried again by and by. */
   #isDiskWatched = false;
 
-  constructor({ self, bootId, incarnation, seed, durable, config }: WitnessStart, doors: WitnessDoors) {
+  constructor({ self, bootId, incarnation, seed, durable, config }: WitnessStart, doors: WitnessDeps) {
     this.#doors = doors;
     this.#self = self;
     this.#wake = new SharedWake(doors);
@@ -119,8 +119,8 @@ export class WitnessLoop {
       send: (effect) => {
         if (effect.kind === "grant") this.#do(() => this.#quorum.report(this.#reportOn(effect.grant)));
         else {
-          const ballot = doors.carryBallot(effect.ballot);
-          this.#do(() => this.#membership.input({ kind: "ballot", stampUs: nowUs(), ballot }));
+          const voterState = doors.carryVoterState(effect.ballot);
+          this.#do(() => this.#membership.input({ kind: "ballot", stampUs: nowUs(), ballot: voterState }));
         }
       },
       publish: () => {},
@@ -128,7 +128,7 @@ export class WitnessLoop {
       soon: (work) => this.#do(work),
       later: (work) => this.#do(work),
       barrier: (answer) => this.#do(() => answer(true)),
-      readBallot: (carried) => doors.readBallot(carried),
+      readVoterState: (carried) => doors.readVoterState(carried),
       readDocument: ({ ref, text }) => doors.readNote({ ref, text }),
     });
   }

@@ -1,4 +1,4 @@
-import { type MachinesConfig, splitVmNames } from "@quorate/contracts";
+import { type VmsConfig, splitVmNames } from "@quorate/contracts";
 import { parseAddress } from "@quorate/contracts/addresses";
 import type { ConfSection } from "./document.ts";
 import { sectionsNamed } from "./document.ts";
@@ -6,7 +6,7 @@ import type { Findings } from "./findings.ts";
 import { TypedSection } from "./typed-section.ts";
 
 /** The section `machines`; undefined without it. */
-export function readMachines(root: ConfSection, findings: Findings): MachinesConfig | undefined {
+export function readVms(root: ConfSection, findings: Findings): VmsConfig | undefined {
   const sections = sectionsNamed(root, "machines");
   const [first] = sections;
   if (first === undefined) return undefined;
@@ -35,7 +35,7 @@ export function readMachines(root: ConfSection, findings: Findings): MachinesCon
   };
 }
 
-function readStorage(machines: ConfSection, findings: Findings): MachinesConfig["storage"] {
+function readStorage(machines: ConfSection, findings: Findings): VmsConfig["storage"] {
   return sectionsNamed(machines, "storage").flatMap((section) => {
     const typed = new TypedSection("machines.storage", [section], findings, section);
     for (const key of ["address", "port"]) requireKey(typed, key, section, findings);
@@ -48,7 +48,7 @@ function readStorage(machines: ConfSection, findings: Findings): MachinesConfig[
 function readStorageNetwork(
   machines: ConfSection,
   findings: Findings,
-): NonNullable<MachinesConfig["storageNetworks"]> {
+): NonNullable<VmsConfig["storageNetworks"]> {
   return sectionsNamed(machines, "storage_network").flatMap((section) => {
     const typed = new TypedSection("machines.storage_network", [section], findings, section);
     requireKey(typed, "network", section, findings);

@@ -9,7 +9,7 @@ import { readConsole } from "./meaning-console.ts";
 import { readPowerDevices, readWatchdog, warnOfIdleDevices } from "./meaning-fencing.ts";
 import { isNodelistRead, readNodes } from "./meaning-nodes.ts";
 import { quorumSection, readVotes, reportNotHonoured, votingNodes, warnOfLosses } from "./meaning-quorum.ts";
-import { readMachines } from "./meaning-machines.ts";
+import { readVms } from "./meaning-machines.ts";
 import { readClusterIps, readManagedService, readPlaces, readPorts } from "./meaning-services.ts";
 import { readRings, readTotem } from "./meaning-totem.ts";
 import { readTwoNode } from "./meaning-two-node.ts";
@@ -96,7 +96,7 @@ function readMeaning(root: ConfSection, options: ReadOptions, findings: Findings
   const ihttpdPorts = readPorts(root, findings);
   const managedService = readManagedService(root, findings);
   const console = readConsole(root, { managedService, ihttpdPorts }, findings);
-  const machines = readMachines(root, findings);
+  const machines = readVms(root, findings);
   if (powerDevices !== undefined && !isTwoNode) warnOfIdleDevices(root, findings);
   const watchdog = readWatchdog(root, totem.tokenMs, findings);
   const places = readPlaces(root, ihttpdPorts, findings);

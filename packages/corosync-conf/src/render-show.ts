@@ -55,7 +55,7 @@ export function shownValues(read: ReadConfig): ShownValue[] {
   );
   if (config.managedService.kind === "none") rows.push(row("managed_service", "none", "default"));
   else rows.push(...shown("managed_service", "managed_service", sectionsNamed(root, "managed_service"), {}));
-  rows.push(...shownMachines(root, config));
+  rows.push(...shownVms(root, config));
   if (config.twoNode !== undefined)
     rows.push(...shown("fencing", "fencing", sectionsNamed(root, "fencing"), {}));
   const devices = sectionsNamed(root, "fencing").flatMap((section) => sectionsNamed(section, "device"));
@@ -93,7 +93,7 @@ export function renderShow(read: ReadConfig): string {
   return lines.join("");
 }
 
-function shownMachines(root: ConfSection, config: ClusterConfig): ShownValue[] {
+function shownVms(root: ConfSection, config: ClusterConfig): ShownValue[] {
   if (config.machines === undefined) return [row("machines", "none", "default")];
   const sections = sectionsNamed(root, "machines");
   const rows = shown("machines", "machines", sections, { maximum_per_node: "no limit" });

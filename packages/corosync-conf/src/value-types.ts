@@ -134,7 +134,7 @@ function checkFilled(type: ValueType, key: string, text: string): CheckedValue {
     case "clusterName":
       return checkClusterName(key, text);
     case "machines":
-      return checkMachines(key, text);
+      return checkVms(key, text);
     case "pattern":
       return type.pattern.test(text) ? { ok: true, value: text } : mismatch(type, key, text);
     case "command":
@@ -246,7 +246,7 @@ function checkPorts(type: ValueType, key: string, text: string): CheckedValue {
 }
 
 /** Reads as the names with one blank between, those with blanks in quotes. */
-function checkMachines(key: string, text: string): CheckedValue {
+function checkVms(key: string, text: string): CheckedValue {
   const listed = splitVmNames(text);
   // A group of one VM has no effect, so one pair of quotes around everything encloses the list.
   const names = listed.length === 1 ? splitVmNames(listed.join()) : listed;

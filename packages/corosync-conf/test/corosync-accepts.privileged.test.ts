@@ -55,15 +55,15 @@ const REFUSED_BY_COROSYNC = new Map([
   ["vmmanager-original.conf", "no version: 2"],
 ]);
 
-let folder = "";
+let directory = "";
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), "corosync-accepts-"));
+  directory = mkdtempSync(join(tmpdir(), "corosync-accepts-"));
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(directory, { recursive: true }));
 
 /** "accepted", or what corosync says against it. */
 function verdict(text: string, addresses: readonly string[]): string {
-  const file = join(folder, "corosync.conf");
+  const file = join(directory, "corosync.conf");
   writeFileSync(file, encodeText(text));
   const command = ["-n", "-m", "sh", "-c", JUDGE, "judge", file, ...addresses];
   const { status, stdout, stderr } = spawnSync("unshare", command, { encoding: "utf8", timeout: 20_000 });

@@ -6,16 +6,16 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { documentDigest, hostConfig, readHostConfig, readSentDocument } from "../src/index.ts";
 import { corpus } from "./corpus.ts";
 
-let folder = "";
+let directory = "";
 let hosts = "";
 
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), "quorate-hosts-"));
-  hosts = join(folder, "hosts");
+  directory = mkdtempSync(join(tmpdir(), "quorate-hosts-"));
+  hosts = join(directory, "hosts");
   writeFileSync(hosts, "10.40.0.1 node1\n10.40.0.2 node2.example.org node2\n10.40.0.3 node3\n");
 });
 
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 function file(name: string): { text: string; bytes: Uint8Array } {
   const found = corpus().find((each) => each.name === name);
@@ -49,7 +49,7 @@ describe("a document on a host", () => {
       "10.40.0.3",
     ]);
     expect(readSentDocument({ ref: { digest: documentDigest(text) }, text }, "f", hosts)).not.toBe(null);
-    expect(readHostConfig(text, "f", join(folder, "none")).ok).toBe(false);
-    expect(() => hostConfig(text, "f", join(folder, "none"))).toThrow(/node1.*\/etc\/hosts/);
+    expect(readHostConfig(text, "f", join(directory, "none")).ok).toBe(false);
+    expect(() => hostConfig(text, "f", join(directory, "none"))).toThrow(/node1.*\/etc\/hosts/);
   });
 });

@@ -8,8 +8,8 @@ import { parseDocument } from "../src/index.ts";
 import { generatedText } from "./arbitrary-text.ts";
 
 test("corosync finds no broken syntax in what we accept", () => {
-  const folder = mkdtempSync(join(tmpdir(), "corosync-syntax-"));
-  const file = join(folder, "f.conf");
+  const directory = mkdtempSync(join(tmpdir(), "corosync-syntax-"));
+  const file = join(directory, "f.conf");
   const accepted = generatedText.filter(
     ({ text }) =>
       parseDocument(text, "f").ok && text.split("\n").every((line) => Buffer.byteLength(line) < 511),
@@ -27,6 +27,6 @@ test("corosync finds no broken syntax in what we accept", () => {
       { numRuns: 25 },
     );
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 });

@@ -4,11 +4,11 @@ export { createFakeAnnouncer } from "./announcer/fake-announcer.ts";
 export { createFakeCarrier } from "./carrier/fake-carrier.ts";
 export { FakeKernel } from "./fake/fake-kernel.ts";
 export { createFakeGate, FakeTables } from "./gate/fake-gate.ts";
-export { createFakeHypervisor, FakeMachines } from "./hypervisor/fake-hypervisor.ts";
+export { createFakeHypervisor, FakeVms } from "./hypervisor/fake-hypervisor.ts";
 export { createFakeLinkMonitor } from "./link-monitor/fake-link-monitor.ts";
 export { createFakeLockFile, FakeFiles } from "./lock-file/fake-lock-file.ts";
-export { createFakeMachineGate } from "./machine-gate/fake-machine-gate.ts";
-export { FakeMachineKernel } from "./machine-gate/fake-machine-kernel.ts";
+export { createFakeVmGate } from "./machine-gate/fake-machine-gate.ts";
+export { FakeVmKernel } from "./machine-gate/fake-machine-kernel.ts";
 export {
   createFakeReadinessProbe,
   createFakeService,

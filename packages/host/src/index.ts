@@ -24,16 +24,16 @@ export { createRealLockFile } from "./lock-file/real-lock-file.ts";
 export type {
   Hypervisor,
   KnownDomain,
-  MachineDefinition,
+  VmDefinition,
   DiskImage,
-  MachineDisk,
+  VmDisk,
   StorageEndpoint,
   StorageNetwork,
 } from "./hypervisor/hypervisor.ts";
 export { createRealHypervisor } from "./hypervisor/real-hypervisor.ts";
-export type { GatedMachine, MachineGate, MachineGateInspection } from "./machine-gate/machine-gate.ts";
-export { checkMachines } from "./machine-gate/machine-ruleset.ts";
-export { createRealMachineGate } from "./machine-gate/real-machine-gate.ts";
+export type { GatedVm, VmGate, VmGateInspection } from "./machine-gate/machine-gate.ts";
+export { checkVms } from "./machine-gate/machine-ruleset.ts";
+export { createRealVmGate } from "./machine-gate/real-machine-gate.ts";
 export { type BridgeFilter, type BridgeDrop, createBridgeFilter } from "./bridge-filter/bridge-filter.ts";
 export type { StorageProbe } from "./storage-probe/storage-probe.ts";
 export { createRealStorageProbe } from "./storage-probe/real-storage-probe.ts";
@@ -46,7 +46,7 @@ export { couldBePortal, hasUnnamedServers, usesIscsi } from "./hypervisor/iscsi-
 export { ownUserWarnings } from "./hypervisor/own-user-warnings.ts";
 export { givenDevices } from "./hypervisor/given-devices.ts";
 export { liveObstacles, needsSameProcessor } from "./hypervisor/live-obstacles.ts";
-export { machineNumber, machineUser, tapName } from "./hypervisor/machine-number.ts";
+export { vmNumber, vmUser, tapName } from "./hypervisor/machine-number.ts";
 export { hostProcessor } from "./hypervisor/processor.ts";
 export { snapshotObstacle } from "./hypervisor/migration-job.ts";
 export { followDisks, keepSnapshots, runningDisks } from "./hypervisor/running-disks.ts";

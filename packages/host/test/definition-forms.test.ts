@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { completeDefinition, prepareDefinition, readDefinition } from "../src/index.ts";
-import { machineMac } from "../src/hypervisor/machine-number.ts";
+import { vmMac } from "../src/hypervisor/machine-number.ts";
 
 const UUID = "38ae44c1-b569-4854-af57-51aeb509baad";
 const CD = `<disk type="file" device="cdrom"><driver name="qemu" type="raw"/><source file="/srv/d.iso"/>
@@ -128,8 +128,8 @@ describe("what a machine has from one host alone", () => {
     const usb = `<hostdev mode="subsystem" type="usb"><source><vendor id="0x0529"/><product id="0x0001"/></source></hostdev>`;
     const pci = `<hostdev mode="subsystem" type="pci"><source><address domain="0x0000" bus="0x03" slot="0x00" function="0x0"/></source></hostdev>`;
     const card = `<interface type="hostdev"><source><address type="pci" domain="0x0000" bus="0x07" slot="0x10" function="0x1"/></source></interface>`;
-    const folder = `<filesystem type="mount"><source dir="/data"/><target dir="data"/></filesystem>`;
-    expect(noted({ devices: usb + pci + card + folder })).toEqual([
+    const directory = `<filesystem type="mount"><source dir="/data"/><target dir="data"/></filesystem>`;
+    expect(noted({ devices: usb + pci + card + directory })).toEqual([
       "it needs the USB device 0x0529:0x0001 there too, at the same address",
       "it needs the PCI device 0000:03:00:0 there too, at the same address",
       "it needs the PCI device 0000:07:10:1 there too, at the same address",
@@ -161,9 +161,9 @@ describe("what a definition leaves to libvirt", () => {
     const started = [1, 1, 2].map(
       (number) => /<mac address="([^"]+)"/.exec(prepareDefinition(bare, { number }))?.[1],
     );
-    expect(started).toEqual([machineMac(1, 0), machineMac(1, 0), machineMac(2, 0)]);
-    expect(machineMac(1, 0)).toMatch(/^52:54:00(:[\da-f]{2}){3}$/);
-    expect(new Set([machineMac(1, 0), machineMac(1, 1), machineMac(2, 0)]).size).toBe(3);
+    expect(started).toEqual([vmMac(1, 0), vmMac(1, 0), vmMac(2, 0)]);
+    expect(vmMac(1, 0)).toMatch(/^52:54:00(:[\da-f]{2}){3}$/);
+    expect(new Set([vmMac(1, 0), vmMac(1, 1), vmMac(2, 0)]).size).toBe(3);
     expect(prepareDefinition(installed(), { number: 1 })).toContain("52:54:00:F5:11:79");
   });
 

@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import { describe, expect, it } from "vitest";
 import { completeDefinition } from "../src/hypervisor/complete-definition.ts";
 import { prepareDefinition, readDefinition } from "../src/hypervisor/definition.ts";
-import { machineNumber, machineUser } from "../src/hypervisor/machine-number.ts";
+import { vmNumber, vmUser } from "../src/hypervisor/machine-number.ts";
 import { type FileFacts, ownUserWarnings } from "../src/hypervisor/own-user-warnings.ts";
 import { followDisks } from "../src/hypervisor/running-disks.ts";
 
@@ -85,7 +85,7 @@ it("a CD from a storage pool may be missing on another host, which is said", () 
 });
 
 describe("the user of its own that a VM gets", () => {
-  const user = machineUser(machineNumber(UUID));
+  const user = vmUser(vmNumber(UUID));
 
   it.each([
     ["<seclabel type='none'/>", 1, 1],

@@ -6,14 +6,14 @@ import { createFenceAgent, fenceAgentProblem } from "../src/index.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
 import { AgentFixture } from "./fence-agent.ts";
 
-let folder: string;
+let directory: string;
 let fixture: AgentFixture;
 const { signal } = new AbortController();
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "quorate-agent-"));
-  fixture = new AgentFixture(folder);
+  directory = mkdtempSync(join(tmpdir(), "quorate-agent-"));
+  fixture = new AgentFixture(directory);
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const device = (parameters: Record<string, string> = {}, timeoutMs?: number) =>
   createFenceAgent({ nowUs: monotonicNowUs }, fixture.config(2, parameters, timeoutMs));

@@ -31,10 +31,10 @@ export class AgentFixture {
   readonly plug: string;
   readonly secretsFile: string;
 
-  constructor(folder: string, name = "power") {
-    this.agent = join(folder, "fence_file");
-    this.plug = join(folder, name);
-    this.secretsFile = join(folder, "secrets");
+  constructor(directory: string, name = "power") {
+    this.agent = join(directory, "fence_file");
+    this.plug = join(directory, name);
+    this.secretsFile = join(directory, "secrets");
     writeFileSync(this.agent, AGENT);
     chmodSync(this.agent, 0o755);
     writeFileSync(this.plug, "on");

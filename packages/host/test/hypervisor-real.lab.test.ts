@@ -5,8 +5,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } 
 import {
   createRealHypervisor,
   type Hypervisor,
-  machineNumber,
-  machineUser,
+  vmNumber,
+  vmUser,
   markOpenVswitchPorts,
   prepareDefinition,
   tapName,
@@ -68,7 +68,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
   const driverOf = (host: OwnLibvirtd) => {
     const made = createRealHypervisor(host.context, {
       ...{ uri: URI, timeoutMs: 3000 },
-      statusFolder: `/proc/${host.pid}/root/run/libvirt/qemu`,
+      statusDirectory: `/proc/${host.pid}/root/run/libvirt/qemu`,
     });
     drivers.push(made);
     return made;
@@ -152,10 +152,10 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
   });
 
   it("run each machine as its own user, and leave no process behind a destroyed one", async () => {
-    const number = machineNumber(UUID);
+    const number = vmNumber(UUID);
     await world.hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number }));
     const user = async () => (await shell("ps -o uid= -C qemu-system-x86_64 || true")).trim();
-    expect(await user()).toBe(String(machineUser(number)));
+    expect(await user()).toBe(String(vmUser(number)));
     await world.hypervisor.destroy("a");
     expect(await user()).toBe("");
   });
@@ -182,16 +182,13 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
 
   it("start a VM whose security label has no model", async () => {
     const xml = definitionOf("a", 1).replace("</domain>", "<seclabel type='none'/></domain>");
-    await world.hypervisor.start("a", prepareDefinition(xml, { number: machineNumber(UUID) }));
+    await world.hypervisor.start("a", prepareDefinition(xml, { number: vmNumber(UUID) }));
     expect(await world.hypervisor.inspect()).toMatchObject([{ name: "a", state: "running" }]);
   });
 
   it("stay off a bridge that somebody has taken them from", async () => {
-    await world.hypervisor.start(
-      "a",
-      prepareDefinition(definitionOf("a", 1), { number: machineNumber(UUID) }),
-    );
-    const tap = tapName(machineNumber(UUID), 0);
+    await world.hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: vmNumber(UUID) }));
+    const tap = tapName(vmNumber(UUID), 0);
     await shell(`ip link set ${tap} nomaster`);
     expect(await world.hypervisor.replug(["a"])).toEqual([]);
     expect(await shell(`ip link show ${tap}`)).not.toContain("master");
@@ -202,10 +199,10 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     await shell("mount -t sysfs sysfs /sys");
     onTestFinished(async () => void (await shell("umount /sys")));
     const xml = definitionOf("a", 1).replace("</interface>", "<port isolated='yes'/></interface>");
-    await world.hypervisor.start("a", prepareDefinition(xml, { number: machineNumber(UUID) }));
+    await world.hypervisor.start("a", prepareDefinition(xml, { number: vmNumber(UUID) }));
     await world.remakeBridge("a");
     expect(await world.hypervisor.replug(["a"])).toEqual(["a"]);
-    expect(await shell(`ip -d link show ${tapName(machineNumber(UUID), 0)}`)).toMatch(
+    expect(await shell(`ip -d link show ${tapName(vmNumber(UUID), 0)}`)).toMatch(
       /,UP.*master vmbr0.*isolated on/s,
     );
   });
@@ -226,10 +223,10 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
       definitionOf("a", 1).replace("vmbr0'/>", `ovs0'/>${port}`),
       async () => true,
     );
-    await world.hypervisor.start("a", prepareDefinition(xml, { number: machineNumber(UUID) }), {
+    await world.hypervisor.start("a", prepareDefinition(xml, { number: vmNumber(UUID) }), {
       paused: true,
     });
-    const tap = tapName(machineNumber(UUID), 0);
+    const tap = tapName(vmNumber(UUID), 0);
     const settings = () =>
       shell(`ovs-vsctl get Port ${tap} tag trunks vlan_mode -- get Interface ${tap} external_ids`);
     const fromLibvirt = await settings();
@@ -266,7 +263,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     const log = join(tmpdir(), `tools-${process.pid}`);
     const hypervisor = createRealHypervisor(logging(dying.context, log), { uri: URI });
     try {
-      await hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: machineNumber(UUID) }));
+      await hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: vmNumber(UUID) }));
       await hypervisor.inspect();
       await hypervisor.inspect();
       writeFileSync(log, "");
@@ -286,7 +283,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     onTestFinished(() => rmSync(log, { force: true }));
     const hypervisor = createRealHypervisor(logging(own.context, log), { uri: URI });
     drivers.push(hypervisor);
-    await hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: machineNumber(UUID) }));
+    await hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: vmNumber(UUID) }));
     expect(await hypervisor.shutDown("a", 5600)).toBe(false);
     expect(readFileSync(log, "utf8").match(/ shutdown a$/gm)).toHaveLength(2);
   });
@@ -300,7 +297,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
       { uri: URI, timeoutMs: 20_000 },
     );
     try {
-      await hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: machineNumber(UUID) }));
+      await hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: vmNumber(UUID) }));
       const answer = await hypervisor
         .destroy("a")
         .catch((error: unknown) => (error as { code: string }).code);
@@ -316,7 +313,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     const { hypervisor } = world;
     const start = (name: string, index: number) => {
       const plain = definitionOf(name, index);
-      return hypervisor.start(name, prepareDefinition(plain, { number: machineNumber(UUID) + index }));
+      return hypervisor.start(name, prepareDefinition(plain, { number: vmNumber(UUID) + index }));
     };
     await start("a", 1);
     const number = (await shell(`virsh -q -c ${URI} domid a`)).trim();
@@ -345,7 +342,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     const plain = definitionOf("a", 1, disk).replace("</type>", "</type><boot dev='hd'/>");
     let changed: () => void = () => {};
     hypervisor.onChange(() => changed());
-    await hypervisor.start("a", prepareDefinition(plain, { number: machineNumber(UUID) }));
+    await hypervisor.start("a", prepareDefinition(plain, { number: vmNumber(UUID) }));
     const said = async () => await shell("cat /run/said");
     await expect.poll(said, { timeout: 20_000 }).toContain("...");
     await hypervisor.pause("a");

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type Hypervisor, machineNumber, prepareDefinition } from "../src/index.ts";
+import { type Hypervisor, vmNumber, prepareDefinition } from "../src/index.ts";
 import type { MigrationTarget } from "../src/hypervisor/hypervisor.ts";
 
 /** A host with an own hypervisor, and what a test may do to it from outside. */
@@ -34,7 +34,7 @@ export function definitionOf(name: string, index: number, disk = ""): string {
 }
 
 export function prepared(name: string, index: number, disk = ""): string {
-  return prepareDefinition(definitionOf(name, index, disk), { number: machineNumber(uuidOf(index)) });
+  return prepareDefinition(definitionOf(name, index, disk), { number: vmNumber(uuidOf(index)) });
 }
 
 async function refusal(act: Promise<unknown>): Promise<string> {

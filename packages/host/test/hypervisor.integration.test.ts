@@ -4,14 +4,14 @@ import { join } from "node:path";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import {
   createRealHypervisor,
-  machineNumber,
-  machineUser,
+  vmNumber,
+  vmUser,
   prepareDefinition,
   readDefinition,
   tapName,
 } from "../src/index.ts";
-import { createFakeHypervisor, FakeMachines } from "../src/hypervisor/fake-hypervisor.ts";
-import { machineMac } from "../src/hypervisor/machine-number.ts";
+import { createFakeHypervisor, FakeVms } from "../src/hypervisor/fake-hypervisor.ts";
+import { vmMac } from "../src/hypervisor/machine-number.ts";
 import {
   domainJobsCommand,
   type DomainProcess,
@@ -31,8 +31,8 @@ const UNREACHABLE = `<disk type='network' device='disk'><source protocol='nbd' n
 describe("the fake hypervisor", () => {
   let world: HypervisorWorld;
   beforeEach(() => {
-    const machines = new FakeMachines();
-    const others = new FakeMachines();
+    const machines = new FakeVms();
+    const others = new FakeVms();
     machines.others.set("10.77.0.2", others);
     machines.unreachable.add("nbd:gone");
     world = {
@@ -74,7 +74,7 @@ describe("a definition", () => {
   const plain = definitionOf("vm1", 1, UNREACHABLE);
 
   it("is read as far as we care", () => {
-    const number = machineNumber("00000000-0000-4000-8000-000000000001");
+    const number = vmNumber("00000000-0000-4000-8000-000000000001");
     const image = {
       kind: "network",
       source: "nbd:gone",
@@ -86,7 +86,7 @@ describe("a definition", () => {
       memoryMib: 32,
       vcpus: 1,
       disks: [{ ...image, target: "vda", writing: "alone", images: [image] }],
-      nics: [{ kind: "bridge", source: "vmbr0", gated: true, mac: machineMac(number, 0) }],
+      nics: [{ kind: "bridge", source: "vmbr0", gated: true, mac: vmMac(number, 0) }],
       obstacles: [],
       elsewhere: [],
     });
@@ -146,10 +146,10 @@ describe("a definition", () => {
 
   it("is started as a user of its own, on taps that the gate knows, whatever it said before", () => {
     const own = "<seclabel type='static' model='dac'><label>+0:+0</label></seclabel></domain>";
-    const number = machineNumber("00000000-0000-4000-8000-000000000001");
+    const number = vmNumber("00000000-0000-4000-8000-000000000001");
     const xml = prepareDefinition(plain.replace("</domain>", own), { number });
     expect(xml.match(/<seclabel/g)).toHaveLength(1);
-    expect(xml).toContain(`<label>+${machineUser(number)}:+${machineUser(number)}</label>`);
+    expect(xml).toContain(`<label>+${vmUser(number)}:+${vmUser(number)}</label>`);
     // As virsh prints it of a running machine; a host without AppArmor would refuse it.
     const made =
       "<seclabel type='dynamic' model='apparmor' relabel='yes'><label>libvirt-1</label></seclabel></domain>";
@@ -158,12 +158,17 @@ describe("a definition", () => {
     expect(prepareDefinition(plain.replace("</domain>", asked), { number })).toContain("own");
     const agent = (path: string) =>
       definitionOf("a", 1, `<channel type='unix'><source mode='bind' path='${path}'/></channel>`);
-    for (const folder of ["/run/libvirt/qemu/channel/7-a", "/var/lib/libvirt/qemu/channel/target/domain-7-a"])
-      expect(prepareDefinition(agent(`${folder}/org.qemu.guest_agent.0`), { number })).not.toContain("path=");
+    for (const directory of [
+      "/run/libvirt/qemu/channel/7-a",
+      "/var/lib/libvirt/qemu/channel/target/domain-7-a",
+    ])
+      expect(prepareDefinition(agent(`${directory}/org.qemu.guest_agent.0`), { number })).not.toContain(
+        "path=",
+      );
     expect(prepareDefinition(agent("/srv/a.sock"), { number })).toContain('path="/srv/a.sock"');
     // Who runs a guest by KVM must be let into its device.
     const byKvm = prepareDefinition(plain.replace("type='qemu'", "type='kvm'"), { number });
-    expect(byKvm).toContain(`<label>+${machineUser(number)}:kvm</label>`);
+    expect(byKvm).toContain(`<label>+${vmUser(number)}:kvm</label>`);
     expect(xml).toContain(`<target dev="${tapName(number, 0)}"/>`);
     expect(tapName(0xfffffff, 9)).toHaveLength(11);
     expect(readDefinition(xml, "f")).toEqual(readDefinition(plain, "f"));
@@ -321,9 +326,9 @@ describe("libvirt", () => {
   }) => {
     const run = mkdtempSync(join(tmpdir(), "quorate-run-"));
     onTestFinished(() => rmSync(run, { recursive: true }));
-    const statusFolder = join(run, "libvirt/qemu");
+    const statusDirectory = join(run, "libvirt/qemu");
     const isAbsent = (uri = "qemu:///system") =>
-      createRealHypervisor({ nowUs: () => 0 }, { uri, statusFolder }).isAbsent();
+      createRealHypervisor({ nowUs: () => 0 }, { uri, statusDirectory }).isAbsent();
     expect(await isAbsent()).toBe(true);
     expect(await isAbsent("qemu:///system?socket=/run/other")).toBe(false);
     vi.stubEnv("QUORATE_IN_CONTAINER", "1");
@@ -331,7 +336,7 @@ describe("libvirt", () => {
     expect(await isAbsent()).toBe(false);
     mkdirSync(join(run, "libvirt"));
     expect(await isAbsent()).toBe(true);
-    mkdirSync(statusFolder);
+    mkdirSync(statusDirectory);
     expect(await isAbsent()).toBe(false);
   });
 });

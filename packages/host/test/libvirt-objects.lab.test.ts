@@ -8,7 +8,7 @@ import {
   givenDevices,
   type Hypervisor,
   liveObstacles,
-  machineNumber,
+  vmNumber,
   prepareDefinition,
   readDefinition,
   tapName,
@@ -100,7 +100,7 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
     expect(verdicts.filter(({ has }) => has)).toHaveLength(requirements.size);
     expect(verdicts).toContainEqual({ has: true, bridge: "br7" });
 
-    const number = machineNumber(meaning.uuid);
+    const number = vmNumber(meaning.uuid);
     const expectGated = async () => {
       expect(await shell(1, "ip -o link show master br7")).toContain(` ${tapName(number, 0)}: `);
       const live = await liveOn(target);

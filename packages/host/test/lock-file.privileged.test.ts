@@ -46,28 +46,28 @@ function fakeWorld(): World {
 }
 
 function realWorld(): World {
-  const folder = mkdtempSync(path.join(tmpdir(), "quorate-lock-"));
+  const directory = mkdtempSync(path.join(tmpdir(), "quorate-lock-"));
   // A file system of its own, sticky and open to all as /tmp is.
-  execFileSync("mount", ["-t", "tmpfs", "-o", "size=64k,mode=1777", "none", folder]);
-  const where = path.join(folder, ".lock.vmmgr.service");
+  execFileSync("mount", ["-t", "tmpfs", "-o", "size=64k,mode=1777", "none", directory]);
+  const where = path.join(directory, ".lock.vmmgr.service");
   return {
     lock: () => createRealLockFile(where),
     put: (text) => writeFileSync(where, text),
-    putLink: () => symlinkSync(path.join(folder, "elsewhere"), where),
+    putLink: () => symlinkSync(path.join(directory, "elsewhere"), where),
     putUntrusted: (text) => {
       writeFileSync(where, text);
       chownSync(where, 65_534, 65_534);
     },
     fill: () => {
       try {
-        writeFileSync(path.join(folder, "big"), Buffer.alloc(1_000_000));
+        writeFileSync(path.join(directory, "big"), Buffer.alloc(1_000_000));
       } catch {
         // Full now, as wanted.
       }
     },
     end: () => {
-      execFileSync("umount", [folder]);
-      rmSync(folder, { recursive: true });
+      execFileSync("umount", [directory]);
+      rmSync(directory, { recursive: true });
     },
   };
 }
@@ -127,50 +127,50 @@ describe.each([
 });
 
 describe("the real lock file", () => {
-  let folder: string;
+  let directory: string;
   beforeEach(() => {
-    folder = mkdtempSync(path.join(tmpdir(), "quorate-lock-"));
+    directory = mkdtempSync(path.join(tmpdir(), "quorate-lock-"));
   });
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
   test("leaves nothing but itself, readable by others", async () => {
-    await createRealLockFile(path.join(folder, "lock")).write({ term: 1, node: 1 });
-    expect(readdirSync(folder)).toEqual(["lock"]);
-    expect(readFileSync(path.join(folder, "lock"), "utf8")).toBe('{"term":1,"node":1}\n');
+    await createRealLockFile(path.join(directory, "lock")).write({ term: 1, node: 1 });
+    expect(readdirSync(directory)).toEqual(["lock"]);
+    expect(readFileSync(path.join(directory, "lock"), "utf8")).toBe('{"term":1,"node":1}\n');
   });
 
   test("a link where a folder should be is refused, unless only root can have made it", async () => {
-    mkdirSync(path.join(folder, "real"));
-    mkdirSync(path.join(folder, "open"));
-    chmodSync(path.join(folder, "open"), 0o1777);
-    symlinkSync(path.join(folder, "real"), path.join(folder, "open", "link"));
-    symlinkSync(path.join(folder, "real"), path.join(folder, "link"));
-    const planted = createRealLockFile(path.join(folder, "open", "link", "lock"));
+    mkdirSync(path.join(directory, "real"));
+    mkdirSync(path.join(directory, "open"));
+    chmodSync(path.join(directory, "open"), 0o1777);
+    symlinkSync(path.join(directory, "real"), path.join(directory, "open", "link"));
+    symlinkSync(path.join(directory, "real"), path.join(directory, "link"));
+    const planted = createRealLockFile(path.join(directory, "open", "link", "lock"));
     await expect(planted.write({ term: 1, node: 1 })).rejects.toMatchObject({ code: "SYMLINK_REFUSED" });
-    expect(existsSync(path.join(folder, "real", "lock"))).toBe(false);
-    await createRealLockFile(path.join(folder, "link", "lock")).write({ term: 1, node: 1 });
-    expect(existsSync(path.join(folder, "real", "lock"))).toBe(true);
+    expect(existsSync(path.join(directory, "real", "lock"))).toBe(false);
+    await createRealLockFile(path.join(directory, "link", "lock")).write({ term: 1, node: 1 });
+    expect(existsSync(path.join(directory, "real", "lock"))).toBe(true);
   });
 
   test("a missing folder, a folder in its place and a relative path are errors with a remedy", async () => {
     const wrong = { code: "CONFIG_INVALID" };
-    await expect(createRealLockFile(path.join(folder, "no", "lock")).read()).rejects.toMatchObject(wrong);
-    mkdirSync(path.join(folder, "lock"));
+    await expect(createRealLockFile(path.join(directory, "no", "lock")).read()).rejects.toMatchObject(wrong);
+    mkdirSync(path.join(directory, "lock"));
     await expect(
-      createRealLockFile(path.join(folder, "lock")).write({ term: 1, node: 1 }),
+      createRealLockFile(path.join(directory, "lock")).write({ term: 1, node: 1 }),
     ).rejects.toMatchObject(wrong);
     await expect(createRealLockFile("lock").read()).rejects.toMatchObject(wrong);
-    await expect(createRealLockFile(`${folder}/../lock`).read()).rejects.toMatchObject(wrong);
+    await expect(createRealLockFile(`${directory}/../lock`).read()).rejects.toMatchObject(wrong);
   });
 
   test("a named pipe in its place does not hold the reader up", async () => {
-    execFileSync("mkfifo", [path.join(folder, "lock")]);
-    expect(await createRealLockFile(path.join(folder, "lock")).read()).toEqual({ kind: "foreign" });
+    execFileSync("mkfifo", [path.join(directory, "lock")]);
+    expect(await createRealLockFile(path.join(directory, "lock")).read()).toEqual({ kind: "foreign" });
   });
 
   test("a link exchanged for the file again and again is never followed", async () => {
-    const where = path.join(folder, "lock");
-    const victim = path.join(folder, "victim");
+    const where = path.join(directory, "lock");
+    const victim = path.join(directory, "victim");
     writeFileSync(victim, "precious");
     const lock = createRealLockFile(where);
     for (let round = 0; round < 50; round += 1) {

@@ -1,12 +1,12 @@
 // Run by machine-gate-rounds.ts: opens one machine for one lease, says when it ends, and stops itself (SIGSTOP).
 // Arguments: network namespace, lease and permit in microseconds.
-import { createRealMachineGate } from "../src/machine-gate/real-machine-gate.ts";
+import { createRealVmGate } from "../src/machine-gate/real-machine-gate.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
 import { ALPHA, STORAGE } from "./machine-gate-world.ts";
 
 const [namespace = "", leaseUs = "", permitUs = ""] = process.argv.slice(2);
 const context = { nowUs: monotonicNowUs, commandPrefix: ["nsenter", `--net=/run/netns/${namespace}`] };
-const gate = createRealMachineGate(context, { answerTimeoutMs: 2_000 });
+const gate = createRealVmGate(context, { answerTimeoutMs: 2_000 });
 await gate.load([ALPHA], STORAGE);
 const leaseEndUs = monotonicNowUs() + Number(leaseUs);
 const open = [{ vm: ALPHA.vm, network: true, storage: true }];

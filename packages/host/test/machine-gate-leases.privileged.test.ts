@@ -2,37 +2,30 @@ import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { machineUser, tapName } from "../src/hypervisor/machine-number.ts";
-import type { MachineGate } from "../src/machine-gate/machine-gate.ts";
-import { createRealMachineGate } from "../src/machine-gate/real-machine-gate.ts";
-import {
-  ALPHA,
-  BETA,
-  fakeMachineWorld,
-  type MachineWorld,
-  RealMachineWorld,
-  STORAGE,
-} from "./machine-gate-world.ts";
+import { vmUser, tapName } from "../src/hypervisor/machine-number.ts";
+import type { VmGate } from "../src/machine-gate/machine-gate.ts";
+import { createRealVmGate } from "../src/machine-gate/real-machine-gate.ts";
+import { ALPHA, BETA, fakeVmWorld, type MachineWorld, RealVmWorld, STORAGE } from "./machine-gate-world.ts";
 
 const LEASED = { ...ALPHA, leased: true as const };
-const [ALPHA_USER, BETA_USER, OTHER] = [machineUser(ALPHA.number), machineUser(BETA.number), 65_534];
+const [ALPHA_USER, BETA_USER, OTHER] = [vmUser(ALPHA.number), vmUser(BETA.number), 65_534];
 const WAIT = { timeout: 10_000, interval: 20 };
 
-function open(world: MachineWorld, gate: MachineGate) {
+function open(world: MachineWorld, gate: VmGate) {
   const openings = [{ vm: "alpha", network: false, storage: true }];
   return gate.renew({ open: openings, leaseEndUs: world.nowUs() + 60_000_000, permitUs: 200_000 });
 }
 
 describe.each([
-  ["fake", fakeMachineWorld],
-  ["real", (): MachineWorld => new RealMachineWorld()],
+  ["fake", fakeVmWorld],
+  ["real", (): MachineWorld => new RealVmWorld()],
 ] as const)("the %s gate, towards a server that nothing names", (_name, makeWorld) => {
   let world: MachineWorld;
-  let gate: MachineGate;
+  let gate: VmGate;
   beforeEach(async () => {
     world = makeWorld();
     gate = world.gate();
-    if (world instanceof RealMachineWorld) await world.server();
+    if (world instanceof RealVmWorld) await world.server();
   });
   afterEach(() => world.end());
 
@@ -98,10 +91,10 @@ describe.each([
 });
 
 describe("the gate on this kernel", () => {
-  let world: RealMachineWorld;
-  let gate: MachineGate;
+  let world: RealVmWorld;
+  let gate: VmGate;
   beforeEach(async () => {
-    world = new RealMachineWorld();
+    world = new RealVmWorld();
     gate = world.gate();
     await gate.load([LEASED], []);
   });
@@ -122,7 +115,7 @@ describe("the gate on this kernel", () => {
       `${script}\nexec "$@"`,
       "bash",
     ];
-    const behind = createRealMachineGate({ ...context, commandPrefix }, { answerTimeoutMs: 2_000 });
+    const behind = createRealVmGate({ ...context, commandPrefix }, { answerTimeoutMs: 2_000 });
     onTestFinished(() => behind.close());
     return behind;
   };

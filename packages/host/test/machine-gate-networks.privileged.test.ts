@@ -3,17 +3,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { StorageNetwork } from "../src/hypervisor/hypervisor.ts";
-import { LIBVIRT_USER, machineUser } from "../src/hypervisor/machine-number.ts";
-import type { MachineGate } from "../src/machine-gate/machine-gate.ts";
-import { createRealMachineGate } from "../src/machine-gate/real-machine-gate.ts";
-import {
-  ALPHA,
-  BETA,
-  fakeMachineWorld,
-  type MachineWorld,
-  RealMachineWorld,
-  STORAGE,
-} from "./machine-gate-world.ts";
+import { LIBVIRT_USER, vmUser } from "../src/hypervisor/machine-number.ts";
+import type { VmGate } from "../src/machine-gate/machine-gate.ts";
+import { createRealVmGate } from "../src/machine-gate/real-machine-gate.ts";
+import { ALPHA, BETA, fakeVmWorld, type MachineWorld, RealVmWorld, STORAGE } from "./machine-gate-world.ts";
 
 const PERMIT_US = 200_000;
 const [WITHIN = { address: "", port: 0 }, ELSEWHERE = { address: "", port: 0 }] = STORAGE;
@@ -26,14 +19,14 @@ const NETWORKS: readonly StorageNetwork[] = [
   { network: "fd00:8::7/128", ports: "10809-10810" },
 ];
 const MACHINES = [{ ...ALPHA, confined: true as const }, BETA];
-const [ALPHA_USER, BETA_USER, OTHER] = [machineUser(ALPHA.number), machineUser(BETA.number), 65_534];
+const [ALPHA_USER, BETA_USER, OTHER] = [vmUser(ALPHA.number), vmUser(BETA.number), 65_534];
 
 describe.each([
-  ["fake", fakeMachineWorld],
-  ["real", (): MachineWorld => new RealMachineWorld()],
+  ["fake", fakeVmWorld],
+  ["real", (): MachineWorld => new RealVmWorld()],
 ] as const)("the %s gate, where storage is a whole network", (_name, makeWorld) => {
   let world: MachineWorld;
-  let gate: MachineGate;
+  let gate: VmGate;
   beforeEach(async () => {
     world = makeWorld();
     gate = world.gate();
@@ -60,7 +53,7 @@ describe.each([
   }
 
   async function withStorageListening(): Promise<void> {
-    if (world instanceof RealMachineWorld) await world.server();
+    if (world instanceof RealVmWorld) await world.server();
   }
 
   test("lets machines in under their lease, and others always; who is confined reaches nothing else", async () => {
@@ -115,14 +108,14 @@ test.each([
   { network: "::ffff:10.9.0.0/120", ports: "80" },
   { network: "10.9.0.0/24", ports: "90-80" },
 ])("no such network reaches nft: %o", async (network) => {
-  const gate = fakeMachineWorld().gate();
+  const gate = fakeVmWorld().gate();
   await expect(gate.load(MACHINES, [], [network])).rejects.toMatchObject({ code: "CONFIG_INVALID" });
 });
 
 describe("the gate on this kernel, where storage is a whole network", () => {
-  let world: RealMachineWorld;
+  let world: RealVmWorld;
   beforeEach(() => {
-    world = new RealMachineWorld();
+    world = new RealVmWorld();
   });
   afterEach(() => world.end());
 
@@ -135,13 +128,13 @@ describe("the gate on this kernel, where storage is a whole network", () => {
   });
 
   test("leaves a machine of libvirt's own what it is connected to, until it has ended", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-processes-"));
+    const directory = mkdtempSync(join(tmpdir(), "quorate-processes-"));
     await world.server();
     const guest = await world.clientOf(LIBVIRT_USER, WITHIN);
-    writeFileSync(join(folder, "web1.pid"), `${guest.pid}\n`);
-    const gate = createRealMachineGate(world.cable.context, {
+    writeFileSync(join(directory, "web1.pid"), `${guest.pid}\n`);
+    const gate = createRealVmGate(world.cable.context, {
       answerTimeoutMs: 2_000,
-      processesFolder: folder,
+      processesDirectory: directory,
     });
     try {
       await gate.load(MACHINES, [], NETWORKS);
@@ -152,7 +145,7 @@ describe("the gate on this kernel, where storage is a whole network", () => {
       expect(await world.connects(LIBVIRT_USER, WITHIN)).toBe(false);
     } finally {
       await gate.close();
-      rmSync(folder, { recursive: true });
+      rmSync(directory, { recursive: true });
     }
   });
 

@@ -2,33 +2,33 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { machineUser, tapName } from "../src/hypervisor/machine-number.ts";
-import type { GatedMachine, MachineGate } from "../src/machine-gate/machine-gate.ts";
-import { createRealMachineGate } from "../src/machine-gate/real-machine-gate.ts";
+import { vmUser, tapName } from "../src/hypervisor/machine-number.ts";
+import type { GatedVm, VmGate } from "../src/machine-gate/machine-gate.ts";
+import { createRealVmGate } from "../src/machine-gate/real-machine-gate.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
-import { ALPHA, BETA, RealMachineWorld, STORAGE, UNKNOWN } from "./machine-gate-world.ts";
+import { ALPHA, BETA, RealVmWorld, STORAGE, UNKNOWN } from "./machine-gate-world.ts";
 import { run } from "./namespaces.ts";
 
 const PERMIT_US = 200_000;
 const [STORAGE4 = { address: "", port: 0 }] = STORAGE;
 
 describe("the gate of machines on this kernel", () => {
-  let world: RealMachineWorld;
-  let gate: MachineGate;
+  let world: RealVmWorld;
+  let gate: VmGate;
   beforeEach(async () => {
-    world = new RealMachineWorld();
+    world = new RealVmWorld();
     gate = world.gate();
     await gate.load([ALPHA, BETA], STORAGE);
   });
   afterEach(() => world.end());
 
-  function open(us: number, machines: readonly GatedMachine[] = [ALPHA, BETA], permitUs = PERMIT_US) {
+  function open(us: number, machines: readonly GatedVm[] = [ALPHA, BETA], permitUs = PERMIT_US) {
     const openings = machines.map(({ vm }) => ({ vm, network: true, storage: true }));
     return gate.renew({ open: openings, leaseEndUs: monotonicNowUs() + us, permitUs });
   }
 
   /** Frames that came out of the guest's card, or went into it, as its own kernel counts them. */
-  function counted(machine: GatedMachine, what: "rx_packets" | "tx_packets"): number {
+  function counted(machine: GatedVm, what: "rx_packets" | "tx_packets"): number {
     const guest = world.namespaceOf(machine, 0);
     const text = run("nsenter", `--net=/run/netns/${guest}`, "ip", "-s", "-j", "link", "show", "eth0");
     const [link] = JSON.parse(text) as { stats64: { rx: { packets: number }; tx: { packets: number } } }[];
@@ -93,21 +93,21 @@ describe("the gate of machines on this kernel", () => {
     beta.order("write 1000");
     expect(await server.hear("read 1000")).toContain("1000");
     const left = world.cable.inHost("ss", "-Htne", "state", "established", "dport", "=", ":10809");
-    expect(left).toContain(`uid:${machineUser(BETA.number)}`);
-    expect(left).not.toContain(`uid:${machineUser(ALPHA.number)}`);
+    expect(left).toContain(`uid:${vmUser(BETA.number)}`);
+    expect(left).not.toContain(`uid:${vmUser(ALPHA.number)}`);
   });
 
   test("a machine of libvirt's own keeps the storage that it was at first, until it has ended", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-processes-"));
+    const directory = mkdtempSync(join(tmpdir(), "quorate-processes-"));
     const [libvirts, another] = [64_055, 65_534];
     await gate.load([ALPHA, BETA], []);
     const server = await world.server();
     const guest = await world.clientOf(libvirts, STORAGE4);
     const backup = await world.clientOf(another, STORAGE4);
-    writeFileSync(join(folder, "web1.pid"), `${guest.pid}\n`);
-    const successor = createRealMachineGate(world.cable.context, {
+    writeFileSync(join(directory, "web1.pid"), `${guest.pid}\n`);
+    const successor = createRealVmGate(world.cable.context, {
       answerTimeoutMs: 2_000,
-      processesFolder: folder,
+      processesDirectory: directory,
     });
     try {
       await successor.load([ALPHA, BETA], STORAGE);
@@ -135,7 +135,7 @@ describe("the gate of machines on this kernel", () => {
     } finally {
       await backup.kill();
       await successor.close();
-      rmSync(folder, { recursive: true });
+      rmSync(directory, { recursive: true });
     }
   });
 
@@ -195,13 +195,13 @@ describe("the gate of machines on this kernel", () => {
   });
 
   test("is adopted open where nft prints rules as 1.1 does, and seen through when they are others", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-nft-"));
+    const directory = mkdtempSync(join(tmpdir(), "quorate-nft-"));
     const [old, now] = ["tcp flags rst / fin,syn,rst", "tcp flags \\& (fin | syn | rst) == rst"];
     const script = `#!/bin/sh\n[ "$1" = -f ] && exec /usr/sbin/nft "$@"\n/usr/sbin/nft "$@" 2>&1 | sed -u 's#${old}#${now}#'\n`;
-    writeFileSync(join(folder, "nft"), script, { mode: 0o755 });
+    writeFileSync(join(directory, "nft"), script, { mode: 0o755 });
     const { context } = world.cable;
-    const environment = ["env", `PATH=${folder}:${process.env["PATH"]}`];
-    const newer = createRealMachineGate(
+    const environment = ["env", `PATH=${directory}:${process.env["PATH"]}`];
+    const newer = createRealVmGate(
       { ...context, commandPrefix: [...(context.commandPrefix ?? []), ...environment] },
       { answerTimeoutMs: 2_000 },
     );
@@ -214,7 +214,7 @@ describe("the gate of machines on this kernel", () => {
       expect(world.cable.inHost("nft", "list", "tables")).not.toContain("quorate_form");
     } finally {
       await newer.close();
-      rmSync(folder, { recursive: true });
+      rmSync(directory, { recursive: true });
     }
   });
 
@@ -229,7 +229,7 @@ describe("the gate of machines on this kernel", () => {
 describe("without what it needs, the gate of machines", () => {
   test("says that it needs root", async () => {
     const commandPrefix = ["setpriv", "--reuid=65534", "--clear-groups", "--no-new-privs", "--inh-caps=-all"];
-    const gate = createRealMachineGate({ nowUs: monotonicNowUs, commandPrefix });
+    const gate = createRealVmGate({ nowUs: monotonicNowUs, commandPrefix });
     await expect(gate.load([ALPHA], STORAGE)).rejects.toMatchObject({ code: "NOT_ROOT" });
     await gate.close();
   });

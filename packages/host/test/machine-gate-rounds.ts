@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
-import { ALPHA, BETA, RealMachineWorld, STORAGE } from "./machine-gate-world.ts";
+import { ALPHA, BETA, RealVmWorld, STORAGE } from "./machine-gate-world.ts";
 
 const LEASE_US = 1_500_000;
 /** What a token of one second makes of it. */
@@ -15,7 +15,7 @@ function stateOf(pid: number): string {
 }
 
 /** When the last byte reached the storage and the last answer the guest, counted from the end of the lease. */
-export async function leaseRound(world: RealMachineWorld): Promise<{ storageUs: number; networkUs: number }> {
+export async function leaseRound(world: RealVmWorld): Promise<{ storageUs: number; networkUs: number }> {
   const server = await world.server();
   server.order("read");
   const renewer = world.talk([
@@ -41,7 +41,7 @@ export async function leaseRound(world: RealMachineWorld): Promise<{ storageUs: 
 }
 
 /** How long it takes to have nothing left of a frozen process's connection with bytes queued. */
-export async function resetRound(world: RealMachineWorld): Promise<number> {
+export async function resetRound(world: RealVmWorld): Promise<number> {
   const gate = world.gate();
   await gate.load([ALPHA, BETA], STORAGE);
   const open = [{ vm: ALPHA.vm, network: false, storage: true }];
@@ -56,7 +56,7 @@ export async function resetRound(world: RealMachineWorld): Promise<number> {
 }
 
 /** How long each renewal of 50 machines with two cards took. */
-export async function renewals(world: RealMachineWorld, rounds: number): Promise<readonly number[]> {
+export async function renewals(world: RealVmWorld, rounds: number): Promise<readonly number[]> {
   const gate = world.gate();
   const machines = Array.from({ length: 50 }, (_, index) => ({
     vm: `vm${index}`,
@@ -74,8 +74,8 @@ export async function renewals(world: RealMachineWorld, rounds: number): Promise
   return tookUs;
 }
 
-export async function inWorld<Result>(act: (world: RealMachineWorld) => Promise<Result>): Promise<Result> {
-  const world = new RealMachineWorld();
+export async function inWorld<Result>(act: (world: RealVmWorld) => Promise<Result>): Promise<Result> {
+  const world = new RealVmWorld();
   try {
     return await act(world);
   } finally {

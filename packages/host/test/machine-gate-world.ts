@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { LeaseGateOptions } from "../src/gate/lease-gate.ts";
 import type { StorageEndpoint } from "../src/hypervisor/hypervisor.ts";
-import { machineUser, tapName } from "../src/hypervisor/machine-number.ts";
-import { createFakeMachineGate } from "../src/machine-gate/fake-machine-gate.ts";
-import { FakeMachineKernel } from "../src/machine-gate/fake-machine-kernel.ts";
-import type { GatedMachine, MachineGate } from "../src/machine-gate/machine-gate.ts";
-import { createRealMachineGate } from "../src/machine-gate/real-machine-gate.ts";
+import { vmUser, tapName } from "../src/hypervisor/machine-number.ts";
+import { createFakeVmGate } from "../src/machine-gate/fake-machine-gate.ts";
+import { FakeVmKernel } from "../src/machine-gate/fake-machine-kernel.ts";
+import type { GatedVm, VmGate } from "../src/machine-gate/machine-gate.ts";
+import { createRealVmGate } from "../src/machine-gate/real-machine-gate.ts";
 import { Talker } from "./machine-gate-talker.ts";
 import { Cable, pauseMs, run } from "./namespaces.ts";
 
@@ -16,10 +16,10 @@ export const STORAGE: readonly StorageEndpoint[] = [
   { address: "10.9.0.2", port: 10_809 },
   { address: "fd00:9::2", port: 10_809 },
 ];
-export const ALPHA: GatedMachine = { vm: "alpha", number: 0xa, nicCount: 2 };
-export const BETA: GatedMachine = { vm: "beta", number: 0xb, nicCount: 1 };
+export const ALPHA: GatedVm = { vm: "alpha", number: 0xa, nicCount: 2 };
+export const BETA: GatedVm = { vm: "beta", number: 0xb, nicCount: 1 };
 /** A machine that has taps, and that no gate has heard of. */
-export const UNKNOWN: GatedMachine = { vm: "unknown", number: 0xfff_ffff, nicCount: 1 };
+export const UNKNOWN: GatedVm = { vm: "unknown", number: 0xfff_ffff, nicCount: 1 };
 
 /** A connection of a machine's process to the storage. */
 export interface Wire {
@@ -37,27 +37,27 @@ export interface Wire {
 }
 
 export interface MachineWorld {
-  gate(options?: LeaseGateOptions): MachineGate;
+  gate(options?: LeaseGateOptions): VmGate;
   nowUs(): number;
   pass(us: number): Promise<void>;
   /** Whether the guest's card and the outside reach each other. */
-  guestReaches(machine: GatedMachine, nic: number): Promise<boolean>;
+  guestReaches(machine: GatedVm, nic: number): Promise<boolean>;
   /** Whether this host and the guest's card reach each other. */
-  hostReaches(machine: GatedMachine, nic: number): Promise<boolean>;
+  hostReaches(machine: GatedVm, nic: number): Promise<boolean>;
   /** Whether a process of that user gets a connection to the storage. */
   connects(user: number, storage: StorageEndpoint): Promise<boolean>;
-  wire(machine: GatedMachine, storage: StorageEndpoint): Promise<Wire>;
+  wire(machine: GatedVm, storage: StorageEndpoint): Promise<Wire>;
   flushRuleset(): void;
   end(): Promise<void>;
 }
 
-export function fakeMachineWorld(): MachineWorld {
+export function fakeVmWorld(): MachineWorld {
   let nowUs = 1_000_000;
-  const kernel = new FakeMachineKernel(() => nowUs);
-  const reaches = async (machine: GatedMachine, nic: number): Promise<boolean> =>
+  const kernel = new FakeVmKernel(() => nowUs);
+  const reaches = async (machine: GatedVm, nic: number): Promise<boolean> =>
     kernel.passesTap(tapName(machine.number, nic));
   return {
-    gate: (options) => createFakeMachineGate({ nowUs: () => nowUs }, { ...options, kernel }),
+    gate: (options) => createFakeVmGate({ nowUs: () => nowUs }, { ...options, kernel }),
     nowUs: () => nowUs,
     pass: async (us) => {
       nowUs += us;
@@ -66,14 +66,14 @@ export function fakeMachineWorld(): MachineWorld {
     hostReaches: reaches,
     connects: async (user, storage) => kernel.connect(user, storage) !== undefined,
     wire: async (machine, storage) => {
-      const connection = kernel.connect(machineUser(machine.number), storage);
+      const connection = kernel.connect(vmUser(machine.number), storage);
       if (connection === undefined) throw new Error("refused");
       return {
         writeMuch: async () => {
           connection.arrivedBytes += 1_000;
           connection.queuedBytes += 1_000;
         },
-        killProcess: async () => kernel.kill(machineUser(machine.number)),
+        killProcess: async () => kernel.kill(vmUser(machine.number)),
         freezeProcess: () => {},
         endProcess: () => {},
         arrived: () => connection.arrivedBytes,
@@ -89,20 +89,20 @@ export function fakeMachineWorld(): MachineWorld {
 }
 
 /** One host with a bridge and guests behind veths that are named as taps; the storage is in the peer. */
-export class RealMachineWorld implements MachineWorld {
+export class RealVmWorld implements MachineWorld {
   readonly cable = new Cable();
   readonly #guests = new Map<string, string>();
-  readonly #gates: MachineGate[] = [];
+  readonly #gates: VmGate[] = [];
   readonly #talkers: Talker[] = [];
-  readonly #folder = mkdtempSync(join(tmpdir(), "machine-gate-"));
+  readonly #directory = mkdtempSync(join(tmpdir(), "machine-gate-"));
   readonly #script: string;
 
   constructor() {
     const { cable } = this;
     // Where users of machines can read it.
-    this.#script = join(this.#folder, "peer.ts");
+    this.#script = join(this.#directory, "peer.ts");
     copyFileSync(new URL("./machine-gate-peer.ts", import.meta.url), this.#script);
-    chmodSync(this.#folder, 0o755);
+    chmodSync(this.#directory, 0o755);
     cable.inHost("ip", "link", "add", "br0", "type", "bridge");
     cable.inHost("ip", "link", "set", "net0", "master", "br0");
     cable.inHost("ip", "link", "set", "br0", "up");
@@ -114,7 +114,7 @@ export class RealMachineWorld implements MachineWorld {
     this.addGuest(UNKNOWN, 0);
   }
 
-  addGuest(machine: GatedMachine, nic: number): string {
+  addGuest(machine: GatedVm, nic: number): string {
     const { cable } = this;
     const tap = tapName(machine.number, nic);
     const namespace = `${cable.host}-${this.#guests.size}`;
@@ -130,12 +130,12 @@ export class RealMachineWorld implements MachineWorld {
     return namespace;
   }
 
-  namespaceOf(machine: GatedMachine, nic: number): string {
+  namespaceOf(machine: GatedVm, nic: number): string {
     return this.#guests.get(tapName(machine.number, nic)) ?? "";
   }
 
-  gate(options: LeaseGateOptions = {}): MachineGate {
-    const gate = createRealMachineGate(this.cable.context, { answerTimeoutMs: 2_000, ...options });
+  gate(options: LeaseGateOptions = {}): VmGate {
+    const gate = createRealVmGate(this.cable.context, { answerTimeoutMs: 2_000, ...options });
     this.#gates.push(gate);
     return gate;
   }
@@ -148,11 +148,11 @@ export class RealMachineWorld implements MachineWorld {
     return pauseMs(us / 1_000);
   }
 
-  guestReaches(machine: GatedMachine, nic: number): Promise<boolean> {
+  guestReaches(machine: GatedVm, nic: number): Promise<boolean> {
     return this.#pings(this.namespaceOf(machine, nic), "eth0", "10.9.0.2");
   }
 
-  hostReaches(machine: GatedMachine, nic: number): Promise<boolean> {
+  hostReaches(machine: GatedVm, nic: number): Promise<boolean> {
     const guest = this.namespaceOf(machine, nic);
     const index = [...this.#guests.values()].indexOf(guest);
     return this.#pings(this.cable.host, "br0", `10.9.0.${11 + index}`);
@@ -175,8 +175,8 @@ export class RealMachineWorld implements MachineWorld {
     return server;
   }
 
-  client(machine: GatedMachine, storage: StorageEndpoint): Promise<Talker> {
-    return this.clientOf(machineUser(machine.number), storage);
+  client(machine: GatedVm, storage: StorageEndpoint): Promise<Talker> {
+    return this.clientOf(vmUser(machine.number), storage);
   }
 
   async clientOf(user: number, { address, port }: StorageEndpoint): Promise<Talker> {
@@ -187,7 +187,7 @@ export class RealMachineWorld implements MachineWorld {
     return client;
   }
 
-  async wire(machine: GatedMachine, storage: StorageEndpoint): Promise<Wire> {
+  async wire(machine: GatedVm, storage: StorageEndpoint): Promise<Wire> {
     const server = this.#talkers[0] ?? (await this.server());
     const client = await this.client(machine, storage);
     return {
@@ -223,7 +223,7 @@ export class RealMachineWorld implements MachineWorld {
     for (const talker of this.#talkers) await talker.kill();
     for (const namespace of this.#guests.values()) run("ip", "netns", "del", namespace);
     this.cable.remove();
-    rmSync(this.#folder, { recursive: true });
+    rmSync(this.#directory, { recursive: true });
   }
 
   #address(namespace: string, device: string, last: number): void {

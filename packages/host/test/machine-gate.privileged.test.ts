@@ -1,24 +1,24 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { machineUser } from "../src/hypervisor/machine-number.ts";
-import type { MachineGate, MachineOpening } from "../src/machine-gate/machine-gate.ts";
+import { vmUser } from "../src/hypervisor/machine-number.ts";
+import type { VmGate, VmOpening } from "../src/machine-gate/machine-gate.ts";
 import {
   ALPHA,
   BETA,
-  fakeMachineWorld,
+  fakeVmWorld,
   type MachineWorld,
-  RealMachineWorld,
+  RealVmWorld,
   STORAGE,
   UNKNOWN,
 } from "./machine-gate-world.ts";
 
 const MACHINES = [ALPHA, BETA];
 const PERMIT_US = 200_000;
-const BOTH: readonly MachineOpening[] = MACHINES.map(({ vm }) => ({ vm, network: true, storage: true }));
+const BOTH: readonly VmOpening[] = MACHINES.map(({ vm }) => ({ vm, network: true, storage: true }));
 const [STORAGE4 = { address: "", port: 0 }, STORAGE6 = { address: "", port: 0 }] = STORAGE;
 
 describe.each([
-  ["fake", fakeMachineWorld],
-  ["real", (): MachineWorld => new RealMachineWorld()],
+  ["fake", fakeVmWorld],
+  ["real", (): MachineWorld => new RealVmWorld()],
 ] as const)("the %s gate of machines", (_name, makeWorld) => {
   let world: MachineWorld;
   beforeEach(() => {
@@ -26,11 +26,11 @@ describe.each([
   });
   afterEach(() => world.end());
 
-  function renewFor(gate: MachineGate, us: number, open = BOTH) {
+  function renewFor(gate: VmGate, us: number, open = BOTH) {
     return gate.renew({ open, leaseEndUs: world.nowUs() + us, permitUs: PERMIT_US });
   }
 
-  async function loaded(...options: Parameters<MachineWorld["gate"]>): Promise<MachineGate> {
+  async function loaded(...options: Parameters<MachineWorld["gate"]>): Promise<VmGate> {
     const gate = world.gate(...options);
     await gate.load(MACHINES, STORAGE);
     return gate;
@@ -42,13 +42,13 @@ describe.each([
       ["alpha0", world.guestReaches(ALPHA, 0)],
       ["alpha1", world.guestReaches(ALPHA, 1)],
       ["alpha-host", world.hostReaches(ALPHA, 0)],
-      ["alpha-storage", world.connects(machineUser(ALPHA.number), STORAGE4)],
-      ["alpha-storage6", world.connects(machineUser(ALPHA.number), STORAGE6)],
+      ["alpha-storage", world.connects(vmUser(ALPHA.number), STORAGE4)],
+      ["alpha-storage6", world.connects(vmUser(ALPHA.number), STORAGE6)],
       ["beta0", world.guestReaches(BETA, 0)],
-      ["beta-storage", world.connects(machineUser(BETA.number), STORAGE4)],
+      ["beta-storage", world.connects(vmUser(BETA.number), STORAGE4)],
       ["unknown", world.guestReaches(UNKNOWN, 0)],
       ["unknown-host", world.hostReaches(UNKNOWN, 0)],
-      ["unknown-storage", world.connects(machineUser(UNKNOWN.number), STORAGE4)],
+      ["unknown-storage", world.connects(vmUser(UNKNOWN.number), STORAGE4)],
       ["other-storage", world.connects(65_534, STORAGE4)],
     ];
     const names = await Promise.all(paths.map(async ([name, passes]) => ((await passes) ? [name] : [])));
@@ -59,7 +59,7 @@ describe.each([
   const ALPHA_ALL = [...ALPHA_NETWORK, ...ALPHA_STORAGE];
 
   async function withStorageListening(): Promise<void> {
-    if (world instanceof RealMachineWorld) await world.server();
+    if (world instanceof RealVmWorld) await world.server();
   }
 
   test("lets nothing pass once loaded, opens for a lease, and shuts by itself", async () => {
@@ -220,7 +220,7 @@ describe.each([
     ["killed, and nobody resets anything", true, false],
     ["frozen, and its connections reset", false, true],
   ])("what a process has queued never arrives: it was %s", async (_how, killed, reset) => {
-    for (const storage of world instanceof RealMachineWorld ? [STORAGE4] : STORAGE) {
+    for (const storage of world instanceof RealVmWorld ? [STORAGE4] : STORAGE) {
       const gate = await loaded();
       const open = [{ vm: "alpha", network: false, storage: true }];
       await renewFor(gate, 60_000_000, open);

@@ -35,12 +35,12 @@ function fakeWorld(): World {
 }
 
 function realWorld(): World {
-  const folder = mkdtempSync(path.join(tmpdir(), "quorate-service-"));
+  const directory = mkdtempSync(path.join(tmpdir(), "quorate-service-"));
   const service = (): ManagedService =>
     createCommandService(CONTEXT, {
       command: "sleep 600",
-      pidFile: path.join(folder, "service.pid"),
-      logFile: path.join(folder, "service.log"),
+      pidFile: path.join(directory, "service.pid"),
+      logFile: path.join(directory, "service.log"),
     });
   return {
     service,
@@ -50,7 +50,7 @@ function realWorld(): World {
     },
     end: async () => {
       await service().stop(0);
-      rmSync(folder, { recursive: true });
+      rmSync(directory, { recursive: true });
     },
   };
 }
@@ -123,22 +123,22 @@ function runs(pid: number): boolean {
 }
 
 describe("a command as managed service", () => {
-  let folder: string;
+  let directory: string;
   let services: ManagedService[];
   beforeEach(() => {
-    folder = mkdtempSync(path.join(tmpdir(), "quorate-service-"));
+    directory = mkdtempSync(path.join(tmpdir(), "quorate-service-"));
     services = [];
   });
   afterEach(async () => {
     for (const service of services) await service.stop(0);
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   });
 
   function command(text: string): ManagedService {
     const service = createCommandService(CONTEXT, {
       command: text,
-      pidFile: path.join(folder, "pid"),
-      logFile: path.join(folder, "log"),
+      pidFile: path.join(directory, "pid"),
+      logFile: path.join(directory, "log"),
       environment: { GREETING: "hello" },
     });
     services.push(service);
@@ -147,14 +147,14 @@ describe("a command as managed service", () => {
 
   test("writes its output to the log and knows its environment", async () => {
     await command('echo "$GREETING world"; exec sleep 600').start();
-    await expect.poll(() => readFileSync(path.join(folder, "log"), "utf8")).toBe("hello world\n");
+    await expect.poll(() => readFileSync(path.join(directory, "log"), "utf8")).toBe("hello world\n");
   });
 
   test("does not inherit what keeps this process small", async () => {
     vi.stubEnv("MALLOC_ARENA_MAX", "1").stubEnv("UV_THREADPOOL_SIZE", "2");
     try {
       await command('echo "$MALLOC_ARENA_MAX.$UV_THREADPOOL_SIZE.$GREETING"; exec sleep 600').start();
-      await expect.poll(() => readFileSync(path.join(folder, "log"), "utf8")).toBe("..hello\n");
+      await expect.poll(() => readFileSync(path.join(directory, "log"), "utf8")).toBe("..hello\n");
     } finally {
       vi.unstubAllEnvs();
     }
@@ -178,8 +178,8 @@ describe("a command as managed service", () => {
   test("one that ignores SIGTERM, and its children, are killed after the grace", async () => {
     const service = command(`trap "" TERM; sleep 600 & echo $!; while :; do sleep 600; done`);
     await service.start();
-    await expect.poll(() => readFileSync(path.join(folder, "log"), "utf8")).toMatch(/\d/);
-    const child = Number(readFileSync(path.join(folder, "log"), "utf8"));
+    await expect.poll(() => readFileSync(path.join(directory, "log"), "utf8")).toMatch(/\d/);
+    const child = Number(readFileSync(path.join(directory, "log"), "utf8"));
     const startUs = monotonicNowUs();
     await service.stop(200_000);
     expect(monotonicNowUs() - startUs).toBeGreaterThanOrEqual(200_000);
@@ -191,7 +191,7 @@ describe("a command as managed service", () => {
     execFileSync("mount", ["-t", "tmpfs", "-o", "ro", "none", disk]);
     const service = createCommandService(CONTEXT, {
       command: "echo lost; exec sleep 600",
-      pidFile: path.join(folder, "pid"),
+      pidFile: path.join(directory, "pid"),
       logFile: path.join(disk, "log"),
     });
     try {
@@ -215,10 +215,10 @@ describe("a command as managed service", () => {
     const service = command("sleep 600 & echo $!");
     await service.start();
     await expect.poll(async () => (await service.inspect()).kind).toBe("failed");
-    const child = Number(readFileSync(path.join(folder, "log"), "utf8"));
+    const child = Number(readFileSync(path.join(directory, "log"), "utf8"));
     expect(runs(child)).toBe(true);
     await service.start();
-    await expect.poll(() => readFileSync(path.join(folder, "log"), "utf8").split("\n").length).toBe(3);
+    await expect.poll(() => readFileSync(path.join(directory, "log"), "utf8").split("\n").length).toBe(3);
     expect(runs(child)).toBe(false);
   });
 
@@ -229,7 +229,7 @@ describe("a command as managed service", () => {
       const stat = readFileSync(`/proc/${other.pid}/stat`, "utf8").trim();
       const fields = stat.split(" ");
       fields[21] = String(Number(fields[21]) - 1);
-      writeFileSync(path.join(folder, "pid"), `${boot}\n${fields.join(" ")}\n`);
+      writeFileSync(path.join(directory, "pid"), `${boot}\n${fields.join(" ")}\n`);
       const service = command("exec sleep 600");
       expect(await service.inspect()).toMatchObject({ kind: "failed" });
       await service.stop(0);
@@ -241,14 +241,14 @@ describe("a command as managed service", () => {
 
   test("a pid file of an earlier boot means nothing", async () => {
     const stat = readFileSync(`/proc/${process.pid}/stat`, "utf8").trim();
-    writeFileSync(path.join(folder, "pid"), `11111111-2222-3333-4444-555555555555\n${stat}\n`);
+    writeFileSync(path.join(directory, "pid"), `11111111-2222-3333-4444-555555555555\n${stat}\n`);
     expect(await command("exec sleep 600").inspect()).toEqual({ kind: "stopped" });
   });
 
   test("a folder that is missing is an error with a remedy", async () => {
     const service = createCommandService(CONTEXT, {
       command: "true",
-      pidFile: path.join(folder, "no", "pid"),
+      pidFile: path.join(directory, "no", "pid"),
     });
     await expect(service.start()).rejects.toMatchObject({ code: "SERVICE_FAILED" });
   });
@@ -258,7 +258,7 @@ describe("a command as managed service", () => {
       import { createCommandService } from ${JSON.stringify(new URL("../src/managed-service/command-service.ts", import.meta.url).href)};
       const service = createCommandService(
         { nowUs: () => Number(process.hrtime.bigint() / 1000n) },
-        { command: "exec sleep 600", pidFile: ${JSON.stringify(path.join(folder, "pid"))} });
+        { command: "exec sleep 600", pidFile: ${JSON.stringify(path.join(directory, "pid"))} });
       await service.start();
       process.kill(process.pid, "SIGKILL");`;
     expect(() => execFileSync("node", ["--input-type=module", "-e", program], { stdio: "pipe" })).toThrow(

@@ -6,7 +6,7 @@ import { deepEqual, equal, match } from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { openVswitchBypass } from "../src/hypervisor/open-vswitch.ts";
 import { hostLinks, replugTaps } from "../src/hypervisor/replug.ts";
-import { createRealMachineGate, tapName } from "../src/index.ts";
+import { createRealVmGate, tapName } from "../src/index.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
 
 const TAP = tapName(1, 0);
@@ -65,7 +65,7 @@ const [OPEN, CLOSED] = [
   { out: true, in: true },
   { out: false, in: false },
 ];
-const gate = createRealMachineGate(context, { answerTimeoutMs: 10_000 });
+const gate = createRealVmGate(context, { answerTimeoutMs: 10_000 });
 const load = () =>
   retried(async () => {
     await gate.load([VM], []);

@@ -6,16 +6,16 @@ import { expect, it, onTestFinished } from "vitest";
 import { hostProcessor } from "../src/index.ts";
 
 async function processorOf(title: string, model: number, flags: string) {
-  const folder = mkdtempSync(join(tmpdir(), "cpuinfo-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const directory = mkdtempSync(join(tmpdir(), "cpuinfo-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
   const lines = [
     "vendor_id\t: GenuineIntel",
     "cpu family\t: 6",
     `model\t\t: ${model}`,
     `model name\t: ${title}`,
   ];
-  writeFileSync(join(folder, "cpuinfo"), [...lines, `flags\t\t: ${flags}`, ""].join("\n"));
-  return await hostProcessor(join(folder, "cpuinfo"));
+  writeFileSync(join(directory, "cpuinfo"), [...lines, `flags\t\t: ${flags}`, ""].join("\n"));
+  return await hostProcessor(join(directory, "cpuinfo"));
 }
 
 it("takes a processor for alike if it is the same design and lacks no feature", async () => {

@@ -5,7 +5,7 @@ import { createFakeStorageProbe, FakeStorages } from "../src/storage-probe/fake-
 import { createRealStorageProbe } from "../src/storage-probe/real-storage-probe.ts";
 import type { StorageProbe } from "../src/storage-probe/storage-probe.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
-import { ALPHA, RealMachineWorld, STORAGE } from "./machine-gate-world.ts";
+import { ALPHA, RealVmWorld, STORAGE } from "./machine-gate-world.ts";
 
 const [STORAGE4 = { address: "", port: 0 }, STORAGE6 = { address: "", port: 0 }] = STORAGE;
 const TIMEOUT_MS = 300;
@@ -50,10 +50,10 @@ describe("the fake probe", () => {
 });
 
 describe("the probe on this kernel", () => {
-  let world: RealMachineWorld;
+  let world: RealVmWorld;
   let probe: StorageProbe;
   beforeAll(async () => {
-    world = new RealMachineWorld();
+    world = new RealVmWorld();
     await world.server();
     world.cable.inPeer("nft", "add table inet seen");
     world.cable.inPeer("nft", "add chain inet seen input { type filter hook input priority 0 ; }");

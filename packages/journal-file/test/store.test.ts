@@ -7,14 +7,14 @@ import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { asRows, isCorruption, JOURNAL_BOUNDS, JournalStore, readJournal } from "../src/index.ts";
 
-let folder: string;
+let directory: string;
 let path: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "journal-file-"));
-  path = join(folder, "journal.sqlite");
+  directory = mkdtempSync(join(tmpdir(), "journal-file-"));
+  path = join(directory, "journal.sqlite");
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 function decision(seq: number, change: Partial<Decision> = {}): Decision {
   return {

@@ -4,9 +4,9 @@
  */
 import { join } from "node:path";
 import { reportUnlessInterrupted } from "./bench/bench-lab.ts";
-import { machineDocument } from "./bench/machine-document.ts";
-import { MachineBench } from "./bench/machine-bench.ts";
-import { MACHINE_SERIES } from "./bench/machine-series.ts";
+import { vmDocument } from "./bench/machine-document.ts";
+import { VmBench } from "./bench/machine-bench.ts";
+import { VM_SERIES } from "./bench/machine-series.ts";
 import { runBench } from "./bench/run-bench.ts";
 import { ROOT } from "./paths.ts";
 
@@ -14,7 +14,7 @@ process.exitCode = await runBench({
   name: "bench:vms",
   description: "the figures of virtual machines, measured",
   labName: "bench-vms",
-  series: MACHINE_SERIES,
-  within: MachineBench.with,
-  document: { path: join(ROOT, "docs/evidence/figures-machines.md"), textOf: machineDocument },
+  series: VM_SERIES,
+  within: VmBench.with,
+  document: { path: join(ROOT, "docs/evidence/figures-machines.md"), textOf: vmDocument },
 }).catch(reportUnlessInterrupted);

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { EXIT_CODES } from "@quorate/contracts";
 import { Command } from "commander";
 import { BenchLab, reportUnlessInterrupted, takeDownOnSignal } from "./bench/bench-lab.ts";
-import { MachineBench } from "./bench/machine-bench.ts";
+import { VmBench } from "./bench/machine-bench.ts";
 import { buildDigest, Results } from "./bench/results.ts";
 import { lacks, sift, stoodStillText } from "./bench/stood-still.ts";
 import { chooseFaults, FAULTS, inTurns } from "./chaos/catalogue.ts";
@@ -87,7 +87,7 @@ async function oneLab(group: readonly Fault[]): Promise<void> {
   const [first] = group;
   if (first === undefined) return;
   const plan = planOf(first.hosts, ROOT, options.lab, options.vms ? GUESTS : 0);
-  await (options.vms ? MachineBench : BenchLab).with(options.lab, plan, async (bench: BenchLab) => {
+  await (options.vms ? VmBench : BenchLab).with(options.lab, plan, async (bench: BenchLab) => {
     await calm(bench);
     for (let served = 0; served < first.samplesPerLab; served += 1) {
       const fault = next(group);
@@ -105,8 +105,8 @@ function tell(bench: BenchLab, fault: Fault, sample: ChaosSample, round: number)
   const { cause, replay, values } = sample;
   const missed = missedBy(fault, sample);
   if (missed.length > 0 || cause?.isRight === false) {
-    const folder = join(ROOT, ".lab", "chaos-evidence", build, `${fault.name}-${round + 1}`);
-    keepEvidence(bench.lab, sample, folder, missed, recordings);
+    const directory = join(ROOT, ".lab", "chaos-evidence", build, `${fault.name}-${round + 1}`);
+    keepEvidence(bench.lab, sample, directory, missed, recordings);
   }
   const own = fault.reach.map(({ value }) => value).filter((name) => name in values);
   const names = [...new Set([...VALUES, ...(options.vms ? GUEST_VALUES : []), ...own])];

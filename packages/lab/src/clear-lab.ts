@@ -37,6 +37,6 @@ export async function clearLab(place: LabPlace, remains: Remains | null): Promis
 }
 
 /** Another lab's things may be in it, or it is gone. */
-export function removeIfEmpty(folder: string): void {
-  orNull(() => rmdirSync(folder));
+export function removeIfEmpty(directory: string): void {
+  orNull(() => rmdirSync(directory));
 }

@@ -1,6 +1,6 @@
 /** The lab's cluster.conf: the original's three-node file with one or two cluster addresses and our service. */
 import { join } from "node:path";
-import { machinesSection } from "./guest/guests.ts";
+import { vmsSection } from "./guest/guests.ts";
 import { ASSETS } from "./paths.ts";
 
 export type LabTopology = {
@@ -77,7 +77,7 @@ export function clusterConf(topology: LabTopology, service: string): string {
     lines.push("cluster_ip {", `\taddress: ${VIP_V6}`, "\tCloudIpDev: vmbr0", "\tCloudMask: 64", "}");
   }
   lines.push("managed_service {", `\tcommand: ${service}`, "}");
-  lines.push(...machinesSection(topology.guests, topology.relocateAfterMs));
+  lines.push(...vmsSection(topology.guests, topology.relocateAfterMs));
   lines.push("nodelist {");
   for (const node of labNodes(topology.nodes)) {
     lines.push("\tnode {", `\t\tring0_addr: ${node.address}`);

@@ -5,14 +5,14 @@
  */
 import { QuorateError } from "@quorate/contracts";
 import { z } from "zod";
-import { type CaredMachine, defineGuests, guestsOn, guestsServe } from "./guest/care.ts";
+import { type CaredVm, defineGuests, guestsOn, guestsServe } from "./guest/care.ts";
 import type { Relocation } from "./guest/relocation.ts";
 import { isRunningEvent } from "./watch/libvirt-watch.ts";
-import type { MachineWatchers } from "./guest/watchers.ts";
+import type { VmWatchers } from "./guest/watchers.ts";
 import type { Lab } from "./lab.ts";
 import { ask } from "./question.ts";
 
-export type MachineFigures = ReturnType<Relocation["figures"]> & { double_starts: number };
+export type VmFigures = ReturnType<Relocation["figures"]> & { double_starts: number };
 
 const EffectiveSchema = z.object({ config: z.object({ machines: z.object({ relocateAfterMs: z.int() }) }) });
 
@@ -26,7 +26,7 @@ const ANSWER_MS = 60_000;
 const TOLD = new Set(["VM_WAITS_FOR_HOST", "VM_PLACED", "VM_STARTED"]);
 
 /** Hands the guests over to the product, the first one on the master's host, and waits until all of them answer. */
-export async function placeGuests(lab: Lab, watchers: MachineWatchers, master: number, others: number[]) {
+export async function placeGuests(lab: Lab, watchers: VmWatchers, master: number, others: number[]) {
   await defineGuests(lab, master, [master, ...others], DEFINE_MS);
   const machines = await guestsServe(lab, watchers.guests, master, SERVE_MS);
   watchers.check();
@@ -43,12 +43,7 @@ export async function readRelocateAfter(lab: Lab, node: number): Promise<{ reloc
 }
 
 /** From before the death on: what is decided about the host's guests, and what becomes of them. */
-export function watchLostGuests(
-  watchers: MachineWatchers,
-  oldHost: number,
-  machines: CaredMachine[],
-  tell: Tell,
-) {
+export function watchLostGuests(watchers: VmWatchers, oldHost: number, machines: CaredVm[], tell: Tell) {
   const lost = guestsOn(machines, oldHost);
   if (lost.length === 0) throw stuck(`no guest runs on node-${oldHost}`);
   const window = watchers.observe();
@@ -74,7 +69,7 @@ export function watchLostGuests(
       const isDone = await relocation.done(ANSWER_MS);
       if (!isDone) throw stuck(`not all guests of node-${oldHost} came back: ${relocation.missing()}`);
     },
-    end: (): MachineFigures => {
+    end: (): VmFigures => {
       for (const each of ends) each();
       const { doubleStarts } = window.verdict();
       window.close();

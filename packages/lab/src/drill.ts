@@ -5,13 +5,13 @@
 import { EventEnvelopeSchema, QuorateError } from "@quorate/contracts";
 import { killGroup } from "./command.ts";
 import {
-  type MachineFigures,
+  type VmFigures,
   placeGuests,
   readRelocateAfter,
   type Tell,
   watchLostGuests,
 } from "./drill-machines.ts";
-import { MachineWatchers } from "./guest/watchers.ts";
+import { VmWatchers } from "./guest/watchers.ts";
 import { InOrder } from "./in-order.ts";
 import type { Lab } from "./lab.ts";
 import { readCommonVersion } from "./node-status.ts";
@@ -32,7 +32,7 @@ export type DrillResult = {
   all_nodes_on_new_config: boolean;
   /** With VMs only. */
   relocate_after_ms?: number;
-} & Partial<MachineFigures>;
+} & Partial<VmFigures>;
 
 /** Generous: they end a drill that hangs. Whether it was fast enough is read from the figures. */
 const LIMITS = { serveMs: 90_000, failoverMs: 30_000, configurationMs: 30_000, restoreMs: 60_000 };
@@ -41,7 +41,7 @@ const LIMITS = { serveMs: 90_000, failoverMs: 30_000, configurationMs: 30_000, r
 export async function runDrill(lab: Lab, say: (line: string) => void, limits = LIMITS): Promise<DrillResult> {
   const record = lab.record();
   await using observer = await Observer.start(lab);
-  await using machines = record.guests > 0 ? await MachineWatchers.start(lab) : null;
+  await using machines = record.guests > 0 ? await VmWatchers.start(lab) : null;
   using ends = new DisposableStack();
   const ids = record.hosts.map((host) => host.id);
   const vip = record.vips.join(" and ");

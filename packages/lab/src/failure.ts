@@ -27,11 +27,11 @@ export function hostLogTails(lab: Lab): string {
   const record = lab.record();
   return record.hosts
     .flatMap((host) => {
-      const folder = hostDir(record, host.id);
+      const directory = hostDir(record, host.id);
       const logs = globSync(["log/*.log", "log/guests/*.log", "log/libvirt/**/*.log", "state/log/*.log"], {
-        cwd: folder,
+        cwd: directory,
       }).sort();
-      return logs.map((path) => `--- ${host.name} ${path}\n${tail(join(folder, path))}`);
+      return logs.map((path) => `--- ${host.name} ${path}\n${tail(join(directory, path))}`);
     })
     .join("\n");
 }

@@ -30,7 +30,7 @@ export function hostDir(record: LabRecord, id: number): string {
 }
 
 /** What the lab's guests boot; goes with the lab. */
-export function guestImageFolder(record: LabRecord): string {
+export function guestImageDirectory(record: LabRecord): string {
   return join(record.dataDir, "guest-image");
 }
 
@@ -44,8 +44,10 @@ export function clockOffsetS(id: number, boot: number): number {
 
 /** Where commands are found in a host: our own Node and the product's commands first. */
 export function hostPath(root: string): string {
-  const folders = [".toolchain/node_modules/.bin", "node_modules/.bin"].map((folder) => join(root, folder));
-  return [...folders, process.env["PATH"]].join(delimiter);
+  const directories = [".toolchain/node_modules/.bin", "node_modules/.bin"].map((directory) =>
+    join(root, directory),
+  );
+  return [...directories, process.env["PATH"]].join(delimiter);
 }
 
 export type BootedHost = {
@@ -58,15 +60,15 @@ export type BootedHost = {
 
 /** Switches a host on: new namespaces, new boot id, PID 1 waiting for `mount` and then for `run`. */
 export async function bootHost(record: LabRecord, host: HostRecord, runDir: string): Promise<BootedHost> {
-  const folder = hostDir(record, host.id);
-  for (const name of ["etc", "state", "log"]) mkdirSync(join(folder, name), { recursive: true });
-  writeFileSync(join(folder, "boot_id"), `${randomUUID()}\n`);
+  const directory = hostDir(record, host.id);
+  for (const name of ["etc", "state", "log"]) mkdirSync(join(directory, name), { recursive: true });
+  writeFileSync(join(directory, "boot_id"), `${randomUUID()}\n`);
   if (record.guests > 0) {
-    writeGuestFiles(folder, { id: host.id, address: host.ports[0]?.address ?? "" }, record.guests);
+    writeGuestFiles(directory, { id: host.id, address: host.ports[0]?.address ?? "" }, record.guests);
   }
   const kept = [host.run, ...(record.guests > 0 ? [LIBVIRTD_COMMAND] : [])];
   const offset = String(host.clockOffsetS);
-  const log = openSync(join(folder, "log", "host.log"), "a");
+  const log = openSync(join(directory, "log", "host.log"), "a");
   const child = spawn(
     "unshare",
     [
@@ -81,11 +83,11 @@ export async function bootHost(record: LabRecord, host: HostRecord, runDir: stri
       env: {
         PATH: hostPath(record.root),
         LANG: "C.UTF-8",
-        LAB_HOST_DIR: folder,
+        LAB_HOST_DIR: directory,
         LAB_HOST_NAME: host.name,
         LAB_ROOT: record.root,
         LAB_ASSETS: ASSETS,
-        ...(record.guests > 0 ? { LAB_GUEST_IMAGE: guestImageFolder(record) } : {}),
+        ...(record.guests > 0 ? { LAB_GUEST_IMAGE: guestImageDirectory(record) } : {}),
         [LAB_MARK]: runDir,
       },
     },
@@ -96,7 +98,7 @@ export async function bootHost(record: LabRecord, host: HostRecord, runDir: stri
   const init = await firstChildApart(holderPid);
   const holder = nameProcess(holderPid);
   const failure = () =>
-    new QuorateError("TOOL_FAILED", `host ${host.name} did not boot`, `See ${folder}/log/host.log`);
+    new QuorateError("TOOL_FAILED", `host ${host.name} did not boot`, `See ${directory}/log/host.log`);
   if (holder === null || init === null) throw failure();
   return { holder, init, mount: () => tellAndWait(child, failure), run: () => child.stdin?.end("run\n") };
 }

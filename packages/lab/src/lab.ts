@@ -16,7 +16,7 @@ import {
   bootHost,
   clockOffsetS,
   freezeHost,
-  guestImageFolder,
+  guestImageDirectory,
   hostDir,
   hostPath,
   killProcesses,
@@ -99,9 +99,9 @@ export class Lab {
       if (own) record.owner = nameProcess(process.pid);
       writeRecord(lab.place, record);
       for (const host of plan.hosts) {
-        const folder = join(hostDir(record, host.id), "etc");
-        mkdirSync(folder, { recursive: true });
-        writeFileSync(join(folder, "cluster.conf"), host.program.configuration);
+        const directory = join(hostDir(record, host.id), "etc");
+        mkdirSync(directory, { recursive: true });
+        writeFileSync(join(directory, "cluster.conf"), host.program.configuration);
       }
       try {
         await lab.build(record);
@@ -386,7 +386,7 @@ export class Lab {
     writeRecord(this.place, record);
     await buildSwitch(record, record.switch.pid, record.client.pid);
     if (record.guests === 0) return;
-    await buildGuestImage(record.root, guestImageFolder(record));
+    await buildGuestImage(record.root, guestImageDirectory(record));
     record.storage = await startStorage(record, record.switch.pid, this.place.runDir);
     writeRecord(this.place, record);
   }

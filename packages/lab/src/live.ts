@@ -1,6 +1,6 @@
 /** The lab as text, for people who watch it. */
-import type { CaredMachine } from "./guest/care.ts";
-import { DEFINITION_FOLDER } from "./guest/guests.ts";
+import type { CaredVm } from "./guest/care.ts";
+import { DEFINITION_DIRECTORY } from "./guest/guests.ts";
 import type { Lab } from "./lab.ts";
 import type { Observation, Observer } from "./watch/observer.ts";
 
@@ -26,7 +26,7 @@ export function labText(lab: Lab, observer: Observer | null): string {
   }
   if (status.guests.length > 0) {
     const places = status.guests.map(({ name, address }) => `${name} ${address}`).join(", ");
-    lines.push(`  Virtual machines: ${places}; definitions in each host's ${DEFINITION_FOLDER}`);
+    lines.push(`  Virtual machines: ${places}; definitions in each host's ${DEFINITION_DIRECTORY}`);
   }
   if (observer !== null) {
     const served = serving !== null && Date.now() - serving.atMs < 1000;
@@ -38,7 +38,7 @@ export function labText(lab: Lab, observer: Observer | null): string {
 }
 
 /** A line for each guest, as the product says. */
-export function guestLines(machines: readonly CaredMachine[] | null): string {
+export function guestLines(machines: readonly CaredVm[] | null): string {
   if (machines === null) return "  No master is known who would say where the virtual machines are.\n";
   const lines = machines.map(({ vm, node, state, movingTo, blocked }) => {
     const where = node === null ? "-" : `node-${node}`;

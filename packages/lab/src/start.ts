@@ -9,7 +9,7 @@ import { Command, Option } from "commander";
 import { DEFAULT_TOPOLOGY } from "./configuration.ts";
 import { drillSucceeded, runDrill } from "./drill.ts";
 import { hostLogTails, INTERRUPTED, reportFailure } from "./failure.ts";
-import { defineGuests, readMachines } from "./guest/care.ts";
+import { defineGuests, readVms } from "./guest/care.ts";
 import { Lab } from "./lab.ts";
 import { guestLines, labText } from "./live.ts";
 import { ROOT } from "./paths.ts";
@@ -63,7 +63,7 @@ async function live(lab: Lab): Promise<number> {
   let isDefined = lab.record().guests === 0;
   while (!stop.signal.aborted) {
     isDefined ||= await handOver(lab, observer);
-    const machines = isDefined ? await machinesText(lab, observer) : "";
+    const machines = isDefined ? await vmsText(lab, observer) : "";
     const text = `${labText(lab, observer)}${machines}\n${await quorateStatus(lab, observer)}`;
     // A terminal is redrawn; a file or a pipe gets one picture after the other.
     print(isTerminal ? `\u001b[H\u001b[2J${text}\nCtrl-C ends the lab.` : text);
@@ -95,10 +95,10 @@ async function handOver(lab: Lab, observer: Observer): Promise<boolean> {
   return await Promise.race([defined, interrupted]);
 }
 
-async function machinesText(lab: Lab, observer: Observer): Promise<string> {
+async function vmsText(lab: Lab, observer: Observer): Promise<string> {
   const asked = lab.record().guests === 0 ? undefined : hostToAsk(lab, observer);
   if (asked === undefined) return "";
-  return guestLines(await readMachines(lab, asked));
+  return guestLines(await readVms(lab, asked));
 }
 
 /** `quorate status` as `hostToAsk` says. */

@@ -182,7 +182,7 @@ export async function applyRules(
   switchPid: number,
   rules: readonly Rule[],
 ): Promise<void> {
-  const statements = rules.flatMap((rule) => ruleStatements(record, rule));
+  const statements = rules.flatMap((rule) => ruleAssignments(record, rule));
   const text = `table bridge quorate_lab
 delete table bridge quorate_lab
 table bridge quorate_lab {
@@ -195,7 +195,7 @@ ${statements.map((statement) => `    ${statement}`).join("\n")}
   await commandAt(switchPid, ["nft", "-f", "-"], text);
 }
 
-function ruleStatements(record: LabRecord, rule: Rule): string[] {
+function ruleAssignments(record: LabRecord, rule: Rule): string[] {
   const portsOf = (id: number) => record.hosts.find((host) => host.id === id)?.ports ?? [];
   switch (rule.kind) {
     case "oneway":

@@ -30,16 +30,16 @@ describe("percentiles", () => {
 });
 
 describe("results", () => {
-  let folder: string;
+  let directory: string;
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "lab-bench-"));
+    directory = mkdtempSync(join(tmpdir(), "lab-bench-"));
   });
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
   const sample: Sample = { label: "x", values: { vip_gap_ms: 1 }, load: 0.5 };
 
   it("are added to over runs of one build, series by series, and never mixed with another build's", () => {
-    const path = join(folder, "results.json");
+    const path = join(directory, "results.json");
     Results.open(path, "build-1").add("death-1000", sample);
     Results.open(path, "build-1").add("move", sample);
     const again = Results.open(path, "build-1");
@@ -50,7 +50,7 @@ describe("results", () => {
   });
 
   it("of two runs side by side are both kept", () => {
-    const path = join(folder, "results.json");
+    const path = join(directory, "results.json");
     const [one, other] = [Results.open(path, "build-1"), Results.open(path, "build-1")];
     one.add("move", sample);
     other.add("move", sample);

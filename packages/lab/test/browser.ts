@@ -27,10 +27,10 @@ async function withBrowser<Result>(
 ): Promise<Result> {
   const pid = lab.status().hosts.find(({ id }) => id === host)?.pid;
   if (pid == null) throw new Error(`host ${host} has no power`);
-  const folder = mkdtempSync(join(tmpdir(), "quorate-browser-"));
+  const directory = mkdtempSync(join(tmpdir(), "quorate-browser-"));
   try {
     // Playwright starts a file, not a command line.
-    const executablePath = join(folder, "chromium");
+    const executablePath = join(directory, "chromium");
     const command = inNamespaces(pid, "network", ["chromium"]).join(" ");
     writeFileSync(executablePath, `#!/bin/sh\nexec ${command} "$@"\n`, { mode: 0o755 });
     const browser = await chromium.launch({ executablePath, args: QUIET, timeout: LIMIT_MS });
@@ -40,7 +40,7 @@ async function withBrowser<Result>(
       await browser.close();
     }
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 

@@ -11,11 +11,11 @@ const LIMIT_MS = 120_000;
 /** A real Ceph in the lab's storage host, with an image for each guest. */
 export class CephStorage {
   readonly #lab: Lab;
-  readonly #folder: string;
+  readonly #directory: string;
 
   private constructor(lab: Lab) {
     this.#lab = lab;
-    this.#folder = join(lab.record().dataDir, "storage", "ceph");
+    this.#directory = join(lab.record().dataDir, "storage", "ceph");
   }
 
   static async start(lab: Lab): Promise<CephStorage> {
@@ -32,9 +32,9 @@ export class CephStorage {
     const env = {
       PATH: process.env["PATH"],
       LANG: "C.UTF-8",
-      CEPH_DIR: this.#folder,
+      CEPH_DIR: this.#directory,
       CEPH_ADDRESS: STORAGE_ADDRESS,
-      CEPH_CONF: join(this.#folder, "ceph.conf"),
+      CEPH_CONF: join(this.#directory, "ceph.conf"),
       [LAB_MARK]: this.#lab.place.runDir,
     };
     const inside = ["nsenter", "--target", String(storage.init.pid), "--mount", "--net", "--pid", "--"];

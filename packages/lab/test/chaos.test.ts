@@ -3,7 +3,7 @@ import { chooseFaults, FAULTS, inTurns } from "../src/chaos/catalogue.ts";
 import type { ChaosSample, Fault } from "../src/chaos/fault.ts";
 import { guestValues } from "../src/chaos/guests.ts";
 import { failoversOf, missedBy, spuriousOf, staleAnswersOf, valuesOf } from "../src/chaos/judge.ts";
-import { judgeReplay } from "../src/chaos/recordings.ts";
+import { evaluateReplay } from "../src/chaos/recordings.ts";
 import { chaosTable, guestTable, isMet, rowOf } from "../src/chaos/table.ts";
 import { type ConvergedStatus, convergedOf } from "../src/converged.ts";
 import { Tally } from "../src/watch/tally.ts";
@@ -158,16 +158,20 @@ describe("the recordings of a sample", () => {
   const replayed = (...services: object[]) => JSON.stringify({ services, equal: true });
 
   it("replay, or say where not, or why they could not be had", () => {
-    const well = judgeReplay(4, recorded, replayed(service(null), service(null)));
+    const well = evaluateReplay(4, recorded, replayed(service(null), service(null)));
     expect(well).toEqual({ steps: 14, differences: [], failures: [] });
     const differs = service({ step: 3, what: "decision", place: "effects.0" });
-    expect(judgeReplay(4, recorded, replayed(differs)).differences).toEqual([
+    expect(evaluateReplay(4, recorded, replayed(differs)).differences).toEqual([
       "node-4: membership at step 3: decision effects.0",
     ]);
     const silent = JSON.stringify({ missing: [{ service: "membership", why: "it does not answer" }] });
-    expect(judgeReplay(4, silent, replayed()).failures).toEqual(["node-4: membership: it does not answer"]);
-    expect(judgeReplay(4, "quorate: no", replayed()).failures).toEqual(["node-4: no recording: quorate: no"]);
-    expect(judgeReplay(4, recorded, "damaged").failures).toEqual(["node-4: not replayed: damaged"]);
+    expect(evaluateReplay(4, silent, replayed()).failures).toEqual([
+      "node-4: membership: it does not answer",
+    ]);
+    expect(evaluateReplay(4, "quorate: no", replayed()).failures).toEqual([
+      "node-4: no recording: quorate: no",
+    ]);
+    expect(evaluateReplay(4, recorded, "damaged").failures).toEqual(["node-4: not replayed: damaged"]);
   });
 
   it("are counted in the row; a difference and a crash are missed, also when the machine stood still", () => {

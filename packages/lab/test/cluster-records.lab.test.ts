@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { defineGuests } from "../src/guest/care.ts";
-import { DEFINITION_FOLDER, guestOf } from "../src/guest/guests.ts";
+import { DEFINITION_DIRECTORY, guestOf } from "../src/guest/guests.ts";
 import { DEFAULT_TOPOLOGY } from "../src/index.ts";
 import type { LabPlan } from "../src/plan.ts";
 import { LIMIT_MS, ProductLab } from "./product-lab.ts";
@@ -40,7 +40,7 @@ describe.runIf(process.arch === "x64")("VMs belong to the cluster", { timeout: 3
     const [one = 0, other = 0] = slaves;
     await defineGuests(product.lab, dead, [dead], LIMIT_MS, ["vm2"]);
     await json(dead, "vm", "stop", "vm2");
-    await json(dead, "vm", "define", "--stopped", `${DEFINITION_FOLDER}/vm1.xml`);
+    await json(dead, "vm", "define", "--stopped", `${DEFINITION_DIRECTORY}/vm1.xml`);
     await listed(one, [{ state: "stopped" }, { state: "stopped", node: null }]);
     await product.lab.kill(dead);
     await product.until(one, ({ leader, view }) => leader !== null && view?.members.includes(dead) === false);

@@ -51,7 +51,7 @@ function watch() {
 /** Follows the VM from now on: a function that says what has become of it. Where this machine can run none, nothing has. */
 async function watchMachine(): Promise<(fate: "ran on" | "was started again") => Promise<void>> {
   if (!HAS_GUESTS) return async () => {};
-  const window = cluster.watchMachines();
+  const window = cluster.watchVms();
   const before = await cluster.answer();
   return async (fate) => {
     const after = await cluster.answer(fate === "ran on" ? undefined : before.run);
@@ -98,14 +98,14 @@ describe("deploy/compose on three hosts", { timeout: TEST_LIMIT_MS }, () => {
   it.runIf(HAS_GUESTS)("takes VMs under care, one as it runs, while a host has no libvirt", async () => {
     const [first = 0, second = 0, third = 0] = cluster.ids;
     await Promise.all([first, second].map((id) => cluster.bed.startLibvirt(id)));
-    await cluster.startMachine(first);
+    await cluster.startVm(first);
     const becameOf = await watchMachine();
     await cluster.follow("machines");
     await becameOf("ran on");
     // The tests that follow are about failovers, so the VM does not wait for a lost host.
     await cluster.inNode(first, "quorate vm policy vm1 --relocate-after 0");
     await cluster.bed.startLibvirt(third);
-    await cluster.defineLocalMachine(first);
+    await cluster.defineLocalVm(first);
     const runs = async () => (await cluster.machines(first)).join() === "local";
     await until(runs);
   });

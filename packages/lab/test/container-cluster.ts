@@ -6,8 +6,8 @@ import { forNode, readSteps, type Step, type Where } from "../src/debian/manual.
 import { type Converged, convergedOf } from "../src/converged.ts";
 import type { DockerHost } from "../src/docker/docker-host.ts";
 import { DockerHosts } from "../src/docker/docker-hosts.ts";
-import { DEFINITION_FOLDER, tinyDomainXml } from "../src/guest/guests.ts";
-import { type MachineWindow, observeMachines } from "../src/guest/watchers.ts";
+import { DEFINITION_DIRECTORY, tinyDomainXml } from "../src/guest/guests.ts";
+import { type VmWindow, observeVms } from "../src/guest/watchers.ts";
 import {
   domainXml,
   type GuestAnswer,
@@ -24,7 +24,7 @@ import { EVENT_CLIENT, EventLog, type ProductStatus, StatusSchema } from "./prod
 import { ROOT } from "./stand-in-plan.ts";
 import { SELDOM } from "./seldom.ts";
 
-const FOLDER = join(ROOT, "deploy/compose");
+const DIRECTORY = join(ROOT, "deploy/compose");
 const BASES = join(ROOT, ".toolchain/image-bases");
 /** Generous: it ends a test that hangs. */
 const LIMIT_MS = 90_000;
@@ -36,7 +36,7 @@ export const CONTAINER = "$(docker ps --all --quiet --filter label=com.docker.co
 
 /** The guests' kernel is Debian's for x86-64. */
 export const HAS_GUESTS = process.arch === "x64";
-const LOCAL_DISK = `${DEFINITION_FOLDER}/local.raw`;
+const LOCAL_DISK = `${DEFINITION_DIRECTORY}/local.raw`;
 
 /** Who looks at the cluster from outside. */
 type Watches = { readonly observer: Observer; readonly guests: GuestWatch; readonly storage: StorageWatch };
@@ -57,7 +57,7 @@ export class ContainerCluster {
 
   /** Hosts with Docker; nothing else runs there. */
   static async start(): Promise<ContainerCluster> {
-    const bed = await DockerHosts.start({ root: ROOT, folder: FOLDER, guests: HAS_GUESTS ? 1 : 0 });
+    const bed = await DockerHosts.start({ root: ROOT, folder: DIRECTORY, guests: HAS_GUESTS ? 1 : 0 });
     const { record, switchPid, clientPid } = bed.places;
     const network = networkOf(record, switchPid, clientPid);
     // What the page says for a Docker that may not do this.
@@ -109,7 +109,7 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
 
   /** The image that the Dockerfile starts from, as if it had been pulled. */
   #base(argument: string): string {
-    const dockerfile = readFileSync(join(FOLDER, "Dockerfile"), "utf8");
+    const dockerfile = readFileSync(join(DIRECTORY, "Dockerfile"), "utf8");
     return new RegExp(`^ARG ${argument}=(\\S+)$`, "m").exec(dockerfile)?.[1] ?? "";
   }
 
@@ -148,7 +148,7 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
   }
 
   /** vm1, by libvirt alone; resolves when it answers. */
-  async startMachine(id: number): Promise<void> {
+  async startVm(id: number): Promise<void> {
     await this.host(id).run("cat > /root/vm1.xml; virsh create /root/vm1.xml", {
       input: domainXml(guestOf(1)),
     });
@@ -156,8 +156,8 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
   }
 
   /** A VM that no other host can run, taken under care. */
-  async defineLocalMachine(id: number): Promise<void> {
-    const disk = `mkdir -p ${DEFINITION_FOLDER}; truncate -s 1M ${LOCAL_DISK}; chmod 666 ${LOCAL_DISK}`;
+  async defineLocalVm(id: number): Promise<void> {
+    const disk = `mkdir -p ${DEFINITION_DIRECTORY}; truncate -s 1M ${LOCAL_DISK}; chmod 666 ${LOCAL_DISK}`;
     await this.host(id).run(`${disk}; cat > /etc/quorate/local.xml`, { input: tinyDomainXml("local", 1) });
     await this.inNode(id, "quorate vm define /etc/quorate/local.xml");
   }
@@ -188,8 +188,8 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
   }
 
   /** From now on: did vm1 run twice, was anything lost that it had answered? */
-  watchMachines(): MachineWindow {
-    return observeMachines(this.#watches);
+  watchVms(): VmWindow {
+    return observeVms(this.#watches);
   }
 
   /** A part of what `docker inspect` says about the node's container. */
@@ -261,7 +261,7 @@ docker import --change '${trust}' ${BASES}/node.tar ${this.#base("NODE")}`);
 
 /** What the page has typed for this. */
 function stepsOf(procedure: string): Step[] {
-  const page = readFileSync(join(FOLDER, "README.md"), "utf8");
+  const page = readFileSync(join(DIRECTORY, "README.md"), "utf8");
   const steps = readSteps(page).filter((step) => step.procedure === procedure);
   if (steps.length === 0) throw new Error(`the page has no steps "${procedure}"`);
   return steps;

@@ -1,9 +1,9 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { defineGuests, readMachines } from "../src/guest/care.ts";
+import { defineGuests, readVms } from "../src/guest/care.ts";
 import { buildInitrd } from "../src/guest/image.ts";
-import { DEFINITION_FOLDER } from "../src/guest/guests.ts";
+import { DEFINITION_DIRECTORY } from "../src/guest/guests.ts";
 import { DEFAULT_TOPOLOGY } from "../src/index.ts";
 import { hostDir } from "../src/host.ts";
 import { ASSETS } from "../src/paths.ts";
@@ -54,7 +54,7 @@ describe.runIf(process.arch === "x64")("a guest with OVMF and swtpm", { timeout:
     for (const id of product.ids)
       writeFileSync(join(directoryOf(id), "libvirt/lib", basename(INITRD)), initrd);
     for (const id of [first, second]) await product.shell(id, PREPARE_HOST);
-    await product.shell(first, `sed -i "${CHANGES}" ${DEFINITION_FOLDER}/vm1.xml`);
+    await product.shell(first, `sed -i "${CHANGES}" ${DEFINITION_DIRECTORY}/vm1.xml`);
     await defineGuests(product.lab, first, [first], POLL.timeout);
   }, 240_000);
 
@@ -70,7 +70,7 @@ describe.runIf(process.arch === "x64")("a guest with OVMF and swtpm", { timeout:
       .poll(() => succeed(second, "vm", "list"), POLL)
       .toContain(`node ${third} lacks the setting swtpm_group`);
     await product.lab.kill(first);
-    await expect.poll(async () => (await readMachines(product.lab, second))?.[0]?.node, POLL).toBe(second);
+    await expect.poll(async () => (await readVms(product.lab, second))?.[0]?.node, POLL).toBe(second);
     await product.shell(third, PREPARE_HOST);
     const after = await nextBoot();
     expect(after).toMatchObject({ host: second, variable: boot.wrote, secret: boot.wrote });

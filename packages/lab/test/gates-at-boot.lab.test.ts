@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { buildInitrd, KERNEL_FILE, kernelFolder, requireGuestTools } from "../src/guest/image.ts";
+import { buildInitrd, KERNEL_FILE, kernelDirectory, requireGuestTools } from "../src/guest/image.ts";
 import { ROOT } from "./stand-in-plan.ts";
 
 const UNITS = "etc/systemd/system";
@@ -32,12 +32,12 @@ function units(): Record<string, string> {
   };
 }
 
-let folder: string;
+let directory: string;
 
 // The guests' kernel is Debian's for x86-64.
 describe.runIf(process.arch === "x64")("a host that boots", () => {
   beforeAll(async () => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-boot-"));
+    directory = mkdtempSync(join(tmpdir(), "quorate-boot-"));
     requireGuestTools(ROOT);
     const busybox = readFileSync("/bin/busybox");
     const initrd = await buildInitrd(ROOT, {
@@ -57,13 +57,18 @@ describe.runIf(process.arch === "x64")("a host that boots", () => {
         })),
       ],
     });
-    writeFileSync(join(folder, "initrd"), initrd);
+    writeFileSync(join(directory, "initrd"), initrd);
   });
-  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+  afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   it("has loaded the machines' gates before libvirt's sockets and daemon, and after the ruleset was flushed", async () => {
     const options = ["-accel", "tcg", "-cpu", "max", "-m", "1024", "-nodefaults", "-display", "none"];
-    const kernel = ["-kernel", join(kernelFolder(ROOT), KERNEL_FILE), "-initrd", join(folder, "initrd")];
+    const kernel = [
+      "-kernel",
+      join(kernelDirectory(ROOT), KERNEL_FILE),
+      "-initrd",
+      join(directory, "initrd"),
+    ];
     const words = "console=ttyS0 quiet panic=-1 mitigations=off no_timer_check systemd.log_target=console";
     const guest = spawn("qemu-system-x86_64", [
       ...options,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { cpioArchive } from "../src/guest/cpio.ts";
-import { judgeDisk, parseGuestDisk } from "../src/guest/disk.ts";
+import { evaluateDisk, parseGuestDisk } from "../src/guest/disk.ts";
 import { GuestTally } from "../src/watch/guest-tally.ts";
 import { domainXml, guestsOf } from "../src/index.ts";
 import { guestOfProcess, isHypervisor } from "../src/processes.ts";
@@ -29,7 +29,7 @@ function diskWith(...writes: [number, string][]): ReturnType<typeof parseGuestDi
 describe("a guest's disk", () => {
   it("has every number that was answered, or one of a later round in its place", () => {
     const disk = diskWith([1, "a"], [2, "a"], [3, "a"], [4, "a"], [5, "a"]);
-    const verdict = judgeDisk(
+    const verdict = evaluateDisk(
       "vm1",
       disk,
       [1, 2, 5].map((number) => [number, "a"] as const),
@@ -42,7 +42,7 @@ describe("a guest's disk", () => {
 
   it("shows a number that was answered and is not there, or is another run's", () => {
     const disk = diskWith([1, "a"], [2, "b"]);
-    const lost = judgeDisk("vm1", disk, [
+    const lost = evaluateDisk("vm1", disk, [
       [1, "a"],
       [2, "a"],
       [3, "a"],
@@ -54,7 +54,7 @@ describe("a guest's disk", () => {
   });
 
   it("tells a restart from two runs that write in turns", () => {
-    const judge = (...writes: [number, string][]) => judgeDisk("vm1", diskWith(...writes), []);
+    const judge = (...writes: [number, string][]) => evaluateDisk("vm1", diskWith(...writes), []);
     expect(judge([1, "a"], [2, "b"], [3, "b"])).toMatchObject({ runs: ["a", "b"], interleaved: false });
     expect(judge([1, "a"], [2, "b"], [3, "a"])).toMatchObject({ runs: ["a", "b", "a"], interleaved: true });
   });

@@ -52,8 +52,8 @@ secrets_file: ${SECRETS_FILE}
 
   #start(id: number, pid: number): ChildProcess {
     const plug = this.#boards.plug(id);
-    const folder = `${plug}.ipmi`;
-    mkdirSync(folder);
+    const directory = `${plug}.ipmi`;
+    mkdirSync(directory);
     const chassis = `case "$*" in
   "get power") test -e ../${id} && echo power:1 || echo power:0 ;;
   "set power 0") touch ../${id}.wanted ;;
@@ -72,10 +72,10 @@ chassis_control "sh chassis"
 user 2 true "quorate" "${PASSWORD}" admin 10 md5
 `;
     for (const [name, text] of Object.entries({ chassis, settings, controller: CONTROLLER }))
-      writeFileSync(join(folder, name), text);
+      writeFileSync(join(directory, name), text);
     const simulator = ["ipmi_sim", "-n", "-c", "settings", "-f", "controller", "-s", "."];
     return spawn("setpriv", ["--pdeathsig", "KILL", ...inNamespaces(pid, "network", simulator)], {
-      cwd: folder,
+      cwd: directory,
       stdio: ["ignore", "ignore", "inherit"],
     });
   }

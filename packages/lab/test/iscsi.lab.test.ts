@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { defineGuests, guestsServe } from "../src/guest/care.ts";
-import { DEFINITION_FOLDER, domainXml, guestOf, STORAGE_ADDRESS } from "../src/guest/guests.ts";
+import { DEFINITION_DIRECTORY, domainXml, guestOf, STORAGE_ADDRESS } from "../src/guest/guests.ts";
 import { ISCSI_GROUP_ADDRESS, startIscsi, withIscsiDisk } from "../src/guest/iscsi.ts";
-import { MachineWatchers } from "../src/guest/watchers.ts";
+import { VmWatchers } from "../src/guest/watchers.ts";
 import { DEFAULT_TOPOLOGY, type GuestAnswer } from "../src/index.ts";
 import { isHypervisor, waitUntil } from "../src/processes.ts";
 import { ProductLab } from "./product-lab.ts";
@@ -15,7 +15,7 @@ const CONSOLE =
   "<serial type='tcp'><source mode='bind' host='0.0.0.0' service='7000'/><protocol type='telnet'/></serial>";
 
 let product: ProductLab;
-let watchers: MachineWatchers;
+let watchers: VmWatchers;
 
 // The guests' kernel is Debian's for x86-64.
 describe.runIf(process.arch === "x64")(
@@ -24,7 +24,7 @@ describe.runIf(process.arch === "x64")(
     beforeAll(async () => {
       product = await ProductLab.up("iscsi", { ...DEFAULT_TOPOLOGY, guests: 1 });
       await startIscsi(product.lab.record());
-      watchers = await MachineWatchers.start(product.lab, SELDOM);
+      watchers = await VmWatchers.start(product.lab, SELDOM);
     });
 
     afterAll(async () => {
@@ -38,7 +38,7 @@ describe.runIf(process.arch === "x64")(
         "<controller",
         `${CONSOLE}$&`,
       );
-      await product.shell(master, `cat > ${DEFINITION_FOLDER}/vm1.xml <<'XML'\n${xml}XML`);
+      await product.shell(master, `cat > ${DEFINITION_DIRECTORY}/vm1.xml <<'XML'\n${xml}XML`);
       await defineGuests(product.lab, master, product.ids, LIMIT_MS);
       const [from, before] = [await owner(), await answer()];
       const to = product.ids.find((id) => id !== from) ?? from;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type CaredMachine, defineGuests, guestsServe } from "../src/guest/care.ts";
-import { DEFINITION_FOLDER, guestOf, STORAGE_ADDRESS } from "../src/guest/guests.ts";
-import { MachineWatchers } from "../src/guest/watchers.ts";
+import { type CaredVm, defineGuests, guestsServe } from "../src/guest/care.ts";
+import { DEFINITION_DIRECTORY, guestOf, STORAGE_ADDRESS } from "../src/guest/guests.ts";
+import { VmWatchers } from "../src/guest/watchers.ts";
 import { DEFAULT_TOPOLOGY, type GuestAnswer } from "../src/index.ts";
 import { isHypervisor, waitUntil } from "../src/processes.ts";
 import { CephStorage } from "./ceph-storage.ts";
@@ -14,7 +14,7 @@ const TOKEN_MS = DEFAULT_TOPOLOGY.tokenMs;
 const NETWORK = `machines {\n\tstorage_network {\n\t\tnetwork: ${STORAGE_ADDRESS}/32\n\t}\n}\n`;
 
 let product: ProductLab;
-let watchers: MachineWatchers;
+let watchers: VmWatchers;
 let ceph: CephStorage;
 
 // The guests' kernel is Debian's for x86-64.
@@ -25,7 +25,7 @@ describe.runIf(process.arch === "x64")("a machine whose disk is in Ceph", () => 
       return plan;
     });
     ceph = await CephStorage.start(product.lab);
-    watchers = await MachineWatchers.start(product.lab);
+    watchers = await VmWatchers.start(product.lab);
   });
 
   afterAll(async () => {
@@ -36,7 +36,7 @@ describe.runIf(process.arch === "x64")("a machine whose disk is in Ceph", () => 
   it("runs, and its lease is enough to start it elsewhere", async () => {
     const { master } = await product.whole();
     const disk = "s#protocol='nbd' name='#protocol='rbd' name='vms/#; s#port='10809'#port='6789'#";
-    await product.shell(master, `sed -i "${disk}" ${DEFINITION_FOLDER}/vm1.xml`);
+    await product.shell(master, `sed -i "${disk}" ${DEFINITION_DIRECTORY}/vm1.xml`);
     await defineGuests(product.lab, master, product.ids, LIMIT_MS);
     expect((await machineNow()).node).toBe(product.ids[0]);
     const { stdout } = await product.quorate(master, "vm", "list");
@@ -83,7 +83,7 @@ async function begunAfter({ run, number }: GuestAnswer): Promise<void> {
   expect(found.number).toBeGreaterThan(number);
 }
 
-async function machineNow(): Promise<CaredMachine & { node: number }> {
+async function machineNow(): Promise<CaredVm & { node: number }> {
   const { master } = await product.whole();
   const [machine] = (await guestsServe(product.lab, watchers.guests, master, LIMIT_MS)) ?? [];
   const node = machine?.node ?? null;
@@ -97,7 +97,7 @@ async function answer(): Promise<GuestAnswer> {
   return found;
 }
 
-function bytesFrom(host: number, window: ReturnType<MachineWatchers["storage"]["observe"]>): number {
+function bytesFrom(host: number, window: ReturnType<VmWatchers["storage"]["observe"]>): number {
   return window.report().reduce((sum, traffic) => sum + (traffic.host === host ? traffic.bytes : 0), 0);
 }
 

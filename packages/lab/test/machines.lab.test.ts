@@ -1,10 +1,10 @@
 import { existsSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type CaredMachine, guestsServe } from "../src/guest/care.ts";
-import { DEFINITION_FOLDER } from "../src/guest/guests.ts";
+import { type CaredVm, guestsServe } from "../src/guest/care.ts";
+import { DEFINITION_DIRECTORY } from "../src/guest/guests.ts";
 import { sharedDisks } from "../src/guest/double-starts.ts";
-import { MachineWatchers } from "../src/guest/watchers.ts";
+import { VmWatchers } from "../src/guest/watchers.ts";
 import { DEFAULT_TOPOLOGY, type GuestAnswer } from "../src/index.ts";
 import {
   guestOfProcess,
@@ -46,14 +46,14 @@ const SECOND_BRIDGE = "vmbr9";
 const SECOND_NIC = `<interface type='bridge'><source bridge='${SECOND_BRIDGE}'/><model type='virtio'/><rom enabled='no'/></interface>`;
 
 let product: ProductLab;
-let watchers: MachineWatchers;
+let watchers: VmWatchers;
 let isEnded = false;
 
 // The guests' kernel is Debian's for x86-64.
 describe.runIf(process.arch === "x64")("virtual machines under care", () => {
   beforeAll(async () => {
     product = await ProductLab.up("machines", { ...DEFAULT_TOPOLOGY, guests: 2 }, withoutStorages);
-    watchers = await MachineWatchers.start(product.lab, SELDOM);
+    watchers = await VmWatchers.start(product.lab, SELDOM);
   });
 
   afterAll(async () => {
@@ -65,9 +65,9 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
   it("run where they were defined, or went on to when they were taken as they ran, and answer", async () => {
     const { master } = await product.whole();
     const [first = 0, , last = 0] = product.ids;
-    await product.shell(last, `virsh define ${DEFINITION_FOLDER}/vm2.xml && virsh start vm2`);
+    await product.shell(last, `virsh define ${DEFINITION_DIRECTORY}/vm2.xml && virsh start vm2`);
     await plugSecondBridge();
-    const definition = `${DEFINITION_FOLDER}/vm1.xml`;
+    const definition = `${DEFINITION_DIRECTORY}/vm1.xml`;
     await product.shell(first, `sed "s|<serial type|${SECOND_NIC}&|" ${definition} > /tmp/vm1.xml`);
     await asked(first, "vm", "define", "/tmp/vm1.xml");
     const before = await answerOf("vm2");
@@ -87,7 +87,7 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
 
   it("move live from a host that the others do not reach on their bridge, where no cluster address is", async () => {
     const { lab } = product;
-    const host = ownerOf(await machinesNow(), "vm1");
+    const host = ownerOf(await vmsNow(), "vm1");
     const whole = `${SECOND_BRIDGE}: nodes ${product.ids.join(" ")} reach each other`;
     const isWhole = async () => (await asked(host, "status")).includes(whole);
     expect(await waitUntil(isWhole, LIMIT_MS, 200)).toBe(true);
@@ -96,16 +96,16 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
     const isGone = () => !guestsOn(host).includes("vm1");
     expect(await waitUntil(isGone, LIMIT_MS, 100)).toBe(true);
     await ipBatch(lab.switchPid(), [`link set second-${host} master second`]);
-    const owner = ownerOf(await machinesNow(), "vm1");
+    const owner = ownerOf(await vmsNow(), "vm1");
     const after = await answerOf("vm1");
     expect([after.run, after.number > before.number]).toEqual([before.run, true]);
     expectOnce();
     // A host that is switched on again has that bridge no more: from its next start the machine needs none.
-    await asked(owner, "vm", "define", `${DEFINITION_FOLDER}/vm1.xml`);
+    await asked(owner, "vm", "define", `${DEFINITION_DIRECTORY}/vm1.xml`);
   });
 
   it("keep their memory when their host is cut off for 1.5 s, and for 5 s while it is the master", async () => {
-    const host = ownerOf(await machinesNow(), "vm1");
+    const host = ownerOf(await vmsNow(), "vm1");
     const guests = guestsOn(host);
     // The lab's own value is 0.
     for (const vm of guests) await asked(host, "vm", "policy", vm, "--relocate-after", "10s");
@@ -119,7 +119,7 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
       await product.lab.partition([host]);
       await delay(cutMs);
       await product.lab.heal();
-      expect(ownerOf(await machinesNow(), "vm1")).toBe(host);
+      expect(ownerOf(await vmsNow(), "vm1")).toBe(host);
       expect((await answerOf("vm1")).run).toBe(before.run);
     }
     end();
@@ -131,7 +131,7 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
 
   it("run again elsewhere when their host dies, once, and have all that they had answered", async () => {
     const traffic = watchers.storage.observe();
-    const [before, host] = [await answerOf("vm1"), ownerOf(await machinesNow(), "vm1")];
+    const [before, host] = [await answerOf("vm1"), ownerOf(await vmsNow(), "vm1")];
     const { relocation, end } = watchers.relocation(host, ["vm1"]);
     const answered = watchers.guests.waitFor(
       ({ guest, run }) => guest === "vm1" && run !== before.run,
@@ -159,7 +159,7 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
   });
 
   it("wait for their host while they write to a snapshot's file there, and lose nothing of it", async () => {
-    const host = ownerOf(await machinesNow(), "vm2");
+    const host = ownerOf(await vmsNow(), "vm2");
     const other = product.ids.find((id) => id !== host) ?? host;
     await product.shell(host, SNAPSHOT);
     const kind = async (id: number) =>
@@ -180,7 +180,7 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
     );
     end();
     expect(after?.number).toBeGreaterThan(before.number);
-    expect(ownerOf(await machinesNow(), "vm2")).toBe(host);
+    expect(ownerOf(await vmsNow(), "vm2")).toBe(host);
     await product.shell(host, "virsh blockcommit vm2 vda --active --wait --pivot");
     expect(await waitUntil(async () => (await kind(other))?.endsWith(" yes") === true, LIMIT_MS, 50)).toBe(
       true,
@@ -190,7 +190,7 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
   }, 300_000);
 
   it("stay paused while somebody else has paused them, and answer again when he resumes them", async () => {
-    const host = ownerOf(await machinesNow(), "vm1");
+    const host = ownerOf(await vmsNow(), "vm1");
     const before = await answerOf("vm1");
     await product.shell(host, "virsh suspend vm1");
     const said = async () =>
@@ -203,7 +203,7 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
   });
 
   it("go where their storage answers when it does not answer their host, once, and write from there alone", async () => {
-    const host = ownerOf(await machinesNow(), "vm2");
+    const host = ownerOf(await vmsNow(), "vm2");
     const before = await answerOf("vm2");
     await product.lab.cutStorage(host);
     const after = await watchers.guests.waitFor(
@@ -213,7 +213,7 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
     expect(after?.number).toBeGreaterThan(before.number);
     const old = watchers.storage.observe();
     await product.lab.heal();
-    expect(ownerOf(await machinesNow(), "vm2")).not.toBe(host);
+    expect(ownerOf(await vmsNow(), "vm2")).not.toBe(host);
     // What was queued for the storage is gone, not late.
     expect(bytesFrom(host, old)).toBe(0);
     expect(sharedDisks(old.report())).toEqual([]);
@@ -222,7 +222,7 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
   });
 
   it("never write from a host whose processes stand still, and not after they go on either", async () => {
-    const host = ownerOf(await machinesNow(), "vm2");
+    const host = ownerOf(await vmsNow(), "vm2");
     const before = await answerOf("vm2");
     const lost = guestsOn(host);
     const { relocation, end } = watchers.relocation(host, lost);
@@ -240,7 +240,7 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
     const listed = async () => (await product.shell(host, "virsh list --all --name")).trim();
     expect(await waitUntil(async () => (await listed()) === "", LIMIT_MS, 100)).toBe(true);
     await product.whole();
-    const machines = await machinesNow();
+    const machines = await vmsNow();
     expect(machines.filter(({ node }) => node === host)).toEqual([]);
     const after = await answerOf("vm2");
     expect(after.run).not.toBe(before.run);
@@ -259,7 +259,7 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
     await asked(master, "vm", "policy", "vm2", "--move", "restart");
     const said = await asked(master, "node", "drain", String(master), "--for", "1h");
     expect(said).toContain(`Node ${master} is empty`);
-    expect((await machinesNow()).filter(({ node }) => node === master)).toEqual([]);
+    expect((await vmsNow()).filter(({ node }) => node === master)).toEqual([]);
     const heir = (await product.whole()).master;
     expect(heir).not.toBe(master);
     // The one goes on with its memory, the other has begun anew.
@@ -305,7 +305,7 @@ describe.runIf(process.arch === "x64")("virtual machines under care", () => {
     expect(begun?.number).toBeGreaterThan(stopped.number);
     expect(window.report().silence.icmp.longestMs).toBeLessThan(TOKEN_MS / 2);
     window.close();
-    const machines = await machinesNow();
+    const machines = await vmsNow();
     expect([ownerOf(machines, "vm1") === master, ownerOf(machines, "vm2")]).toEqual([false, master]);
     expect((await answerOf("vm1")).run).toBe(live.run);
     const said = product.logTails();
@@ -354,14 +354,14 @@ async function plugSecondBridge(): Promise<void> {
   }
 }
 
-async function machinesNow(): Promise<CaredMachine[]> {
+async function vmsNow(): Promise<CaredVm[]> {
   const { master } = await product.whole();
   const machines = await guestsServe(product.lab, watchers.guests, master, LIMIT_MS);
   if (machines === null) throw new Error(`not all guests run and answer\n${product.logTails()}`);
   return machines;
 }
 
-function ownerOf(machines: readonly CaredMachine[], vm: string): number {
+function ownerOf(machines: readonly CaredVm[], vm: string): number {
   const node = machines.find((machine) => machine.vm === vm)?.node ?? null;
   if (node === null) throw new Error(`${vm} is nobody's`);
   return node;
@@ -375,7 +375,7 @@ async function answerOf(vm: string): Promise<GuestAnswer> {
 
 /** By a live move, where it is not there already. */
 async function bringTo(vm: string, host: number): Promise<void> {
-  if (ownerOf(await machinesNow(), vm) === host) return;
+  if (ownerOf(await vmsNow(), vm) === host) return;
   expect(await asked(host, "vm", "move", vm, String(host))).toContain(`${vm} runs on node ${host}`);
 }
 
@@ -389,7 +389,7 @@ function guestsOn(host: number): string[] {
   return product.lab.status().hosts.find(({ id }) => id === host)?.guests ?? [];
 }
 
-function bytesFrom(host: number, window: ReturnType<MachineWatchers["storage"]["observe"]>): number {
+function bytesFrom(host: number, window: ReturnType<VmWatchers["storage"]["observe"]>): number {
   return window.report().reduce((sum, traffic) => sum + (traffic.host === host ? traffic.bytes : 0), 0);
 }
 

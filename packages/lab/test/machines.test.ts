@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { machineDocument } from "../src/bench/machine-document.ts";
+import { vmDocument } from "../src/bench/machine-document.ts";
 import { parseDecision } from "../src/watch/decision-log.ts";
 import { doubleStarts, sharedDisks } from "../src/guest/double-starts.ts";
 import { parseLibvirtEvent } from "../src/watch/libvirt-watch.ts";
@@ -144,6 +144,6 @@ describe("what people read", () => {
   });
 
   it("has the bench's table in it", () => {
-    expect(machineDocument("what  value\n")).toContain("```text\nwhat  value\n```");
+    expect(vmDocument("what  value\n")).toContain("```text\nwhat  value\n```");
   });
 });

@@ -2,7 +2,7 @@ import { MigrationProgressSchema } from "@quorate/contracts";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { z } from "zod";
 import { command } from "../src/command.ts";
-import { DEFINITION_FOLDER, guestOf } from "../src/guest/guests.ts";
+import { DEFINITION_DIRECTORY, guestOf } from "../src/guest/guests.ts";
 import { DEFAULT_TOPOLOGY } from "../src/index.ts";
 import { ProductLab } from "./product-lab.ts";
 
@@ -26,7 +26,7 @@ const DEFINITION = `<domain type='qemu'>
   <name>busy</name>
   <memory unit='MiB'>16</memory>
   <vcpu>1</vcpu>
-  <os><type arch='x86_64' machine='pc'>hvm</type><kernel>${DEFINITION_FOLDER}/busy.kernel</kernel></os>
+  <os><type arch='x86_64' machine='pc'>hvm</type><kernel>${DEFINITION_DIRECTORY}/busy.kernel</kernel></os>
   <cpu mode='maximum'/>
   <devices>
     <interface type='bridge'>
@@ -57,7 +57,7 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
     for (const id of product.ids) {
       await product.shell(
         id,
-        `echo ${BUSY_KERNEL.toString("base64")} | base64 -d > ${DEFINITION_FOLDER}/busy.kernel`,
+        `echo ${BUSY_KERNEL.toString("base64")} | base64 -d > ${DEFINITION_DIRECTORY}/busy.kernel`,
       );
       await product.shell(id, `cat > /tmp/busy.xml <<"END"\n${DEFINITION}\nEND`);
     }
@@ -112,7 +112,7 @@ describe.runIf(process.arch === "x64")("the live migration of a busy guest", { t
   it("brings a guest with a disk over under a new master, with its memory", async () => {
     const { master } = await product.whole();
     const [from = 0, to = 0] = product.ids.filter((id) => id !== master);
-    await succeeds(from, "vm", "define", `${DEFINITION_FOLDER}/vm1.xml`, "--node", String(from));
+    await succeeds(from, "vm", "define", `${DEFINITION_DIRECTORY}/vm1.xml`, "--node", String(from));
     const answer = async () => JSON.parse(await product.shell(master, ASK_VM1)) as { run: string };
     const { run } = await vi.waitFor(answer, POLL);
     const moving = product.quorate(from, "vm", "move", "vm1", String(to), "--bandwidth", "8");

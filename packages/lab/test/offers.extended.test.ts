@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { guestsServe } from "../src/guest/care.ts";
-import { DEFINITION_FOLDER } from "../src/guest/guests.ts";
-import { MachineWatchers } from "../src/guest/watchers.ts";
+import { DEFINITION_DIRECTORY } from "../src/guest/guests.ts";
+import { VmWatchers } from "../src/guest/watchers.ts";
 import { DEFAULT_TOPOLOGY, type GuestAnswer } from "../src/index.ts";
 import type { LabPlan } from "../src/plan.ts";
 import { ProductLab } from "./product-lab.ts";
@@ -36,7 +36,7 @@ const withoutStorages = (plan: LabPlan): LabPlan => ({
 });
 
 let product: ProductLab;
-let watchers: MachineWatchers;
+let watchers: VmWatchers;
 
 // The guests' kernel is Debian's for x86-64.
 describe.runIf(process.arch === "x64")("what hosts offer", { timeout: 240_000 }, () => {
@@ -44,7 +44,7 @@ describe.runIf(process.arch === "x64")("what hosts offer", { timeout: 240_000 },
 
   beforeAll(async () => {
     product = await ProductLab.up("offers", { ...DEFAULT_TOPOLOGY, guests: 4 }, withoutStorages);
-    watchers = await MachineWatchers.start(product.lab, SELDOM);
+    watchers = await VmWatchers.start(product.lab, SELDOM);
     await product.whole();
     [bare = 0, home = 0, other = 0] = product.ids;
     // On one host the network is another bridge, which a cable joins to vmbr0.
@@ -75,7 +75,7 @@ describe.runIf(process.arch === "x64")("what hosts offer", { timeout: 240_000 },
       ["vm3", `s|/usr/bin/qemu-system-x86_64|${EMULATOR}|`, `the emulator ${EMULATOR}`],
     ];
     for (const [vm, change] of changes)
-      await product.shell(home, `sed "${change}" ${DEFINITION_FOLDER}/${vm}.xml > /tmp/${vm}.xml`);
+      await product.shell(home, `sed "${change}" ${DEFINITION_DIRECTORY}/${vm}.xml > /tmp/${vm}.xml`);
     for (const [vm, , what] of changes)
       expect(await asked(home, "vm", "define", `/tmp/${vm}.xml`)).toContain(
         `nodes ${bare}, ${other} lack ${what}`,
@@ -100,7 +100,7 @@ describe.runIf(process.arch === "x64")("what hosts offer", { timeout: 240_000 },
     const change = `s|/usr/bin/qemu-system-x86_64|${EMULATOR}|; ${ON_LAN}`;
     await product.shell(
       home,
-      `sed "${change}" ${DEFINITION_FOLDER}/vm4.xml > /tmp/vm4.xml; virsh define /tmp/vm4.xml; virsh start vm4`,
+      `sed "${change}" ${DEFINITION_DIRECTORY}/vm4.xml > /tmp/vm4.xml; virsh define /tmp/vm4.xml; virsh start vm4`,
     );
     const before = await answerOf("vm4");
     expect(await asked(home, "vm", "adopt", "vm4", "--yes")).toContain(`lack the emulator ${EMULATOR}`);

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { command } from "../src/command.ts";
-import { buildInitrd, KERNEL_FILE, kernelFolder, requireGuestTools } from "../src/guest/image.ts";
+import { buildInitrd, KERNEL_FILE, kernelDirectory, requireGuestTools } from "../src/guest/image.ts";
 import { ROOT } from "./stand-in-plan.ts";
 
 const INIT = `#!/bin/busybox sh
@@ -56,12 +56,12 @@ const PORTS = [
 
 const OPEN_VSWITCH = ["ovsdb-tool", "ovsdb-server", "ovs-vswitchd", "ovs-vsctl"];
 
-let folder: string;
+let directory: string;
 
 // The guests' kernel is Debian's for x86-64.
 describe.runIf(process.arch === "x64")("a host with a kernel of its own", { timeout: 240_000 }, () => {
   beforeAll(async () => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-own-kernel-"));
+    directory = mkdtempSync(join(tmpdir(), "quorate-own-kernel-"));
     requireGuestTools(ROOT);
     const scripts = await Promise.all(["vlan", "ports", "watchdog"].map((name) => bundled(name)));
     const perlFiles = (await command(["perl", "-e", PERL_FILES])).trim().split(" ");
@@ -87,13 +87,18 @@ describe.runIf(process.arch === "x64")("a host with a kernel of its own", { time
         ...perlFiles.map((path) => ({ path: path.slice(1), content: readFileSync(path) })),
       ],
     });
-    writeFileSync(join(folder, "initrd"), initrd);
+    writeFileSync(join(directory, "initrd"), initrd);
   });
-  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+  afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   it("holds an address on a bond's VLAN and a VM's Open vSwitch port; is reset when nobody feeds its watchdog, and not before", async () => {
     const options = ["-accel", "tcg", "-cpu", "max", "-m", "1024", "-nodefaults", "-display", "none"];
-    const kernel = ["-kernel", join(kernelFolder(ROOT), KERNEL_FILE), "-initrd", join(folder, "initrd")];
+    const kernel = [
+      "-kernel",
+      join(kernelDirectory(ROOT), KERNEL_FILE),
+      "-initrd",
+      join(directory, "initrd"),
+    ];
     const words = "console=ttyS0 quiet panic=-1 mitigations=off no_timer_check";
     // A reset ends it.
     const rest = ["-serial", "stdio", "-append", words, "-no-reboot"];
@@ -131,6 +136,6 @@ async function bundled(name: string): Promise<{ path: string; content: Buffer }>
   const path = `${name}.mjs`;
   const bundle = [join(ROOT, "node_modules/.bin/rolldown"), "--platform", "node", "--format", "esm"];
   const source = join(ROOT, `packages/host/test/${name}-guest.ts`);
-  await command([...bundle, "--file", join(folder, path), source]);
-  return { path, content: readFileSync(join(folder, path)) };
+  await command([...bundle, "--file", join(directory, path), source]);
+  return { path, content: readFileSync(join(directory, path)) };
 }

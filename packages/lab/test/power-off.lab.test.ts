@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { guestsServe } from "../src/guest/care.ts";
 import { sharedDisks } from "../src/guest/double-starts.ts";
-import { DEFINITION_FOLDER } from "../src/guest/guests.ts";
-import { MachineWatchers } from "../src/guest/watchers.ts";
+import { DEFINITION_DIRECTORY } from "../src/guest/guests.ts";
+import { VmWatchers } from "../src/guest/watchers.ts";
 import { DEFAULT_TOPOLOGY } from "../src/index.ts";
 import type { LabPlan } from "../src/plan.ts";
 import { waitUntil } from "../src/processes.ts";
@@ -15,7 +15,7 @@ const LIMIT_MS = 60_000;
 const LOOK_MS = 100;
 
 let product: ProductLab;
-let watchers: MachineWatchers;
+let watchers: VmWatchers;
 let boards: Boards;
 
 // The guests' kernel is Debian's for x86-64.
@@ -31,7 +31,7 @@ describe.runIf(process.arch === "x64")("a machine that no gate holds", () => {
       return plan;
     };
     product = await ProductLab.up("power-off", { ...DEFAULT_TOPOLOGY, guests: 1 }, withBoards);
-    watchers = await MachineWatchers.start(product.lab, SELDOM);
+    watchers = await VmWatchers.start(product.lab, SELDOM);
   });
 
   afterAll(async () => {
@@ -64,7 +64,7 @@ describe.runIf(process.arch === "x64")("a machine that no gate holds", () => {
     const [first = 0] = others(master);
     const extra = "<interface type='user'><model type='virtio'/><rom enabled='no'/></interface>";
     const file = "/run/ungated.xml";
-    const source = `${DEFINITION_FOLDER}/vm1.xml`;
+    const source = `${DEFINITION_DIRECTORY}/vm1.xml`;
     await product.shell(master, `sed "s|</interface>|</interface>${extra}|" ${source} > ${file}`);
     const defined = await product.quorate(master, "vm", "define", file, "--node", String(first));
     expect(defined.stdout).toContain("not relocatable by lease");

@@ -106,10 +106,10 @@ function onReleasedDisks(plan: LabPlan, { release, checkout }: Stored): LabPlan 
   ]);
   links.unshift(["sh", "-c", OWN_OPT]);
   const hosts = plan.hosts.map((host) => {
-    const folder = join(plan.dataDir, String(host.id));
-    mkdirSync(folder, { recursive: true });
-    execFileSync("tar", ["-xzf", releaseFile(release, `state/node-${host.id}.tar.gz`), "-C", folder]);
-    const configuration = readFileSync(join(folder, "etc/cluster.conf"), "utf8");
+    const directory = join(plan.dataDir, String(host.id));
+    mkdirSync(directory, { recursive: true });
+    execFileSync("tar", ["-xzf", releaseFile(release, `state/node-${host.id}.tar.gz`), "-C", directory]);
+    const configuration = readFileSync(join(directory, "etc/cluster.conf"), "utf8");
     return { ...host, program: { ...host.program, configuration, prepare: links } };
   });
   return { ...plan, hosts };

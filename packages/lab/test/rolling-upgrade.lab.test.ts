@@ -1,7 +1,7 @@
 /** A running cluster of the last release is upgraded host by host, used while it is mixed, and taken back. */
 import { beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { defineGuests, guestsServe } from "../src/guest/care.ts";
-import { MachineWatchers } from "../src/guest/watchers.ts";
+import { VmWatchers } from "../src/guest/watchers.ts";
 import { DEFAULT_TOPOLOGY, type GuestObservation } from "../src/index.ts";
 import { waitUntil } from "../src/processes.ts";
 import { namedProcess } from "../src/host.ts";
@@ -14,15 +14,15 @@ const RELEASE = "7f31c106";
 // The guests' kernel is Debian's for x86-64.
 describe.runIf(process.arch === "x64")(`a running cluster of ${RELEASE} with two VMs`, () => {
   let product: ProductLab;
-  let watchers: MachineWatchers;
+  let watchers: VmWatchers;
   let answers: GuestObservation;
-  let writes: ReturnType<MachineWatchers["observe"]>;
+  let writes: ReturnType<VmWatchers["observe"]>;
 
   beforeAll(async () => {
     const topology = { ...DEFAULT_TOPOLOGY, guests: 2 };
     product = await ProductLab.up("rolling", topology, (plan) => withRelease(plan, RELEASE));
     await product.whole();
-    watchers = await MachineWatchers.start(product.lab, SELDOM);
+    watchers = await VmWatchers.start(product.lab, SELDOM);
     [answers, writes] = [watchers.guests.observe(), watchers.observe()];
     await defineGuests(product.lab, 2, [2, 4], LIMIT_MS);
     await placements();

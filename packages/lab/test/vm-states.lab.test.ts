@@ -2,8 +2,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { z } from "zod";
-import { DEFINITION_FOLDER, tinyDomainXml } from "../src/guest/guests.ts";
-import { guestImageFolder } from "../src/host.ts";
+import { DEFINITION_DIRECTORY, tinyDomainXml } from "../src/guest/guests.ts";
+import { guestImageDirectory } from "../src/host.ts";
 import { DEFAULT_TOPOLOGY } from "../src/index.ts";
 import { LIMIT_MS, ProductLab } from "./product-lab.ts";
 
@@ -35,13 +35,13 @@ let product: ProductLab;
 describe.runIf(process.arch === "x64")("VMs with blanks in their names", { timeout: 300_000 }, () => {
   beforeAll(async () => {
     product = await ProductLab.up("vm-states", { ...DEFAULT_TOPOLOGY, guests: 1 });
-    const images = guestImageFolder(product.lab.record());
+    const images = guestImageDirectory(product.lab.record());
     for (const [name, xml] of Object.entries({ tiny: TINY_XML, dimm: DIMM }))
       writeFileSync(join(images, `${name}.xml`), xml);
     await product.whole();
     await product.shell(
       2,
-      `truncate -s 1M ${DEFINITION_FOLDER}/tiny.raw && chmod 666 ${DEFINITION_FOLDER}/tiny.raw`,
+      `truncate -s 1M ${DEFINITION_DIRECTORY}/tiny.raw && chmod 666 ${DEFINITION_DIRECTORY}/tiny.raw`,
     );
     await product.shell(2, "cd /var/lib/quorate-guests && quorate vm define tiny.xml");
   });

@@ -14,7 +14,7 @@ export const CRASH_RECORDINGS_KEPT = 4;
 
 const SUFFIX = ".recording.gz";
 
-export function crashFolder(stateDir: string): string {
+export function crashDirectory(stateDir: string): string {
   return join(stateDir, "crash");
 }
 
@@ -26,16 +26,16 @@ export interface CrashRecording {
 
 /** All that lie there, by service, oldest first. A folder that cannot be read holds none. */
 export function crashRecordings(stateDir: string): CrashRecording[] {
-  const folder = crashFolder(stateDir);
+  const directory = crashDirectory(stateDir);
   let names: string[];
   try {
-    names = readdirSync(folder).filter((name) => name.endsWith(SUFFIX) && !name.startsWith("."));
+    names = readdirSync(directory).filter((name) => name.endsWith(SUFFIX) && !name.startsWith("."));
   } catch {
     return [];
   }
   return names.sort().flatMap((name) => {
     const service = /^(.+)-\d{4}-\d\d-\d\dT/.exec(name)?.[1];
-    const path = join(folder, name);
+    const path = join(directory, name);
     try {
       return service === undefined ? [] : [{ service, path, atMs: statSync(path).mtimeMs }];
     } catch {
@@ -58,13 +58,13 @@ export function keepCrashRecording(of: { service: string; cluster: string; state
   try {
     const lines = lastWordsOfAll();
     if (lines === "") return { path: null, problem: null };
-    const folder = crashFolder(stateDir);
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
-    sweepTemporaries(folder);
+    const directory = crashDirectory(stateDir);
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    sweepTemporaries(directory);
     const known = crashRecordings(stateDir).filter((one) => one.service === service);
     for (const { path } of known.slice(CRASH_RECORDINGS_KEPT - 1)) unlinkSync(path);
     const recordedAt = new Date().toISOString();
-    const path = join(folder, `${service}-${recordedAt.replaceAll(/[:.]/g, "-")}${SUFFIX}`);
+    const path = join(directory, `${service}-${recordedAt.replaceAll(/[:.]/g, "-")}${SUFFIX}`);
     writeFileDurablySync(path, sealRecording({ cluster, recordedAt, missing: [] }, [lines]));
     return { path, problem: null };
   } catch (error) {

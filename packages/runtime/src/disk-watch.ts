@@ -23,7 +23,7 @@ export type DiskAnswer =
  * that a disk that hangs holds up nobody. A full one still takes that.
  */
 export class DiskWatch {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #path: string;
   readonly #slowMs: () => number;
   readonly #tell: (answer: DiskAnswer) => void;
@@ -36,9 +36,9 @@ export class DiskWatch {
   #stopped = false;
 
   /** `tell` hears every answer that is sure. */
-  constructor(folder: string, slowMs: () => number, tell: (answer: DiskAnswer) => void) {
-    this.#folder = folder;
-    this.#path = join(folder, "disk-watch");
+  constructor(directory: string, slowMs: () => number, tell: (answer: DiskAnswer) => void) {
+    this.#directory = directory;
+    this.#path = join(directory, "disk-watch");
     this.#slowMs = slowMs;
     this.#tell = tell;
     this.#look();
@@ -78,7 +78,7 @@ export class DiskWatch {
     this.#askedAtMs = null;
     if (this.#stopped) return;
     const forMs = this.#askedForMs(askedAtMs);
-    const roomBytes = roomInBytes(this.#folder) ?? LITTLE_ROOM_BYTES;
+    const roomBytes = roomInBytes(this.#directory) ?? LITTLE_ROOM_BYTES;
     if (error !== null) this.#judge({ kind: "refused", error });
     else if (forMs > this.#slowMs()) this.#judge({ kind: "slow", forMs });
     else if (roomBytes < LITTLE_ROOM_BYTES) this.#judge({ kind: "full", roomBytes });

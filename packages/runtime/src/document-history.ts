@@ -24,10 +24,10 @@ export function* readDocumentHistory(
   encodeText: (text: string) => Uint8Array,
   refuse: (path: string, error: QuorateError) => void,
 ): Generator<DocumentEntry> {
-  const folder = join(stateDir, "config", "history");
-  for (const name of readdirSync(folder).sort()) {
+  const directory = join(stateDir, "config", "history");
+  for (const name of readdirSync(directory).sort()) {
     if (!ENTRY_NAME.test(name)) continue;
-    const path = join(folder, name);
+    const path = join(directory, name);
     let entry: DocumentEntry | null;
     try {
       entry = readStateFile(path, DocumentEntrySchema);

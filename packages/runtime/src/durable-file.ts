@@ -28,11 +28,11 @@ function temporaryPath(path: string): string {
  * Removes what writers of files of this folder left that were killed in the middle: on a small disk it would add up.
  * What a living process writes stays. Never throws.
  */
-export function sweepTemporaries(folder: string): void {
+export function sweepTemporaries(directory: string): void {
   try {
-    for (const name of readdirSync(folder)) {
+    for (const name of readdirSync(directory)) {
       const pid = /^\..+\.(\d+)\.\d+\.tmp$/.exec(name)?.[1];
-      if (pid !== undefined && !existsSync(`/proc/${pid}`)) unlinkSync(join(folder, name));
+      if (pid !== undefined && !existsSync(`/proc/${pid}`)) unlinkSync(join(directory, name));
     }
   } catch {
     // Read-only, or somebody else tidies too.
@@ -70,11 +70,11 @@ export async function writeFileDurably(
       await file.close();
     }
     await rename(temporary, path);
-    const folder = await open(dirname(path), "r");
+    const directory = await open(dirname(path), "r");
     try {
-      await folder.sync();
+      await directory.sync();
     } finally {
-      await folder.close();
+      await directory.close();
     }
   } catch (error) {
     await unlink(temporary).catch(() => undefined);
@@ -99,11 +99,11 @@ export function writeFileDurablySync(
       closeSync(file);
     }
     renameSync(temporary, path);
-    const folder = openSync(dirname(path), "r");
+    const directory = openSync(dirname(path), "r");
     try {
-      fsyncSync(folder);
+      fsyncSync(directory);
     } finally {
-      closeSync(folder);
+      closeSync(directory);
     }
   } catch (error) {
     try {

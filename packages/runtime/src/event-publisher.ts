@@ -135,7 +135,7 @@ export class EventPublisher {
    * Puts an event together and tells nobody: a form is compiled when it is first looked at, which took 26 ms for what
    * an evaluator has to tell of its first hand-over.
    */
-  rehearse<Domain extends EventDomain, Name extends EventName<Domain>>(
+  warmUp<Domain extends EventDomain, Name extends EventName<Domain>>(
     domain: Domain,
     name: Name,
     input: EventInput<Domain, Name>,

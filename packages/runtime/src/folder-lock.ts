@@ -7,7 +7,7 @@ import { QuorateError } from "@quorate/contracts";
  * kernel lets go of it when the process ends, however it ends: an abstract socket named by the folder itself.
  * Throws QuorateError ALREADY_RUNNING. Not promised across network namespaces or hosts that share a disk.
  */
-export async function holdFolder(path: string): Promise<{ release(): void }> {
+export async function holdDirectory(path: string): Promise<{ release(): void }> {
   const { dev, ino } = statSync(path);
   const server = createServer();
   await new Promise<void>((resolve, reject) => {

@@ -14,7 +14,7 @@ export {
 export { LoopClock } from "./loop-clock.ts";
 export { BoottimeJumpDetector, bootId, monotonicUs } from "./clock.ts";
 export { StallWatch } from "./stall-watch.ts";
-export { rehearseWhenSettled } from "./rehearse.ts";
+export { warmUpWhenSettled } from "./rehearse.ts";
 export { Afterwards } from "./afterwards.ts";
 export { SUCCESSOR_VARIABLE, SUCCESSOR_WAITS, type SuccessorTurn } from "./successor.ts";
 export { QUORATE_VERSION } from "./version.ts";
@@ -54,7 +54,7 @@ export {
 export { StateInSlots } from "./state-slots.ts";
 export { sweepTemporaries, writeFileDurably, writeFileDurablySync } from "./durable-file.ts";
 export { type DocumentEntry, documentEntryName, readDocumentHistory } from "./document-history.ts";
-export { type DocumentPlaces, type RunningDocument, readRunningDocument } from "./running-document.ts";
+export { type DocumentPaths, type RunningDocument, readRunningDocument } from "./running-document.ts";
 export { readRunFile, writeRunFileSync } from "./run-file.ts";
 export { readConsolePlace, writeConsolePlace } from "./console-place.ts";
 export {
@@ -66,7 +66,7 @@ export {
   readPidFile,
   writePidFile,
 } from "./pid-file.ts";
-export { holdFolder } from "./folder-lock.ts";
+export { holdDirectory } from "./folder-lock.ts";
 export { type DiskAnswer, DiskWatch } from "./disk-watch.ts";
 export { LITTLE_ROOM_BYTES, roomInBytes } from "./room.ts";
 
@@ -87,7 +87,7 @@ export { DecisionRecorder, REMEMBERED_DECISIONS, recordBus } from "./decision-re
 export { InputRecorder, programDigest } from "./input-recorder.ts";
 export {
   MACHINE_CORES,
-  type MachineCore,
+  type VmCore,
   RECORDED_SERVICES,
   type RecordedService,
   serveRecording,

@@ -31,7 +31,7 @@ export interface ServiceOptions<Ready> {
    * What this service reads first. A successor does it while its predecessor works: again, it takes a fraction of the time.
    * What it answers is given to the service when its turn has come.
    */
-  rehearse?(context: ServiceContext): Promise<Ready>;
+  warmUp?(context: ServiceContext): Promise<Ready>;
 }
 
 /**
@@ -106,7 +106,7 @@ export async function runService<Ready = never>(
   });
 
   try {
-    const ready = await waitForTurn(() => rehearseStart(service, options));
+    const ready = await waitForTurn(() => warmUpStart(service, options));
     context = loadServiceContext(service);
     context.logger.info({ pid: process.pid, bootId: context.bootId }, "started");
     const lifecycle: Lifecycle = {
@@ -127,14 +127,14 @@ export async function runService<Ready = never>(
 }
 
 /** What a successor can do of its start beforehand: reading and throwing away costs it nothing but time that it has. */
-async function rehearseStart<Ready>(
+async function warmUpStart<Ready>(
   service: ServiceName,
-  { rehearse }: ServiceOptions<Ready>,
+  { warmUp }: ServiceOptions<Ready>,
 ): Promise<Ready | undefined> {
   const context = loadServiceContext(service);
   // A form is compiled when it first looks at something.
   for (const schema of Object.values(LOCAL_SCHEMAS)) schema.safeParse({});
-  return rehearse?.(context);
+  return warmUp?.(context);
 }
 
 function tellWhatWasDone(): void {

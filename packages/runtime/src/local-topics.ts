@@ -1,5 +1,5 @@
 import {
-  BallotMessageSchema,
+  VoterStateMessageSchema,
   BridgesMessageSchema,
   ConfigMessageSchema,
   GrantMessageSchema,
@@ -14,7 +14,7 @@ import type { z } from "zod";
 
 /** The form of every local topic. */
 export const LOCAL_SCHEMAS = {
-  ballot: BallotMessageSchema,
+  ballot: VoterStateMessageSchema,
   bridges: BridgesMessageSchema,
   heard: HeardMessageSchema,
   peers: PeersMessageSchema,

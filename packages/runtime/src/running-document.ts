@@ -6,7 +6,7 @@ import { z } from "zod";
 import { readStateFile } from "./state-file.ts";
 
 /** Where the running document may be read from. */
-export interface DocumentPlaces {
+export interface DocumentPaths {
   stateDir: string;
   /** The operator's file: the last resort. */
   configFile: string;
@@ -58,9 +58,9 @@ function readBytes(path: string): Uint8Array | null {
 }
 
 /** Names of the history's entries, newest first; none when there is no history. */
-function entryNames(folder: string): string[] {
+function entryNames(directory: string): string[] {
   try {
-    return readdirSync(folder)
+    return readdirSync(directory)
       .filter((name) => ENTRY_NAME.test(name))
       .sort()
       .reverse();
@@ -77,9 +77,9 @@ function entryNames(folder: string): string[] {
  * fetched from them before it counts.
  * Throws QuorateError STATE_MISSING or STATE_CORRUPT when there is nothing to start from.
  */
-export function readRunningDocument(places: DocumentPlaces): RunningDocument {
-  const folder = join(places.stateDir, "config");
-  const conf = join(folder, "running.conf");
+export function readRunningDocument(places: DocumentPaths): RunningDocument {
+  const directory = join(places.stateDir, "config");
+  const conf = join(directory, "running.conf");
   let refused: QuorateError | null = null;
   const note = (error: QuorateError) => {
     refused ??= error;
@@ -94,7 +94,7 @@ export function readRunningDocument(places: DocumentPlaces): RunningDocument {
   const digest = bytes === null ? null : sha256(bytes);
   let jsonRefused = false;
   const running = attempt(
-    () => readStateFile(join(folder, "running.json"), RunningSchema),
+    () => readStateFile(join(directory, "running.json"), RunningSchema),
     (error) => {
       jsonRefused = true;
       note(error);
@@ -113,9 +113,9 @@ export function readRunningDocument(places: DocumentPlaces): RunningDocument {
       ),
     );
   }
-  const names = entryNames(join(folder, "history"));
+  const names = entryNames(join(directory, "history"));
   for (const name of names) {
-    const entry = attempt(() => readStateFile(join(folder, "history", name), EntrySchema), note);
+    const entry = attempt(() => readStateFile(join(directory, "history", name), EntrySchema), note);
     if (entry === null) continue;
     const text = places.encodeText(entry.text);
     if (sha256(text) === entry.ref.digest) return found(text, "history", entry.ref);

@@ -12,7 +12,7 @@ export type RecordedService = (typeof RECORDED_SERVICES)[number];
 
 /** Of the failover-actuator, beside the one that cares for the address. */
 export const MACHINE_CORES = ["vm-host", "vm-master", "vm-storage"] as const;
-export type MachineCore = (typeof MACHINE_CORES)[number];
+export type VmCore = (typeof MACHINE_CORES)[number];
 
 /** Far below what the bus carries in one message. */
 const PART_BYTES = 512 * 1024;

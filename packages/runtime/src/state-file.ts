@@ -168,15 +168,15 @@ export interface RefusedFile {
 }
 
 /** The files of a folder that were once refused and still lie there, by name. Unreadable folders hold none. */
-export function refusedStateFiles(folder: string): RefusedFile[] {
+export function refusedStateFiles(directory: string): RefusedFile[] {
   let names: string[];
   try {
-    names = readdirSync(folder).filter((name) => name.endsWith(REFUSED_SUFFIX));
+    names = readdirSync(directory).filter((name) => name.endsWith(REFUSED_SUFFIX));
   } catch {
     return [];
   }
   return names.sort().flatMap((name) => {
-    const path = join(folder, name);
+    const path = join(directory, name);
     const original = path.slice(0, -REFUSED_SUFFIX.length);
     try {
       const { code, message } = whyRefused(original, readFileSync(path));

@@ -17,13 +17,13 @@ export interface SuccessorTurn {
  * written, held and opened nothing. It ends when its supervisor does: then nobody can say any more that its turn has come.
  * Answers with what it has made ready.
  */
-export async function waitForTurn<Ready>(rehearse: () => Promise<Ready>): Promise<Ready | undefined> {
+export async function waitForTurn<Ready>(warmUp: () => Promise<Ready>): Promise<Ready | undefined> {
   if (process.env[SUCCESSOR_VARIABLE] === undefined || process.send === undefined) return undefined;
   delete process.env[SUCCESSOR_VARIABLE];
   const abandoned = () => process.exit(0);
   process.once("disconnect", abandoned);
   const turn = new Promise<SuccessorTurn>((resolve) => process.once("message", resolve));
-  const ready = await rehearse();
+  const ready = await warmUp();
   process.send?.(SUCCESSOR_WAITS);
   const { after } = await turn;
   process.off("disconnect", abandoned);

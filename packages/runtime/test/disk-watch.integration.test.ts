@@ -3,13 +3,13 @@ import { join } from "node:path";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { type DiskAnswer, DiskWatch } from "../src/index.ts";
-import { temporaryFolder } from "./nats-fixture.ts";
+import { temporaryDirectory } from "./nats-fixture.ts";
 
 let parent: string;
 let watch: DiskWatch | undefined;
 
 beforeEach(() => {
-  parent = temporaryFolder();
+  parent = temporaryDirectory();
 });
 afterEach(() => {
   watch?.stop();
@@ -18,16 +18,16 @@ afterEach(() => {
 });
 
 it("tells at once that writes are refused, and when they are taken again", async () => {
-  const folder = join(parent, "state");
+  const directory = join(parent, "state");
   const told: DiskAnswer["kind"][] = [];
   watch = new DiskWatch(
-    folder,
+    directory,
     () => 60_000,
     ({ kind }) => told.push(kind),
   );
   await until("it is refused", () => told.length > 0);
   expect(told[0]).toBe("refused");
-  mkdirSync(folder);
+  mkdirSync(directory);
   await until("it is well", () => told.includes("well"));
 });
 

@@ -15,23 +15,23 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { type Bus, createLogger, EventPublisher } from "../src/index.ts";
 import { SharedSequence } from "../src/event-publisher.ts";
 import { freePort } from "./free-port.ts";
-import { makeBus, NatsFixture, plainConf, temporaryFolder } from "./nats-fixture.ts";
+import { makeBus, NatsFixture, plainConf, temporaryDirectory } from "./nats-fixture.ts";
 
 let server: NatsFixture;
-let folder: string;
+let directory: string;
 let buses: Bus[];
 let port: number;
 
 beforeEach(async () => {
   port = await freePort();
   server = new NatsFixture(plainConf(port));
-  folder = temporaryFolder();
+  directory = temporaryDirectory();
   buses = [];
 });
 afterEach(async () => {
   await Promise.all(buses.map((bus) => bus.close()));
   await server.remove();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 const logger = createLogger({ service: "test", node: 2, level: "silent" });
@@ -49,7 +49,7 @@ describe("events", () => {
     const publisher = new EventPublisher({
       bus: sender,
       service: "quorum-evaluator",
-      runDir: folder,
+      runDir: directory,
       logger,
     });
     const cause = publisher.publish("membership", "peer_state_changed", {
@@ -102,7 +102,7 @@ describe("events", () => {
     );
     await until("both connected", () => sender.connected && reader.connected);
     await reader.barrier();
-    new EventPublisher({ bus: sender, service: "x", runDir: folder, logger }).publish(
+    new EventPublisher({ bus: sender, service: "x", runDir: directory, logger }).publish(
       "quorum",
       "role_changed",
       {
@@ -122,7 +122,7 @@ describe("events", () => {
   it("of a form that is not registered are not published", () => {
     const bus = makeBus(port);
     buses.push(bus);
-    const publisher = new EventPublisher({ bus, service: "x", runDir: folder, logger });
+    const publisher = new EventPublisher({ bus, service: "x", runDir: directory, logger });
     expect(() =>
       publisher.publish("quorum", "role_changed", {
         old: "slave",
@@ -137,7 +137,7 @@ describe("events", () => {
   });
 
   it("draw their numbers from one sequence over all processes of the node", async () => {
-    const script = join(folder, "draw.ts");
+    const script = join(directory, "draw.ts");
     const kit = join(import.meta.dirname, "../src/event-publisher.ts");
     writeFileSync(
       script,
@@ -146,7 +146,7 @@ describe("events", () => {
        const drawn = Array.from({ length: 300 }, () => sequence.next());
        process.send(drawn);`,
     );
-    const path = join(folder, "event-sequence");
+    const path = join(directory, "event-sequence");
     const children = [1, 2, 3].map(() => fork(script, [path]));
     const drawn = await Promise.all(
       children.map(async (child) => ((await once(child, "message")) as [number[]])[0]),

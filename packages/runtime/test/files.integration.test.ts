@@ -32,40 +32,40 @@ import {
   writeStateFileSync,
 } from "../src/index.ts";
 import { processStartTime } from "../src/pid-file.ts";
-import { temporaryFolder } from "./nats-fixture.ts";
+import { temporaryDirectory } from "./nats-fixture.ts";
 
 const StateSchema = z.object({ term: z.int(), note: z.string() });
-let folder: string;
+let directory: string;
 
 beforeEach(() => {
-  folder = temporaryFolder();
+  directory = temporaryDirectory();
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 describe("durable files", () => {
   it("replace the whole content and mode, and leave nothing else behind", async () => {
-    const path = join(folder, "file");
+    const path = join(directory, "file");
     await writeFileDurably(path, "one", { mode: 0o644 });
     writeFileDurablySync(path, "two", { mode: 0o400 });
     expect(readFileSync(path, "utf8")).toBe("two");
     expect(statSync(path).mode & 0o777).toBe(0o400);
-    expect(readdirSync(folder)).toEqual(["file"]);
+    expect(readdirSync(directory)).toEqual(["file"]);
   });
 
   it("keep the old content when the new one cannot be written", async () => {
-    const path = join(folder, "gone", "file");
+    const path = join(directory, "gone", "file");
     await expect(writeFileDurably(path, "x")).rejects.toMatchObject({ code: "DISK_FULL" });
     expect(() => writeFileDurablySync(path, "x")).toThrow(/Cannot write/);
-    mkdirSync(join(folder, "target"));
-    writeFileSync(join(folder, "target", "inside"), "");
-    expect(() => writeFileDurablySync(join(folder, "target"), "x")).toThrow(/Cannot write/);
-    expect(readdirSync(folder)).toEqual(["target"]);
+    mkdirSync(join(directory, "target"));
+    writeFileSync(join(directory, "target", "inside"), "");
+    expect(() => writeFileDurablySync(join(directory, "target"), "x")).toThrow(/Cannot write/);
+    expect(readdirSync(directory)).toEqual(["target"]);
   });
 });
 
 describe("state files", () => {
   it("give back what was written, null when there is none", async () => {
-    const path = join(folder, "state.json");
+    const path = join(directory, "state.json");
     expect(readStateFile(path, StateSchema)).toBeNull();
     await writeStateFile(path, { term: 1, note: "äöü\n" });
     expect(readStateFile(path, StateSchema)).toEqual({ term: 1, note: "äöü\n" });
@@ -75,7 +75,7 @@ describe("state files", () => {
   });
 
   it("are refused whatever is cut off or flipped: each length, each bit", () => {
-    const path = join(folder, "state.json");
+    const path = join(directory, "state.json");
     writeStateFileSync(path, { term: 7, note: "a note of some length, with \ufffd and ä" });
     const good = readFileSync(path);
     for (let length = 0; length < good.length; length++) {
@@ -101,24 +101,24 @@ describe("state files", () => {
   });
 
   it("that are refused are moved aside once, named, and stumbled over no more", () => {
-    const path = join(folder, "state.json");
+    const path = join(directory, "state.json");
     writeFileSync(path, "quorate-state 1 sha");
-    writeFileSync(join(folder, `.state.json.${2 ** 22 + 1}.1.tmp`), "left by a writer that was killed");
-    writeFileSync(join(folder, `.state.json.${process.pid}.1.tmp`), "of a writer that lives");
+    writeFileSync(join(directory, `.state.json.${2 ** 22 + 1}.1.tmp`), "left by a writer that was killed");
+    writeFileSync(join(directory, `.state.json.${process.pid}.1.tmp`), "of a writer that lives");
     expect(takeStateFile(path, StateSchema)).toMatchObject({
       state: null,
       refused: { code: "STATE_TORN", message: expect.stringContaining(`${path}.refused`) },
     });
     expect(takeStateFile(path, StateSchema)).toEqual({ state: null, refused: null });
-    expect(readdirSync(folder).sort()).toEqual([`.state.json.${process.pid}.1.tmp`, "state.json.refused"]);
-    expect(refusedStateFiles(folder)).toMatchObject([{ path: `${path}.refused`, code: "STATE_TORN" }]);
+    expect(readdirSync(directory).sort()).toEqual([`.state.json.${process.pid}.1.tmp`, "state.json.refused"]);
+    expect(refusedStateFiles(directory)).toMatchObject([{ path: `${path}.refused`, code: "STATE_TORN" }]);
     writeStateFileSync(path, { term: 1, note: "" });
     expect(takeStateFile(path, StateSchema).state).toEqual({ term: 1, note: "" });
-    expect(refusedStateFiles(join(folder, "none"))).toEqual([]);
+    expect(refusedStateFiles(join(directory, "none"))).toEqual([]);
   });
 
   it("are refused when whole but of another form", () => {
-    const path = join(folder, "state.json");
+    const path = join(directory, "state.json");
     writeStateFileSync(path, { term: "seven", note: "" });
     expect(() => readStateFile(path, StateSchema)).toThrow(
       expect.objectContaining({ code: "STATE_FOREIGN", message: expect.stringContaining("agreed form") }),
@@ -134,8 +134,8 @@ describe("pid files", () => {
     expect(isAlive(self)).toBe(true);
     expect(isAlive({ ...self, startTime: "1" })).toBe(false);
     expect(processStartTime(2 ** 22 + 1)).toBeNull();
-    mkdirSync(join(folder, "pids"));
-    const path = pidFilePath(folder, "x");
+    mkdirSync(join(directory, "pids"));
+    const path = pidFilePath(directory, "x");
     writeFileSync(path, `${self.pid} ${self.startTime}\n`);
     expect(readPidFile(path)).toEqual(self);
     for (const text of ["", "abc", `${self.pid}`, `${self.pid} 1\n`, `${self.pid} ${self.startTime} more`]) {
@@ -149,7 +149,7 @@ describe("a state in slots", () => {
   const long = { term: 3, note: "x".repeat(9_000) };
 
   it("gives back what was written last: first, in turn, larger, after another format, and after the file was lost", () => {
-    const path = join(folder, "state.json");
+    const path = join(directory, "state.json");
     writeStateFileSync(path, { term: 1, note: "" });
     const file = new StateInSlots(path);
     for (const state of [
@@ -167,22 +167,22 @@ describe("a state in slots", () => {
     expect(takeStateFile(path, StateSchema)).toEqual({ state: long, refused: null });
     new StateInSlots(path).write({ term: 5, note: "of the next process" });
     expect(readStateFile(path, StateSchema)?.term).toBe(5);
-    expect(readdirSync(folder)).toEqual(["state.json"]);
+    expect(readdirSync(directory)).toEqual(["state.json"]);
   });
 
   it("is written over in place", () => {
-    const path = join(folder, "state.json");
+    const path = join(directory, "state.json");
     const file = new StateInSlots(path);
     file.write({ term: 1, note: "" });
     const { ino } = statSync(path);
     file.write({ term: 2, note: "" });
     expect(statSync(path).ino).toBe(ino);
-    mkdirSync(join(folder, "target"));
-    expect(() => new StateInSlots(join(folder, "target")).write({})).toThrow(/Cannot write/);
+    mkdirSync(join(directory, "target"));
+    expect(() => new StateInSlots(join(directory, "target")).write({})).toThrow(/Cannot write/);
   });
 
   it("is the old one when the next write was cut short: whichever sectors of it had reached the disk", () => {
-    const path = join(folder, "state.json");
+    const path = join(directory, "state.json");
     const file = new StateInSlots(path);
     const old = { term: 1, note: "the old one".padEnd(2_000, ".") };
     const next = { term: 2, note: "the new one".padEnd(3_000, ".") };
@@ -205,7 +205,7 @@ describe("a state in slots", () => {
   });
 
   it("is refused whatever is cut off, and whichever byte is wrong", { timeout: 240_000 }, () => {
-    const path = join(folder, "state.json");
+    const path = join(directory, "state.json");
     new StateInSlots(path).write(long);
     const good = readFileSync(path);
     const lengths: number[] = [];
@@ -229,10 +229,10 @@ describe("a state in slots", () => {
   });
 
   it("goes into a new file after a write that failed: nobody knows what that one left", () => {
-    const path = join(folder, "state.json");
+    const path = join(directory, "state.json");
     const file = new StateInSlots(path);
     file.write({ term: 1, note: "" });
-    const elsewhere = join(folder, "elsewhere");
+    const elsewhere = join(directory, "elsewhere");
     renameSync(path, elsewhere);
     symlinkSync(elsewhere, path);
     expect(() => file.write({ term: 2, note: "" })).toThrow(/Cannot write/);

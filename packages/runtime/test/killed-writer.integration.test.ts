@@ -5,20 +5,20 @@ import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { z } from "zod";
 import { readStateFile, takeStateFile, writeStateFileSync } from "../src/index.ts";
-import { temporaryFolder } from "./nats-fixture.ts";
+import { temporaryDirectory } from "./nats-fixture.ts";
 
 const StateSchema = z.object({ term: z.int(), note: z.string() });
 const WRITER = fileURLToPath(new URL("./killed-writer.ts", import.meta.url));
 const OLD = { term: 1, note: "the old one" };
 const NEW = { term: 2, note: "the new one" };
-let folder: string;
+let directory: string;
 let path: string;
 
 beforeEach(() => {
-  folder = temporaryFolder();
-  path = join(folder, "state.json");
+  directory = temporaryDirectory();
+  path = join(directory, "state.json");
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 function write(kind: string, step: number | string): { signal: string | null; calls: number } {
   const { signal, stdout, stderr } = spawnSync(process.execPath, [
@@ -53,7 +53,7 @@ it.each([
       expect([OLD, NEW]).toContainEqual(state);
       left.push(state?.term ?? 0);
       // What the killed writer had begun is swept away.
-      expect(readdirSync(folder)).toEqual(["state.json"]);
+      expect(readdirSync(directory)).toEqual(["state.json"]);
     }
     // Old up to one step, new from there on.
     expect(left).toEqual(left.toSorted((one, other) => one - other));

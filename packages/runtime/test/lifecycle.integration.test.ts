@@ -4,46 +4,46 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { temporaryFolder } from "./nats-fixture.ts";
+import { temporaryDirectory } from "./nats-fixture.ts";
 
-let folder: string;
+let directory: string;
 let children: ChildProcess[];
 
 beforeEach(() => {
-  folder = temporaryFolder();
+  directory = temporaryDirectory();
   children = [];
 });
 afterEach(() => {
   for (const child of children) child.kill("SIGKILL");
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 function writeRunFiles(): void {
-  mkdirSync(join(folder, "run"));
+  mkdirSync(join(directory, "run"));
   const node = {
     nodeId: 2,
     clusterName: "x",
-    stateDir: folder,
-    runDir: folder,
-    keysDir: folder,
+    stateDir: directory,
+    runDir: directory,
+    keysDir: directory,
     configFile: "x",
   };
-  writeFileSync(join(folder, "run", "node.json"), JSON.stringify({ ...node, busPort: 1, healthBase: 0 }));
+  writeFileSync(join(directory, "run", "node.json"), JSON.stringify({ ...node, busPort: 1, healthBase: 0 }));
   const bus = { url: "nats://127.0.0.1:1", user: "a", password: "b" };
-  writeFileSync(join(folder, "run", "bus.json"), JSON.stringify(bus));
+  writeFileSync(join(directory, "run", "bus.json"), JSON.stringify(bus));
 }
 
 /** A service of a few lines, started as the supervisor does. */
 function start(body: string): { child: ChildProcess; said: () => string } {
   const kit = join(import.meta.dirname, "../src/index.ts");
-  const script = join(folder, "main.ts");
+  const script = join(directory, "main.ts");
   writeFileSync(
     script,
     `import { runService } from ${JSON.stringify(kit)};
      import { QuorateError } from ${JSON.stringify(join(import.meta.dirname, "../../contracts/src/index.ts"))};
      await runService("membership", async (context, lifecycle) => { ${body} });`,
   );
-  const args = [script, "--node-id", "2", "--state-dir", folder, "--run-dir", join(folder, "run")];
+  const args = [script, "--node-id", "2", "--state-dir", directory, "--run-dir", join(directory, "run")];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] });
   children.push(child);
   let text = "";

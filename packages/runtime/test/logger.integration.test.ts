@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { LogOutput } from "../src/log-output.ts";
 
-let folder: string;
+let directory: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "logger-"));
+  directory = mkdtempSync(join(tmpdir(), "logger-"));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(directory, { recursive: true }));
 
 describe("a log line that cannot be written", () => {
   it("does not end the process that logs", async () => {
@@ -28,7 +28,7 @@ describe("a log line that cannot be written", () => {
   });
 
   it("is counted, and said as soon as one goes out again", () => {
-    const path = join(folder, "log");
+    const path = join(directory, "log");
     const said: string[] = [];
     const lostLine = (count: number, why: string) => {
       said.push(why);
@@ -62,7 +62,7 @@ describe("a log in a file", () => {
       logger.info("last");
       process.exit(0);
     `;
-    const path = join(folder, "log");
+    const path = join(directory, "log");
     const file = openSync(path, "a");
     const child = spawn(process.execPath, ["--input-type=module", "--eval", script], {
       stdio: ["ignore", file, "inherit"],
@@ -78,7 +78,7 @@ describe("a log in a file", () => {
   });
 
   it("keeps a megabyte for a disk that takes nothing, and counts the rest", () => {
-    const path = join(folder, "log");
+    const path = join(directory, "log");
     const file = openSync(path, "a");
     const output = new LogOutput(file, (count) => `lost ${count}\n`);
     const line = `${"x".repeat(1023)}\n`;

@@ -8,13 +8,13 @@ import { until } from "@quorate/testing";
 import { createLogger, Bus } from "../src/index.ts";
 import type { BusCredentials } from "../src/bus-credentials.ts";
 
-export function temporaryFolder(): string {
+export function temporaryDirectory(): string {
   return mkdtempSync(join(tmpdir(), "quorate-runtime-"));
 }
 
 /** A real nats-server in the foreground, ended by `stop`. */
 export class NatsFixture {
-  readonly folder = temporaryFolder();
+  readonly folder = temporaryDirectory();
   readonly #confFile: string;
   #child: ChildProcess | undefined;
   log = "";

@@ -9,7 +9,7 @@ import { breakRoute, makeHostKey } from "../src/index.ts";
 import { type NatsServerCredentials, renderNatsServerConf } from "../src/nats-server.ts";
 import { type MessageIdentity, messageIdentity } from "../src/message-identity.ts";
 import { freePort } from "./free-port.ts";
-import { makeConfig, NatsFixture, temporaryFolder } from "./nats-fixture.ts";
+import { makeConfig, NatsFixture, temporaryDirectory } from "./nats-fixture.ts";
 
 const secrets: NatsServerCredentials = {
   service: { user: "service", password: "secret-1" },
@@ -19,13 +19,13 @@ const secrets: NatsServerCredentials = {
 
 /** A cluster certificate as `quorate init` makes one, by the stock tool. */
 function makeCertificate(): MessageIdentity {
-  const folder = temporaryFolder();
-  folders.push(folder);
-  const openssl = (...args: string[]) => execFileSync("openssl", args, { cwd: folder, stdio: "pipe" });
+  const directory = temporaryDirectory();
+  directories.push(directory);
+  const openssl = (...args: string[]) => execFileSync("openssl", args, { cwd: directory, stdio: "pipe" });
   const newKey = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"];
   openssl("req", "-x509", ...newKey, "-keyout", "ca.key", "-out", "ca.crt", "-subj", "/CN=authority");
   writeFileSync(
-    join(folder, "extensions"),
+    join(directory, "extensions"),
     "subjectAltName=DNS:localhost\nextendedKeyUsage=serverAuth,clientAuth\n",
   );
   openssl("req", ...newKey.slice(0, 5), "-keyout", "cluster.key", "-out", "cluster.csr", "-subj", "/CN=node");
@@ -42,16 +42,16 @@ function makeCertificate(): MessageIdentity {
   ];
   openssl(...signing, "-out", "cluster.crt", "-extfile", "extensions", "-days", "2");
   return {
-    certificateFile: join(folder, "cluster.crt"),
-    keyFile: join(folder, "cluster.key"),
-    caFile: join(folder, "ca.crt"),
+    certificateFile: join(directory, "cluster.crt"),
+    keyFile: join(directory, "cluster.key"),
+    caFile: join(directory, "ca.crt"),
     pins: null,
     until: null,
   };
 }
 
 let servers: NatsFixture[];
-const folders: string[] = [];
+const directories: string[] = [];
 let clients: NatsConnection[];
 let ports: number[];
 const addresses = ["127.0.0.2", "127.0.0.3"];
@@ -72,7 +72,7 @@ beforeEach(async () => {
 afterEach(async () => {
   await Promise.all(clients.map((connection) => connection.close()));
   await Promise.all(servers.map((server) => server.remove()));
-  for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true });
+  for (const directory of directories.splice(0)) rmSync(directory, { recursive: true, force: true });
 });
 
 async function startPair(pathsOf: (index: number) => MessageIdentity): Promise<number> {
@@ -157,19 +157,19 @@ describe("nats-server of a node", () => {
   });
 
   it("lets in the keys of the node list, each host with its own", async () => {
-    const folder = temporaryFolder();
-    folders.push(folder);
+    const directory = temporaryDirectory();
+    directories.push(directory);
     const routePort = await freePort();
     const places = [1, 2].map((nodeId) => ({
       nodeId,
-      runDir: mkdtempSync(join(folder, "run-")),
-      keysDir: folder,
+      runDir: mkdtempSync(join(directory, "run-")),
+      keysDir: directory,
     }));
     const withKeys = (keys: readonly string[][]) => {
       const config = makeConfig(routePort, addresses);
       return { ...config, nodes: config.nodes.map((node, index) => ({ ...node, keys: keys[index] ?? [] })) };
     };
-    const first = places.map(({ nodeId }) => makeHostKey(folder, nodeId).name);
+    const first = places.map(({ nodeId }) => makeHostKey(directory, nodeId).name);
     const confOf = (index: number, keys: readonly string[][]) => {
       const place = places[index];
       if (place === undefined) throw new Error("two nodes");
@@ -205,7 +205,7 @@ describe("nats-server of a node", () => {
       });
     };
     await crosses("joined");
-    const second = places.map(({ nodeId }) => makeHostKey(folder, nodeId).name);
+    const second = places.map(({ nodeId }) => makeHostKey(directory, nodeId).name);
     const both = second.map((key, index) => [key, first[index] ?? ""]);
     for (const index of [0, 1]) servers[index]?.rewrite(confOf(index, both));
     await crosses("with both");
@@ -217,7 +217,7 @@ describe("nats-server of a node", () => {
         ),
       );
     await crosses("with the new ones");
-    const stranger = makeHostKey(mkdtempSync(join(folder, "other-")), 1).name;
+    const stranger = makeHostKey(mkdtempSync(join(directory, "other-")), 1).name;
     servers[1]?.rewrite(confOf(1, [[stranger], [second[1] ?? ""]]));
     // Whose key is not in the list any more is cut off at once, and not let in again.
     await until("refused", () => servers[1]?.log.includes("certificate not pinned") === true);
@@ -253,11 +253,11 @@ describe("nats-server of a node", () => {
 });
 
 it("writes the authority anew when the route password or the cluster's name is another", () => {
-  const folder = temporaryFolder();
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const directory = temporaryDirectory();
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const config = makeConfig(1, ["127.0.0.1"]);
   const authority = (clusterName: string, password: string) => {
-    const place = { runDir: folder, keysDir: folder, nodeId: 1 };
+    const place = { runDir: directory, keysDir: directory, nodeId: 1 };
     return readFileSync(messageIdentity(place, { ...config, clusterName }, password).caFile, "utf8");
   };
   const all = [authority("a", "x"), authority("a", "y"), authority("b", "y"), authority("a", "x")];

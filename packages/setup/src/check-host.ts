@@ -40,11 +40,11 @@ export function findHost(cluster: RunningCluster, member: LookedAt, fault: Add, 
     const what = "would start libvirt before the packet filter for VMs is loaded after a reboot";
     note("STATE_MISSING", host, what, "systemctl enable quorate-gates");
   }
-  for (const [folder, needed] of Object.entries(ROOM_KB)) {
-    const room = facts.roomKb[folder] ?? Number.POSITIVE_INFINITY;
+  for (const [directory, needed] of Object.entries(ROOM_KB)) {
+    const room = facts.roomKb[directory] ?? Number.POSITIVE_INFINITY;
     if (room >= needed) continue;
-    const what = `has ${Math.floor(room / 1024)} MB free in ${folder}: without free space it cannot vote`;
-    fault("DISK_FULL", host, what, `Free some space: df -h ${folder}`);
+    const what = `has ${Math.floor(room / 1024)} MB free in ${directory}: without free space it cannot vote`;
+    fault("DISK_FULL", host, what, `Free some space: df -h ${directory}`);
   }
   if (member.node.prio > 0) findAbilities(cluster, member, fault, note);
 }

@@ -4,7 +4,7 @@ import type { Calls } from "./call-probe.ts";
 import { findCertificates, findConsoleCertificates } from "./check-certificates.ts";
 import { type Add, findHost, type LookedAt } from "./check-host.ts";
 import { bearableToken, slackMs } from "./links.ts";
-import type { MachinePlan } from "./machine-plan.ts";
+import type { VmPlan } from "./machine-plan.ts";
 import { hasLostKey, type Member, type RunningCluster } from "./members.ts";
 import type { Finding } from "./wish.ts";
 
@@ -14,7 +14,7 @@ export interface Checked {
   members: readonly Member[];
   /** By host. */
   calls: ReadonlyMap<string, Calls>;
-  plans: readonly MachinePlan[];
+  plans: readonly VmPlan[];
   unanswered?: readonly Unanswered[];
 }
 
@@ -63,7 +63,7 @@ export function checkCluster(checked: Checked): Finding[] {
   findCalls(checked, seen, fault, note);
   findDifferences(seen, fault, note);
   if (seen.length === members.length) findClaim(cluster, seen, fault);
-  findMachines(checked.plans, fault);
+  findVms(checked.plans, fault);
   return findings.toSorted((left, right) => Number(right.isFatal) - Number(left.isFatal));
 }
 
@@ -171,7 +171,7 @@ function findOwnKeys(seen: readonly LookedAt[], fault: Add, note: Add): void {
 }
 
 /** One that waits already would wait whichever host died: it is said once. */
-function findMachines(plans: readonly MachinePlan[], fault: Add): void {
+function findVms(plans: readonly VmPlan[], fault: Add): void {
   const told = new Set<string>();
   for (const { host, left } of plans) {
     for (const { vm, reason } of left) {

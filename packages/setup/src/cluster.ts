@@ -11,7 +11,7 @@ import { adoptFile } from "./adopt.ts";
 import type { HostFacts } from "./facts.ts";
 import { findingsOf } from "./findings.ts";
 import { placeOf } from "./network.ts";
-import { hasLibvirt, withMachinesSection } from "./vm-management.ts";
+import { hasLibvirt, withVmsSection } from "./vm-management.ts";
 import type { Cluster, Finding, Hosts, Wish } from "./wish.ts";
 
 const TOKEN_MS = 1000;
@@ -41,7 +41,7 @@ export function judge(wish: Wish, hosts: Hosts): Judgement {
 
 function withVmManagement(cluster: Cluster, hosts: Hosts): Cluster {
   if (cluster.config.machines !== undefined || ![...hosts.values()].some(hasLibvirt)) return cluster;
-  const document = withMachinesSection(cluster.document);
+  const document = withVmsSection(cluster.document);
   return { ...cluster, document, config: configOf(document) };
 }
 

@@ -53,11 +53,11 @@ function findSystem({ name, facts }: Member, fatal: Add): void {
     "/usr": isBare ? INSTALLED_KB : 0,
     "/var/tmp": isBare ? PACKAGE_KB : 0,
   };
-  for (const [folder, needed] of Object.entries(needs)) {
-    const room = roomKb[folder] ?? Number.POSITIVE_INFINITY;
+  for (const [directory, needed] of Object.entries(needs)) {
+    const room = roomKb[directory] ?? Number.POSITIVE_INFINITY;
     if (room >= needed) continue;
-    const missing = `has ${megabytes(room)} free in ${folder}; ${megabytes(needed)} are needed`;
-    fatal("DISK_FULL", name, missing, `Free some space: df -h ${folder}`);
+    const missing = `has ${megabytes(room)} free in ${directory}; ${megabytes(needed)} are needed`;
+    fatal("DISK_FULL", name, missing, `Free some space: df -h ${directory}`);
   }
 }
 

@@ -22,7 +22,7 @@ export { bearableToken, linkFindings, type Probed } from "./links.ts";
 export { readLook } from "./look.ts";
 export { type LookOptions, lookScript } from "./look-script.ts";
 export { newcomerScript, nodeScript, readNewcomer, readNode } from "./join-probe.ts";
-export { type MachinePlan, readMachinePlan } from "./machine-plan.ts";
+export { type VmPlan, readVmPlan } from "./machine-plan.ts";
 export { addressesFor, clusterOf, hostOf, type Member, type RunningCluster } from "./members.ts";
 export { type ChangePlan, type ChangeStep, type NodeChange, planChange } from "./node-change.ts";
 export { interfaceWith } from "./network.ts";
@@ -33,7 +33,7 @@ export {
   INSTALL_SCRIPT,
   installKeptScript,
   KEEP_SCRIPT,
-  toFolderScript,
+  toDirectoryScript,
   UNTIL_RENEWED_SCRIPT,
 } from "./package-scripts.ts";
 export { planRecovery, type Recovery, type RecoveryStep } from "./recovery.ts";

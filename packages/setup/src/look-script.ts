@@ -3,7 +3,7 @@
  * Its parts stand behind marks that nobody can guess: a login shell may print what it likes.
  */
 import {
-  FOLDER_OF_BEFORE,
+  DIRECTORY_OF_BEFORE,
   KEPT_PACKAGES,
   KEYS_DIGEST,
   OLD_PROGRAMS,
@@ -16,7 +16,7 @@ import { LIBVIRT_UNITS } from "./vm-management.ts";
 /** Units that take an address or a port of ours, and our own. */
 const UNITS = ["quorate", "quorate-gates", "corosync", "pacemaker", "corolistener", "keepalived"] as const;
 
-const SCRIPT = `${OLD_PROGRAMS}${FOLDER_OF_BEFORE}
+const SCRIPT = `${OLD_PROGRAMS}${DIRECTORY_OF_BEFORE}
 part() { printf '\\n%s %s\\n' "$mark" "$1"; }
 # Whoever has the address answers the kernel's question for it.
 ask() { bash -c 'echo > "/dev/udp/$1/9"' - "$address" 2>/dev/null; }

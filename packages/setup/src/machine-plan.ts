@@ -5,12 +5,12 @@ const AnswerSchema = z.object({
   left: z.array(z.object({ vm: z.string(), reason: z.object({ message: z.string() }) })),
 });
 
-export interface MachinePlan extends z.infer<typeof AnswerSchema> {
+export interface VmPlan extends z.infer<typeof AnswerSchema> {
   host: string;
 }
 
 /** Null: there is no plan, for want of a master for example. */
-export function readMachinePlan(host: string, text: string): MachinePlan | null {
+export function readVmPlan(host: string, text: string): VmPlan | null {
   try {
     const answer = AnswerSchema.safeParse(JSON.parse(text)).data;
     return answer === undefined ? null : { host, ...answer };

@@ -1,6 +1,12 @@
 /** How Quorate's Debian package comes onto a host, by the host's own apt, and how the one before is kept there. */
 import { CHANGED_MEANWHILE } from "./change-scripts.ts";
-import { FOLDER_OF_BEFORE, KEPT_PACKAGES, OLD_PROGRAMS, SHELL_START, shellVariables } from "./shell-words.ts";
+import {
+  DIRECTORY_OF_BEFORE,
+  KEPT_PACKAGES,
+  OLD_PROGRAMS,
+  SHELL_START,
+  shellVariables,
+} from "./shell-words.ts";
 import { FAILURE_MARK, LOCK } from "./step-scripts.ts";
 
 /** The supervisor's, from its start until all that was outdated is renewed. */
@@ -37,11 +43,11 @@ dpkg-deb --info "$folder/quorate.deb" > /dev/null || fail "the package arrived d
 install_package "$folder/quorate.deb"
 `;
 
-const FOLDER = `mkdir -p ${KEPT_PACKAGES} && cd ${KEPT_PACKAGES} || fail "cannot write below /var/cache"
+const DIRECTORY = `mkdir -p ${KEPT_PACKAGES} && cd ${KEPT_PACKAGES} || fail "cannot write below /var/cache"
 `;
 
 /** Reads the package from standard input, and lays it beside what runs. */
-export const BRING_SCRIPT = `${SHELL_START}${LOCK}${FOLDER}
+export const BRING_SCRIPT = `${SHELL_START}${LOCK}${DIRECTORY}
 cat > next.new || fail "cannot write below /var/cache"
 dpkg-deb --info next.new > /dev/null || fail "the package arrived damaged; the connection may have broken"
 # Or a power cut leaves its name and half of it.
@@ -53,7 +59,7 @@ mv -f next.new next.deb
  * Packs again what is installed, so that it does not matter where its package went. Documentation may have been left out
  * when it was installed.
  */
-export const KEEP_SCRIPT = `${SHELL_START}${LOCK}${FOLDER}
+export const KEEP_SCRIPT = `${SHELL_START}${LOCK}${DIRECTORY}
 rm -rf tree && mkdir -p tree/DEBIAN || fail "cannot write below /var/cache"
 trap 'rm -rf tree before.new listed files folders' EXIT
 tree=$PWD/tree
@@ -80,7 +86,7 @@ mv -f before.new before.deb
 
 /** The connection may break meanwhile: it goes on, and who types the same again waits for it. */
 export function installKeptScript(from: "before" | "next", version: string): string {
-  return `${SHELL_START}${LOCK}${FOLDER}${shellVariables({ from, version })}${APT}
+  return `${SHELL_START}${LOCK}${DIRECTORY}${shellVariables({ from, version })}${APT}
 trap '' HUP PIPE
 trap 'rm -f "$log"' EXIT
 [ "$(dpkg-deb --field "$from.deb" Version)" = "$version" ] || exit ${CHANGED_MEANWHILE}
@@ -94,8 +100,8 @@ rm -f next.deb
  * the package's version: the node is stopped in good order, and votes again when the others have let it. The package goes last,
  * for it is by that that the host counts as done.
  */
-export function toFolderScript(version: string): string {
-  return `${SHELL_START}${LOCK}${shellVariables({ version })}${FOLDER_OF_BEFORE}
+export function toDirectoryScript(version: string): string {
+  return `${SHELL_START}${LOCK}${shellVariables({ version })}${DIRECTORY_OF_BEFORE}
 trap '' HUP PIPE
 { ran_from_folder && [ "$(folder_version)" = "$version" ]; } || exit ${CHANGED_MEANWHILE}
 cd /etc/systemd/system || fail "there is no /etc/systemd/system"

@@ -35,7 +35,7 @@ old_programs() {
 `;
 
 /** Functions that tell which version lies in the folder of before the package, and whether the host ran from there. */
-export const FOLDER_OF_BEFORE = `
+export const DIRECTORY_OF_BEFORE = `
 folder_version() { sed -n 's/^ *"version": "\\(.*\\)".*/\\1/p' /opt/quorate/packages/cli/package.json; }
 ran_from_folder() {
   grep -qs '^ExecStart=/opt/quorate/' /etc/systemd/system/quorate.service.before-package /etc/systemd/system/quorate.service

@@ -8,7 +8,7 @@ export function hasLibvirt({ units }: HostFacts): boolean {
 }
 
 /** Appends an empty section `machines`. It lets Quorate manage VMs, and changes none until it is defined or adopted. */
-export function withMachinesSection(document: string): string {
+export function withVmsSection(document: string): string {
   const ending = document.includes("\r\n") ? "\r\n" : "\n";
   return `${document}${document.endsWith("\n") ? "" : ending}machines {${ending}}${ending}`;
 }

@@ -9,7 +9,7 @@ import {
   hostOf,
   type Member,
   readCalls,
-  readMachinePlan,
+  readVmPlan,
 } from "../src/index.ts";
 import type { HostFacts } from "../src/facts.ts";
 import { runningHosts } from "./hosts.ts";
@@ -164,7 +164,7 @@ describe("the check of a running cluster", () => {
       down: [1],
       left: [{ vm: "web", reason: { code: "VM_LOCAL_STORAGE", message: "Its disk lies there." } }],
     });
-    const plans = ["a", "b"].flatMap((host) => readMachinePlan(host, text) ?? []);
+    const plans = ["a", "b"].flatMap((host) => readVmPlan(host, text) ?? []);
     expect(checkCluster({ ...checkedAfter(), plans })).toMatchObject([
       { host: "a", what: "has web, which could not run elsewhere: Its disk lies there" },
     ]);

@@ -32,22 +32,22 @@ function membersOf(change: (host: string, facts: HostFacts) => Partial<HostFacts
 /** What lies on a host, and which version its processes run. */
 class Host {
   /** Version 1 is a folder, and no package. */
-  readonly isFromFolder: boolean;
+  readonly isFromDirectory: boolean;
   version: string | null = "1";
   runs = "1";
   before: string | null = null;
   next: string | null = null;
 
-  constructor(isFromFolder: boolean) {
-    this.isFromFolder = isFromFolder;
+  constructor(isFromDirectory: boolean) {
+    this.isFromDirectory = isFromDirectory;
   }
 
   get isPackaged(): boolean {
-    return this.version !== null && !(this.isFromFolder && this.version === "1");
+    return this.version !== null && !(this.isFromDirectory && this.version === "1");
   }
 
   get folder(): string | null {
-    return this.isFromFolder && this.version !== "1" ? "1" : null;
+    return this.isFromDirectory && this.version !== "1" ? "1" : null;
   }
 
   /** Act by act, as the scripts have them; a package that is half installed has no version. */
@@ -94,9 +94,9 @@ describe("an upgrade of all hosts", () => {
           const members = () =>
             membersOf((name) => {
               const host = world.get(name) ?? new Host(isFolder);
-              const { version, runs, before, next, folder, isPackaged } = host;
+              const { version, runs, before, next, folder: directory, isPackaged } = host;
               const oldPrograms = runs === version ? [] : ["journal"];
-              return { version, isPackaged, packages: { before, next, folder }, oldPrograms };
+              return { version, isPackaged, packages: { before, next, folder: directory }, oldPrograms };
             });
           const changing = () => [...world.values()].filter(({ version, runs }) => version !== runs).length;
           const type = (isBack: boolean, acts: number) => {

@@ -1,5 +1,5 @@
 import {
-  type Ballot,
+  type VoterState,
   CLOCK_RATE_ERROR,
   compareConfigRefs,
   compareViews,
@@ -160,39 +160,42 @@ export class Checker {
   }
 
   /** INV-6: what a ballot says is on the disk at the moment it is sent. INV-2 and INV-5: what it claims. */
-  noteBallot(host: Host, ballot: Ballot): void {
+  noteVoterState(host: Host, voterState: VoterState): void {
     const disk = host.disk.evaluator;
     if (disk === null) this.violate("INV-6", `node ${host.id} sent a ballot and has no state on its disk`);
     else {
       const differs =
-        (disk.bootId !== ballot.name.bootId && "boot") ||
-        (!this.isWonByAnother(host, ballot) && disk.term !== ballot.term && "term") ||
-        (!this.isWonByAnother(host, ballot) && disk.follows !== ballot.follows && "vote") ||
-        (disk.out !== ballot.out && "out") ||
-        (disk.amnesic !== ballot.amnesic && "amnesia") ||
-        (compareConfigRefs(disk.stored, ballot.stored) !== 0 && "stored configuration") ||
-        ((disk.view.term !== ballot.view.term || disk.view.number !== ballot.view.number) && "view") ||
-        (ballot.released !== null && host.remembered?.overTerm !== ballot.released.term && "release") ||
+        (disk.bootId !== voterState.name.bootId && "boot") ||
+        (!this.isWonByAnother(host, voterState) && disk.term !== voterState.term && "term") ||
+        (!this.isWonByAnother(host, voterState) && disk.follows !== voterState.follows && "vote") ||
+        (disk.out !== voterState.out && "out") ||
+        (disk.amnesic !== voterState.amnesic && "amnesia") ||
+        (compareConfigRefs(disk.stored, voterState.stored) !== 0 && "stored configuration") ||
+        ((disk.view.term !== voterState.view.term || disk.view.number !== voterState.view.number) &&
+          "view") ||
+        (voterState.released !== null &&
+          host.remembered?.overTerm !== voterState.released.term &&
+          "release") ||
         null;
       if (differs !== null)
         this.violate("INV-6", `node ${host.id} sent a ballot whose ${differs} is not on its disk`);
     }
-    const broken = this.said.note(host.id, ballot, host.disk.evaluator);
+    const broken = this.said.note(host.id, voterState, host.disk.evaluator);
     if (broken !== null) this.violate("INV-6", `node ${host.id} ${broken}`);
-    const repeated = this.said.noteEchoes(host.id, voterLife(host), ballot);
+    const repeated = this.said.noteEchoes(host.id, voterLife(host), voterState);
     if (repeated !== null) this.violate("INV-2", `node ${host.id} ${repeated}`);
-    this.noteView(host, ballot.view, ballot.master);
-    if (ballot.released !== null) this.noteReleased(host, ballot.released.term);
-    if (ballot.master) {
-      this.noteMaster(host, ballot.term, ballot.stored);
+    this.noteView(host, voterState.view, voterState.master);
+    if (voterState.released !== null) this.noteReleased(host, voterState.released.term);
+    if (voterState.master) {
+      this.noteMaster(host, voterState.term, voterState.stored);
       const lease = this.leases.get(host.id);
       if (lease?.life === voterLife(host)) lease.saidUs = this.world.nowUs;
     }
-    if (ballot.committed !== null) this.noteCommitted(host, ballot.committed);
+    if (voterState.committed !== null) this.noteCommitted(host, voterState.committed);
   }
 
   /** To follow one whom others have elected binds no longer than a boot, and so does giving a mastership away. */
-  private isWonByAnother(host: Host, { term, follows }: Ballot): boolean {
+  private isWonByAnother(host: Host, { term, follows }: VoterState): boolean {
     return follows !== null && follows !== host.id && this.masters.get(term) === follows;
   }
 

@@ -3,7 +3,7 @@ import {
   type ClusterConfig,
   compareConfigRefs,
   type ConfigRef,
-  type MachinesConfig,
+  type VmsConfig,
   type NodeId,
   quorumOf,
 } from "@quorate/contracts";
@@ -15,7 +15,7 @@ export const CLUSTER_IP = { address: "10.0.0.100", family: 4, device: "vmbr0", p
 export const SERVICE_PORT = 1500;
 
 /** Machines are always under care here: the evaluator grants node leases as often as their gates need it. */
-const MACHINES: MachinesConfig = {
+const MACHINES: VmsConfig = {
   hypervisor: "test:///default",
   migrationPort: 16_509,
   storageSettleMs: 0,

@@ -3,7 +3,7 @@ import { configOf, newestDocument, withToken } from "./documents.ts";
 import type { Node } from "./node.ts";
 import { type FaultKind, type NodeRef, PROCESS_NAMES, type ProcessName, type Target } from "./schedule.ts";
 import { hasMajority } from "./settling.ts";
-import { applyMachineFault, healMachines } from "./vm-faults.ts";
+import { applyVmFault, healVms } from "./vm-faults.ts";
 import type { World } from "./world.ts";
 
 const REBOOT_AT_HEAL_US = 100_000;
@@ -134,7 +134,7 @@ export function applyFault(world: World, action: FaultKind): boolean {
     case "vm-move":
     case "storage-gone":
     case "expect-started":
-      return applyMachineFault(world, action, (ref) => resolve(world, ref));
+      return applyVmFault(world, action, (ref) => resolve(world, ref));
     case "set-prio":
     case "set-votes":
       return onHost(world, action.node, (host) => {
@@ -172,7 +172,7 @@ export function healFaults(world: World): void {
   world.network.healAll();
   world.foreignUntilUs = 0;
   world.powerDevices.silent.clear();
-  healMachines(world);
+  healVms(world);
   const listed = listedNodes(world);
   for (const host of world.hosts.values()) {
     host.disk.isFull = false;

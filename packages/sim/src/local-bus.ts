@@ -1,5 +1,5 @@
 import type {
-  BallotMessage,
+  VoterStateMessage,
   ConfigMessage,
   GrantMessage,
   HeardMessage,
@@ -13,7 +13,7 @@ import type { Time } from "./timeline.ts";
 
 /** The local topics and what they carry. */
 type LocalMessages = {
-  ballot: BallotMessage;
+  ballot: VoterStateMessage;
   heard: HeardMessage;
   peers: PeersMessage;
   grant: GrantMessage;

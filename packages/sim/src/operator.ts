@@ -33,7 +33,7 @@ export class Operator {
   }
 
   /** A clean stop, as the supervisor does it: machines off, drain, take down, goodbye; started again after `downUs`. */
-  drain(host: Node, { downUs, keepsMachines = false }: { downUs: number; keepsMachines?: boolean }): void {
+  drain(host: Node, { downUs, keepsVms = false }: { downUs: number; keepsVms?: boolean }): void {
     const { world } = this;
     const { boot } = host;
     const here = () => host.up && host.boot === boot && this.draining.has(host);
@@ -42,7 +42,7 @@ export class Operator {
     const evacuate = () => {
       if (!here()) return;
       const leftUs = Math.max(0, leaveUntilUs - world.nowUs);
-      const departure = host.actuator.leave(leftUs, keepsMachines);
+      const departure = host.actuator.leave(leftUs, keepsVms);
       if (departure?.mayGo !== true && leftUs > 0) return world.after(ASK_US, evacuate);
       world.struck(departure?.mayGo === true ? "vm-host-emptied" : "vm-host-cut-short");
       drain();

@@ -1,4 +1,10 @@
-import { type Ballot, compareViews, type EvaluatorState, type NodeId, type View } from "@quorate/contracts";
+import {
+  type VoterState,
+  compareViews,
+  type EvaluatorState,
+  type NodeId,
+  type View,
+} from "@quorate/contracts";
 
 /** By its own clock, what a life of an evaluator said that it had heard of a peer. */
 type Heard = { life: number; bootId: string; atUs: number; receivedAtUs: number; retired: string[] };
@@ -28,12 +34,12 @@ export class SaidAloud {
   }
 
   /** What of the ballot goes back on what the node said before, in words; null when nothing does. */
-  note(node: NodeId, ballot: Ballot, disk: EvaluatorState | null): string | null {
-    const { term, follows, view, out, name } = ballot;
+  note(node: NodeId, voterState: VoterState, disk: EvaluatorState | null): string | null {
+    const { term, follows, view, out, name } = voterState;
     const known = this.newest.get(node);
     const before = known?.bootId === name.bootId ? known.said : known?.lasting;
     // A node that says that it forgot is believed: it has no vote until it is re-admitted.
-    if (ballot.amnesic) {
+    if (voterState.amnesic) {
       this.forget(node);
       return null;
     }
@@ -51,7 +57,7 @@ export class SaidAloud {
   }
 
   /** A ballot that is counted as heard twice, or after a newer one, in words: promises would run on recordings. */
-  noteEchoes(node: NodeId, life: number, { name, echoes }: Ballot): string | null {
+  noteEchoes(node: NodeId, life: number, { name, echoes }: VoterState): string | null {
     for (const { node: peer, received } of echoes) {
       if (received === null) continue;
       const { bootId, atUs } = received;

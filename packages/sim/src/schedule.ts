@@ -116,7 +116,7 @@ export type FaultKind =
   /** Operator: hand the mastership to this node. */
   | { kind: "move"; target: NodeRef }
   /** Operator: stop Quorate on this node in good order; it is started again after `downUs`. */
-  | { kind: "drain"; node: NodeRef; downUs: number; keepsMachines?: true }
+  | { kind: "drain"; node: NodeRef; downUs: number; keepsVms?: true }
   /** Operator: a new configuration. Tried again while it is refused, for ten seconds. */
   | { kind: "set-prio"; node: NodeRef; prio: number }
   | { kind: "set-votes"; node: NodeRef; votes: number }

@@ -1,13 +1,13 @@
 import type { NodeId } from "@quorate/contracts";
 import {
   type Departure,
-  MachinesLoop,
-  type MachinesSettings,
-  type MachinesWorld,
+  VmsLoop,
+  type VmsSettings,
+  type VmsWorld,
   type PlacementName,
   type VmOutcome,
   type VmReport,
-  type VmStatement,
+  type VmAssignment,
   type VmStep,
 } from "@quorate/core-failover";
 import { configOf } from "./documents.ts";
@@ -27,7 +27,7 @@ export const STORAGE_PATIENCE_US = 2_500_000;
 type Actuator = LoopProcess & {
   cleanChanged(): void;
   /** The same process of another host. */
-  peer(node: NodeId): { machinesMessage(take: (actor: VmActor) => void): void } | undefined;
+  peer(node: NodeId): { vmsMessage(take: (actor: VmActor) => void): void } | undefined;
 };
 
 /** One life of the actuator, for machines: their own loop, on simulated drivers. Its kernel outlives it. */
@@ -36,14 +36,14 @@ export class VmActor {
   private readonly actuator: Actuator;
   private readonly world: HypervisorWorld;
   private readonly hypervisor: Hypervisor;
-  readonly loop: MachinesLoop;
+  readonly loop: VmsLoop;
   /** The newest statement that was taken, and when, in real time: what INV-7 is judged by. */
   private learnt: { adopted: PlacementName; atUs: number };
 
   constructor(
     actuator: Actuator,
     kernel: VmKernel,
-    loopWorld: Pick<MachinesWorld, "nowUs" | "suspendedUs">,
+    loopWorld: Pick<VmsWorld, "nowUs" | "suspendedUs">,
     world: HypervisorWorld,
   ) {
     const { host } = actuator;
@@ -58,12 +58,12 @@ export class VmActor {
       incarnation: host.disk.vmIncarnation,
       bootedAtUs: host.bootedLocalUs,
     };
-    this.loop = new MachinesLoop(start, this.machinesWorld(loopWorld));
+    this.loop = new VmsLoop(start, this.vmsWorld(loopWorld));
     this.learnt = { adopted: this.loop.host.adopted, atUs: Number.NEGATIVE_INFINITY };
   }
 
-  leave(leftUs: number, keepsMachines: boolean): Departure {
-    return this.loop.leave(leftUs, configOf(this.host.disk.document.text), keepsMachines);
+  leave(leftUs: number, keepsVms: boolean): Departure {
+    return this.loop.leave(leftUs, configOf(this.host.disk.document.text), keepsVms);
   }
 
   configure(): void {
@@ -75,14 +75,14 @@ export class VmActor {
     this.loop.toMaster({ kind: "report", report });
   }
 
-  onStatement(statement: VmStatement): void {
+  onAssignment(statement: VmAssignment): void {
     const before = this.loop.host.adopted;
     this.loop.toHost({ kind: "statement", statement });
     this.noteLearnt();
     if (this.loop.host.adopted !== before) this.world.vmChecker?.noteTaken(this.host, statement);
   }
 
-  private machinesWorld(loopWorld: Pick<MachinesWorld, "nowUs" | "suspendedUs">): MachinesWorld {
+  private vmsWorld(loopWorld: Pick<VmsWorld, "nowUs" | "suspendedUs">): VmsWorld {
     const { host, actuator } = this;
     const { life } = actuator;
     const wakes = { host: 0, master: 0 };
@@ -103,9 +103,9 @@ export class VmActor {
       begin: (step, answer) => this.begin(step, answer),
       publishReport: (report) => actuator.begun(life, "vm-report", () => this.spread(report)),
       publishStatement: (statement) => {
-        this.world.vmChecker?.noteStatement(host, statement);
+        this.world.vmChecker?.noteAssignment(host, statement);
         actuator.begun(life, "vm-statement", () =>
-          this.send(statement.to, (actor) => actor.onStatement(statement)),
+          this.send(statement.to, (actor) => actor.onAssignment(statement)),
         );
       },
       loadReplica: (answer) => {
@@ -128,7 +128,7 @@ export class VmActor {
     // The statement that was just taken may start or resume a machine in its own step.
     this.noteLearnt();
     this.world.vmChecker?.noteStep(host, step, this.learnt);
-    const isFirstLook = this.loop.host.copiesSeenAtUs === null;
+    const isFirstLook = this.loop.host.instancesSeenAtUs === null;
     carryOutVm(this.actuator, this.hypervisor, step, isFirstLook, this.actuator.answered(answer));
   }
 
@@ -143,12 +143,12 @@ export class VmActor {
 
   private send(to: NodeId, take: (actor: VmActor) => void): void {
     const { host } = this;
-    const arrive = () => this.actuator.peer(to)?.machinesMessage(take);
+    const arrive = () => this.actuator.peer(to)?.vmsMessage(take);
     if (to === host.id) host.world.after(host.random("machines").between(100, 900), arrive);
     else host.world.routes.carry(host.id, to, arrive);
   }
 
-  private settings(): MachinesSettings {
+  private settings(): VmsSettings {
     const { host } = this;
     const { nodes, tokenMs, machines } = configOf(host.disk.document.text);
     if (machines === undefined) throw new Error("the simulator's documents have machines");

@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import type { VmStatement, VmStep } from "@quorate/core-failover";
+import type { VmAssignment, VmStep } from "@quorate/core-failover";
 import type { Checker } from "./checker.ts";
 import type { Host } from "./host.ts";
 import type { Timeline } from "./timeline.ts";
@@ -60,7 +60,7 @@ export class VmChecker {
   }
 
   /** INV-4, when a master decides: every other host has no copy, or its lease is over. */
-  noteStatement(master: Host, statement: VmStatement): void {
+  noteAssignment(master: Host, statement: VmAssignment): void {
     for (const order of statement.orders) {
       if (order.kind !== "run" && order.kind !== "incoming") continue;
       const { term, number } = order.placement;
@@ -81,7 +81,7 @@ export class VmChecker {
   }
 
   /** What a host took a word of. */
-  noteTaken(host: Host, { orders }: VmStatement): void {
+  noteTaken(host: Host, { orders }: VmAssignment): void {
     for (const { vm, kind } of orders) {
       if (kind === "incoming") this.expected.add(`${vm} ${host.id}`);
       if (kind === "run") this.expected.delete(`${vm} ${host.id}`);

@@ -4,24 +4,20 @@ import type { FaultKind, NodeRef } from "./schedule.ts";
 import { guestRuns } from "./vm-hypervisor.ts";
 import type { World } from "./world.ts";
 
-type MachineFault = Extract<
+type VmFault = Extract<
   FaultKind,
   { kind: "vm-end" | "vm-pause" | "vm-protection" | "vm-move" | "storage-gone" | "expect-started" }
 >;
 
 /** False in a world without machines, or when there was nothing to strike. */
-export function applyMachineFault(
-  world: World,
-  action: MachineFault,
-  resolve: (ref: NodeRef) => Node | null,
-): boolean {
+export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeRef) => Node | null): boolean {
   if (world.vmChecker === null) return false;
   switch (action.kind) {
     case "vm-end": {
       const host = world.all.find((each) => each.up && each.vmKernel?.copies.has(action.vm));
       if (host === undefined) return false;
       host.vmKernel?.copies.delete(action.vm);
-      host.actuator.machinesChanged();
+      host.actuator.vmsChanged();
       return true;
     }
     case "vm-pause": {
@@ -33,8 +29,7 @@ export function applyMachineFault(
     case "vm-protection": {
       const input = { kind: "protection", vms: [action.vm], protected: action.protected, by: null } as const;
       // Only its owner heeds it.
-      for (const host of world.hosts.values())
-        host.actuator.machinesMessage((actor) => actor.loop.toHost(input));
+      for (const host of world.hosts.values()) host.actuator.vmsMessage((actor) => actor.loop.toHost(input));
       return true;
     }
     case "vm-move": {
@@ -43,15 +38,11 @@ export function applyMachineFault(
       if (action.cancelAfterUs !== undefined)
         world.after(action.cancelAfterUs, () => {
           for (const host of world.hosts.values())
-            host.actuator.machinesMessage(({ loop }) =>
-              loop.toMaster({ kind: "cancel-move", vm: action.vm }),
-            );
+            host.actuator.vmsMessage(({ loop }) => loop.toMaster({ kind: "cancel-move", vm: action.vm }));
         });
       // Only a master heeds it.
       for (const host of world.hosts.values())
-        host.actuator.machinesMessage(({ loop }) =>
-          loop.toMaster({ kind: "move", vm: action.vm, to: target.id }),
-        );
+        host.actuator.vmsMessage(({ loop }) => loop.toMaster({ kind: "move", vm: action.vm, to: target.id }));
       return true;
     }
     case "storage-gone": {
@@ -79,7 +70,7 @@ export function applyMachineFault(
   }
 }
 
-export function healMachines(world: World): void {
+export function healVms(world: World): void {
   for (const host of world.hosts.values()) if (host.storageGone !== null) setStorage(host, null);
 }
 
@@ -94,13 +85,13 @@ function pauseByOthers(world: World, host: Node, vm: string, forUs: number): boo
   const copy = kernel?.copies.get(vm);
   if (kernel === null || copy?.state !== "running" || copy.migration !== null) return false;
   copy.state = "paused";
-  host.actuator.machinesChanged();
+  host.actuator.vmsChanged();
   host.inThisBoot(forUs, () => {
     if (kernel.copies.get(vm) !== copy || copy.state !== "paused" || kernel.pausedByUs.has(vm)) return;
     copy.state = "running";
     world.vmChecker?.noteActing(host, vm);
     guestRuns(host, kernel, vm);
-    host.actuator.machinesChanged();
+    host.actuator.vmsChanged();
   });
   return true;
 }

@@ -12,7 +12,7 @@ const WRITE_LEAST_US = 15_000;
 const WRITE_MOST_US = 45_000;
 
 /** Where a live move goes. */
-type Target = Host & { readonly actuator: { machinesChanged(): void } };
+type Target = Host & { readonly actuator: { vmsChanged(): void } };
 
 export type HypervisorWorld = Timeline & {
   readonly cluster: ClusterSetup;
@@ -93,7 +93,7 @@ export class Hypervisor {
     if (other.storageGone !== null || !kernel.isOpen(vm, "storage") || kernel.copies.has(vm)) return;
     kernel.copies.set(vm, { state: "incoming", lineage: null, migration: null });
     source.migration = { to, cancelled: false };
-    other.actuator.machinesChanged();
+    other.actuator.vmsChanged();
   }
 
   /** As QEMU does, called off or not: its last writes wait until the storage answers or the connection is reset. */
@@ -124,7 +124,7 @@ export class Hypervisor {
     target.lineage = source.lineage;
     for (const lineage of kernel.flush(vm)) this.world.storage.arrive(lineage, `node ${host.id}`);
     this.world.struck("vm-moved");
-    other?.actuator.machinesChanged();
+    other?.actuator.vmsChanged();
     return { kind: "done" };
   }
 }

@@ -1,9 +1,9 @@
 import type { NodeId } from "@quorate/contracts";
-import type { GateOpening, SeenCopy } from "@quorate/core-failover";
+import type { GateOpening, SeenInstance } from "@quorate/core-failover";
 import type { Lineage } from "./vm-storage.ts";
 
 export type GuestCopy = {
-  state: SeenCopy["state"];
+  state: SeenInstance["state"];
   lineage: Lineage | null;
   migration: { to: NodeId; cancelled: boolean; lostStorage?: true } | null;
 };

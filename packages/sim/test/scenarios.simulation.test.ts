@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { firstDifference } from "../src/scenario/difference.ts";
-import { expectedLog, readScenario, SCENARIOS_FOLDER, scenarioNames } from "../src/scenario/folder.ts";
+import { expectedLog, readScenario, SCENARIOS_DIRECTORY, scenarioNames } from "../src/scenario/folder.ts";
 import { indexPage } from "../src/scenario/index-page.ts";
 import { lineOfPath } from "../src/scenario/json-place.ts";
 import { runScenario } from "../src/scenario/run-scenario.ts";
@@ -20,7 +20,7 @@ describe("every scenario", () => {
   });
 
   test.for(names)("%s: its README begins with its name and is a page, not a book", (name) => {
-    const lines = readFileSync(join(SCENARIOS_FOLDER, name, "README.md"), "utf8")
+    const lines = readFileSync(join(SCENARIOS_DIRECTORY, name, "README.md"), "utf8")
       .trimEnd()
       .split("\n");
     expect(lines[0]).toMatch(new RegExp(`^# ${name}: .`));
@@ -30,7 +30,7 @@ describe("every scenario", () => {
 
   test("there are at least 25, and the index names them all", () => {
     expect(names.length).toBeGreaterThanOrEqual(25);
-    expect(readFileSync(join(SCENARIOS_FOLDER, "README.md"), "utf8")).toBe(indexPage());
+    expect(readFileSync(join(SCENARIOS_DIRECTORY, "README.md"), "utf8")).toBe(indexPage());
   });
 });
 
@@ -55,15 +55,15 @@ test("the line of a value in JSON, and of the deepest part of a path that exists
 });
 
 describe("what is wrong with a scenario is said with its place", () => {
-  let folder = "";
-  const own = (file: string) => join(folder, "death-1", file);
+  let directory = "";
+  const own = (file: string) => join(directory, "death-1", file);
 
   beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-scenarios-"));
-    cpSync(join(SCENARIOS_FOLDER, "death-1"), join(folder, "death-1"), { recursive: true });
+    directory = mkdtempSync(join(tmpdir(), "quorate-scenarios-"));
+    cpSync(join(SCENARIOS_DIRECTORY, "death-1"), join(directory, "death-1"), { recursive: true });
   });
 
-  afterEach(() => rmSync(folder, { recursive: true }));
+  afterEach(() => rmSync(directory, { recursive: true }));
 
   function refusal(act: () => unknown): QuorateError {
     try {
@@ -77,26 +77,26 @@ describe("what is wrong with a scenario is said with its place", () => {
 
   function refusedScript(change: (text: string) => string): QuorateError {
     writeFileSync(own("script.json"), change(readFileSync(own("script.json"), "utf8")));
-    return refusal(() => readScenario("death-1", folder));
+    return refusal(() => readScenario("death-1", directory));
   }
 
   test("a name that there is not: the closest ones", () => {
-    const { code, hint } = refusal(() => readScenario("daeth-1", folder));
+    const { code, hint } = refusal(() => readScenario("daeth-1", directory));
     expect(code).toBe("SCENARIO_UNKNOWN");
     expect(hint).toBe("Did you mean death-1?");
-    expect(refusal(() => readScenario("zebra", folder)).hint).toContain("There are: death-1");
+    expect(refusal(() => readScenario("zebra", directory)).hint).toContain("There are: death-1");
   });
 
   test("a file too many, a file too few, a folder that is none", () => {
     writeFileSync(own("notes.txt"), "");
-    expect(refusal(() => readScenario("death-1", folder)).message).toContain("death-1/notes.txt");
+    expect(refusal(() => readScenario("death-1", directory)).message).toContain("death-1/notes.txt");
     rmSync(own("notes.txt"));
     rmSync(own("cluster.conf"));
-    expect(refusal(() => readScenario("death-1", folder)).message).toContain(
+    expect(refusal(() => readScenario("death-1", directory)).message).toContain(
       "death-1/cluster.conf is missing",
     );
-    writeFileSync(join(folder, "stray.txt"), "");
-    expect(refusal(() => scenarioNames(folder)).message).toContain("stray.txt is no scenario");
+    writeFileSync(join(directory, "stray.txt"), "");
+    expect(refusal(() => scenarioNames(directory)).message).toContain("stray.txt is no scenario");
   });
 
   test("a step that there is not: line, path and what was meant", () => {
@@ -120,16 +120,16 @@ describe("what is wrong with a scenario is said with its place", () => {
   test("a configuration that the grammar refuses, and one that is not simulated", () => {
     const conf = readFileSync(own("cluster.conf"), "utf8");
     writeFileSync(own("cluster.conf"), conf.replace("token: 1000", "token: soon"));
-    expect(refusal(() => readScenario("death-1", folder)).code).toBe("CONFIG_INVALID");
+    expect(refusal(() => readScenario("death-1", directory)).code).toBe("CONFIG_INVALID");
     writeFileSync(own("cluster.conf"), conf.replace("10.0.0.100", "10.0.0.101"));
-    expect(refusal(() => readScenario("death-1", folder)).message).toContain("one cluster address");
+    expect(refusal(() => readScenario("death-1", directory)).message).toContain("one cluster address");
   });
 
   test("a step that strikes nothing, and one that waits for what nobody says", async () => {
     const script = readFileSync(own("script.json"), "utf8");
     writeFileSync(own("script.json"), script.replace('"node": "master"', '"node": 9'));
-    await expect(runScenario(readScenario("death-1", folder))).rejects.toThrow("steps[0] (power-cut)");
+    await expect(runScenario(readScenario("death-1", directory))).rejects.toThrow("steps[0] (power-cut)");
     writeFileSync(own("script.json"), script.replace('"at": "1s"', '"after": "NEVER_SAID"'));
-    await expect(runScenario(readScenario("death-1", folder))).rejects.toThrow("nobody said NEVER_SAID");
+    await expect(runScenario(readScenario("death-1", directory))).rejects.toThrow("nobody said NEVER_SAID");
   });
 });

@@ -9,9 +9,9 @@ import {
 import {
   chooseRings,
   formatRef,
-  type RegisterGiven,
-  RegisterLoop,
-  type RegisterState,
+  type ConfigStoreGiven,
+  ConfigStoreLoop,
+  type ConfigStoreState,
   type RouteRings,
 } from "@quorate/core-config";
 import {
@@ -35,11 +35,11 @@ import { DocumentStore } from "./document-store.ts";
 import { Inventory } from "./inventory.ts";
 import { OperatorFile } from "./operator-file.ts";
 import { OperatorFileLoop } from "./operator-file-loop.ts";
-import { RegisterEvents } from "./publish-events.ts";
+import { ConfigStoreEvents } from "./publish-events.ts";
 import { commitBarrier, RecordsAndConfig } from "./records-and-config.ts";
 import { RecordsFile } from "./records-file.ts";
 import { Records } from "./records.ts";
-import { registerWorld } from "./register-world.ts";
+import { configStoreWorld } from "./register-world.ts";
 import { serveDecisions } from "./serve-decisions.ts";
 import { serveRecords } from "./serve-records.ts";
 
@@ -80,7 +80,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     logger,
     decisions: context.decisions,
   });
-  const events = new RegisterEvents(publisher, tools, nodeId);
+  const events = new ConfigStoreEvents(publisher, tools, nodeId);
   const file = new OperatorFile(context.configFile);
 
   const outcomes = metrics.counter(
@@ -93,7 +93,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   const clock = new LoopClock();
   // With its few steps that is more than a minute.
   const limits = { bytes: 250_000 };
-  const recorder = new InputRecorder<RegisterState, RegisterGiven>(
+  const recorder = new InputRecorder<ConfigStoreState, ConfigStoreGiven>(
     { service: SERVICE, node: nodeId },
     limits,
   );
@@ -101,7 +101,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   const records = new Records(bus, recordsFile, () => commitBarrier(loop));
   lifecycle.onStop("records", () => records.close());
   const withRecords = new RecordsAndConfig(bus, records);
-  const world = registerWorld({
+  const world = configStoreWorld({
     bus,
     store,
     withRecords,
@@ -113,7 +113,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     tell: (event, reason, stored) => events.publish(event, reason, stored),
     stepped: () => afterStep(),
   });
-  const loop: RegisterLoop = new RegisterLoop(nodeId, document, verdict.config, world);
+  const loop: ConfigStoreLoop = new ConfigStoreLoop(nodeId, document, verdict.config, world);
   const operatorFile = new OperatorFileLoop({
     file,
     store,
@@ -244,7 +244,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
 
 function serveRequests(
   bus: Bus,
-  loop: RegisterLoop,
+  loop: ConfigStoreLoop,
   { store, records }: { store: DocumentStore; records: Records },
   operatorFile: OperatorFileLoop,
   problems: () => Reason[],
@@ -291,7 +291,7 @@ function serveRequests(
   bus.serve(SERVICE, "history", ({ limit }) => ({ entries: store.history(limit) }));
 }
 
-function exportState(metrics: Metrics, loop: RegisterLoop, operatorFile: OperatorFileLoop): void {
+function exportState(metrics: Metrics, loop: ConfigStoreLoop, operatorFile: OperatorFileLoop): void {
   metrics.gauge("quorate_config_version", "Version of the running configuration", [], (gauge) =>
     gauge.set(loop.state.stored.ref.version),
   );

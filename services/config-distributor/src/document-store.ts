@@ -12,7 +12,7 @@ import {
 import { type DocumentTools, type StoredDocument, sameContent, sameRef } from "@quorate/core-config";
 import { decodeText, documentDigest, encodeText } from "@quorate/corosync-conf";
 import {
-  type DocumentPlaces,
+  type DocumentPaths,
   documentEntryName,
   type Logger,
   type RunningDocument,
@@ -57,7 +57,7 @@ interface Place {
  * `running.json` follow from the newest entry and are put right when this opens.
  */
 export class DocumentStore {
-  readonly #where: Omit<DocumentPlaces, "encodeText">;
+  readonly #where: Omit<DocumentPaths, "encodeText">;
   readonly #place: Place;
   readonly #logger: Logger;
   #isWriting = false;
@@ -66,7 +66,7 @@ export class DocumentStore {
   readonly #digests = new Set<string>();
 
   private constructor(
-    where: Omit<DocumentPlaces, "encodeText">,
+    where: Omit<DocumentPaths, "encodeText">,
     place: Place,
     entries: HistoryEntry[],
     logger: Logger,
@@ -84,17 +84,17 @@ export class DocumentStore {
    * CONFIG_INVALID (a document that nobody vouches for cannot be used either).
    */
   static async open(
-    where: Omit<DocumentPlaces, "encodeText">,
+    where: Omit<DocumentPaths, "encodeText">,
     tools: Pick<DocumentTools, "read">,
     logger: Logger,
   ): Promise<{ store: DocumentStore; document: StoredDocument }> {
-    const folder = join(where.stateDir, "config");
+    const directory = join(where.stateDir, "config");
     const place: Place = {
-      runningConf: join(folder, "running.conf"),
-      runningJson: join(folder, "running.json"),
-      history: join(folder, "history"),
+      runningConf: join(directory, "running.conf"),
+      runningJson: join(directory, "running.json"),
+      history: join(directory, "history"),
     };
-    for (const one of [folder, place.history]) sweepTemporaries(one);
+    for (const one of [directory, place.history]) sweepTemporaries(one);
     const running = readRunningDocument({ ...where, encodeText });
     if (running.refused !== null) keepRefused(place, running, logger);
     mkdirSync(place.history, { recursive: true, mode: 0o700 });

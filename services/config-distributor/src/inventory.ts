@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import {
   type ClusterConfig,
-  machineSubject,
+  vmSubject,
   type NodeId,
   QuorateError,
   type VmReport,
@@ -56,7 +56,7 @@ export class Inventory {
       this.#logger.error({ setAside }, "the replica of the inventories was damaged; a new one is begun");
     this.#store = store;
     this.#subscription = this.#bus.subscribeRepeated(
-      machineSubject(clusterName, "*", "report"),
+      vmSubject(clusterName, "*", "report"),
       VmReportSchema,
       (report) => this.#take(report),
     );

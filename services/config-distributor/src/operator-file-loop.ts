@@ -1,9 +1,9 @@
 import { QuorateError, type Reason } from "@quorate/contracts";
 import {
   type DocumentTools,
-  judgeOperatorFile,
+  evaluateOperatorFile,
   type OperatorFileContent,
-  type RegisterState,
+  type ConfigStoreState,
   sameContent,
 } from "@quorate/core-config";
 import { parseDocument, printDocument, withHostKeysOf } from "@quorate/corosync-conf";
@@ -19,7 +19,7 @@ export interface OperatorFileLoopOptions {
   store: DocumentStore;
   tools: DocumentTools;
   logger: Logger;
-  state: () => RegisterState;
+  state: () => ConfigStoreState;
   onNote: (note: Reason | null) => void;
 }
 
@@ -48,7 +48,7 @@ export class OperatorFileLoop {
     const { ref, text } = state.stored;
     const committed = state.quorum?.committed ?? null;
     const content = file.look();
-    const verdict = judgeOperatorFile(
+    const verdict = evaluateOperatorFile(
       {
         fileName: file.path,
         content: this.#withKeys(content),

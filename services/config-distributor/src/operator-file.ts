@@ -93,11 +93,11 @@ export class OperatorFile {
       await unlink(temporary).catch(() => undefined);
       throw error;
     }
-    const folder = await open(dirname(target), "r");
+    const directory = await open(dirname(target), "r");
     try {
-      await folder.sync();
+      await directory.sync();
     } finally {
-      await folder.close();
+      await directory.close();
     }
     return true;
   }

@@ -1,14 +1,14 @@
 import { assertNever, type ClusterConfig, type Reason } from "@quorate/contracts";
 import {
   type DocumentTools,
-  type RegisterEvent,
+  type ConfigStoreEvent,
   type StoredDocument,
   sameContent,
 } from "@quorate/core-config";
 import type { EventPublisher } from "@quorate/runtime";
 
 /** Turns what the register tells into the registered events. */
-export class RegisterEvents {
+export class ConfigStoreEvents {
   readonly #publisher: EventPublisher;
   readonly #tools: DocumentTools;
   readonly #self: number;
@@ -21,7 +21,7 @@ export class RegisterEvents {
     this.#self = self;
   }
 
-  publish(event: RegisterEvent, reason: Reason, document: StoredDocument): void {
+  publish(event: ConfigStoreEvent, reason: Reason, document: StoredDocument): void {
     switch (event.type) {
       case "proposed":
         this.#publisher.publish("config", "config_proposed", {

@@ -5,8 +5,8 @@
 import { type ConfigRef, type NodeId, QuorateError, quorumOf } from "@quorate/contracts";
 import {
   type RecordsCluster,
-  type RegisterLoop,
-  type RegisterState,
+  type ConfigStoreLoop,
+  type ConfigStoreState,
   sameContent,
   sameRef,
   type StoredDocument,
@@ -29,7 +29,7 @@ export class RecordsAndConfig {
   }
 
   /** After every step of the configuration. */
-  follow({ config, quorum, stored, self }: RegisterState): void {
+  follow({ config, quorum, stored, self }: ConfigStoreState): void {
     this.#needsBarriers =
       config.witness !== undefined || config.nodes.filter(({ votes }) => votes > 0).length === 2;
     if (quorum === null) return;
@@ -74,7 +74,7 @@ export class RecordsAndConfig {
 }
 
 /** Commits the configuration unchanged as a new version. Answers with the term of that commit, or null. */
-export function commitBarrier(loop: RegisterLoop): Promise<number | null> {
+export function commitBarrier(loop: ConfigStoreLoop): Promise<number | null> {
   const { ref: base, text } = loop.state.stored;
   const reason = {
     code: "VM_RECORDS_COMMITTED",

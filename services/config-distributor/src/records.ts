@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import {
   assertNever,
-  machineSubject,
+  vmSubject,
   type NodeId,
   QuorateError,
   RecordsNoticeSchema,
@@ -193,7 +193,7 @@ export class Records {
     const ref = this.#state.leading?.committed?.ref;
     if (ref === undefined) return;
     const { clusterName, nodeId } = this.#bus;
-    this.#bus.publish(machineSubject(clusterName, nodeId, "records"), RecordsNoticeSchema, { ref });
+    this.#bus.publish(vmSubject(clusterName, nodeId, "records"), RecordsNoticeSchema, { ref });
   }
 
   #sweep(): void {

@@ -4,9 +4,9 @@ import type {
   FetchResult,
   ProposalRequest,
   ProposalResult,
-  RegisterGiven,
-  RegisterState,
-  RegisterWorld,
+  ConfigStoreGiven,
+  ConfigStoreState,
+  ConfigStoreWorld,
   StoredDocument,
   WriteResult,
 } from "@quorate/core-config";
@@ -16,22 +16,22 @@ import type { RecordsAndConfig } from "./records-and-config.ts";
 
 const SERVICE = "config-distributor";
 
-export interface RegisterWorldOptions {
+export interface ConfigStoreWorldOptions {
   bus: Bus;
   store: DocumentStore;
   withRecords: RecordsAndConfig;
   tools: DocumentTools;
   logger: Logger;
   clock: LoopClock;
-  recorder: InputRecorder<RegisterState, RegisterGiven>;
-  tell: RegisterWorld["tell"];
-  stepped: RegisterWorld["stepped"];
+  recorder: InputRecorder<ConfigStoreState, ConfigStoreGiven>;
+  tell: ConfigStoreWorld["tell"];
+  stepped: ConfigStoreWorld["stepped"];
   /** Counts of fetches, proposals and writes by outcome. */
   onOutcome: (what: "fetch" | "proposal" | "store", outcome: string) => void;
 }
 
 /** The register's world: this node's disk and bus. */
-export function registerWorld(options: RegisterWorldOptions): RegisterWorld {
+export function configStoreWorld(options: ConfigStoreWorldOptions): ConfigStoreWorld {
   const { bus, store, withRecords, tools, logger, clock, recorder, tell, stepped, onOutcome } = options;
 
   async function write(document: StoredDocument): Promise<WriteResult> {
@@ -52,7 +52,10 @@ export function registerWorld(options: RegisterWorldOptions): RegisterWorld {
     };
   }
 
-  async function fetch(effect: Parameters<RegisterWorld["fetch"]>[0], limitMs: number): Promise<FetchResult> {
+  async function fetch(
+    effect: Parameters<ConfigStoreWorld["fetch"]>[0],
+    limitMs: number,
+  ): Promise<FetchResult> {
     const { from, term, ref } = effect;
     try {
       const answer = await withRecords.fetch(from, { term, ref }, limitMs);

@@ -90,8 +90,8 @@ export class TestNode {
     this.runDir = join(this.folder, "run");
     this.keysDir = join(this.folder, "keys");
     this.configFile = join(this.folder, "cluster.conf");
-    for (const folder of [join(this.stateDir, "config"), join(this.runDir, "pids"), this.keysDir]) {
-      mkdirSync(folder, { recursive: true });
+    for (const directory of [join(this.stateDir, "config"), join(this.runDir, "pids"), this.keysDir]) {
+      mkdirSync(directory, { recursive: true });
     }
     writeFileSync(join(this.stateDir, "config", "running.conf"), ORIGINAL);
     writeFileSync(this.configFile, ORIGINAL, { mode: 0o640 });

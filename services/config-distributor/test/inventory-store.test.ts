@@ -6,13 +6,13 @@ import type { VmRecord, VmReport } from "@quorate/contracts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { InventoryStore } from "../src/inventory-store.ts";
 
-let folder = "";
+let directory = "";
 let path = "";
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "inventory-"));
-  path = join(folder, "inventory", "inventory.db");
+  directory = mkdtempSync(join(tmpdir(), "inventory-"));
+  path = join(directory, "inventory", "inventory.db");
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 function record(vm: string, change: Partial<VmRecord> = {}): VmRecord {
   return {

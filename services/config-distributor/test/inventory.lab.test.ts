@@ -1,19 +1,13 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import {
-  machineSubject,
-  QuorateError,
-  type VmRecord,
-  type VmReport,
-  VmReportSchema,
-} from "@quorate/contracts";
+import { vmSubject, QuorateError, type VmRecord, type VmReport, VmReportSchema } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { until } from "@quorate/testing";
 import { afterEach, expect, it } from "vitest";
 import { CLUSTER, ORIGINAL, TestCluster, type TestNode } from "./fixture.ts";
 
-const WITH_MACHINES = `${ORIGINAL}machines {\n}\n`;
+const WITH_VMS = `${ORIGINAL}machines {\n}\n`;
 const XML = "<domain><name>vm1</name></domain>";
 const DIGEST = createHash("sha256").update(XML).digest("hex");
 
@@ -70,7 +64,7 @@ async function hostOf(node: TestNode): Promise<{ say(records: VmRecord[]): void 
       vcpus: 2,
       storageGone: [],
     };
-    bus.publish(machineSubject(CLUSTER, node.id, "report"), VmReportSchema, said);
+    bus.publish(vmSubject(CLUSTER, node.id, "report"), VmReportSchema, said);
   };
   timers.push(setInterval(report, 100));
   return {
@@ -118,7 +112,7 @@ async function start(text: string, change?: (node: TestNode) => void): Promise<T
 }
 
 it("is on every node that keeps it within a second of a change, with what the records name", async () => {
-  const { nodes } = await start(WITH_MACHINES);
+  const { nodes } = await start(WITH_VMS);
   const [two, four] = nodes as [TestNode, TestNode];
   const hosts = [await hostOf(two), await hostOf(four)];
   hosts[0]?.say([record("vm1")]);
@@ -143,7 +137,7 @@ it("is on every node that keeps it within a second of a change, with what the re
 });
 
 it("is not kept where it is not asked for, and that is said", async () => {
-  const text = WITH_MACHINES.replace("prio: 99\n\t\treplication: on", "prio: 99\n\t\treplication: off");
+  const text = WITH_VMS.replace("prio: 99\n\t\treplication: on", "prio: 99\n\t\treplication: off");
   const { nodes } = await start(text);
   const [two, four] = nodes as [TestNode, TestNode];
   const host = await hostOf(two);
@@ -164,7 +158,7 @@ it("does not exist without the section machines", async () => {
 
 it("is begun anew when its file is damaged, and filled by the next reports", async () => {
   const path = (node: TestNode) => join(node.stateDir, "inventory", "inventory.db");
-  const { nodes } = await start(WITH_MACHINES, (node) => {
+  const { nodes } = await start(WITH_VMS, (node) => {
     if (node.id !== 4) return;
     mkdirSync(join(node.stateDir, "inventory"));
     writeFileSync(path(node), "no database at all, but longer than a header of SQLite would be".repeat(20));

@@ -1,6 +1,6 @@
 import { QuorateError, type Reason } from "@quorate/contracts";
 import { decodeText, encodeText, hostConfig } from "@quorate/corosync-conf";
-import { type FailoverEvent, rehearseTakeOvers } from "@quorate/core-failover";
+import { type FailoverEvent, warmUpTakeOvers } from "@quorate/core-failover";
 import {
   BoottimeJumpDetector,
   Bus,
@@ -10,7 +10,7 @@ import {
   Metrics,
   monotonicUs,
   readRunningConf,
-  rehearseWhenSettled,
+  warmUpWhenSettled,
   type ServiceContext,
   serveRecording,
   StallWatch,
@@ -21,7 +21,7 @@ import { findClaimant, ownInterfaces } from "./claimant.ts";
 import { ClosedFile } from "./closed-file.ts";
 import { ConfigIntake } from "./config-intake.ts";
 import type { Drivers } from "./drivers.ts";
-import { MachinesPart } from "./machines/machines-part.ts";
+import { VmsPart } from "./machines/machines-part.ts";
 import { eventMeter, exportMetrics, exportStorages } from "./metrics.ts";
 import { createRealDrivers } from "./real-drivers.ts";
 
@@ -81,7 +81,7 @@ export async function startFailoverActuator(
     relocate: (term) => machines.relocated(term),
     onReason: (reason) => decisions?.record({ reason }),
     woke: (dueUs) => stalls.woke(dueUs),
-    publishReport: (report) => void bus.publishLocal("report", machines.withMachines(report)),
+    publishReport: (report) => void bus.publishLocal("report", machines.withVms(report)),
     publishEvent,
   });
   function publishEvent(event: FailoverEvent): void {
@@ -95,7 +95,7 @@ export async function startFailoverActuator(
     logger.info({ code: reason.code, ...reason.facts }, reason.message);
     decisions?.record({ reason });
   }
-  const machines = new MachinesPart(
+  const machines = new VmsPart(
     {
       context,
       bus,
@@ -141,7 +141,7 @@ export async function startFailoverActuator(
   });
   bus.serve("failover-actuator", "status", () => {
     const { report } = actuator.loop;
-    if (report !== null) return { report: machines.withMachines(report) };
+    if (report !== null) return { report: machines.withVms(report) };
     throw new QuorateError(
       "REQUEST_TIMEOUT",
       "The failover-actuator has just started and cannot answer yet.",
@@ -154,9 +154,9 @@ export async function startFailoverActuator(
   actuator.start();
   const opened = machines.configure(config);
   await Promise.all([firstLook(actuator), opened.then(() => machines.room?.kept)]);
-  rehearseWhenSettled(
+  warmUpWhenSettled(
     lifecycle,
-    rehearseTakeOvers((event) => void events.rehearse("failover", event.name, formOf(event))),
+    warmUpTakeOvers((event) => void events.warmUp("failover", event.name, formOf(event))),
   );
   // Starts a process: not while a gate waits for its renewal. What fails fails again, and is told, when it matters.
   await Promise.allSettled(config.clusterIps.map((ip) => drivers.address.prepare(ip)));
@@ -174,22 +174,22 @@ const FIRST_LOOK_LIMIT_MS = 2000;
 async function firstLook(actuator: Actuator): Promise<void> {
   const endMs = performance.now() + FIRST_LOOK_LIMIT_MS;
   const settled = () => {
-    const { grant, holding, counters, flights } = actuator.loop.state;
-    if (grant === null || Object.keys(flights).length > 0) return false;
+    const { grant, holding, counters, operations } = actuator.loop.state;
+    if (grant === null || Object.keys(operations).length > 0) return false;
     return holding === null || (counters["gate_renewals"] ?? 0) > 0;
   };
   while (!settled() && performance.now() < endMs) await new Promise((resolve) => setTimeout(resolve, 20));
 }
 
 /** Until what is open has been renewed; at once where nothing is. A new grant is what renews all gates. */
-async function untilRenewed({ loop }: Actuator, { room }: MachinesPart): Promise<void> {
+async function untilRenewed({ loop }: Actuator, { room }: VmsPart): Promise<void> {
   const vms = Object.values(room?.machines.host.vms ?? {});
   const isForVms = vms.some(({ open }) => open.storage || open.network);
   if (!isForVms && loop.state.holding === null) return;
   const renewals = () =>
     (isForVms ? room?.machines.host.counters : loop.state.counters)?.["gate_renewals"] ?? 0;
   const isUnderWay = () =>
-    room?.machines.host.flights["gates"] !== undefined || Object.keys(loop.state.flights).length > 0;
+    room?.machines.host.operations["gates"] !== undefined || Object.keys(loop.state.operations).length > 0;
   const before = renewals();
   while (renewals() === before || isUnderWay()) await new Promise((resolve) => setTimeout(resolve, 5));
 }

@@ -1,6 +1,6 @@
 import {
   type ClusterConfig,
-  type MachinesConfig,
+  type VmsConfig,
   type ManagedServiceConfig,
   type PowerDeviceConfig,
   type WatchdogConfig,
@@ -14,7 +14,7 @@ import type {
   Hypervisor,
   LinkMonitor,
   LockFile,
-  MachineGate,
+  VmGate,
   ManagedService,
   PowerDevice,
   ReadinessProbe,
@@ -24,9 +24,9 @@ import type {
 import type { FirmwareDisk } from "@quorate/host/resources";
 
 /** Made only where machines are under care. */
-export interface MachineDrivers {
-  hypervisor(config: MachinesConfig): Hypervisor;
-  gate(): MachineGate;
+export interface VmDrivers {
+  hypervisor(config: VmsConfig): Hypervisor;
+  gate(): VmGate;
   firmwareDisk(): FirmwareDisk;
   powerDevice(config: PowerDeviceConfig): PowerDevice;
   storageProbe(): StorageProbe;
@@ -50,7 +50,7 @@ export interface Drivers {
   linkMonitor: LinkMonitor;
   bridgeFilter: BridgeFilter;
   readiness: ReadinessProbe;
-  machines: MachineDrivers;
+  machines: VmDrivers;
   placesOf(config: ClusterConfig): Places;
 }
 

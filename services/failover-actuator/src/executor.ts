@@ -3,7 +3,7 @@ import type { FileName, FileState, GrantName, Step, StepOutcome } from "@quorate
 import type { LockFile, LockFileState, PowerDevice } from "@quorate/host";
 import type { Drivers, Places } from "./drivers.ts";
 
-export interface ExecutorDoors {
+export interface ExecutorDeps {
   drivers: Drivers;
   /** Those of the configuration that runs now. */
   places(): Places;
@@ -21,7 +21,7 @@ export interface ExecutorDoors {
 const done: StepOutcome = { kind: "done" };
 
 /** Carries one step out. Never throws: what failed is an outcome, and the core decides what follows. */
-export async function carryOut(step: Step, doors: ExecutorDoors): Promise<StepOutcome> {
+export async function carryOut(step: Step, doors: ExecutorDeps): Promise<StepOutcome> {
   try {
     return await act(step, doors);
   } catch (error) {
@@ -40,7 +40,7 @@ function failed(error: unknown): StepOutcome {
   return { kind: "failed", error: { code, message, hint } };
 }
 
-async function act(step: Step, doors: ExecutorDoors): Promise<StepOutcome> {
+async function act(step: Step, doors: ExecutorDeps): Promise<StepOutcome> {
   const { gate, address, announcer, carrier, readiness } = doors.drivers;
   switch (step.kind) {
     case "load-gate":

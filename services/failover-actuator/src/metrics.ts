@@ -1,7 +1,7 @@
 import {
   type FailoverEvent,
   type FailoverLoop,
-  type MachinesLoop,
+  type VmsLoop,
   runsUnprotected,
   vmsNotRunning,
 } from "@quorate/core-failover";
@@ -13,7 +13,7 @@ export function exportMetrics(
   metrics: Metrics,
   loop: FailoverLoop,
   gate: Gate,
-  machines: () => MachinesLoop | undefined,
+  machines: () => VmsLoop | undefined,
 ): void {
   metrics.gauge(
     "quorate_machines_waiting",

@@ -13,12 +13,12 @@ import {
   createRealHypervisor,
   createRealLinkMonitor,
   createRealLockFile,
-  createRealMachineGate,
+  createRealVmGate,
   createRealStorageProbe,
   createRealWatchdog,
   createUnitService,
   type HostContext,
-  type MachineGate,
+  type VmGate,
   type ManagedService,
 } from "@quorate/host";
 import { FirmwareDisk } from "@quorate/host/resources";
@@ -31,11 +31,11 @@ export interface RealDriversOptions {
   stateDir: string;
 }
 
-/** This host's kernel, files and service manager. `machineGate`: the first one, made ready before. */
-export function createRealDrivers(options: RealDriversOptions, machineGate?: MachineGate): Drivers {
+/** This host's kernel, files and service manager. `vmGate`: the first one, made ready before. */
+export function createRealDrivers(options: RealDriversOptions, vmGate?: VmGate): Drivers {
   const context: HostContext = { nowUs: monotonicUs };
   const ipTool = createIpTool(context);
-  let ready = machineGate;
+  let ready = vmGate;
   return {
     gate: createRealGate(context),
     address: createRealAddress(ipTool),
@@ -47,7 +47,7 @@ export function createRealDrivers(options: RealDriversOptions, machineGate?: Mac
     machines: {
       hypervisor: ({ hypervisor }) => createRealHypervisor(context, { uri: hypervisor }),
       gate: () => {
-        const gate = ready ?? createRealMachineGate(context);
+        const gate = ready ?? createRealVmGate(context);
         ready = undefined;
         return gate;
       },
@@ -72,13 +72,12 @@ export async function createReadyDrivers(
   options: RealDriversOptions,
   config: ClusterConfig,
 ): Promise<Drivers> {
-  const machineGate =
-    config.machines === undefined ? undefined : createRealMachineGate({ nowUs: monotonicUs });
-  const drivers = createRealDrivers(options, machineGate);
+  const vmGate = config.machines === undefined ? undefined : createRealVmGate({ nowUs: monotonicUs });
+  const drivers = createRealDrivers(options, vmGate);
   // What fails here fails again, and is told, when it matters.
   await Promise.allSettled([
     drivers.gate.warmUp(),
-    machineGate?.warmUp(),
+    vmGate?.warmUp(),
     drivers.linkMonitor.start(),
     drivers.announcer.watch([]),
     ...config.clusterIps.map((ip) => drivers.address.inspect(ip)),

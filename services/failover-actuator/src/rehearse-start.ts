@@ -1,7 +1,7 @@
 import { getPriority, setPriority } from "node:os";
 import type { ClusterConfig } from "@quorate/contracts";
 import { decodeText, encodeText, hostConfig } from "@quorate/corosync-conf";
-import { rehearseRestart, rehearseTakeOvers } from "@quorate/core-failover";
+import { warmUpRestart, warmUpTakeOvers } from "@quorate/core-failover";
 import { readDefinition } from "@quorate/host";
 import { Bus, readRunningConf, type ServiceContext } from "@quorate/runtime";
 import type { Drivers } from "./drivers.ts";
@@ -17,7 +17,7 @@ const HEARD_WITHIN_MS = 1000;
  * Reads what a start reads, and starts its tools: the gates of VMs that run here are open for less than a token after the
  * predecessor's end, and reading the first definition takes a tenth of that.
  */
-export async function rehearseStart(context: ServiceContext): Promise<Drivers> {
+export async function warmUpStart(context: ServiceContext): Promise<Drivers> {
   const config = hostConfig(decodeText(readRunningConf(context, encodeText)), context.runningConfFile);
   const store = new RecordStore(context.stateDir);
   for (const { definition } of store.peekRecords(context.logger).slice(0, DEFINITIONS)) {
@@ -28,15 +28,15 @@ export async function rehearseStart(context: ServiceContext): Promise<Drivers> {
       // Whoever needs it says what is wrong with it.
     }
   }
-  await rehearseHearing(context, config);
-  for (const _ of rehearseTakeOvers());
-  rehearseRestart();
+  await warmUpHearing(context, config);
+  for (const _ of warmUpTakeOvers());
+  warmUpRestart();
   takePriority();
   return createReadyDrivers(context, config);
 }
 
 /** Connects, hears one grant as every first one is heard, and leaves. */
-async function rehearseHearing(
+async function warmUpHearing(
   { credentials, nodeId, logger }: ServiceContext,
   { clusterName }: ClusterConfig,
 ): Promise<void> {

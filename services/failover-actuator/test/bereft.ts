@@ -1,7 +1,7 @@
 import type { ClusterConfig } from "@quorate/contracts";
 import { until } from "@quorate/testing";
 import { expect } from "vitest";
-import { configFor, definitionOf, type MachineHost, type MachineSite } from "./machine-site.ts";
+import { configFor, definitionOf, type VmHost, type VmSite } from "./machine-site.ts";
 
 /** Its NIC passes by every gate. */
 const UNGATED = definitionOf("vm1", 1).replace(
@@ -11,10 +11,10 @@ const UNGATED = definitionOf("vm1", 1).replace(
 
 /** Node 2 has died with a machine that no gate holds; node 4 leads and knows its definition. */
 export async function bereft(
-  site: MachineSite,
+  site: VmSite,
   change: Partial<ClusterConfig> = {},
   code = "VM_NEEDS_HUMAN",
-): Promise<{ two: MachineHost; four: MachineHost }> {
+): Promise<{ two: VmHost; four: VmHost }> {
   const config = configFor([2, 4], change);
   const two = await site.host(2, config);
   const four = await site.host(4, config);

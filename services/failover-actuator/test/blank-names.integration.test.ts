@@ -1,14 +1,14 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { machineSubject, VmReportSchema } from "@quorate/contracts";
+import { vmSubject, VmReportSchema } from "@quorate/contracts";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { configFor, definitionOf, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
+import { configFor, definitionOf, type VmHost, VmSite, uuidOf } from "./machine-site.ts";
 
 const NAME = "Home Server 1";
-let site: MachineSite;
+let site: VmSite;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
 });
 afterEach(() => site.remove());
@@ -16,7 +16,7 @@ afterEach(() => site.remove());
 let sequence = 0;
 
 /** Node 8 reports as a host of this version does, or of an older one. Resolves with node 4's next report. */
-async function reportAfter(host: MachineHost, features: string[]) {
+async function reportAfter(host: VmHost, features: string[]) {
   const zero = { term: 0, number: 0 };
   const report = {
     node: 8,
@@ -28,7 +28,7 @@ async function reportAfter(host: MachineHost, features: string[]) {
     failures: [],
   };
   const rest = { memoryMib: 0, vcpus: 0, storageGone: [], features, sequence: (sequence += 1) };
-  host.bus.publish(machineSubject(host.bus.clusterName, 8, "report"), VmReportSchema, { ...report, ...rest });
+  host.bus.publish(vmSubject(host.bus.clusterName, 8, "report"), VmReportSchema, { ...report, ...rest });
   const reports = () => host.room.machines.relocator.reports;
   await until("node 8 is heard", () => reports()[8]?.sequence === sequence);
   const last = host.room.machines.host.sequence;

@@ -9,9 +9,9 @@ import { ClosedFile } from "../src/closed-file.ts";
 const logger = createLogger({ service: "test", node: 2, level: "silent" });
 
 it("whatever is cut off or flipped in the file, it is the close or none", () => {
-  const folder = memoryDirectory("quorate-closed-");
+  const directory = memoryDirectory("quorate-closed-");
   try {
-    const file = new ClosedFile(folder);
+    const file = new ClosedFile(directory);
     expect(file.read(logger)).toBeNull();
     file.write({ term: 12, generation: 3 });
     expect(file.read(logger)).toEqual({ term: 12, generation: 3 });
@@ -28,7 +28,7 @@ it("whatever is cut off or flipped in the file, it is the close or none", () => 
       expect(file.read(logger)).toBeNull();
     }
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 });
 

@@ -1,10 +1,10 @@
 import { QuorateError } from "@quorate/contracts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { configFor, MachineSite } from "./machine-site.ts";
+import { configFor, VmSite } from "./machine-site.ts";
 
-let site: MachineSite;
+let site: VmSite;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
 });
 afterEach(() => site.remove());

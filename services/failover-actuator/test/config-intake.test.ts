@@ -19,9 +19,9 @@ function document(name: string): string {
 }
 
 it("takes an old code page and host names, once each, and goes on after one that failed", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-intake-"));
+  const directory = mkdtempSync(join(tmpdir(), "quorate-intake-"));
   try {
-    const hostsFile = join(folder, "hosts");
+    const hostsFile = join(directory, "hosts");
     writeFileSync(hostsFile, "10.40.0.1 node1\n10.40.0.2 node2.example.org\n10.40.0.3 node3\n");
     const taken: ClusterConfig[] = [];
     let failing = true;
@@ -45,6 +45,6 @@ it("takes an old code page and host names, once each, and goes on after one that
     await intake.take(message(3, oldPage));
     expect(taken.map(({ nodes }) => nodes[0]?.addresses[0])).toEqual(["10.40.0.1", expect.any(String)]);
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -1,23 +1,23 @@
-import { machineSubject, type VmRecord, VmReportSchema } from "@quorate/contracts";
-import { machineNumber, machineUser } from "@quorate/host";
+import { vmSubject, type VmRecord, VmReportSchema } from "@quorate/contracts";
+import { vmNumber, vmUser } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { UpgradeWatch } from "../src/machines/upgrade-watch.ts";
-import { configFor, definitionOf, MACHINES, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
+import { configFor, definitionOf, MACHINES, type VmHost, VmSite, uuidOf } from "./machine-site.ts";
 
-let site: MachineSite;
+let site: VmSite;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
 });
 afterEach(() => site.remove());
 
-const USER = machineUser(machineNumber(uuidOf(1)));
+const USER = vmUser(vmNumber(uuidOf(1)));
 const PORTAL = { address: "10.99.0.2", port: 3260 };
 const ON_ISCSI = definitionOf("vm1", 1).replace("protocol='nbd'", "protocol='iscsi'");
 const WITH_SLIRP = ON_ISCSI.replace("</devices>", "<interface type='user'/></devices>");
 
-async function running(xml: string): Promise<MachineHost> {
+async function running(xml: string): Promise<VmHost> {
   const host = await site.host(4, configFor([4]));
   host.speak({});
   await host.define("vm1", 1, xml);
@@ -26,7 +26,7 @@ async function running(xml: string): Promise<MachineHost> {
 }
 
 /** Node 2 joins with these features, and with this host's records unless others are given. */
-async function hearNode2(host: MachineHost, features: string[], records?: VmRecord[]): Promise<void> {
+async function hearNode2(host: VmHost, features: string[], records?: VmRecord[]): Promise<void> {
   await until("this host has reported", () => host.room.inventory.reports.length === 1);
   const [own] = host.room.inventory.reports;
   if (own === undefined) throw new Error("no report");
@@ -34,11 +34,11 @@ async function hearNode2(host: MachineHost, features: string[], records?: VmReco
   host.speak({ members: [2, 4], leader: 2 });
   await until("node 2 is a member", () => host.room.machines.relocator.judgement?.members.length === 2);
   const report = { ...own, node: 2, features, ...(records && { records, copies: [] }) };
-  host.bus.publish(machineSubject("VMmanager", 2, "report"), VmReportSchema, report);
+  host.bus.publish(vmSubject("VMmanager", 2, "report"), VmReportSchema, report);
   await until("node 2 is heard", () => host.room.inventory.reports.length === 2);
 }
 
-async function loseLease(host: MachineHost): Promise<void> {
+async function loseLease(host: VmHost): Promise<void> {
   host.speak(null);
   await until("its lease has ended", () => !host.passes(1).storage);
 }

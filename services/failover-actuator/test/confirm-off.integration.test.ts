@@ -3,11 +3,11 @@ import { monotonicUs } from "@quorate/runtime";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { bereft } from "./bereft.ts";
-import { configFor, type MachineHost, MachineSite, TOKEN_MS } from "./machine-site.ts";
+import { configFor, type VmHost, VmSite, TOKEN_MS } from "./machine-site.ts";
 
-let site: MachineSite;
+let site: VmSite;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
 });
 afterEach(() => site.remove());
@@ -37,11 +37,11 @@ function peersMessage(node: number, peer: number, state: Peer["state"], lastHear
   };
 }
 
-const confirm = (host: MachineHost, node: number) =>
+const confirm = (host: VmHost, node: number) =>
   host.bus.request("failover-actuator", "machine-confirm-off", host.id, { node }, 3000);
 
 /** The bus knows of a new answer a moment after it is offered. */
-async function answering(asker: MachineHost, node: number): Promise<void> {
+async function answering(asker: VmHost, node: number): Promise<void> {
   let answered = false;
   const ask = () => asker.bus.request("membership", "status", node, {}, 300);
   for (let tries = 0; !answered && tries < 60; tries += 1)
@@ -81,7 +81,7 @@ describe("an operator's word that a host is off", () => {
     const six = await site.host(6, config);
     const four = await site.host(4, config);
     for (const host of [four, six]) host.speak({ number: 2, members: [4, 6], leader: 4, fenced: [2] });
-    await until("node 4 leads", () => four.room.machines.relocator.reign !== null);
+    await until("node 4 leads", () => four.room.machines.relocator.masterState !== null);
     const peers = peersMessage(6, 2, "one-way", monotonicUs());
     six.bus.serve("membership", "status", () => ({ peers, counters: {}, problems: [] }));
     await answering(four, 6);

@@ -8,15 +8,15 @@ import {
   definitionOf,
   localDefinitionOf,
   MACHINES,
-  type MachineHost,
-  MachineSite,
+  type VmHost,
+  VmSite,
   uuidOf,
 } from "./machine-site.ts";
 import { definitionDigest } from "../src/machines/record-store.ts";
 
-let site: MachineSite;
+let site: VmSite;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
 });
 afterEach(() => site.remove());
@@ -79,8 +79,8 @@ describe("a definition without a UUID", () => {
     ]);
     const { definition = "" } = host.room.machines.host.vms["vm1"]?.record ?? {};
     const last = host.room.definitions.peek(definition);
-    const folder = join(host.stateDir, "machines", "definitions");
-    const kept = readdirSync(folder).map((name) => readFileSync(join(folder, name), "utf8"));
+    const directory = join(host.stateDir, "machines", "definitions");
+    const kept = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
     const first = kept.find((xml) => !xml.includes(`<vcpu>${last?.meaning.vcpus}<`));
     expect(first).toContain(`<uuid>${last?.meaning.uuid}</uuid>`);
   });
@@ -242,7 +242,7 @@ describe("machines of one name that are defined on several nodes at once", () =>
   const NODES = [2, 4, 8];
 
   async function definedAtOnce(speaking: boolean) {
-    const hosts: MachineHost[] = [];
+    const hosts: VmHost[] = [];
     // A definition waits half a token for its rivals' reports, which a busy machine does not deliver in 200 ms.
     const config = configFor(NODES, { tokenMs: 3000 });
     for (const id of NODES) hosts.push(await site.host(id, config));

@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { machineNumber, machineUser } from "@quorate/host";
+import { vmNumber, vmUser } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
@@ -8,19 +8,19 @@ import {
   definitionOf,
   localDefinitionOf,
   MACHINES,
-  type MachineHost,
-  MachineSite,
+  type VmHost,
+  VmSite,
   uuidOf,
 } from "./machine-site.ts";
 
-let site: MachineSite;
+let site: VmSite;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
 });
 afterEach(() => site.remove());
 
-async function running(): Promise<MachineHost> {
+async function running(): Promise<VmHost> {
   const host = await site.host(4, configFor([4]));
   host.speak({});
   await host.define("vm1", 1);
@@ -41,7 +41,7 @@ describe("a machine that is defined otherwise while it runs", () => {
     expect(host.room.machines.host.vms["vm1"]?.record).toMatchObject({ started: { definition: started } });
     await host.restart();
     host.speak(null);
-    const user = machineUser(machineNumber(uuidOf(1)));
+    const user = vmUser(vmNumber(uuidOf(1)));
     await until("its lease has lapsed", () => !host.kernel.passesStorage(user, other));
   });
 
@@ -83,12 +83,12 @@ describe("a machine that was given up and is started by hand", () => {
     host.room.machines.toHost({ kind: "changed" });
     await until("it is seen", () => host.room.machines.host.vms["vm1"]?.copy?.state === "running");
     await expect(host.define("vm1", 1)).rejects.toMatchObject({ code: "MACHINE_BUSY" });
-    const { counter } = host.room.machines.relocator.reign ?? { counter: 0 };
+    const { counter } = host.room.machines.relocator.masterState ?? { counter: 0 };
     host.room.machines.toMaster({ kind: "tick" });
     await until("the master has heard of it", () =>
       (host.room.machines.relocator.reports[4]?.copies ?? []).some(({ vm }) => vm === "vm1"),
     );
-    expect(host.room.machines.relocator.reign?.counter).toBe(counter);
+    expect(host.room.machines.relocator.masterState?.counter).toBe(counter);
     expect(host.state("vm1")).toBe("running");
   });
 });

@@ -9,14 +9,14 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { DeviceWatch } from "../src/machines/device-watch.ts";
 
 const { signal } = new AbortController();
-let folder: string;
+let directory: string;
 let fixture: AgentFixture;
 let nowMs: number;
 let devices: PowerDeviceConfig[];
 let watch: DeviceWatch;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "quorate-devices-"));
-  fixture = new AgentFixture(folder);
+  directory = mkdtempSync(join(tmpdir(), "quorate-devices-"));
+  fixture = new AgentFixture(directory);
   nowMs = 1000;
   devices = [fixture.config(2), fixture.config(8)];
   watch = new DeviceWatch({
@@ -25,7 +25,7 @@ beforeEach(() => {
     nowMs: () => nowMs,
   });
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 async function lookFor(minutes: number): Promise<void> {
   for (let count = 0; count < minutes * 2; count += 1) {
@@ -49,7 +49,7 @@ describe("power devices", () => {
   it("say what keeps them from answering, until they answer", async () => {
     // As Debian's fence_ipmilan where ipmitool is missing: the agent itself is there.
     const program = `#!/bin/sh\necho "ERROR: Ipmitool not found or not accessible" >&2\nexit 1\n`;
-    const repaired = new AgentFixture(join(folder), "repaired");
+    const repaired = new AgentFixture(join(directory), "repaired");
     writeFileSync(fixture.agent, program);
     await lookFor(1);
     expect(problems()).toEqual([
@@ -58,7 +58,7 @@ describe("power devices", () => {
     ]);
     devices = [repaired.config(2), fixture.config(8)];
     expect(problems()).toEqual([null, expect.stringContaining("Ipmitool not found")]);
-    fixture = new AgentFixture(folder);
+    fixture = new AgentFixture(directory);
     await lookFor(2);
     expect(problems()).toEqual([null, null]);
   });

@@ -1,10 +1,10 @@
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { configFor, MachineSite, uuidOf } from "./machine-site.ts";
+import { configFor, VmSite, uuidOf } from "./machine-site.ts";
 
-let site: MachineSite;
+let site: VmSite;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
 });
 afterEach(() => site.remove());

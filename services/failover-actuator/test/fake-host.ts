@@ -9,15 +9,15 @@ import {
   createFakeHypervisor,
   createFakeLinkMonitor,
   createFakeLockFile,
-  createFakeMachineGate,
+  createFakeVmGate,
   createFakeReadinessProbe,
   createFakeService,
   createFakeStorageProbe,
   createFakeWatchdog,
   FakeFiles,
   FakeKernel,
-  FakeMachineKernel,
-  FakeMachines,
+  FakeVmKernel,
+  FakeVms,
   FakeServiceProcess,
   FakeStorages,
   FakeWatchdogDevice,
@@ -52,8 +52,8 @@ export const CONFIG: ClusterConfig = {
 export class FakeHost {
   readonly kernel = new FakeKernel(monotonicUs);
   readonly tables = new FakeTables(monotonicUs);
-  readonly machines = new FakeMachines();
-  readonly machineKernel = new FakeMachineKernel(monotonicUs);
+  readonly machines = new FakeVms();
+  readonly machineKernel = new FakeVmKernel(monotonicUs);
   readonly files = new FakeFiles();
   readonly services = new Map<string, FakeServiceProcess>();
   readonly reports: ReportMessage[] = [];
@@ -79,7 +79,7 @@ export class FakeHost {
       bridgeFilter: async () => [],
       machines: {
         hypervisor: () => createFakeHypervisor(this.machines),
-        gate: () => createFakeMachineGate(context, { kernel: this.machineKernel }),
+        gate: () => createFakeVmGate(context, { kernel: this.machineKernel }),
         powerDevice: (config) => createFenceAgent(context, config),
         watchdog: () => createFakeWatchdog(new FakeWatchdogDevice()),
         firmwareDisk: () => new FirmwareDisk({ nowUs: monotonicUs }, "/nonexistent"),

@@ -1,4 +1,4 @@
-import type { CopyState, FirmwareVersion, VmRecord } from "@quorate/contracts";
+import type { InstanceState, FirmwareVersion, VmRecord } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { isNewer, isSaved, knownIndex, nextVersion, roleOfFiles } from "../src/machines/firmware/rules.ts";
 
@@ -20,7 +20,7 @@ describe("a version", () => {
 });
 
 describe("a host's files", () => {
-  const copy = (state: CopyState, number = 5) => ({ state, placement: at(number), sinceUs: 0 });
+  const copy = (state: InstanceState, number = 5) => ({ state, placement: at(number), sinceUs: 0 });
   const facts = { record: STOPPED, copy: null, claimed: null, stored: version(4), unsavedUntil: at(0) };
 
   it.each([

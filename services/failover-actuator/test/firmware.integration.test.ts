@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { configFor, definitionOf, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
+import { configFor, definitionOf, type VmHost, VmSite, uuidOf } from "./machine-site.ts";
 
 const NVRAM = "/var/lib/libvirt/qemu/nvram/vm1_VARS.fd";
 const TPM = `/var/lib/libvirt/swtpm/${uuidOf(1)}/tpm2/tpm2-00.permall`;
@@ -15,38 +15,38 @@ const withFirmware = (index: number) =>
     "<os firmware='efi'/><devices><tpm><backend type='emulator'/></tpm>",
   );
 
-/** It reads files and asks the other hosts, so it gets more time than `MachineHost.define` gives. */
-async function define({ bus, id }: MachineHost, index: number): Promise<void> {
+/** It reads files and asks the other hosts, so it gets more time than `VmHost.define` gives. */
+async function define({ bus, id }: VmHost, index: number): Promise<void> {
   const body = { xml: withFirmware(index), prio: null, wanted: null };
   await bus.request("failover-actuator", "machine-define", id, body, 30_000);
 }
 
-function write({ root }: MachineHost, content: string): void {
+function write({ root }: VmHost, content: string): void {
   for (const path of [NVRAM, TPM]) {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), content);
   }
 }
 
-function filesOf({ root }: MachineHost): (string | null)[] {
+function filesOf({ root }: VmHost): (string | null)[] {
   return [NVRAM, TPM].map((path) =>
     existsSync(join(root, path)) ? readFileSync(join(root, path), "utf8") : null,
   );
 }
 
 describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
-  let site: MachineSite;
-  let [two, four, eight] = [] as unknown as [MachineHost, MachineHost, MachineHost];
-  const versionOn = ({ room }: MachineHost) => room.firmware.store.header(uuidOf(1))?.version;
+  let site: VmSite;
+  let [two, four, eight] = [] as unknown as [VmHost, VmHost, VmHost];
+  const versionOn = ({ room }: VmHost) => room.firmware.store.header(uuidOf(1))?.version;
   const unchecked = async () => (await four.ask()).offers?.unchecked;
 
-  async function stop(host: MachineHost, wanted: "stopped" | "undefined"): Promise<void> {
+  async function stop(host: VmHost, wanted: "stopped" | "undefined"): Promise<void> {
     await host.wish("vm1", wanted);
     await until("it has ended", () => four.room.inventory.all()[0]?.record.released?.to === null);
   }
 
   beforeEach(async () => {
-    site = new MachineSite();
+    site = new VmSite();
     await site.start();
     const config = configFor([2, 4, 8]);
     [two, four, eight] = [await site.host(2, config), await site.host(4, config), await site.host(8, config)];

@@ -1,15 +1,15 @@
 import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
-import { MachinesLoop } from "@quorate/core-failover";
+import { VmsLoop } from "@quorate/core-failover";
 import { MACHINES } from "./machine-site.ts";
 
 /** Node 2's loop of the cores on these records, in a world in which nothing that it orders ever ends. */
-export function idleLoop(records: readonly VmRecord[]): MachinesLoop {
+export function idleLoop(records: readonly VmRecord[]): VmsLoop {
   const run = <Result>(_state: unknown, _input: unknown, step: () => Result) => step();
   const settings = {
     ...{ node: 2, nodes: [2, 4, 8], tokenUs: 1_000_000, machines: MACHINES, blocked: [] },
     ...{ devices: [], devicesKey: "", watchdog: null },
   };
-  return new MachinesLoop(
+  return new VmsLoop(
     { settings, inventory: { records: [...records] }, incarnation: 1, bootedAtUs: 0 },
     {
       recorders: { host: { run }, master: { run } },

@@ -4,18 +4,18 @@ import { QuorateError } from "@quorate/contracts";
 import { createFakeHypervisor } from "@quorate/host/fakes";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { configFor, definitionOf, type MachineHost, MachineSite, TOKEN_MS, uuidOf } from "./machine-site.ts";
+import { configFor, definitionOf, type VmHost, VmSite, TOKEN_MS, uuidOf } from "./machine-site.ts";
 
-let site: MachineSite;
+let site: VmSite;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
 });
 afterEach(() => site.remove());
 
 const BYSTANDER = 9;
 
-async function hostWithBystander(): Promise<MachineHost> {
+async function hostWithBystander(): Promise<VmHost> {
   const host = await site.host(4, configFor([4]));
   host.speak({});
   await host.define("bystander", BYSTANDER);
@@ -24,17 +24,17 @@ async function hostWithBystander(): Promise<MachineHost> {
 }
 
 /** Passes once the gate has been renewed beyond any lease that was given before the call. */
-async function expectRenewed(host: MachineHost): Promise<void> {
+async function expectRenewed(host: VmHost): Promise<void> {
   const keptUntilUs = () => host.room.machines.host.vms["bystander"]?.keptUntilUs ?? 0;
   await until("the gate is open", () => keptUntilUs() > 0);
   const laterUs = keptUntilUs() + 2 * TOKEN_MS * 1000;
   await until("the gate is renewed", () => keptUntilUs() > laterUs && host.isOpen(BYSTANDER));
 }
 
-const definitionsFolder = (host: MachineHost) => join(host.stateDir, "machines", "definitions");
+const definitionsDirectory = (host: VmHost) => join(host.stateDir, "machines", "definitions");
 const withNics = (xml: string, count: number) => xml.replace(/<interface.*<\/interface>/, "$&".repeat(count));
 
-async function forget(host: MachineHost, vm: string): Promise<void> {
+async function forget(host: VmHost, vm: string): Promise<void> {
   await host.wish(vm, "undefined");
   await until(`${vm} is forgotten`, () => host.room.machines.host.vms[vm]?.saved?.released !== null);
 }
@@ -68,7 +68,7 @@ describe("a refused definition", () => {
     const host = await hostWithBystander();
     host.machines.kept.set("vm1", { xml, autostart: true });
     const snapshot = () => ({
-      files: readdirSync(definitionsFolder(host)),
+      files: readdirSync(definitionsDirectory(host)),
       storage: host.kernel.storage,
       autostart: host.machines.kept.get("vm1")?.autostart,
       vms: host.room.inventory.all().map(({ record }) => record.vm),
@@ -89,7 +89,7 @@ describe("a refused definition", () => {
     for (const { machines, id } of hosts) machines.kept.set("vm1", { xml: xmlOf(id), autostart: true });
     const ends = await Promise.allSettled(hosts.map((host) => host.define("vm1", host.id, xmlOf(host.id))));
     const left = hosts.map((host) => ({
-      files: readdirSync(definitionsFolder(host)).length,
+      files: readdirSync(definitionsDirectory(host)).length,
       isHeld: host.kernel.storage?.includes(`10.99.1.${host.id} . 10809`),
       autostart: host.machines.kept.get("vm1")?.autostart,
     }));
@@ -116,7 +116,7 @@ describe("the gate of a running VM is renewed", () => {
     );
     const saved = () => host.room.machines.host.vms["vm1"]?.saved;
     await until("it is unprotected", () => saved()?.unprotected?.stage === "open");
-    rmSync(join(definitionsFolder(host), `${saved()?.definition}.xml`));
+    rmSync(join(definitionsDirectory(host), `${saved()?.definition}.xml`));
     await host.restart();
     await expectRenewed(host);
   });
@@ -145,9 +145,9 @@ describe("the gate of a running VM is renewed", () => {
 });
 
 describe("an unmanaged domain", () => {
-  const start = (host: MachineHost, name: string) =>
+  const start = (host: VmHost, name: string) =>
     createFakeHypervisor(host.machines).start(name, definitionOf(name, 1));
-  const stateOf = (host: MachineHost) => host.room.machines.host.vms["plain"]?.copy?.state;
+  const stateOf = (host: VmHost) => host.room.machines.host.vms["plain"]?.copy?.state;
 
   it("degrades nothing when it ends, and can be defined at once", async () => {
     const host = await hostWithBystander();

@@ -58,8 +58,8 @@ export class LabHost {
     this.#bundle = bundle;
     this.host = `qf${process.pid}${name}`;
     this.client = `${this.host}c`;
-    for (const folder of [join(this.stateDir, "config"), join(this.stateDir, "log"), this.runDir]) {
-      mkdirSync(folder, { recursive: true });
+    for (const directory of [join(this.stateDir, "config"), join(this.stateDir, "log"), this.runDir]) {
+      mkdirSync(directory, { recursive: true });
     }
     for (const namespace of [this.host, this.client]) {
       ip("netns", "add", namespace);

@@ -1,12 +1,12 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { machineNumber, machineUser } from "@quorate/host";
-import { createFakeMachineGate, FakeMachineKernel } from "@quorate/host/fakes";
+import { vmNumber, vmUser } from "@quorate/host";
+import { createFakeVmGate, FakeVmKernel } from "@quorate/host/fakes";
 import { createLogger, monotonicUs } from "@quorate/runtime";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { loadGates } from "../src/machines/load-gates.ts";
-import { configFor, definitionOf, type MachineHost, MachineSite } from "./machine-site.ts";
+import { configFor, definitionOf, type VmHost, VmSite } from "./machine-site.ts";
 
 const CONF = `totem {
 	config_version: 1
@@ -32,20 +32,20 @@ const MACHINES = `machines {
 `;
 const logger = createLogger({ service: "test", node: 4, level: "silent" });
 
-let site: MachineSite;
-let host: MachineHost;
+let site: VmSite;
+let host: VmHost;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
   host = await site.host(4, configFor([4]));
   mkdirSync(join(host.stateDir, "config"), { recursive: true });
 });
 afterEach(() => site.remove());
 
-function load(kernel: FakeMachineKernel, text = CONF + MACHINES) {
+function load(kernel: FakeVmKernel, text = CONF + MACHINES) {
   const file = join(host.stateDir, "config", "running.conf");
   writeFileSync(file, text);
-  const gate = createFakeMachineGate({ nowUs: monotonicUs }, { kernel });
+  const gate = createFakeVmGate({ nowUs: monotonicUs }, { kernel });
   return loadGates({ stateDir: host.stateDir, configFile: file, gate, logger });
 }
 
@@ -53,11 +53,11 @@ it("holds what this host's machines and the configuration name, all shut, on a k
   host.speak({});
   await host.define("vm1", 1);
   await until("it is written down", () => host.isOpen(1));
-  const kernel = new FakeMachineKernel(monotonicUs);
+  const kernel = new FakeVmKernel(monotonicUs);
   expect(await load(kernel)).toBe(
     "The packet filter for VMs is loaded, with the storages of 1 VM of this host; all VMs are cut off until the node runs.",
   );
-  const user = machineUser(machineNumber(/<uuid>(.*)<\/uuid>/.exec(definitionOf("vm1", 1))?.[1] ?? ""));
+  const user = vmUser(vmNumber(/<uuid>(.*)<\/uuid>/.exec(definitionOf("vm1", 1))?.[1] ?? ""));
   for (const storage of [
     { address: "10.99.0.1", port: 10_809 },
     { address: "10.99.0.9", port: 3260 },
@@ -74,7 +74,7 @@ it("leaves the open gates of a running node alone, and says whose they are", asy
 });
 
 it("does nothing where no machine is under care", async () => {
-  const kernel = new FakeMachineKernel(monotonicUs);
+  const kernel = new FakeVmKernel(monotonicUs);
   expect(await load(kernel, CONF)).toContain("no section machines");
   expect(kernel.storage).toBeUndefined();
 });

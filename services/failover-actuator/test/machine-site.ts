@@ -5,21 +5,21 @@ import { join } from "node:path";
 import type {
   ClusterConfig,
   GrantMessage,
-  MachinesConfig,
+  VmsConfig,
   NodeConfig,
   NodeId,
   PowerDeviceConfig,
   QuorumMessage,
   ReportMessage,
 } from "@quorate/contracts";
-import { createFenceAgent, machineNumber, machineUser, tapName } from "@quorate/host";
+import { createFenceAgent, vmNumber, vmUser, tapName } from "@quorate/host";
 import {
   createFakeHypervisor,
-  createFakeMachineGate,
+  createFakeVmGate,
   createFakeStorageProbe,
   createFakeWatchdog,
-  FakeMachineKernel,
-  FakeMachines,
+  FakeVmKernel,
+  FakeVms,
   FakeStorages,
   FakeWatchdogDevice,
 } from "@quorate/host/fakes";
@@ -27,8 +27,8 @@ import { FirmwareDisk } from "@quorate/host/resources";
 import { Bus, createLogger, type Logger, monotonicUs } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { memoryDirectory, until } from "@quorate/testing";
-import type { MachineParts } from "../src/machines/machine-parts.ts";
-import { MachinesPart } from "../src/machines/machines-part.ts";
+import type { VmParts } from "../src/machines/machine-parts.ts";
+import { VmsPart } from "../src/machines/machines-part.ts";
 
 export const TOKEN_MS = 400;
 /** Ends a test whose request is never answered. It is no bound on speed, because these tests run in parallel. */
@@ -37,7 +37,7 @@ const STORAGE = { address: "10.99.0.1", port: 10_809 };
 const CLUSTER = "VMmanager";
 const BOOT_ID = "0123456789abcdef";
 
-export const MACHINES: MachinesConfig = {
+export const MACHINES: VmsConfig = {
   hypervisor: "qemu:///system",
   migrationPort: 16_509,
   storageSettleMs: 50,
@@ -104,10 +104,10 @@ export interface Word {
 }
 
 /** One message server for all nodes of a test. */
-export class MachineSite {
+export class VmSite {
   /** A slow fsync would outlast the short leases of these hosts. */
   readonly folder = memoryDirectory("quorate-machines-");
-  readonly #hosts: MachineHost[] = [];
+  readonly #hosts: VmHost[] = [];
   #url = "";
   #nats: ChildProcess | undefined;
 
@@ -127,8 +127,8 @@ export class MachineSite {
     await until("nats-server is ready", () => log.includes("Server is ready"));
   }
 
-  async host(id: NodeId, config: ClusterConfig): Promise<MachineHost> {
-    const host = new MachineHost(id, config, join(this.folder, String(id)), this.#url);
+  async host(id: NodeId, config: ClusterConfig): Promise<VmHost> {
+    const host = new VmHost(id, config, join(this.folder, String(id)), this.#url);
     this.#hosts.push(host);
     await host.open();
     return host;
@@ -146,9 +146,9 @@ export class MachineSite {
 }
 
 /** The machines' part of the actuator on fakes, a real bus, and a scripted evaluator. */
-export class MachineHost {
-  readonly machines = new FakeMachines();
-  readonly kernel = new FakeMachineKernel(monotonicUs);
+export class VmHost {
+  readonly machines = new FakeVms();
+  readonly kernel = new FakeVmKernel(monotonicUs);
   readonly storages = new FakeStorages();
   readonly watchdog = new FakeWatchdogDevice();
   readonly bus: Bus;
@@ -161,17 +161,17 @@ export class MachineHost {
   config: ClusterConfig;
   /** Told once, as a detector does. */
   pausedUs = 0;
-  part!: MachinesPart;
+  part!: VmsPart;
   #word: Word | null = null;
   #fencedAtUs = 0;
   #speaking: NodeJS.Timeout | undefined;
 
-  constructor(id: NodeId, config: ClusterConfig, folder: string, url: string) {
+  constructor(id: NodeId, config: ClusterConfig, directory: string, url: string) {
     this.id = id;
     this.config = config;
-    this.root = join(folder, "root");
+    this.root = join(directory, "root");
     this.firmwareDisk = new FirmwareDisk({ nowUs: monotonicUs }, this.root);
-    this.stateDir = join(folder, "state");
+    this.stateDir = join(directory, "state");
     mkdirSync(this.stateDir, { recursive: true });
     this.bus = new Bus({
       credentials: { url, user: "service", password: "secret" },
@@ -187,7 +187,7 @@ export class MachineHost {
     await until("the bus is there", () => this.bus.connected);
     const drivers = {
       hypervisor: () => createFakeHypervisor(this.machines),
-      gate: () => createFakeMachineGate({ nowUs: monotonicUs }, { kernel: this.kernel }),
+      gate: () => createFakeVmGate({ nowUs: monotonicUs }, { kernel: this.kernel }),
       powerDevice: (config: PowerDeviceConfig) => createFenceAgent({ nowUs: monotonicUs }, config),
       firmwareDisk: () => this.firmwareDisk,
       storageProbe: () => createFakeStorageProbe(this.storages),
@@ -215,7 +215,7 @@ export class MachineHost {
       return pausedUs;
     };
     const options = { context, bus, drivers, logger: context.logger, reportChanged, kernelPauseUs };
-    this.part = new MachinesPart(
+    this.part = new VmsPart(
       { ...options, publishEvent: ({ name, reason }) => void this.logged.push(`${name} ${reason.code}`) },
       this.config,
       async () => [],
@@ -236,7 +236,7 @@ export class MachineHost {
     await this.open();
   }
 
-  get room(): MachineParts {
+  get room(): VmParts {
     const { room } = this.part;
     if (room === null) throw new Error("there is no room for machines");
     return room.parts;
@@ -244,7 +244,7 @@ export class MachineHost {
 
   /** The actuator's report under this term, with what is said of machines. */
   reportUnder(term: number): ReportMessage {
-    return this.part.withMachines({
+    return this.part.withVms({
       stampUs: monotonicUs(),
       term,
       generation: 1,
@@ -264,10 +264,10 @@ export class MachineHost {
   }
 
   passes(index: number): { network: boolean; storage: boolean } {
-    const number = machineNumber(uuidOf(index));
+    const number = vmNumber(uuidOf(index));
     return {
       network: this.kernel.passesTap(tapName(number, 0)),
-      storage: this.kernel.passesStorage(machineUser(number), STORAGE),
+      storage: this.kernel.passesStorage(vmUser(number), STORAGE),
     };
   }
 

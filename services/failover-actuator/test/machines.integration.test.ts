@@ -1,6 +1,6 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { machineNumber, machineUser } from "@quorate/host";
+import { vmNumber, vmUser } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
@@ -8,16 +8,16 @@ import {
   definitionOf,
   localDefinitionOf,
   MACHINES,
-  type MachineHost,
-  MachineSite,
+  type VmHost,
+  VmSite,
   nodeOf,
   TOKEN_MS,
   uuidOf,
 } from "./machine-site.ts";
 
-let site: MachineSite;
+let site: VmSite;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
 });
 afterEach(() => site.remove());
@@ -25,7 +25,7 @@ afterEach(() => site.remove());
 const BOTH = { network: true, storage: true };
 const NONE = { network: false, storage: false };
 
-async function running(config = configFor([4])): Promise<MachineHost> {
+async function running(config = configFor([4])): Promise<VmHost> {
   const host = await site.host(4, config);
   host.speak({});
   await host.define("vm1", 1);
@@ -110,7 +110,7 @@ describe("a machine under care", () => {
   it("waits for a libvirtd that is down, and is started when it answers", async () => {
     const host = await site.host(4, configFor([4]));
     host.speak({});
-    await until("it has looked", () => host.room.machines.host.copiesSeenAtUs !== null);
+    await until("it has looked", () => host.room.machines.host.instancesSeenAtUs !== null);
     host.machines.isDown = true;
     await expect(host.define("vm1", 1)).rejects.toMatchObject({ code: "HYPERVISOR_DOWN" });
     host.machines.isDown = false;
@@ -173,7 +173,7 @@ describe("a machine under care", () => {
 
 describe("a storage that does not answer", () => {
   const SAN = "10.99.0.1:10809";
-  const goneAt = (host: MachineHost) =>
+  const goneAt = (host: VmHost) =>
     host.room.inventory.reports.find(({ node }) => node === host.id)?.storageGone ?? [];
 
   it("is known by the host without any machine's help, said, and forgotten with its first answer", async () => {
@@ -200,7 +200,7 @@ describe("a storage that does not answer", () => {
     const config = configFor([2, 4], { machines: { ...MACHINES, storage: [] } });
     const two = await site.host(2, config);
     const four = await site.host(4, config);
-    const speak = (change: Parameters<MachineHost["speak"]>[0]) => {
+    const speak = (change: Parameters<VmHost["speak"]>[0]) => {
       two.speak(change);
       four.speak(change);
     };
@@ -222,7 +222,7 @@ describe("a storage that does not answer", () => {
 describe("a storage that takes no new connections", () => {
   it("strands a machine only when that one's own connection waits too", async () => {
     const host = await running(configFor([4], { machines: { ...MACHINES, storagePatienceMs: 100 } }));
-    const user = machineUser(machineNumber(uuidOf(1)));
+    const user = vmUser(vmNumber(uuidOf(1)));
     const connection = host.kernel.connect(user, { address: "10.99.0.1", port: 10_809 });
     if (connection === undefined) throw new Error("its storage gate is open");
     const { machines, inventory } = host.room;
@@ -342,7 +342,7 @@ describe("a host that was away", () => {
     const config = configFor([2, 4]);
     const two = await site.host(2, config);
     const four = await site.host(4, config);
-    const speak = (change: Parameters<MachineHost["speak"]>[0]) => {
+    const speak = (change: Parameters<VmHost["speak"]>[0]) => {
       two.speak(change);
       four.speak(change);
     };
@@ -389,14 +389,14 @@ describe("what is on the disk", () => {
     await four.room.definitions.get(digest, [2]);
     two.speak(null);
     await two.part.close();
-    const folder = join(two.stateDir, "machines");
-    writeFileSync(join(folder, "records.state"), "torn");
+    const directory = join(two.stateDir, "machines");
+    writeFileSync(join(directory, "records.state"), "torn");
     await until("its gates are shut", () => !two.passes(1).network && !two.passes(1).storage);
     four.speak({ number: 2, members: [4], fenced: [2] });
     await until("it runs on the other node", () => four.isOpen(1));
     two.logged.length = 0;
     await two.open();
-    expect(readdirSync(folder)).toContain("records.state.refused");
+    expect(readdirSync(directory)).toContain("records.state.refused");
     expect(two.logged.join("\n")).toMatch(/STATE_\w+.*records\.state/);
     expect(two.passes(1)).toEqual(NONE);
     await until("the master knows of the copy", () => four.reportUnder(1).strays?.includes(2) === true);

@@ -1,6 +1,6 @@
 import type { Processor, VmRecord, VmReport } from "@quorate/contracts";
-import { hostProcessor, machineNumber, prepareDefinition } from "@quorate/host";
-import { createFakeHypervisor, FakeMachines } from "@quorate/host/fakes";
+import { hostProcessor, vmNumber, prepareDefinition } from "@quorate/host";
+import { createFakeHypervisor, FakeVms } from "@quorate/host/fakes";
 import { describe, expect, it } from "vitest";
 import { Migrations, type MigrationsOptions } from "../src/machines/migrations.ts";
 import { definitionOf, uuidOf } from "./machine-site.ts";
@@ -13,10 +13,10 @@ const OWN = await hostProcessor();
 type Peer = { reports: Processor } | { answers: string } | "silent";
 
 async function hostWith(xml: string, peer: Peer) {
-  const [here, there] = [new FakeMachines(), new FakeMachines()];
+  const [here, there] = [new FakeVms(), new FakeVms()];
   here.others.set("there", there);
   const hypervisor = createFakeHypervisor(here);
-  await hypervisor.start("vm1", prepareDefinition(xml, { number: machineNumber(uuidOf(1)) }));
+  await hypervisor.start("vm1", prepareDefinition(xml, { number: vmNumber(uuidOf(1)) }));
   const request = async () => {
     if (peer === "silent" || !("answers" in peer)) throw new Error("no answer");
     return { domains: [], processor: peer.answers };

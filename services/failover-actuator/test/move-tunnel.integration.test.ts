@@ -5,29 +5,29 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { MoveTunnels } from "../src/machines/move-tunnel.ts";
-import { configFor, MachineSite } from "./machine-site.ts";
+import { configFor, VmSite } from "./machine-site.ts";
 
-let site: MachineSite;
-let folder: string;
+let site: VmSite;
+let directory: string;
 let libvirt: Server;
 let ended: Promise<void>;
 
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
-  folder = mkdtempSync(join(tmpdir(), "move-tunnel-"));
+  directory = mkdtempSync(join(tmpdir(), "move-tunnel-"));
   let end: () => void = () => {};
   ended = new Promise((resolve) => {
     end = resolve;
   });
   // Says back what it is told, and notices when it is left.
   libvirt = createServer((socket) => socket.on("close", end).pipe(socket));
-  await new Promise<void>((resolve) => libvirt.listen(join(folder, "there"), resolve));
+  await new Promise<void>((resolve) => libvirt.listen(join(directory, "there"), resolve));
 });
 afterEach(async () => {
   libvirt.close();
   await site.remove();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
 describe("the way to another host's libvirt", () => {
@@ -35,8 +35,8 @@ describe("the way to another host's libvirt", () => {
     const config = configFor([2, 4]);
     const [two, four] = [await site.host(2, config), await site.host(4, config)];
     two.room.tunnels.close();
-    const there = new MoveTunnels(two.bus, folder, (vm, from) => vm === "vm1" && from === 4, [
-      join(folder, "there"),
+    const there = new MoveTunnels(two.bus, directory, (vm, from) => vm === "vm1" && from === 4, [
+      join(directory, "there"),
     ]);
     await two.bus.barrier();
     await expect(four.room.tunnels.open("vm2", 2)).rejects.toMatchObject({
@@ -73,7 +73,7 @@ describe("the way to another host's libvirt", () => {
       door.unsubscribe();
       const socket = connect(tunnel?.path ?? "").resume();
       socket.write("open");
-      const there = what.includes("forgotten") ? new MoveTunnels(two.bus, folder, () => true) : null;
+      const there = what.includes("forgotten") ? new MoveTunnels(two.bus, directory, () => true) : null;
       if (there === null) four.room.tunnels.callOff("vm1");
       await once(socket, "close");
       await tunnel?.close();

@@ -4,20 +4,13 @@ import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { indexOffer, summariseOffers } from "../src/machines/offer-summary.ts";
 import { OwnOffer } from "../src/machines/own-offer.ts";
-import {
-  configFor,
-  definitionOf,
-  localDefinitionOf,
-  MACHINES,
-  type MachineHost,
-  MachineSite,
-} from "./machine-site.ts";
+import { configFor, definitionOf, localDefinitionOf, MACHINES, type VmHost, VmSite } from "./machine-site.ts";
 
 describe("three hosts", () => {
-  let site: MachineSite;
-  let hosts: [MachineHost, MachineHost, MachineHost];
+  let site: VmSite;
+  let hosts: [VmHost, VmHost, VmHost];
   beforeEach(async () => {
-    site = new MachineSite();
+    site = new VmSite();
     await site.start();
     const config = configFor([2, 4, 8]);
     hosts = [await site.host(2, config), await site.host(4, config), await site.host(8, config)];

@@ -1,11 +1,11 @@
-import { machineNumber, tapName } from "@quorate/host";
+import { vmNumber, tapName } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { configFor, definitionOf, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
+import { configFor, definitionOf, type VmHost, VmSite, uuidOf } from "./machine-site.ts";
 
-let site: MachineSite;
+let site: VmSite;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
 });
 afterEach(() => site.remove());
@@ -15,9 +15,9 @@ const ON_OVS = definitionOf("vm1", 1).replace(
   "ovs0'/><virtualport type='openvswitch' gated='yes'/>",
 );
 
-const TAP = tapName(machineNumber(uuidOf(1)), 0);
+const TAP = tapName(vmNumber(uuidOf(1)), 0);
 
-async function hostWith(bridges: string[], nodes = [4]): Promise<MachineHost> {
+async function hostWith(bridges: string[], nodes = [4]): Promise<VmHost> {
   const host = await site.host(4, configFor(nodes));
   for (const bridge of bridges) host.machines.openVswitchBridges.add(bridge);
   host.speak({});

@@ -2,25 +2,18 @@ import { mkdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import {
-  configFor,
-  definitionOf,
-  localDefinitionOf,
-  MACHINES,
-  type MachineHost,
-  MachineSite,
-} from "./machine-site.ts";
+import { configFor, definitionOf, localDefinitionOf, MACHINES, type VmHost, VmSite } from "./machine-site.ts";
 
-let site: MachineSite;
+let site: VmSite;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
 });
 afterEach(() => site.remove());
 
 const OVERLAY = "/var/lib/libvirt/snap/o.qcow2";
 
-async function running(config = configFor([2]), xml = definitionOf("vm1", 1)): Promise<MachineHost> {
+async function running(config = configFor([2]), xml = definitionOf("vm1", 1)): Promise<VmHost> {
   const host = await site.host(2, config);
   host.speak({ leader: 2 });
   await host.define("vm1", 1, xml);
@@ -29,7 +22,7 @@ async function running(config = configFor([2]), xml = definitionOf("vm1", 1)): P
 }
 
 /** What a backup does with virsh: the disk becomes the lower layer of a file on the host. */
-function snapshot(host: MachineHost, vm = "vm1"): void {
+function snapshot(host: VmHost, vm = "vm1"): void {
   const edit = (xml: string) =>
     xml
       .replace(/<disk type="network"/, '<disk type="file"')
@@ -40,7 +33,7 @@ function snapshot(host: MachineHost, vm = "vm1"): void {
   change(host, edit, vm);
 }
 
-function change(host: MachineHost, edit: (xml: string) => string, vm = "vm1"): void {
+function change(host: VmHost, edit: (xml: string) => string, vm = "vm1"): void {
   const guest = host.machines.guests.get(vm);
   if (guest === undefined) throw new Error(`${vm} does not run`);
   const xml = edit(guest.xml);
@@ -49,7 +42,7 @@ function change(host: MachineHost, edit: (xml: string) => string, vm = "vm1"): v
   host.machines.changed();
 }
 
-const recordOf = (host: MachineHost, vm = "vm1") => host.room.machines.host.vms[vm]?.saved ?? null;
+const recordOf = (host: VmHost, vm = "vm1") => host.room.machines.host.vms[vm]?.saved ?? null;
 
 describe("a machine that was led to a disk which no gate can hold", () => {
   const led = async () => {
@@ -197,10 +190,10 @@ describe("a machine that a backup makes a snapshot of", () => {
     ["on a disk of its host", [], ""],
     ["on a mount that all hosts have", ["/var/lib/vm"], ""],
     ["on a mount, over a disk of its host", ["/mnt/snap"], "/mnt/snap"],
-  ])("%s too", async (_where, sharedMounts, folder) => {
+  ])("%s too", async (_where, sharedMounts, directory) => {
     const config = configFor([2], { machines: { ...MACHINES, sharedMounts } });
     const host = await running(config, localDefinitionOf("vm1", 1));
-    const file = `${folder === "" ? "/var/lib/vm" : folder}/vm1.b1`;
+    const file = `${directory === "" ? "/var/lib/vm" : directory}/vm1.b1`;
     const old = recordOf(host)?.definition;
     change(host, (xml) =>
       xml.replace(/<source file="([^"]*)"\/>/, (base) => {

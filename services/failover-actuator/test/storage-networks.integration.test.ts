@@ -1,18 +1,18 @@
-import { machineNumber, machineUser } from "@quorate/host";
+import { vmNumber, vmUser } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { configFor, definitionOf, MACHINES, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
+import { configFor, definitionOf, MACHINES, type VmHost, VmSite, uuidOf } from "./machine-site.ts";
 
-let site: MachineSite;
+let site: VmSite;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
 });
 afterEach(() => site.remove());
 
 const OSD = { address: "10.99.0.7", port: 6801 };
 const ELSEWHERE = { address: "10.98.0.7", port: 6801 };
-const [USER, OTHER] = [machineUser(machineNumber(uuidOf(1))), 0];
+const [USER, OTHER] = [vmUser(vmNumber(uuidOf(1))), 0];
 
 const configured = (...networks: string[]) => {
   const storageNetworks = networks.map((network) => ({ network, ports: "3300,6789,6800-7568" }));
@@ -20,9 +20,9 @@ const configured = (...networks: string[]) => {
 };
 const XML = definitionOf("vm1", 1).replace("'nbd'", "'rbd'").replace("10809", "6789");
 
-const recordOf = (host: MachineHost) => host.room.machines.host.vms["vm1"]?.saved ?? null;
+const recordOf = (host: VmHost) => host.room.machines.host.vms["vm1"]?.saved ?? null;
 
-async function running(...networks: string[]): Promise<MachineHost> {
+async function running(...networks: string[]): Promise<VmHost> {
   const host = await site.host(4, configured(...networks));
   host.speak({});
   await host.define("vm1", 1, XML);
@@ -31,7 +31,7 @@ async function running(...networks: string[]): Promise<MachineHost> {
 }
 
 /** To one of its OSDs, and to one that is where the configuration says that none is. */
-const reached = ({ kernel }: MachineHost) =>
+const reached = ({ kernel }: VmHost) =>
   [OSD, ELSEWHERE].map((storage) => kernel.connect(USER, storage) !== undefined);
 
 describe("a machine whose disk is in Ceph", () => {

@@ -8,17 +8,17 @@ import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { switchOff } from "../src/machines/switch-off.ts";
 import { bereft } from "./bereft.ts";
-import { MachineSite } from "./machine-site.ts";
+import { VmSite } from "./machine-site.ts";
 
-let site: MachineSite;
+let site: VmSite;
 let fixture: AgentFixture;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
   // Not in the site's directory, which may be on a tmpfs that executes nothing.
-  const folder = mkdtempSync(join(tmpdir(), "quorate-agent-"));
-  fixture = new AgentFixture(folder);
-  return () => rmSync(folder, { recursive: true, force: true });
+  const directory = mkdtempSync(join(tmpdir(), "quorate-agent-"));
+  fixture = new AgentFixture(directory);
+  return () => rmSync(directory, { recursive: true, force: true });
 });
 afterEach(() => site.remove());
 

@@ -1,17 +1,17 @@
 import { OUTSIDE_PROCESS } from "@quorate/contracts";
-import { machineNumber, prepareDefinition } from "@quorate/host";
+import { vmNumber, prepareDefinition } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { configFor, definitionOf, MACHINES, type MachineHost, MachineSite, uuidOf } from "./machine-site.ts";
+import { configFor, definitionOf, MACHINES, type VmHost, VmSite, uuidOf } from "./machine-site.ts";
 
 const STORAGE = { address: "10.99.0.1", port: 10_809 };
 const LIBVIRTS = 64_055;
 const SECLABEL = `<seclabel type='dynamic' model='dac' relabel='yes'><label>+${LIBVIRTS}:+${LIBVIRTS}</label></seclabel></domain>`;
 
-let site: MachineSite;
-let host: MachineHost;
+let site: VmSite;
+let host: VmHost;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
   host = await site.host(2, configFor([2], { machines: { ...MACHINES, storage: [] } }));
   host.speak({ leader: 2 });
@@ -54,7 +54,7 @@ describe("a machine that libvirt runs by itself", () => {
     // As a live move leaves it: a process of its own.
     const guest = host.machines.guests.get("vm1");
     if (guest === undefined) throw new Error("vm1 does not run");
-    guest.xml = prepareDefinition(guest.xml, { number: machineNumber(uuidOf(1)) });
+    guest.xml = prepareDefinition(guest.xml, { number: vmNumber(uuidOf(1)) });
     host.machines.changed();
     await until("the gates hold it", () => record()?.started?.gated === true);
     expect(record()?.started?.given).toBeUndefined();

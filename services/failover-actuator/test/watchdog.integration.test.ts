@@ -1,6 +1,6 @@
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { configFor, definitionOf, type MachineHost, MachineSite } from "./machine-site.ts";
+import { configFor, definitionOf, type VmHost, VmSite } from "./machine-site.ts";
 
 const TIMEOUT_MS = 2000;
 const CONFIG = configFor([4], {
@@ -12,14 +12,14 @@ const UNGATED = definitionOf("vm1", 1).replace(
   "<interface type='direct'><source dev='eth0'/>",
 );
 
-let site: MachineSite;
+let site: VmSite;
 beforeEach(async () => {
-  site = new MachineSite();
+  site = new VmSite();
   await site.start();
 });
 afterEach(() => site.remove());
 
-async function running(): Promise<MachineHost> {
+async function running(): Promise<VmHost> {
   const host = await site.host(4, CONFIG);
   host.speak({});
   await host.define("vm1", 1, UNGATED);

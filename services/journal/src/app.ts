@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { type Decision, JOURNAL_FILE, JOURNAL_SOCKET, type Reason } from "@quorate/contracts";
 import { JOURNAL_BOUNDS, JournalStore } from "@quorate/journal-file";
 import {
-  holdFolder,
+  holdDirectory,
   identifyProcess,
   type Lifecycle,
   Metrics,
@@ -64,7 +64,7 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
   };
   // The state folder itself is held by the quorum-evaluator.
   mkdirSync(join(stateDir, "log"), { recursive: true });
-  await holdFolder(join(stateDir, "log"));
+  await holdDirectory(join(stateDir, "log"));
   const store = firstOpen();
   const end = store === null ? null : previousEnd(store, bootId);
   if (end !== null) record(end);

@@ -73,11 +73,11 @@ const ROOM_AGAIN_BYTES = 2 * LITTLE_ROOM_BYTES;
 
 /** Tells that the state folder's file system is as good as full, and that it has room again. */
 export class RoomWatch {
-  readonly #folder: string;
+  readonly #directory: string;
   #isFull = false;
 
-  constructor(folder: string) {
-    this.#folder = folder;
+  constructor(directory: string) {
+    this.#directory = directory;
   }
 
   /** Null, or what changed since the last look. Room that cannot be known is no news. */
@@ -87,7 +87,7 @@ export class RoomWatch {
       this.#isFull = true;
       return {
         code: "DISK_NEARLY_FULL",
-        message: `The file system of ${this.#folder} is full: it has ${Math.floor(roomBytes / 1024)} KB left.`,
+        message: `The file system of ${this.#directory} is full: it has ${Math.floor(roomBytes / 1024)} KB left.`,
         facts: { roomBytes },
       };
     }
@@ -95,7 +95,7 @@ export class RoomWatch {
     this.#isFull = false;
     return {
       code: "DISK_HAS_ROOM",
-      message: `The file system of ${this.#folder} has free space again: ${Math.floor(roomBytes / 1024)} KB.`,
+      message: `The file system of ${this.#directory} has free space again: ${Math.floor(roomBytes / 1024)} KB.`,
       facts: { roomBytes },
     };
   }

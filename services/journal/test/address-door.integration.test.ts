@@ -17,12 +17,12 @@ const pairs = {
   renewed: createClusterCertificate("renewed", [ADDRESS]),
 };
 
-let folder: string;
+let directory: string;
 let port: number;
 let door: AddressDoor;
 
 function put(name: string, content: string): void {
-  writeFileSync(join(folder, name), content);
+  writeFileSync(join(directory, name), content);
 }
 
 /** Who signed the certificate that a client is shown, if he can trust any of them for that address. */
@@ -44,21 +44,25 @@ async function signerNow(): Promise<string> {
 }
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), "quorate-address-door-"));
-  mkdirSync(join(folder, "run"));
+  directory = mkdtempSync(join(tmpdir(), "quorate-address-door-"));
+  mkdirSync(join(directory, "run"));
   port = await freePort();
-  writeRunFileSync(join(folder, "run", "console.json"), { port, addresses: [ADDRESS, "10.255.0.1"] }, 0o600);
-  const places = { runDir: join(folder, "run"), stateDir: folder, keysDir: folder };
+  writeRunFileSync(
+    join(directory, "run", "console.json"),
+    { port, addresses: [ADDRESS, "10.255.0.1"] },
+    0o600,
+  );
+  const places = { runDir: join(directory, "run"), stateDir: directory, keysDir: directory };
   const console = new ConsoleDoor({
     ...places,
-    authkeyFile: join(folder, "authkey"),
+    authkeyFile: join(directory, "authkey"),
     record: () => undefined,
   });
   door = new AddressDoor(places, console, createLogger({ service: "journal", node: 4, level: "error" }));
 });
 afterAll(async () => {
   await door.close();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 it("shows the operator's own certificate as soon as it is whole, and each renewal of it, without a restart", {
@@ -78,7 +82,7 @@ it("shows the operator's own certificate as soon as it is whole, and each renewa
   expect(await signerNow()).toBe("bought authority");
   put("console.crt", pairs.renewed.certificatePem);
   await expect.poll(signerNow, PATIENCE).toBe("renewed authority");
-  rmSync(join(folder, "console.crt"));
-  rmSync(join(folder, "console.key"));
+  rmSync(join(directory, "console.crt"));
+  rmSync(join(directory, "console.key"));
   await expect.poll(signerNow, PATIENCE).toBe("cluster authority");
 });

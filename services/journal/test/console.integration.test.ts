@@ -35,7 +35,7 @@ nodeid: 2
 `;
 const NAME = "<img src=x onerror=alert(1)>";
 
-let folder: string;
+let directory: string;
 let door: ConsoleDoor;
 let server: HealthServer;
 /** As on the cluster address. */
@@ -112,8 +112,8 @@ async function events(upTo: string, lastEventId = ""): Promise<{ id: string; tex
 
 describe("the console of a node whose other services are down", () => {
   beforeAll(async () => {
-    folder = mkdtempSync(join(tmpdir(), "quorate-console-"));
-    const [stateDir, runDir] = [join(folder, "state"), join(folder, "run")];
+    directory = mkdtempSync(join(tmpdir(), "quorate-console-"));
+    const [stateDir, runDir] = [join(directory, "state"), join(directory, "run")];
     mkdirSync(stateDir);
     mkdirSync(runDir);
     const node = { nodeId: 4, clusterName: "test", keysDir: "", configFile: "", busPort: 0, healthBase: 0 };
@@ -121,7 +121,7 @@ describe("the console of a node whose other services are down", () => {
     const { store } = JournalStore.open(join(stateDir, JOURNAL_FILE));
     store.insert([decision(1, `Node 2 leads, says ${NAME}.`)]);
     store.close();
-    const authkeyFile = join(folder, "authkey");
+    const authkeyFile = join(directory, "authkey");
     writeFileSync(authkeyFile, "k".repeat(128));
     door = new ConsoleDoor({ runDir, stateDir, authkeyFile, record: (reason) => void recorded.push(reason) });
     const serve = (way: "loopback" | "address") =>
@@ -137,7 +137,7 @@ describe("the console of a node whose other services are down", () => {
   afterAll(async () => {
     await door.close();
     await Promise.all([server.close(), network.close()]);
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   });
 
   it("says what it knows, and what nobody says", async () => {
@@ -199,7 +199,7 @@ describe("the console of a node whose other services are down", () => {
   it("lets who has a link change something, once, and writes down who did", async () => {
     const order = { action: "node.drain", node: 8, for: "1h" };
     expect((await post("/api/v1/actions", order)).code).toBe(403);
-    const { secret } = offerLogin(join(folder, "run"), "anna");
+    const { secret } = offerLogin(join(directory, "run"), "anna");
     const login = await post("/api/v1/session", { secret });
     expect([login.code, JSON.parse(login.text)]).toMatchObject([200, { by: "anna", role: "operator" }]);
     expect(login.headers["set-cookie"]?.[0]).toMatch(/^quorate-\w+=.*; HttpOnly; SameSite=Strict$/);
@@ -243,7 +243,7 @@ describe("the console of a node whose other services are down", () => {
   });
 
   it("hands a pasted definition to the command, and refuses one that is too large at once", async () => {
-    const { secret } = offerLogin(join(folder, "run"), "anna");
+    const { secret } = offerLogin(join(directory, "run"), "anna");
     const login = await post("/api/v1/session", { secret });
     const cookie = login.headers["set-cookie"]?.[0]?.split(";")[0] ?? "";
     const define = (xml: string) => post("/api/v1/actions", { action: "vm.define", xml }, { cookie });
@@ -256,7 +256,9 @@ describe("the console of a node whose other services are down", () => {
     expect(JSON.parse((await define("<domain/>")).text)).toMatchObject({
       error: { code: "BUS_UNREACHABLE" },
     });
-    expect(readdirSync(join(folder, "run")).filter((name) => name.startsWith("console-order"))).toEqual([]);
+    expect(readdirSync(join(directory, "run")).filter((name) => name.startsWith("console-order"))).toEqual(
+      [],
+    );
     const orders = recorded.length;
     for (const [size, code] of [
       [300_000, 400],
@@ -272,11 +274,11 @@ describe("the console of a node whose other services are down", () => {
   });
 
   it("shows nothing over the network but to who has a token, and ends with it", async () => {
-    const configuration = join(folder, "state", "config", "running.conf");
+    const configuration = join(directory, "state", "config", "running.conf");
     const token = (name: string, role: string) =>
       `token {\nname: ${name}\nrole: ${role}\nfingerprint: ${createHash("sha256").update(name).digest("hex")}\n}\n`;
     const write = (tokens: string) => writeFileSync(configuration, `${CLUSTER}console {\n${tokens}}\n`);
-    mkdirSync(join(folder, "state", "config"));
+    mkdirSync(join(directory, "state", "config"));
     write(token("wall", "viewer") + token("shift", "operator"));
     const status = (cookie: string) => answer("/api/v1/status", { cookie }, "GET", "", network.port);
     expect((await status("")).code).toBe(403);

@@ -10,19 +10,19 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { Door } from "../src/door.ts";
 import { Intake } from "../src/intake.ts";
 
-let folder: string;
+let directory: string;
 let path: string;
 let gaps: string[];
 const ends: Array<() => void> = [];
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "journal-door-"));
-  path = join(folder, "journal.sqlite");
+  directory = mkdtempSync(join(tmpdir(), "journal-door-"));
+  path = join(directory, "journal.sqlite");
   gaps = [];
 });
 afterEach(() => {
   for (const end of ends.splice(0)) end();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 async function openDoor(): Promise<{ door: Door; intake: Intake; close(): Promise<void> }> {
@@ -34,7 +34,7 @@ async function openDoor(): Promise<{ door: Door; intake: Intake; close(): Promis
     onGap: (_run, service, first, last) => gaps.push(`${service} ${first}-${last}`),
   });
   const door = new Door(intake, createLogger({ service: "test", node: 4, level: "silent" }));
-  await door.listen(join(folder, JOURNAL_SOCKET));
+  await door.listen(join(directory, JOURNAL_SOCKET));
   const close = async () => {
     door.close();
     await intake.close();
@@ -43,7 +43,7 @@ async function openDoor(): Promise<{ door: Door; intake: Intake; close(): Promis
 }
 
 function recorder(service = "membership"): DecisionRecorder {
-  const made = new DecisionRecorder({ service, node: 4, runDir: folder });
+  const made = new DecisionRecorder({ service, node: 4, runDir: directory });
   ends.push(() => made.close());
   return made;
 }
@@ -115,7 +115,7 @@ describe("from a process to its journal", () => {
       "x".repeat(JOURNAL_LINE_LIMIT_BYTES + 9),
     ]) {
       await new Promise<void>((resolve) => {
-        const socket = connect(join(folder, JOURNAL_SOCKET));
+        const socket = connect(join(directory, JOURNAL_SOCKET));
         socket.on("error", () => undefined);
         socket.on("close", () => resolve());
         socket.write(text);

@@ -8,18 +8,18 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { Intake, WAITING_LIMIT } from "../src/intake.ts";
 
 const BOOT = "0123456789abcdef";
-let folder: string;
+let directory: string;
 let path: string;
 let gaps: string[];
 let disk: Array<string | null>;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "journal-intake-"));
-  path = join(folder, "journal.sqlite");
+  directory = mkdtempSync(join(tmpdir(), "journal-intake-"));
+  path = join(directory, "journal.sqlite");
   gaps = [];
   disk = [];
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 function decision(run: string, seq: number, change: Partial<Decision> = {}): Decision {
   return decisionOf({ run, seq, ...change });

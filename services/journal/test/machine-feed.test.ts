@@ -1,14 +1,14 @@
-import type { MachineList } from "@quorate/answers";
+import type { VmList } from "@quorate/answers";
 import { expect, it } from "vitest";
-import { MachineFeed } from "../src/console/machine-feed.ts";
+import { VmFeed } from "../src/console/machine-feed.ts";
 
-function list(...machines: [vm: string, node: number][]): MachineList {
-  const lines = machines.map(([vm, node]) => ({ vm, node }) as MachineList["machines"][number]);
+function list(...machines: [vm: string, node: number][]): VmList {
+  const lines = machines.map(([vm, node]) => ({ vm, node }) as VmList["machines"][number]);
   return { machines: lines, hosts: [], masterKnown: true };
 }
 
 it("tells of all machines once, then of those that changed, came or went", () => {
-  const feed = new MachineFeed();
+  const feed = new VmFeed();
   expect(feed.take(null)).toBe(null);
   expect(feed.take(list(["a", 1], ["b", 1]))).toMatchObject({
     all: { machines: [{ vm: "a" }, { vm: "b" }] },

@@ -149,7 +149,9 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
   lifecycle.onStop("bus", () => bus.close());
   lifecycle.onStop("heartbeats", () => loop.leave());
 
-  bus.subscribeLocal("ballot", ({ stampUs, ballot }) => loop.input({ kind: "ballot", stampUs, ballot }));
+  bus.subscribeLocal("ballot", ({ stampUs, ballot: voterState }) =>
+    loop.input({ kind: "ballot", stampUs, ballot: voterState }),
+  );
   bus.subscribeLocal("config", ({ ref, text }) => {
     if (text === current.text) return note(ref);
     const next = acceptConfig(text, current.config, logger);

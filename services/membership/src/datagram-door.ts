@@ -1,6 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import type { Envelope, Heartbeat, MembershipState } from "@quorate/core-membership";
-import { judgeEnvelope, judgeProbe } from "@quorate/core-membership";
+import { evaluateEnvelope, evaluateProbe } from "@quorate/core-membership";
 import { Opener, type Refusal } from "./wire/opener.ts";
 import type { KeyTable } from "./wire/key-table.ts";
 
@@ -55,7 +55,7 @@ export class DatagramDoor {
   take(datagram: Buffer, ring: number, receivedAtUs: number): void {
     this.#received += 1;
     const opened = this.#opener.open(datagram, ring, (envelope) =>
-      judgeEnvelope(this.#options.state(), envelope),
+      evaluateEnvelope(this.#options.state(), envelope),
     );
     if (opened.ok) {
       this.#options.onHeartbeat(opened.envelope, opened.heartbeat, receivedAtUs);
@@ -65,7 +65,7 @@ export class DatagramDoor {
     if (opened.node === null || !TELLING.has(opened.refusal)) return;
     const lastUs = this.#hinted.get(opened.node);
     if (lastUs !== undefined && receivedAtUs - lastUs < HINT_EVERY_US) return;
-    // Bounded: `judgeEnvelope` has refused every node that is not in the node list.
+    // Bounded: `evaluateEnvelope` has refused every node that is not in the node list.
     this.#hinted.set(opened.node, receivedAtUs);
     this.#options.onRefusedPeer(opened.node, opened.refusal);
   }
@@ -74,7 +74,7 @@ export class DatagramDoor {
   takeProbe(datagram: Buffer, device: string, receivedAtUs: number): void {
     this.#received += 1;
     const opened = this.#opener.openProbe(datagram, device, (envelope) =>
-      judgeProbe(this.#options.state(), envelope, device),
+      evaluateProbe(this.#options.state(), envelope, device),
     );
     if (typeof opened === "string") this.#refuse(opened);
     else this.#options.onProbe(opened, device, receivedAtUs);

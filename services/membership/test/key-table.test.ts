@@ -17,14 +17,14 @@ const NODES = [1, 2, 3];
 const ROUND_MS = 250;
 const CHANGES_MAX = 4;
 
-const folder = mkdtempSync(join(tmpdir(), "quorate-keys-"));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), "quorate-keys-"));
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 /** Those that each host makes, one after the other. */
 const MADE = new Map<NodeId, HostKey[]>(
   NODES.map((node) => {
-    for (let count = 0; count < CHANGES_MAX; count += 1) makeHostKey(folder, node);
-    return [node, readHostKeys(folder, node)];
+    for (let count = 0; count < CHANGES_MAX; count += 1) makeHostKey(directory, node);
+    return [node, readHostKeys(directory, node)];
   }),
 );
 

@@ -71,11 +71,11 @@ export class LabHost {
   #nats: ChildProcess | undefined;
   #standIn: ChildProcess | undefined;
 
-  constructor(node: number, namespace: string, folder: string, key: Buffer) {
+  constructor(node: number, namespace: string, directory: string, key: Buffer) {
     this.node = node;
     this.namespace = namespace;
-    this.stateDir = join(folder, `state-${node}`);
-    this.runDir = join(folder, `run-${node}`);
+    this.stateDir = join(directory, `state-${node}`);
+    this.runDir = join(directory, `run-${node}`);
     const keysDir = join(this.stateDir, "keys");
     this.keyFile = join(keysDir, "authkey");
     for (const path of [join(this.stateDir, "config"), keysDir, this.runDir]) {

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { type CarriedBallot, carryBallot, type NodeId } from "@quorate/contracts";
+import { type CarriedVoterState, carryVoterState, type NodeId } from "@quorate/contracts";
 import type { Heartbeat } from "@quorate/core-membership";
 import { type ClusterKey, clusterKeyOf } from "../src/wire/key-file.ts";
 import { Opener } from "../src/wire/opener.ts";
@@ -12,8 +12,12 @@ export function bootOf(node: NodeId): string {
   return node.toString(16).padStart(16, "0");
 }
 
-export function ballotOf(node: NodeId, atUs: number, voters: readonly NodeId[] = [2, 4, 8]): CarriedBallot {
-  return carryBallot({
+export function voterStateOf(
+  node: NodeId,
+  atUs: number,
+  voters: readonly NodeId[] = [2, 4, 8],
+): CarriedVoterState {
+  return carryVoterState({
     node,
     name: { bootId: bootOf(node), atUs },
     changed: false,

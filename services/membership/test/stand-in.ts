@@ -9,7 +9,7 @@ import type { NodeId } from "@quorate/contracts";
 import { Bus, bootId, createLogger, monotonicUs, readBusCredentials } from "@quorate/runtime";
 import { clusterKeyOf } from "../src/wire/key-file.ts";
 import { Sealer } from "../src/wire/sealer.ts";
-import { ballotOf, CLUSTER, heartbeatOf, sealed } from "./samples.ts";
+import { voterStateOf, CLUSTER, heartbeatOf, sealed } from "./samples.ts";
 
 export type Order =
   | { kind: "ballots"; everyMs: number; leaving: boolean }
@@ -33,8 +33,8 @@ function say(line: unknown): void {
 }
 
 bus.subscribeLocal("peers", (message) => say({ kind: "peers", atUs: monotonicUs(), message }));
-bus.subscribeLocal("heard", ({ from, receivedAtUs, ballot }) =>
-  say({ kind: "heard", from, receivedAtUs, atUs: monotonicUs(), name: ballot.name.atUs }),
+bus.subscribeLocal("heard", ({ from, receivedAtUs, ballot: voterState }) =>
+  say({ kind: "heard", from, receivedAtUs, atUs: monotonicUs(), name: voterState.name.atUs }),
 );
 bus.onConnection((connected) => say({ kind: "bus", connected }));
 
@@ -42,10 +42,10 @@ let timer: NodeJS.Timeout | undefined;
 
 function vote(leaving: boolean): void {
   const nowUs = monotonicUs();
-  const ballot = { ...ballotOf(self, nowUs), leaving };
+  const voterState = { ...voterStateOf(self, nowUs), leaving };
   bus.publishLocal("ballot", {
     stampUs: nowUs,
-    ballot: { ...ballot, name: { bootId: bootId(), atUs: nowUs } },
+    ballot: { ...voterState, name: { bootId: bootId(), atUs: nowUs } },
   });
 }
 

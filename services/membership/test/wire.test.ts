@@ -10,7 +10,7 @@ import { afterAll, describe, expect, it } from "vitest";
 import { deriveKey, sealContent } from "../src/wire/cipher.ts";
 import { clusterHashOf, DATAGRAM_BYTES_MAX, PROTOCOL_VERSION, writeEnvelope } from "../src/wire/envelope.ts";
 import { clusterKeyOf, readClusterKey } from "../src/wire/key-file.ts";
-import { ballotOf, CLUSTER, heartbeatOf, KEY, openerOf, sealed, sealerOf } from "./samples.ts";
+import { voterStateOf, CLUSTER, heartbeatOf, KEY, openerOf, sealed, sealerOf } from "./samples.ts";
 
 const pass = (): null => null;
 
@@ -34,8 +34,8 @@ describe("the datagram's form", () => {
         fc.boolean(),
         fc.integer({ min: 0, max: 7 }),
         (node, incarnation, heard, voting, ring) => {
-          const ballot = voting ? ballotOf(node, 123_456) : null;
-          const heartbeat = heartbeatOf(node, incarnation, { hears: heard, ballot });
+          const voterState = voting ? voterStateOf(node, 123_456) : null;
+          const heartbeat = heartbeatOf(node, incarnation, { hears: heard, ballot: voterState });
           const opened = openerOf().open(sealed(sealerOf(node, incarnation), heartbeat, ring), ring, pass);
           if (!opened.ok) throw new Error(opened.refusal);
           expect(opened.heartbeat).toEqual(heartbeat);
@@ -56,9 +56,9 @@ describe("the datagram's form", () => {
           { ring: 1, ageUs: 45_679 * node },
         ],
       }));
-      const ballot = ballotOf(4, 9_123_456_789, voters);
+      const voterState = voterStateOf(4, 9_123_456_789, voters);
       const networks = [{ device: "vmbr0", ring: 0 }];
-      const size = sealed(sealerOf(4, 9), heartbeatOf(4, 9, { hears, networks, ballot })).length;
+      const size = sealed(sealerOf(4, 9), heartbeatOf(4, 9, { hears, networks, ballot: voterState })).length;
       expect(size).toBeLessThan(1400);
     }
   });
@@ -89,7 +89,7 @@ describe("the datagram's form", () => {
 });
 
 describe("the datagram door", () => {
-  const good = sealed(sealerOf(4, 9), heartbeatOf(4, 9, { ballot: ballotOf(4, 1) }));
+  const good = sealed(sealerOf(4, 9), heartbeatOf(4, 9, { ballot: voterStateOf(4, 1) }));
 
   it("refuses garbage, cut, oversized and stretched datagrams without a throw", () => {
     const opener = openerOf();
@@ -145,8 +145,8 @@ describe("the datagram door", () => {
     const bad: unknown[] = [
       heartbeatOf(5, 9),
       heartbeatOf(4, 9, { cluster: "other" }),
-      { ...heartbeatOf(4, 9), ballot: { ...ballotOf(4, 1), leaving: "no" } },
-      { ...heartbeatOf(4, 9), ballot: { ...ballotOf(4, 1), stored: null } },
+      { ...heartbeatOf(4, 9), ballot: { ...voterStateOf(4, 1), leaving: "no" } },
+      { ...heartbeatOf(4, 9), ballot: { ...voterStateOf(4, 1), stored: null } },
       { ...heartbeatOf(4, 9), hears: [{ node: 0, incarnation: 1, links: [] }] },
       { ...heartbeatOf(4, 9), bootId: "x" },
       { incarnation: 9, ballot: null },
@@ -187,11 +187,11 @@ describe("the datagram door", () => {
 });
 
 describe("the key file", () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-key-"));
-  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+  const directory = mkdtempSync(join(tmpdir(), "quorate-key-"));
+  afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   function refusal(name: string, bytes: Buffer | null, mode = 0o600): string {
-    const path = join(folder, name);
+    const path = join(directory, name);
     if (bytes !== null) {
       writeFileSync(path, bytes);
       chmodSync(path, mode);

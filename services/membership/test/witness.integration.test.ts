@@ -22,20 +22,20 @@ const HOST = 2;
 const RING = 7;
 const LIMIT_MS = 30_000;
 
-const folder = mkdtempSync(join(tmpdir(), "quorate-witness-"));
+const directory = mkdtempSync(join(tmpdir(), "quorate-witness-"));
 let port: number;
 let witness: ChildProcess;
 
 /** A cluster's folder on the witness's machine, and the keys of one of its hosts. */
 function clusterAt(name: string): KeyTable {
-  const own = makeHostKey(join(folder, `host-${name}`), HOST);
-  mkdirSync(join(folder, "state", name), { recursive: true });
-  const key = makeHostKey(join(folder, "state", name), WITNESS);
+  const own = makeHostKey(join(directory, `host-${name}`), HOST);
+  mkdirSync(join(directory, "state", name), { recursive: true });
+  const key = makeHostKey(join(directory, "state", name), WITNESS);
   const text = `totem {\nversion: 2\ncluster_name: ${CLUSTER}\ntransport: udpu\n}
 nodelist {\nnode {\nnodeid: ${HOST}\nring0_addr: 10.0.0.2\nhost_key: ${own.name}\n}\n}
 witness {\naddress: 127.0.0.1\nport: ${port}\nnodeid: ${WITNESS}\nhost_key: ${key.name}\n}\n`;
   const ref = { term: 1, version: 0, digest: "a".repeat(64) };
-  writeStateFileSync(join(folder, "state", name, "witness.state"), { node: WITNESS, ref, text });
+  writeStateFileSync(join(directory, "state", name, "witness.state"), { node: WITNESS, ref, text });
   const read = readClusterConfig(text, name);
   if (!read.ok) throw new Error(read.diagnostics.map(({ what }) => what).join("\n"));
   const common = clusterKeyOf(randomBytes(128));
@@ -47,7 +47,7 @@ beforeAll(async () => {
 });
 afterAll(() => {
   witness?.kill("SIGKILL");
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 });
 
 /** The next datagram for this host that it can open. */
@@ -64,7 +64,7 @@ async function heard(socket: Socket, keys: KeyTable): Promise<number> {
 describe("the witness", () => {
   it("serves two clusters of one name on one port, each by its own key, and nobody else", async () => {
     const clusters = ["one", "two"].map(clusterAt);
-    const args = ["--state-dir", join(folder, "state"), "--port", String(port), "--address", "127.0.0.1"];
+    const args = ["--state-dir", join(directory, "state"), "--port", String(port), "--address", "127.0.0.1"];
     witness = spawn(process.execPath, [MAIN, ...args], { stdio: ["ignore", "pipe", "inherit"] });
     const { stdout } = witness;
     if (stdout === null) throw new Error("no output");

@@ -6,15 +6,15 @@ import {
   type ClusterConfig,
   QuorateError,
   type StoredMessage,
-  carryBallot,
-  readBallot,
+  carryVoterState,
+  readVoterState,
 } from "@quorate/contracts";
 import { decodeText, encodeText, hostConfig, readSentDocument } from "@quorate/corosync-conf";
 import {
   QuorumLoop,
   type QuorumInput,
   type QuorumState,
-  rehearseHandOvers,
+  warmUpHandOvers,
   startQuorum,
   timingOf,
 } from "@quorate/core-quorum";
@@ -24,7 +24,7 @@ import {
   DiskWatch,
   Bus,
   EventPublisher,
-  holdFolder,
+  holdDirectory,
   InputRecorder,
   type Lifecycle,
   LoopClock,
@@ -32,7 +32,7 @@ import {
   monotonicUs,
   recordBus,
   readRunningConf,
-  rehearseWhenSettled,
+  warmUpWhenSettled,
   type ServiceContext,
   serveRecording,
   StallWatch,
@@ -47,7 +47,7 @@ import { diskReason, memoryTrouble, toldStatus, troubleOf } from "./host-trouble
 /** Wires the quorum core to the bus and to the disk. */
 export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lifecycle): Promise<void> {
   const { nodeId, logger, stateDir, bootId, decisions } = context;
-  await holdFolder(stateDir);
+  await holdDirectory(stateDir);
   const text = decodeText(readRunningConf(context, encodeText));
   const running = { config: hostConfig(text, context.runningConfFile), text };
   const { durable: onDisk, lost } = loadDurableState(stateDir, running, nodeId);
@@ -121,7 +121,7 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
     },
     send(effect) {
       if (effect.kind === "ballot")
-        bus.publishLocal("ballot", { stampUs: monotonicUs(), ballot: carryBallot(effect.ballot) });
+        bus.publishLocal("ballot", { stampUs: monotonicUs(), ballot: carryVoterState(effect.ballot) });
       else bus.publishLocal("grant", effect.grant);
     },
     publish: (message) => bus.publishLocal("quorum", message),
@@ -145,10 +145,10 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
     soon: setImmediate,
     later: (work) => afterwards.add(work),
     barrier: (answer) => void bus.barrier().then(answer),
-    readBallot(carried) {
-      const ballot = readBallot(carried);
-      if (ballot === null) unreadable += 1;
-      return ballot;
+    readVoterState(carried) {
+      const voterState = readVoterState(carried);
+      if (voterState === null) unreadable += 1;
+      return voterState;
     },
     readDocument,
   });
@@ -177,10 +177,10 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
       ),
   );
   lifecycle.onStop("disk watch", () => disk.stop());
-  const rehearsed = new EventDiff({ publish: (...event) => events.rehearse(...event) });
-  rehearseWhenSettled(
+  const warmedUp = new EventDiff({ publish: (...event) => events.warmUp(...event) });
+  warmUpWhenSettled(
     lifecycle,
-    rehearseHandOvers((message, reasons) => rehearsed.publish(message, reasons)),
+    warmUpHandOvers((message, reasons) => warmedUp.publish(message, reasons)),
   );
   serveRecording(bus, "quorum-evaluator", () => [recorder]);
   serveRequests(bus, loop, diff, () => diskTrouble);

@@ -4,8 +4,8 @@ import type { HostTrouble } from "@quorate/core-quorum";
 import type { DiskAnswer } from "@quorate/runtime";
 
 /** What trying the disk has shown, for the core to judge; null: it is well. */
-export function troubleOf(answer: DiskAnswer, folder: string): HostTrouble | null {
-  const remedy = `Look at the disk: findmnt -T ${folder}; df -h ${folder}; dmesg`;
+export function troubleOf(answer: DiskAnswer, directory: string): HostTrouble | null {
+  const remedy = `Look at the disk: findmnt -T ${directory}; df -h ${directory}; dmesg`;
   const say = (code: string, message: string, refusesWrites: boolean): HostTrouble => ({
     code,
     message,
@@ -16,16 +16,16 @@ export function troubleOf(answer: DiskAnswer, folder: string): HostTrouble | nul
     case "well":
       return null;
     case "full":
-      return say("DISK_FULL", `The file system of ${folder} is full.`, false);
+      return say("DISK_FULL", `The file system of ${directory} is full.`, false);
     case "slow": {
       const seconds = (answer.forMs / 1000).toFixed(1);
-      return say("DISK_SLOW", `The disk of ${folder} has not completed a write for ${seconds} s.`, true);
+      return say("DISK_SLOW", `The disk of ${directory} has not completed a write for ${seconds} s.`, true);
     }
     case "refused": {
       const { cause, message } = answer.error;
       const [why] = (cause instanceof Error ? cause.message : message).split(", ");
       const cost = "this node has no vote until that is repaired";
-      return say("DISK_REFUSED", `The disk of ${folder} refuses writes (${why}): ${cost}.`, true);
+      return say("DISK_REFUSED", `The disk of ${directory} refuses writes (${why}): ${cost}.`, true);
     }
     default:
       return answer satisfies never;

@@ -12,15 +12,15 @@ const OLD_CODE_PAGE = join(
 );
 
 it("without state names the running document as every other service does: by the bytes of its file", () => {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-evaluator-"));
+  const directory = mkdtempSync(join(tmpdir(), "quorate-evaluator-"));
   try {
     const bytes = readFileSync(OLD_CODE_PAGE);
     const text = decodeText(bytes);
     const config = hostConfig(text, "old-code-page.conf");
-    const { durable, lost } = loadDurableState(folder, { config, text }, config.nodes[0]?.id ?? 0);
+    const { durable, lost } = loadDurableState(directory, { config, text }, config.nodes[0]?.id ?? 0);
     expect(lost?.code).toBe("STATE_MISSING");
     expect(durable.stored.digest).toBe(createHash("sha256").update(bytes).digest("hex"));
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -19,15 +19,15 @@ ${[2, 4, 8].map((id) => ` node {\n  ring0_addr: 10.0.0.${id}\n  nodeid: ${id}\n 
 }
 `;
 const config = hostConfig(text, "cluster.conf");
-let folder: string;
+let directory: string;
 let state: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "quorate-evaluator-"));
-  state = join(folder, "state");
+  directory = mkdtempSync(join(tmpdir(), "quorate-evaluator-"));
+  state = join(directory, "state");
   mkdirSync(state);
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 /** A loop whose state goes into a folder that the test takes away. */
 function loopOn(path: string): { loop: QuorumLoop; trouble: () => Error | null } {
@@ -53,7 +53,7 @@ function loopOn(path: string): { loop: QuorumLoop; trouble: () => Error | null }
     soon: () => undefined,
     later: () => undefined,
     barrier: () => undefined,
-    readBallot: () => null,
+    readVoterState: () => null,
     readDocument: () => config,
   });
   return { loop, trouble: () => trouble };

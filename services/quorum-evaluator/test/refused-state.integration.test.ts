@@ -20,15 +20,15 @@ ${[2, 4, 8].map((id) => ` node {\n  ring0_addr: 10.0.0.${id}\n  nodeid: ${id}\n 
 const config = hostConfig(text, "cluster.conf");
 const node = config.nodes[0]?.id ?? 0;
 const BOOT = "00000000000000aa";
-let folder: string;
+let directory: string;
 let path: string;
 let good: Buffer;
 let written: ReturnType<typeof loadDurableState>["durable"];
 
 /** A state as the evaluator itself writes it: after a vote. */
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "quorate-evaluator-"));
-  path = join(folder, "evaluator.json");
+  directory = mkdtempSync(join(tmpdir(), "quorate-evaluator-"));
+  path = join(directory, "evaluator.json");
   const ref = { term: 3, version: config.configVersion, digest: "ab".repeat(32) };
   const first = { ...initialState(config, ref, node), term: 7, follows: node, generation: 4 };
   const state = startQuorum(first, { nowUs: 1_000_000, bootId: BOOT, seed: 1 });
@@ -39,10 +39,10 @@ beforeEach(() => {
   writeStateFileSync(path, written);
   good = readFileSync(path);
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 function load() {
-  return loadDurableState(folder, { config, text }, node);
+  return loadDurableState(directory, { config, text }, node);
 }
 
 function expectNoVote(): void {

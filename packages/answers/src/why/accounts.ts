@@ -7,7 +7,7 @@ import { asRows, inOrder, type JournalRow } from "@quorate/journal-file";
 import { adviceFor } from "./advice.ts";
 import { type Explanation, explain } from "./explain.ts";
 import type { Account } from "./form.ts";
-import { headlineOf, severitiesOf, stories } from "./headlines.ts";
+import { headlineOf, severitiesOf, incidents } from "./headlines.ts";
 import { numberFact, peerOf } from "./rows.ts";
 
 /** Causes that this host sees from outside only. */
@@ -48,8 +48,8 @@ export function beganMs({ cause, decision }: Explanation): number {
 export function accountOf(node: NodeId, decisions: readonly Decision[], sinceMs: number): Account {
   const rows: JournalRow[] = inOrder(asRows(decisions, []));
   const severities = severitiesOf(rows);
-  const story = stories(rows, severities).find((each) => (each.at(-1)?.wallMs ?? 0) >= sinceMs);
-  const headline = headlineOf(story ?? [], severities);
+  const incident = incidents(rows, severities).find((each) => (each.at(-1)?.wallMs ?? 0) >= sinceMs);
+  const headline = headlineOf(incident ?? [], severities);
   if (headline === null) return { node, sentence: null, cause: null, problem: null };
   const { sentence, cause } = explain(rows, headline);
   return {

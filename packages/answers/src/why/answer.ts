@@ -5,7 +5,7 @@ import { lookIntoJournal } from "../journal-source.ts";
 import { type locateNode, takeSnapshot } from "../snapshot.ts";
 import { statusOf } from "../status.ts";
 import { advise, beganMs, hostsBehind, toldByAll } from "./accounts.ts";
-import { accountsOf, asJournal, type Testimony, testimonies, type TimeSpan } from "./ask-hosts.ts";
+import { accountsOf, asJournal, type PeerLog, peerLogs, type TimeSpan } from "./ask-hosts.ts";
 import { awayIn, awaySinceRemoval } from "./away.ts";
 import { choose, NEAR_MS } from "./choose.ts";
 import { type Explanation, explain } from "./explain.ts";
@@ -42,7 +42,7 @@ export interface WhySource {
   config: ClusterConfig | null;
   nowMs: number;
   /** What all other hosts have decided then. */
-  ask(span: TimeSpan): Promise<Testimony[]>;
+  ask(span: TimeSpan): Promise<PeerLog[]>;
 }
 
 export function otherNodes({ stateDir, nodeId }: { stateDir: string; nodeId: NodeId }): NodeId[] {
@@ -64,7 +64,7 @@ export async function whyOf(
       node: where.nodeId,
       config,
       nowMs: Date.now(),
-      ask: (span) => testimonies(where, others, span),
+      ask: (span) => peerLogs(where, others, span),
     },
     about,
   );
@@ -84,7 +84,7 @@ export async function whyFrom(source: WhySource, about: string | undefined): Pro
   const ofTeller = explain(telling.rows, telling.headline);
   const explained = { ...ofTeller, since: telling.since ?? ofTeller.since };
   const behind = [...hostsBehind(explained), ...(telling.heir === null ? [] : [telling.heir])];
-  const ofAll: Testimony[] = [{ node: source.node, decisions: [...rows], problem: null }, ...told];
+  const ofAll: PeerLog[] = [{ node: source.node, decisions: [...rows], problem: null }, ...told];
   const accounts = accountsOf(
     [...new Set(behind)].flatMap((node) => ofAll.find((each) => each.node === node) ?? []),
     beganMs(explained),
@@ -117,7 +117,7 @@ function incomplete(rows: readonly JournalRow[], problem: string | null, nowMs: 
 }
 
 /** Whoever the answer is about is named there. */
-function unasked(told: readonly Testimony[], accounts: readonly Account[]): string[] {
+function unasked(told: readonly PeerLog[], accounts: readonly Account[]): string[] {
   const byProblem = Map.groupBy(
     told.filter(
       ({ node, problem }) => problem !== null && !accounts.some((account) => account.node === node),

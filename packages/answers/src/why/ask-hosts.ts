@@ -12,7 +12,7 @@ const CLOCK_MS = 30_000;
 /** Each may answer with some megabytes. */
 const AT_ONCE = 8;
 
-export interface Testimony {
+export interface PeerLog {
   node: NodeId;
   /** Dated by the clock of this host. */
   decisions: Decision[];
@@ -25,30 +25,30 @@ export interface TimeSpan {
   untilMs: number;
 }
 
-export function asJournal({ node, decisions }: Testimony): Journal {
+export function asJournal({ node, decisions }: PeerLog): Journal {
   return { node, rows: inOrder(asRows(decisions, [])) };
 }
 
-export function accountsOf(told: readonly Testimony[], sinceMs: number): Account[] {
+export function accountsOf(told: readonly PeerLog[], sinceMs: number): Account[] {
   return told.map(({ node, decisions, problem }) =>
     problem === null ? accountOf(node, decisions, sinceMs) : { node, sentence: null, cause: null, problem },
   );
 }
 
 /** What these hosts' own journals have of that time. Never throws. */
-export async function testimonies(
+export async function peerLogs(
   where: { nodeId: NodeId; clusterName: string; runDir: string },
   nodes: readonly NodeId[],
   span: TimeSpan,
-): Promise<Testimony[]> {
+): Promise<PeerLog[]> {
   if (nodes.length === 0) return [];
   try {
     const bus = await openBus(where);
     try {
-      const told: Testimony[] = [];
+      const told: PeerLog[] = [];
       for (let from = 0; from < nodes.length; from += AT_ONCE) {
         const some = nodes.slice(from, from + AT_ONCE);
-        told.push(...(await Promise.all(some.map((node) => testimony(bus, node, span)))));
+        told.push(...(await Promise.all(some.map((node) => peerLog(bus, node, span)))));
       }
       return told;
     } finally {
@@ -60,7 +60,7 @@ export async function testimonies(
 }
 
 /** What that host's own journal has of that time. Never throws. */
-export async function testimony(bus: Bus, node: NodeId, span: TimeSpan): Promise<Testimony> {
+export async function peerLog(bus: Bus, node: NodeId, span: TimeSpan): Promise<PeerLog> {
   try {
     const first = await decisionsOf(bus, node, span, 0);
     const isFar = Math.abs(first.aheadMs) > CLOCK_MS;
@@ -89,7 +89,7 @@ async function decisionsOf(
   return { aheadMs: isSameClock ? 0 : Math.round(answer.nowMs - midwayMs), decisions: answer.decisions };
 }
 
-function silent(node: NodeId, error: unknown): Testimony {
+function silent(node: NodeId, error: unknown): PeerLog {
   if (!(error instanceof QuorateError)) throw error;
   return { node, decisions: [], problem: error.message };
 }

@@ -11,12 +11,12 @@ import type { Away } from "./form.ts";
 import {
   durationUs,
   isFirstOfBoot,
-  machinesOf,
+  vmsOf,
   peerOf,
   removalsIn,
   removalsOfUnasked,
   roleAfter,
-  STORY_US,
+  INCIDENT_US,
 } from "./rows.ts";
 
 type Journals = readonly (readonly JournalRow[])[];
@@ -127,14 +127,14 @@ function vmOutages(
   toldMs: number | null,
 ): Away[] {
   const byVm = Map.groupBy(
-    rows.flatMap((row) => machinesOf(row).map((name) => ({ name, row }))),
+    rows.flatMap((row) => vmsOf(row).map((name) => ({ name, row }))),
     ({ name }) => name,
   );
   // All VMs of a host were lost at the same moment, and finding it takes a pass over a journal.
   const hostLostMs = new Map<number | null, number | null>();
   const lostMsOf = (wait: JournalRow) =>
     hostLostMs.get(peerOf(wait)) ?? silentSinceMs(causeOf(journalOf(journals, wait), wait)) ?? toldMs;
-  const laterLosses = removalsOfUnasked(journals).filter(({ wallMs }) => wallMs > atMs + STORY_US / 1000);
+  const laterLosses = removalsOfUnasked(journals).filter(({ wallMs }) => wallMs > atMs + INCIDENT_US / 1000);
   return [...byVm].flatMap(([name, entries]): Away[] => {
     const about = entries
       .map(({ row }) => row)
@@ -142,11 +142,11 @@ function vmOutages(
     const from = about.findIndex(({ code }) => VM_LOST.includes(code) || VM_OTHER_CAUSE.includes(code));
     const first = about[from];
     if (first === undefined || VM_OTHER_CAUSE.includes(first.code)) return [];
-    if (first.wallMs > atMs + STORY_US / 1000) return [];
-    const story = about.slice(from);
-    const end = story.findIndex(({ code }) => code === "VM_STARTED" || code === "VM_REACHABLE");
+    if (first.wallMs > atMs + INCIDENT_US / 1000) return [];
+    const incident = about.slice(from);
+    const end = incident.findIndex(({ code }) => code === "VM_STARTED" || code === "VM_REACHABLE");
     if (end === -1) return [];
-    const waits = story.slice(0, end).filter(({ code }) => WAITS_FOR_LOST_HOST.includes(code));
+    const waits = incident.slice(0, end).filter(({ code }) => WAITS_FOR_LOST_HOST.includes(code));
     // It may have run in between, on a host that was lost later and cannot be asked.
     const isOfLaterLoss = (row: JournalRow) =>
       laterLosses.some((loss) => peerOf(loss) === peerOf(row) && row.wallMs > loss.wallMs - TOLD_LATE_MS);
@@ -155,7 +155,7 @@ function vmOutages(
     const lostMs = wait === undefined ? toldMs : lostMsOf(wait);
     if (wait !== undefined) hostLostMs.set(peerOf(wait), lostMs);
     if (lostMs === null) return [];
-    const back = backFrom(story.slice(end));
+    const back = backFrom(incident.slice(end));
     return [
       {
         what: "vm",

@@ -10,7 +10,7 @@ import {
   operator,
   ownTrouble,
   service,
-  unwell,
+  unhealthy,
 } from "./own-troubles.ts";
 import { everybodyGone, ofOldMaster, ofOthers, ofPeer } from "./peer-troubles.ts";
 import { clock } from "./phrases.ts";
@@ -22,7 +22,7 @@ import {
   masterBefore,
   peerOf,
   roleAfter,
-  STORY_US,
+  INCIDENT_US,
 } from "./rows.ts";
 
 /** In these the master names the lost host for which a VM waits. */
@@ -30,7 +30,7 @@ export const WAITS_FOR_LOST_HOST: readonly ReasonCode[] = ["VM_OWNER_NOT_FENCED"
 
 /** Why the headline came about, as far as this node's journal can tell; null when nothing in it explains it. */
 export function causeOf(rows: readonly JournalRow[], headline: JournalRow): Cause | null {
-  const near = around(rows, headline, STORY_US, NOTICED_LATE_US).filter(
+  const near = around(rows, headline, INCIDENT_US, NOTICED_LATE_US).filter(
     (row) => row.event !== "failover.problem_gone" && !beganAfter(row, headline),
   );
   const own = () => ownTrouble(near, headline);
@@ -106,7 +106,7 @@ function ofItself(near: readonly JournalRow[], headline: JournalRow): Cause | nu
     case "DISK_NEARLY_FULL":
       return { kind: "disk-full", phrase: lower(headline.message), rows: [headline] };
     default:
-      return unwell([headline]);
+      return unhealthy([headline]);
   }
 }
 
@@ -126,7 +126,7 @@ function ownStart(rows: readonly JournalRow[], headline: JournalRow): Cause | nu
   const index = rows.indexOf(headline);
   for (let at = index; at >= 0; at--) {
     const row = rows[at];
-    if (row === undefined || (isSameBoot(row, headline) && headline.monoUs - row.monoUs > 6 * STORY_US))
+    if (row === undefined || (isSameBoot(row, headline) && headline.monoUs - row.monoUs > 6 * INCIDENT_US))
       break;
     // It took part since then: what it lost now it did not lose by its start.
     if (
@@ -145,7 +145,7 @@ function ownStart(rows: readonly JournalRow[], headline: JournalRow): Cause | nu
         (other) =>
           other.code === "HOST_WENT_DOWN" &&
           isSameBoot(other, row) &&
-          Math.abs(other.monoUs - row.monoUs) < 6 * STORY_US,
+          Math.abs(other.monoUs - row.monoUs) < 6 * INCIDENT_US,
       );
       if (earlier !== undefined)
         return { kind: "host-went-down", phrase: lower(earlier.message), rows: [earlier, row] };

@@ -1,7 +1,7 @@
 import { assertNever } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { headlineOf, type Severities, severitiesOf, stories, TOLD_FROM } from "./headlines.ts";
-import { machineStory } from "./machine-story.ts";
+import { headlineOf, type Severities, severitiesOf, incidents, TOLD_FROM } from "./headlines.ts";
+import { vmIncident } from "./machine-story.ts";
 import { peerOf, roleAfter } from "./rows.ts";
 import type { WhyTarget } from "./target.ts";
 
@@ -13,7 +13,7 @@ export function choose(rows: readonly JournalRow[], target: WhyTarget): JournalR
   const severities = severitiesOf(rows);
   switch (target.kind) {
     case "last":
-      return headlineOf(stories(rows, severities).at(-1) ?? [], severities);
+      return headlineOf(incidents(rows, severities).at(-1) ?? [], severities);
     case "node":
       return aboutNode(rows, severities, target.node);
     case "term":
@@ -21,7 +21,7 @@ export function choose(rows: readonly JournalRow[], target: WhyTarget): JournalR
     case "time":
       return aboutTime(rows, severities, target.atMs);
     case "vm":
-      return machineStory([{ node: 0, rows }], target.vm)?.headline ?? null;
+      return vmIncident([{ node: 0, rows }], target.vm)?.headline ?? null;
     default:
       return assertNever(target);
   }
@@ -35,7 +35,7 @@ function aboutNode(rows: readonly JournalRow[], severities: Severities, node: nu
     if (row.node === node) return peer === null || roleAfter(row) !== null;
     return peer === node;
   });
-  const told = headlineOf(stories(about, severities).at(-1) ?? [], severities);
+  const told = headlineOf(incidents(about, severities).at(-1) ?? [], severities);
   return told ?? about.findLast(({ weight }) => weight !== "detail") ?? null;
 }
 
@@ -56,7 +56,9 @@ function aboutTerm(rows: readonly JournalRow[], severities: Severities, term: nu
 
 function aboutTime(rows: readonly JournalRow[], severities: Severities, atMs: number): JournalRow | null {
   const distance = (row: JournalRow) => Math.abs(row.wallMs - atMs);
-  const near = stories(rows, severities).filter((story) => story.some((row) => distance(row) <= NEAR_MS));
+  const near = incidents(rows, severities).filter((incident) =>
+    incident.some((row) => distance(row) <= NEAR_MS),
+  );
   const nearest = near.toSorted(
     (left, right) => Math.min(...left.map(distance)) - Math.min(...right.map(distance)),
   )[0];

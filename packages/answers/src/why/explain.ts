@@ -2,9 +2,9 @@ import { decisionRule, type ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import type { Cause } from "./cause.ts";
 import { causeOf } from "./causes.ts";
-import { severitiesOf, stories } from "./headlines.ts";
+import { severitiesOf, incidents } from "./headlines.ts";
 import { clock, nodeNamed } from "./phrases.ts";
-import { isFirstOfBoot, isSameBoot, machinesOf, masterBefore, peerOf, roleAfter } from "./rows.ts";
+import { isFirstOfBoot, isSameBoot, vmsOf, masterBefore, peerOf, roleAfter } from "./rows.ts";
 
 export interface Explanation {
   /** One sentence that names the cause. */
@@ -132,8 +132,8 @@ function chainBefore(rows: readonly JournalRow[], headline: JournalRow, cause: C
     headline.monoUs - 3_000_000,
     ...[...causes].filter((row) => isSameBoot(row, headline)).map(({ monoUs }) => monoUs),
   );
-  const machines = machinesOf(headline);
-  const isItsOwn = (row: JournalRow) => machinesOf(row).some((vm) => machines.includes(vm));
+  const machines = vmsOf(headline);
+  const isItsOwn = (row: JournalRow) => vmsOf(row).some((vm) => machines.includes(vm));
   const isNear = (row: JournalRow) => isSameBoot(row, headline) && row.monoUs >= oldest && isTold(row);
   const near = withoutRepeats(
     rows.slice(0, index).filter((row) => causes.has(row) || isNear(row) || isItsOwn(row)),
@@ -173,7 +173,7 @@ function sinceThen(rows: readonly JournalRow[], headline: JournalRow): string {
         : "";
     words.push(`Node ${role.node} is ${roleAfter(role)}${of} since ${clock(role.wallMs)}.`);
   }
-  const more = stories(later, severitiesOf(rows)).filter((story) => !story.includes(headline)).length;
+  const more = incidents(later, severitiesOf(rows)).filter((incident) => !incident.includes(headline)).length;
   if (more > 1) words.push("Other things happened since; `quorate log` lists them.");
   return words.join(" ");
 }

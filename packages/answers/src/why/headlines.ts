@@ -1,6 +1,6 @@
 import { decisionRule, type NodeId, type ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { durationUs, isSameBoot, leaderAfter, roleAfter, STORY_US } from "./rows.ts";
+import { durationUs, isSameBoot, leaderAfter, roleAfter, INCIDENT_US } from "./rows.ts";
 
 /** Below this nothing is told by itself: recoveries and everyday life. */
 export const TOLD_FROM = 45;
@@ -127,26 +127,26 @@ const ELECTION_SEVERITY = 90;
 const NOTICED_LATE_US = 1_000_000;
 
 /** Something else strikes after the story has had its end: another story, unless it is the same thing again. */
-function beginsAnew(story: readonly JournalRow[], row: JournalRow, severities: Severities): boolean {
+function beginsAnew(incident: readonly JournalRow[], row: JournalRow, severities: Severities): boolean {
   if (!FROM_OUTSIDE.includes(row.code)) return false;
-  const isKnown = story.some(
+  const isKnown = incident.some(
     ({ code, facts }) => code === row.code && facts["process"] === row.facts["process"],
   );
-  const elections = story.filter((earlier) => (severities.get(earlier) ?? 0) >= ELECTION_SEVERITY);
+  const elections = incident.filter((earlier) => (severities.get(earlier) ?? 0) >= ELECTION_SEVERITY);
   return (
     !isKnown && elections.length > 0 && elections.every(({ monoUs }) => row.monoUs - monoUs > NOTICED_LATE_US)
   );
 }
 
 /** What happened in one go: no quiet of five seconds in it. Oldest first. */
-export function stories(rows: readonly JournalRow[], severities: Severities): JournalRow[][] {
+export function incidents(rows: readonly JournalRow[], severities: Severities): JournalRow[][] {
   const found: JournalRow[][] = [];
   let last: JournalRow | null = null;
   for (const row of rows) {
     if ((severities.get(row) ?? 0) < TOLD_FROM) continue;
-    const story = found.at(-1);
-    const goesOn = last !== null && isSameBoot(last, row) && row.monoUs - last.monoUs < STORY_US;
-    if (story !== undefined && goesOn && !beginsAnew(story, row, severities)) story.push(row);
+    const incident = found.at(-1);
+    const goesOn = last !== null && isSameBoot(last, row) && row.monoUs - last.monoUs < INCIDENT_US;
+    if (incident !== undefined && goesOn && !beginsAnew(incident, row, severities)) incident.push(row);
     else found.push([row]);
     last = row;
   }
@@ -154,10 +154,10 @@ export function stories(rows: readonly JournalRow[], severities: Severities): Jo
 }
 
 /** The decision of a story that matters most; of equals the last: it is what the node is in now. */
-export function headlineOf(story: readonly JournalRow[], severities: Severities): JournalRow | null {
+export function headlineOf(incident: readonly JournalRow[], severities: Severities): JournalRow | null {
   let best: JournalRow | null = null;
   let highest = 0;
-  for (const row of story) {
+  for (const row of incident) {
     const severity = severities.get(row) ?? 0;
     if (best !== null && severity < highest) continue;
     best = row;

@@ -5,7 +5,7 @@ import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { nameAsTyped } from "../configuration-file.ts";
 import { clock, nodeNamed, seconds } from "./phrases.ts";
-import { machinesOf, peerOf, removalsOfUnasked, textFact } from "./rows.ts";
+import { vmsOf, peerOf, removalsOfUnasked, textFact } from "./rows.ts";
 import type { Journal, Telling } from "./journal.ts";
 
 /** What follows from something else: a start, a place, gates that open. */
@@ -34,23 +34,23 @@ interface Told extends Journal {
 }
 
 /** The last that happened to it, told by what began it; null when no journal knows the VM. */
-export function machineStory(journals: readonly Journal[], wanted: string): Telling | null {
+export function vmIncident(journals: readonly Journal[], wanted: string): Telling | null {
   const name = nameAsTyped(
-    journals.flatMap(({ rows }) => rows.flatMap(machinesOf)),
+    journals.flatMap(({ rows }) => rows.flatMap(vmsOf)),
     wanted,
   );
   if (name === undefined) return null;
   const about = aboutMachine(journals, name).filter((_, index, all) => !isRollCall(all, index));
   const notable = about.filter(({ row }) => row.weight !== "detail");
-  const story = sinceLastLoss(lastStory(notable.length > 0 ? notable : about), journals);
-  const causes = story.filter(({ row }) => !isConsequence(row));
+  const incident = sinceLastLoss(lastIncident(notable.length > 0 ? notable : about), journals);
+  const causes = incident.filter(({ row }) => !isConsequence(row));
   // Of a move that failed the failure is the news.
-  const first = causes.find(({ row }) => row.code !== "VM_MOVING") ?? causes[0] ?? story[0];
+  const first = causes.find(({ row }) => row.code !== "VM_MOVING") ?? causes[0] ?? incident[0];
   // Of a lost host, the wait explains most: why the VM was down for so long, or why it kept its memory.
   const isHostLost = first !== undefined && HOST_LOST.includes(first.row.code);
   const told = (isHostLost ? causes.find(({ row }) => row.code === "VM_WAITS_FOR_HOST") : first) ?? first;
   if (told === undefined) return null;
-  const later = story.slice(story.indexOf(told) + 1).map(({ row }) => row);
+  const later = incident.slice(incident.indexOf(told) + 1).map(({ row }) => row);
   const since = becameOf(name, later, told.row.wallMs);
   return { node: told.node, rows: told.rows, headline: told.row, heir: null, since };
 }
@@ -59,7 +59,7 @@ export function machineStory(journals: readonly Journal[], wanted: string): Tell
 function aboutMachine(journals: readonly Journal[], name: string): Told[] {
   const all = journals
     .flatMap(({ node, rows }) => rows.map((row) => ({ node, rows, row })))
-    .filter(({ row }) => machinesOf(row).includes(name) || OF_STORAGES.includes(row.code))
+    .filter(({ row }) => vmsOf(row).includes(name) || OF_STORAGES.includes(row.code))
     .toSorted((left, right) => left.row.wallMs - right.row.wallMs);
   let host: number | null = null;
   let storages: string[] = [];
@@ -88,29 +88,29 @@ function isRollCall(about: readonly Told[], index: number): boolean {
 }
 
 /** All since the VM was last well, however long that is ago: it may wait for a power device, or for somebody. */
-function lastStory(about: readonly Told[]): readonly Told[] {
+function lastIncident(about: readonly Told[]): readonly Told[] {
   let from = about.findLastIndex(({ row }) => !isConsequence(row));
   while (from > 0 && !isWell(about[from - 1]?.row)) from -= 1;
   return about.slice(Math.max(0, from));
 }
 
 /** The row that says that a VM was well is in its host's journal. If that is missing, the loss of that host begins the story. */
-function sinceLastLoss(story: readonly Told[], journals: readonly Journal[]): readonly Told[] {
+function sinceLastLoss(incident: readonly Told[], journals: readonly Journal[]): readonly Told[] {
   for (const removal of removalsOfUnasked(journals.map(({ rows }) => rows)).toReversed()) {
     const isOfLoss = ({ row }: Told) =>
       peerOf(row) === peerOf(removal) &&
       row.wallMs > removal.wallMs - NOTICED_EARLY_MS &&
       !isConsequence(row);
-    const from = story.findIndex(isOfLoss);
+    const from = incident.findIndex(isOfLoss);
     if (from === -1) continue;
-    const before = story[from - 1]?.row;
+    const before = incident[from - 1]?.row;
     // A VM that has no host waits for every lost host too, and its story goes on.
     const wasThere =
       (before !== undefined && isConsequence(before)) ||
-      story.some((told) => isOfLoss(told) && told.row.code === "VM_WAITS_FOR_HOST");
-    if (wasThere) return story.slice(from);
+      incident.some((told) => isOfLoss(told) && told.row.code === "VM_WAITS_FOR_HOST");
+    if (wasThere) return incident.slice(from);
   }
-  return story;
+  return incident;
 }
 
 function isWell(row: JournalRow | undefined): boolean {

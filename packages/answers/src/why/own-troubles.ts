@@ -23,7 +23,7 @@ export function ownTrouble(near: readonly JournalRow[], headline: JournalRow): C
     besides(disk(near), dead) ??
     crashed(near) ??
     dead ??
-    unwell(near) ??
+    unhealthy(near) ??
     stopped(near, LONG_STALL_MS) ??
     busAway(near) ??
     filter(near) ??
@@ -154,7 +154,7 @@ const AILMENTS: Readonly<Record<string, string>> = {
 };
 
 /** Nothing has failed yet: the host found that it serves badly, or soon would. */
-export function unwell(near: readonly JournalRow[]): Cause | null {
+export function unhealthy(near: readonly JournalRow[]): Cause | null {
   for (const row of near) {
     const kind = AILMENTS[row.code];
     if (kind !== undefined) return { kind, phrase: lower(row.message), rows: [row] };

@@ -2,7 +2,7 @@ import type { NodeId } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { type Cause, lower, NOTICED_LATE_US } from "./cause.ts";
 import { clock, list } from "./phrases.ts";
-import { around, isSameBoot, numberFact, peerOf, STORY_US, textFact } from "./rows.ts";
+import { around, isSameBoot, numberFact, peerOf, INCIDENT_US, textFact } from "./rows.ts";
 
 const PEER_ORDER: readonly string[] = ["failed", "left", "one-way", "suspect"];
 
@@ -41,7 +41,7 @@ export function ofPeer(
     .slice(0, rows.indexOf(headline))
     .findLast((row) => isSameBoot(row, headline) && isAbout(row));
   if (last !== undefined && last.new !== "joined") {
-    return { ...peerPhrase(around(rows, last, STORY_US, 0), last, peer), rows: [last] };
+    return { ...peerPhrase(around(rows, last, INCIDENT_US, 0), last, peer), rows: [last] };
   }
   const removal = near.findLast((row) => row.event === "quorum.node_removed" && peerOf(row) === peer);
   if (removal === undefined) return null;

@@ -2,7 +2,7 @@ import { type NodeId, type Role, splitVmNames } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 
 /** Decisions closer to each other than this belong to one story, at a token of a second. */
-export const STORY_US = 5_000_000;
+export const INCIDENT_US = 5_000_000;
 
 export function numberFact(row: JournalRow, name: string): number | null {
   const value = row.facts[name];
@@ -20,7 +20,7 @@ export function peerOf(row: JournalRow): NodeId | null {
 }
 
 /** The machines that a decision is about. */
-export function machinesOf(row: JournalRow): string[] {
+export function vmsOf(row: JournalRow): string[] {
   const one = textFact(row, "vm");
   const many = textFact(row, "vms");
   return [...(one === null ? [] : [one]), ...(many === null ? [] : splitVmNames(many))];

@@ -5,10 +5,10 @@
 import type { NodeId } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { choose } from "./choose.ts";
-import { headlineOf, INCIDENT_FROM, severitiesOf, stories, TOLD_FROM } from "./headlines.ts";
-import { machineStory } from "./machine-story.ts";
+import { headlineOf, INCIDENT_FROM, severitiesOf, incidents, TOLD_FROM } from "./headlines.ts";
+import { vmIncident } from "./machine-story.ts";
 import type { Journal, Telling } from "./journal.ts";
-import { isFirstOfBoot, roleAfter, STORY_US } from "./rows.ts";
+import { isFirstOfBoot, roleAfter, INCIDENT_US } from "./rows.ts";
 import type { WhyTarget } from "./target.ts";
 
 interface View extends Journal {
@@ -16,13 +16,13 @@ interface View extends Journal {
   severity: number;
 }
 
-const STORY_MS = STORY_US / 1000;
+const INCIDENT_MS = INCIDENT_US / 1000;
 /** From here on it is about who leads or takes part, which all hosts notice. What is less is the affair of one host. */
 const SHARED_FROM = 70;
 
 /** The newest, or the nearest to the time asked for, of what these journals have of it. */
 export function chooseTelling(own: Journal, others: readonly Journal[], target: WhyTarget): Telling | null {
-  if (target.kind === "vm") return machineStory([own, ...others], target.vm);
+  if (target.kind === "vm") return vmIncident([own, ...others], target.vm);
   if (target.kind === "last") return tellings(own, others, TOLD_FROM).at(-1) ?? null;
   const found = [own, ...others].flatMap((journal) => {
     const headline = choose(journal.rows, target);
@@ -40,7 +40,7 @@ export function chooseTelling(own: Journal, others: readonly Journal[], target: 
   };
   const [next] = views.toSorted((left, right) => distance(left) - distance(right));
   if (next === undefined) return null;
-  return tellingOf(views.filter((view) => view === next || isSameStory(view, next)));
+  return tellingOf(views.filter((view) => view === next || isSameIncident(view, next)));
 }
 
 /**
@@ -57,22 +57,22 @@ export function tellings(own: Journal, others: readonly Journal[], least: number
   const groups: View[][] = [];
   for (const view of views) {
     const last = groups.at(-1);
-    const isSame = last?.every((other) => other.node !== view.node && isSameStory(other, view));
+    const isSame = last?.every((other) => other.node !== view.node && isSameIncident(other, view));
     if (last !== undefined && isSame === true) last.push(view);
     else groups.push([view]);
   }
   return groups.flatMap((group) => tellingOf(group.toSorted(byNearness(own.node))) ?? []);
 }
 
-function isSameStory(left: View, right: View): boolean {
+function isSameIncident(left: View, right: View): boolean {
   const isShared = Math.max(left.severity, right.severity) >= SHARED_FROM;
-  return isShared && Math.abs(left.headline.wallMs - right.headline.wallMs) < STORY_MS;
+  return isShared && Math.abs(left.headline.wallMs - right.headline.wallMs) < INCIDENT_MS;
 }
 
 function viewsIn(journal: Journal): View[] {
   const severities = severitiesOf(journal.rows);
-  return stories(journal.rows, severities).flatMap((story) => {
-    const headline = headlineOf(story, severities);
+  return incidents(journal.rows, severities).flatMap((incident) => {
+    const headline = headlineOf(incident, severities);
     return headline === null ? [] : [{ ...journal, headline, severity: severities.get(headline) ?? 0 }];
   });
 }

@@ -2,7 +2,7 @@ import {
   ASK_LIMIT_MS,
   lackText,
   lookAround,
-  machineLines,
+  vmLines,
   parseConfiguration,
   type Places,
 } from "@quorate/answers";
@@ -23,8 +23,8 @@ import { DEFINE_LIMIT_MS } from "./define.ts";
 import { notesText } from "./definition-notes.ts";
 import { hostLacks } from "./host-lacks.ts";
 import { insist } from "./insist.ts";
-import { DISCOVER_LIMIT_MS, withMachines } from "./machines.ts";
-import { moveMachine } from "./move.ts";
+import { DISCOVER_LIMIT_MS, withVms } from "./machines.ts";
+import { moveVm } from "./move.ts";
 import { pendingText } from "./recorded.ts";
 
 type Discovery = Extract<Answer<"failover-actuator", "machine-discover">, { ok: true }>;
@@ -54,7 +54,7 @@ const MOVE_LIMIT_MS = 600_000;
  * another host: its new process has a user of its own, by which the gates hold it. Typed again after an interruption it goes
  * on, by what it finds.
  */
-export async function adoptMachines(
+export async function adoptVms(
   places: Places & { json?: boolean },
   names: readonly string[],
   options: AdoptOptions,
@@ -67,7 +67,7 @@ export async function adoptMachines(
   const say = (text: string) => {
     if (places.json !== true) output.write(printable(text));
   };
-  return withMachines(places, async (bus, { nodeId }) => {
+  return withVms(places, async (bus, { nodeId }) => {
     const steps = await planSteps(bus, nodeId, names);
     if (steps.length === 0) {
       const text = `Quorate manages all VMs of node ${nodeId} already.\n`;
@@ -162,7 +162,7 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
   for (const vm of wanted) {
     const domain = domains.get(vm);
     if (domain === undefined) throw unknown(nodeId, vm);
-    const machine = domain === null ? begun.get(vm) : machineOf(domain);
+    const machine = domain === null ? begun.get(vm) : vmOf(domain);
     const stays = domain === null ? null : whyItStays(domain);
     if (stays !== null) steps.push({ vm, domain, kind: "stay", ...stays });
     else if (domain?.state === "off") steps.push({ vm, domain, kind: "take" });
@@ -241,7 +241,7 @@ interface Machine {
   readonly storages: string[];
 }
 
-function machineOf({ meaning, leaving }: Domain): Machine | undefined {
+function vmOf({ meaning, leaving }: Domain): Machine | undefined {
   if (meaning === null) return undefined;
   return { memoryMib: meaning.memoryMib, vcpus: meaning.vcpus, storages: leaving?.storages ?? [] };
 }
@@ -341,10 +341,10 @@ async function moveAway(
     domain === null ? MOVE_LIMIT_MS : SETTLE_LIMIT_MS,
   );
   if (owner !== nodeId) return owner;
-  await insist(() => moveMachine(places, vm, String(step.to), say), ["MACHINE_UNKNOWN", "NOT_MASTER"]);
+  await insist(() => moveVm(places, vm, String(step.to), say), ["MACHINE_UNKNOWN", "NOT_MASTER"]);
   await until(`${vm} runs on node ${step.to}, but Quorate cannot cut it off there yet`, async () => {
     const { own, master } = await lookAround(bus, nodeId);
-    const line = machineLines(own, master).find((each) => each.vm === vm);
+    const line = vmLines(own, master).find((each) => each.vm === vm);
     const records = (master ?? own).reports.flatMap((report) =>
       report.node === step.to ? report.records : [],
     );

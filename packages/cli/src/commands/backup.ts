@@ -1,4 +1,4 @@
-import { ASK_LIMIT_MS, lookAround, machineLines, parseConfiguration, type Places } from "@quorate/answers";
+import { ASK_LIMIT_MS, lookAround, vmLines, parseConfiguration, type Places } from "@quorate/answers";
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { type SavedVm, writeBackup } from "../backup-file.ts";
@@ -21,7 +21,7 @@ export async function backUp(places: Places, file: string, isForced: boolean): P
       );
     }
     const vms: SavedVm[] = [];
-    for (const { vm } of known === null ? [] : machineLines(known.own, known.master)) {
+    for (const { vm } of known === null ? [] : vmLines(known.own, known.master)) {
       const saved = await savedVm(bus, config, vm, isCurrent);
       if (saved !== null) vms.push(saved);
     }

@@ -175,10 +175,10 @@ function refuseDeadInterface(before: ClusterConfig, after: ClusterConfig): void 
 }
 
 function interfaceLack(device: string): string | null {
-  const folder = join("/sys/class/net", device);
-  if (!existsSync(folder)) return "does not exist";
+  const directory = join("/sys/class/net", device);
+  if (!existsSync(directory)) return "does not exist";
   try {
-    return readFileSync(join(folder, "carrier"), "utf8").trim() === "1" ? null : "has no link";
+    return readFileSync(join(directory, "carrier"), "utf8").trim() === "1" ? null : "has no link";
   } catch {
     // The kernel answers for interfaces that are up alone.
     return "is down";

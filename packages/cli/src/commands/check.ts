@@ -5,10 +5,10 @@ import {
   callScript,
   checkCluster,
   type Finding,
-  type MachinePlan,
+  type VmPlan,
   type Member,
   readCalls,
-  readMachinePlan,
+  readVmPlan,
   type Unanswered,
 } from "@quorate/setup";
 import type { Output, Shown } from "../output.ts";
@@ -49,11 +49,11 @@ function running({ members }: Members): Member[] {
 }
 
 /** Each host by itself: what would become of its machines if it died. */
-async function askForPlans(found: Members, unanswered: Unanswered[]): Promise<MachinePlan[]> {
+async function askForPlans(found: Members, unanswered: Unanswered[]): Promise<VmPlan[]> {
   const plans = await Promise.all(
     running(found).map(async ({ node, host }) => {
       const said = await found.shells.get(host)?.run(`quorate plan --json --if 'node ${node.id} down'`);
-      const plan = readMachinePlan(host, said?.stdout ?? "");
+      const plan = readVmPlan(host, said?.stdout ?? "");
       if (plan === null) unanswered.push({ host, node: node.id, question: "plan" });
       return plan;
     }),

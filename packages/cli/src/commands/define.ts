@@ -14,7 +14,7 @@ import { issuer } from "../issuer.ts";
 import { failureText, type Shown } from "../output.ts";
 import { type DefinitionNotes, notesText } from "./definition-notes.ts";
 import { hostLacks } from "./host-lacks.ts";
-import { DISCOVER_LIMIT_MS, nodeNamed, withMachines } from "./machines.ts";
+import { DISCOVER_LIMIT_MS, nodeNamed, withVms } from "./machines.ts";
 import { nodeToAsk, pendingJson, pendingText } from "./recorded.ts";
 import { watchReplacement } from "./replaced.ts";
 
@@ -41,7 +41,7 @@ interface Taken extends DefinitionNotes {
  * Takes machines under care on this node, or on the one named; one that is known gets the new definition there. The files
  * are this host's; `domain` is one that the node's libvirt knows.
  */
-export async function defineMachines(
+export async function defineVms(
   places: Places,
   files: readonly string[],
   options: DefineOptions,
@@ -54,7 +54,7 @@ export async function defineMachines(
   const [file] = files;
   // A single one is read before the node is asked: whether that runs is another matter.
   const read = file === undefined || files.length > 1 ? null : readDefinitionFile(file);
-  return withMachines(places, async (bus, { nodeId }) => {
+  return withVms(places, async (bus, { nodeId }) => {
     const node = options.node === undefined ? nodeId : await nodeNamed(bus, nodeId, options.node);
     if (files.length > 1) return await defineAll(bus, node, files, options);
     const xml = read ?? (await definitionOfDomain(bus, node, domain ?? ""));

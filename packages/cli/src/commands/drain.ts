@@ -3,8 +3,8 @@ import {
   findNode,
   heirOf,
   lookAround,
-  type MachineLine,
-  machineLines,
+  type VmLine,
+  vmLines,
   parseConfiguration,
   type Places,
 } from "@quorate/answers";
@@ -65,7 +65,7 @@ export async function undrain(places: Places, wanted: string): Promise<Shown> {
 async function movesGoingOn(places: Places, node: NodeId): Promise<string> {
   try {
     const { own, master } = await withBus(places, (bus, { nodeId }) => lookAround(bus, nodeId));
-    const moving = machineLines(own, master).filter((line) => line.node === node && line.movingTo !== null);
+    const moving = vmLines(own, master).filter((line) => line.node === node && line.movingTo !== null);
     const sentences = moving.map(({ vm, movingTo, state }) => {
       const cancel = state === "migrating" ? ` To cancel it: quorate vm cancel ${quotedForShell(vm)}` : "";
       return `The move of ${vm} to node ${movingTo} goes on.${cancel}\n`;
@@ -118,7 +118,7 @@ async function emptied(
     let isToldToWait = false;
     while (Date.now() < untilMs) {
       const { own, master } = await lookAround(bus, nodeId);
-      const lines = machineLines(own, master);
+      const lines = vmLines(own, master);
       const failures = new Map(master?.table.map(({ vm, moveFailure }) => [vm, moveFailure]));
       for (const line of lines.filter((each) => log.has(each.vm) || isHere(each, node))) {
         const where = line.node === null ? "between two nodes" : `${line.state} on node ${line.node}`;
@@ -146,8 +146,8 @@ async function emptied(
   });
 }
 
-function stuckText(node: NodeId, stuck: readonly MachineLine[]): string {
-  const sentence = (lines: readonly MachineLine[], rest: string) =>
+function stuckText(node: NodeId, stuck: readonly VmLine[]): string {
+  const sentence = (lines: readonly VmLine[], rest: string) =>
     lines.length === 0 ? "" : `Node ${node} still runs ${lines.map(({ vm }) => vm).join(", ")}, ${rest}\n`;
   const local = stuck.filter(({ storage }) => storage === "local");
   const others = stuck.filter((line) => !local.includes(line));
@@ -172,6 +172,6 @@ export function lackWithout(config: ClusterConfig, members: readonly NodeId[], n
 }
 
 /** It runs there, or might. */
-function isHere({ node, state }: MachineLine, here: NodeId): boolean {
+function isHere({ node, state }: VmLine, here: NodeId): boolean {
   return node === here && state !== "stopped";
 }

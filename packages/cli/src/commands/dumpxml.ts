@@ -1,13 +1,13 @@
-import { lookAround, machineLines, type Places } from "@quorate/answers";
+import { lookAround, vmLines, type Places } from "@quorate/answers";
 import type { Shown } from "../output.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
-import { lineOf, withMachines } from "./machines.ts";
+import { lineOf, withVms } from "./machines.ts";
 
 /** Prints the definition from which the VM starts next, in a form that `vm define` accepts again. */
 export async function dumpDefinition(places: Places, name: string): Promise<Shown> {
-  return withMachines(places, async (bus, { nodeId }) => {
+  return withVms(places, async (bus, { nodeId }) => {
     const { own, master } = await lookAround(bus, nodeId);
-    const { vm } = lineOf(machineLines(own, master), name);
+    const { vm } = lineOf(vmLines(own, master), name);
     const { xml } = await bus.request("failover-actuator", "machine-export", nodeId, { vm }, DEFINE_LIMIT_MS);
     return { json: { vm, xml }, text: xml.endsWith("\n") ? xml : `${xml}\n` };
   });

@@ -5,8 +5,8 @@ import {
   type HandOver,
   keepDrill,
   keptDrills,
-  type MachineLine,
-  machineLines,
+  type VmLine,
+  vmLines,
   type Places,
   type Snapshot,
   statusOf,
@@ -159,13 +159,13 @@ function notNoticed(lost: NodeId, seconds: number): QuorateError {
 
 function warning({ machines }: Snapshot, config: ClusterConfig, lost: NodeId, seconds: number): string {
   const around = machines?.value ?? null;
-  const lines = around === null ? [] : machineLines(around.own, around.master);
+  const lines = around === null ? [] : vmLines(around.own, around.master);
   const there = lines.filter(
     ({ node, state, unprotected }) => node === lost && state !== "stopped" && !unprotected,
   );
   const clusterMs = config.machines?.relocateAfterMs ?? 0;
   // The wait counts from the last heartbeat, and the host needs some heartbeats to be joined again.
-  const waits = ({ relocateAfterMs = clusterMs }: MachineLine) =>
+  const waits = ({ relocateAfterMs = clusterMs }: VmLine) =>
     relocateAfterMs >= seconds * 1000 + config.tokenMs;
   const paused = there.filter(waits).map(({ vm }) => vm);
   const killed = there.filter((line) => !waits(line)).map(({ vm }) => vm);

@@ -14,7 +14,7 @@ import {
   type Places,
   quotedForShell,
   runningText,
-  testimonies,
+  peerLogs,
   whyOf,
 } from "@quorate/answers";
 import { type Decision, type DecisionWeight, decisionWeight, type NodeId } from "@quorate/contracts";
@@ -35,7 +35,7 @@ const BUNDLE_MS = 15 * 60_000;
 export async function listIncidents(places: Places, limit: number): Promise<Shown> {
   const where = locateNode(places);
   const { rows } = await lookIntoJournal(where, { limit: ROWS_LIMIT });
-  const told = await testimonies(where, otherNodes(where), { fromMs: 0, untilMs: Date.now() });
+  const told = await peerLogs(where, otherNodes(where), { fromMs: 0, untilMs: Date.now() });
   const incidents = incidentsOf({ node: where.nodeId, rows }, told.map(asJournal), limit);
   const silent = told.filter(({ problem }) => problem !== null).map(({ node }) => node);
   const text = [
@@ -60,7 +60,7 @@ export async function showIncident(places: Places, about: string, format: PageFo
   const atMs = explanation.decision.wallMs;
   const span = { fromMs: atMs - BEFORE_MS, untilMs: atMs + AFTER_MS };
   const { rows } = await lookIntoJournal(where, { ...span, limit: ROWS_LIMIT });
-  const told = await testimonies(where, otherNodes(where), span);
+  const told = await peerLogs(where, otherNodes(where), span);
   const decisions = [...rows, ...told.flatMap((each) => each.decisions)]
     .filter((row) => weightOf(row) !== "detail")
     .toSorted((left, right) => left.wallMs - right.wallMs);
@@ -93,8 +93,8 @@ export async function bundleIncident(
   const [fromMs, untilMs] = [atMs - BUNDLE_MS, atMs + BUNDLE_MS];
   const { rows } = await lookIntoJournal(where, { fromMs, untilMs, limit: ROWS_LIMIT });
   // In two halves: a busy host's answer has room for its newest decisions only.
-  const before = await testimonies(where, others, { fromMs, untilMs: atMs });
-  const after = await testimonies(where, others, { fromMs: atMs + 1, untilMs });
+  const before = await peerLogs(where, others, { fromMs, untilMs: atMs });
+  const after = await peerLogs(where, others, { fromMs: atMs + 1, untilMs });
   const versions = await versionsOf(where, others);
   const hosts = [
     {

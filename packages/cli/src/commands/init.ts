@@ -10,7 +10,7 @@ import {
 } from "@quorate/contracts";
 import { initialState } from "@quorate/core-quorum";
 import { documentDigest, encodeText } from "@quorate/corosync-conf";
-import { holdFolder, readStateFile, writeFileDurablySync, writeStateFileSync } from "@quorate/runtime";
+import { holdDirectory, readStateFile, writeFileDurablySync, writeStateFileSync } from "@quorate/runtime";
 import { hostAddresses } from "../host-addresses.ts";
 import { createClusterKeys } from "../keys/cluster-keys.ts";
 
@@ -43,7 +43,7 @@ export async function initNode(options: InitOptions): Promise<string[]> {
     );
   }
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
-  const held = await holdFolder(stateDir);
+  const held = await holdDirectory(stateDir);
   try {
     const known = Math.max(
       knownTerm(() => readStateFile(evaluatorFile, EvaluatorStateSchema)),

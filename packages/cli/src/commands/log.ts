@@ -26,9 +26,9 @@ export interface LogOptions {
 /** What the node's processes wrote, in the order of time, as text for people or as it is. */
 export async function showLog(output: Output, places: Places, options: LogOptions): Promise<void> {
   const { stateDir } = locateNode(places);
-  const folder = join(stateDir, "log");
-  const names = existsSync(folder)
-    ? readdirSync(folder)
+  const directory = join(stateDir, "log");
+  const names = existsSync(directory)
+    ? readdirSync(directory)
         .filter((file) => file.endsWith(".log"))
         .map((file) => file.slice(0, -".log".length))
         .sort()
@@ -37,12 +37,12 @@ export async function showLog(output: Output, places: Places, options: LogOption
   if (unknown.length > 0) {
     throw new QuorateError(
       "USAGE",
-      `There is no log of ${unknown.join(", ")} in ${folder}.`,
+      `There is no log of ${unknown.join(", ")} in ${directory}.`,
       `There are: ${names.join(", ")}.`,
     );
   }
   const chosen = options.names.length === 0 ? names : options.names;
-  const files = chosen.map((name) => ({ name, path: join(folder, `${name}.log`), offset: -1 }));
+  const files = chosen.map((name) => ({ name, path: join(directory, `${name}.log`), offset: -1 }));
   const print = (lines: Line[]) => {
     for (const line of lines) output.write(options.json === true ? line.raw : line.text);
   };

@@ -5,11 +5,11 @@ import {
   forgottenNote,
   lookAround,
   lostNetwork,
-  type MachineLine,
-  machineLines,
-  machineList,
-  type MachinePlan,
-  machineTable,
+  type VmLine,
+  vmLines,
+  vmList,
+  type VmPlan,
+  vmTable,
   migrationText,
   nameAsTyped,
   type NetworkPlan,
@@ -25,7 +25,7 @@ import {
   statusOf,
   takeSnapshot,
   toleranceOf,
-  unlessMachinesOff,
+  unlessVmsOff,
   VmStates,
   type Wish,
 } from "@quorate/answers";
@@ -50,26 +50,26 @@ const MOVE_TEXTS: Record<VmMove, string> = {
 };
 
 /** As `withBus`, for what the failover-actuator answers where machines are under care. */
-export async function withMachines<Result>(
+export async function withVms<Result>(
   places: Places,
   act: (bus: Bus, where: { nodeId: NodeId }) => Promise<Result>,
 ): Promise<Result> {
-  return withBus(places, (bus, where) => unlessMachinesOff(bus, where.nodeId, () => act(bus, where)));
+  return withBus(places, (bus, where) => unlessVmsOff(bus, where.nodeId, () => act(bus, where)));
 }
 
-export async function listMachines(places: Places): Promise<Shown> {
-  return withMachines(places, async (bus, { nodeId }) => {
-    const list = machineList(await lookAround(bus, nodeId));
+export async function listVms(places: Places): Promise<Shown> {
+  return withVms(places, async (bus, { nodeId }) => {
+    const list = vmList(await lookAround(bus, nodeId));
     const unknown = list.masterKnown ? "" : "No master is known, so this is what the nodes last reported.\n";
     const forgotten = (list.forgotten ?? []).map((each) => `${forgottenNote(each)}\n`).join("");
-    return { json: list, text: machineTable(list.machines) + forgotten + unknown };
+    return { json: list, text: vmTable(list.machines) + forgotten + unknown };
   });
 }
 
 export async function showMachine(places: Places, wanted: string): Promise<Shown> {
-  return withMachines(places, async (bus, { nodeId }) => {
+  return withVms(places, async (bus, { nodeId }) => {
     const { own, master } = await lookAround(bus, nodeId);
-    const line = lineOf(machineLines(own, master), wanted);
+    const line = lineOf(vmLines(own, master), wanted);
     const copies = new VmStates(own, master).instancesOf(line.vm, (master ?? own).reports);
     const rows: [string, string][] = [
       ["name", line.vm],
@@ -108,7 +108,7 @@ export async function showMachine(places: Places, wanted: string): Promise<Shown
 }
 
 /** A machine by its name, else by the only one that differs in case. Throws QuorateError MACHINE_UNKNOWN. */
-export function lineOf(lines: readonly MachineLine[], wanted: string): MachineLine {
+export function lineOf(lines: readonly VmLine[], wanted: string): VmLine {
   const names = lines.map(({ vm }) => vm);
   const name = nameAsTyped(names, wanted);
   const line = lines.find(({ vm }) => vm === name);
@@ -119,8 +119,8 @@ export function lineOf(lines: readonly MachineLine[], wanted: string): MachineLi
 }
 
 /** What libvirt knows on this node, or on the one named, and nobody has taken under care. */
-export async function discoverMachines(places: Places, wanted: string | undefined): Promise<Shown> {
-  return withMachines(places, async (bus, { nodeId }) => {
+export async function discoverVms(places: Places, wanted: string | undefined): Promise<Shown> {
+  return withVms(places, async (bus, { nodeId }) => {
     const node = wanted === undefined ? nodeId : await nodeNamed(bus, nodeId, wanted);
     const { domains } = await bus.request(
       "failover-actuator",
@@ -140,14 +140,14 @@ export async function nodeNamed(bus: Bus, nodeId: NodeId, wanted: string): Promi
 }
 
 /** Starts, stops or forgets a VM, or sets its policies: through the cluster's records, or else at the VM's host. */
-export async function wishMachine(
+export async function wishVm(
   places: Places,
   name: string,
   wish: { wanted?: Wish; prio?: number; move?: VmMove; relocateAfterMs?: number | null },
 ): Promise<Shown> {
-  return withMachines(places, async (bus, { nodeId }) => {
+  return withVms(places, async (bus, { nodeId }) => {
     const { own, master } = await lookAround(bus, nodeId);
-    const { vm, node: owner, keeper } = lineOf(machineLines(own, master), name);
+    const { vm, node: owner, keeper } = lineOf(vmLines(own, master), name);
     const asked = own.recorded === undefined ? keeper : nodeId;
     if (own.recorded === undefined && owner !== null && owner !== keeper) {
       throw new QuorateError(
@@ -181,9 +181,9 @@ export async function wishMachine(
 }
 
 /** What would happen to machines, from the live state, by the code that would do it. */
-export async function planMachines(places: Places, suppositions: readonly string[]): Promise<Shown> {
+export async function planVms(places: Places, suppositions: readonly string[]): Promise<Shown> {
   if (suppositions.length === 0) return planTolerance(places);
-  return withMachines(places, async (bus, { nodeId }) => {
+  return withVms(places, async (bus, { nodeId }) => {
     const [only = ""] = suppositions;
     const loss = suppositions.length === 1 ? lostNetwork(only) : null;
     if (loss !== null) {
@@ -201,12 +201,12 @@ export async function planMachines(places: Places, suppositions: readonly string
 
 async function planTolerance(places: Places): Promise<Shown> {
   const status = statusOf(await takeSnapshot(places));
-  const tolerance = await withMachines(places, (bus) => toleranceOf(bus, status));
+  const tolerance = await withVms(places, (bus) => toleranceOf(bus, status));
   const reasons = tolerance.left.map(({ vm, reason }) => `${vm}: ${reason.message}\n`);
   return { json: tolerance, text: `${tolerance.sentence}\n${reasons.join("")}` };
 }
 
-function planShown(plan: MachinePlan): Shown {
+function planShown(plan: VmPlan): Shown {
   const { down, placed, left, unreachable, orderedWithinMs, elsewhere } = plan;
   const lines = [
     ...placed.flatMap(({ vm, from, to, relocateAfterMs = 0 }) => [

@@ -2,9 +2,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import {
   ASK_LIMIT_MS,
   groupWarnings,
-  type KnownMachines,
+  type KnownVms,
   lookAround,
-  machineLines,
+  vmLines,
   type Places,
 } from "@quorate/answers";
 import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
@@ -12,7 +12,7 @@ import type { Bus } from "@quorate/runtime";
 import { issuer } from "../issuer.ts";
 import { MoveLog } from "../move-log.ts";
 import type { Shown } from "../output.ts";
-import { lineOf, nodeNamed, withMachines } from "./machines.ts";
+import { lineOf, nodeNamed, withVms } from "./machines.ts";
 
 /** How long the command waits while nothing happens. A migration that makes progress has no time limit. */
 const IDLE_LIMIT_MS = 600_000;
@@ -27,17 +27,17 @@ export interface MoveOptions {
 }
 
 /** Moves a VM as its policy says, and waits until it runs there or the move has failed. */
-export async function moveMachine(
+export async function moveVm(
   places: Places,
   name: string,
   wanted: string,
   progress: (text: string) => void,
   { bandwidth }: MoveOptions = {},
 ): Promise<Shown> {
-  return withMachines(places, async (bus, { nodeId }) => {
+  return withVms(places, async (bus, { nodeId }) => {
     const to = await nodeNamed(bus, nodeId, wanted);
     const known = await lookAround(bus, nodeId);
-    const lines = machineLines(known.own, known.master);
+    const lines = vmLines(known.own, known.master);
     const { vm, node: from } = lineOf(lines, name);
     const began = performance.now();
     let asked = await masterOf(bus, nodeId);
@@ -58,7 +58,7 @@ export async function moveMachine(
     let [begun, activeMs] = [false, began];
     for (; performance.now() - activeMs < IDLE_LIMIT_MS; await delay(POLL_MS)) {
       const { own, master } = await lookAround(bus, nodeId);
-      const line = lineOf(machineLines(own, master), vm);
+      const line = lineOf(vmLines(own, master), vm);
       const entry = master?.table.find((each) => each.vm === vm);
       const nowMs = performance.now();
       if (line.node === to && line.movingTo === null && line.state === "running") {
@@ -104,9 +104,9 @@ export async function moveMachine(
 
 /** Cancels a VM's live migration, and waits until it is known on which host the VM goes on. */
 export async function cancelMove(places: Places, name: string): Promise<Shown> {
-  return withMachines(places, async (bus, { nodeId }) => {
+  return withVms(places, async (bus, { nodeId }) => {
     const known = await lookAround(bus, nodeId);
-    const { vm, node } = lineOf(machineLines(known.own, known.master), name);
+    const { vm, node } = lineOf(vmLines(known.own, known.master), name);
     const shown = quotedForShell(vm);
     const leader = (await masterOf(bus, nodeId)).node;
     refuseOlder(
@@ -124,7 +124,7 @@ export async function cancelMove(places: Places, name: string): Promise<Shown> {
     );
     for (const endMs = performance.now() + CANCEL_LIMIT_MS; performance.now() < endMs; await delay(POLL_MS)) {
       const { own, master } = await lookAround(bus, nodeId);
-      const line = lineOf(machineLines(own, master), vm);
+      const line = lineOf(vmLines(own, master), vm);
       if (line.movingTo !== null || master?.table.some((each) => each.vm === vm) !== true) continue;
       if (line.node === to) {
         const message = `It was too late: ${vm} has arrived on node ${to}.`;
@@ -154,7 +154,7 @@ async function masterOf(bus: Bus, nodeId: NodeId): Promise<{ node: NodeId; term:
 
 /** A released version would ignore what it does not know, or not answer at all. */
 function refuseOlder(
-  { reports }: KnownMachines,
+  { reports }: KnownVms,
   nodes: readonly (NodeId | null)[],
   lack: string,
   remedy: string,

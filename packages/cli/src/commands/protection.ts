@@ -1,9 +1,9 @@
-import { ASK_LIMIT_MS, lookAround, machineLines, type Places, unprotectedOf } from "@quorate/answers";
+import { ASK_LIMIT_MS, lookAround, vmLines, type Places, unprotectedOf } from "@quorate/answers";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { issuer } from "../issuer.ts";
 import type { Shown } from "../output.ts";
-import { lineOf, withMachines } from "./machines.ts";
+import { lineOf, withVms } from "./machines.ts";
 
 /** A host gives the order up after 10 s. */
 const LIMIT_MS = 15_000;
@@ -19,16 +19,16 @@ interface Chosen {
 }
 
 /** `quorate vm protect` and `unprotect`. Returns when the kernel of each VM's host has it so. */
-export async function protectMachines(
+export async function protectVms(
   places: Places,
   names: readonly string[],
   { all = false, isWanted }: { all?: boolean; isWanted: boolean },
 ): Promise<Shown> {
   const hint = `For example: quorate vm ${isWanted ? "protect" : "unprotect"} web1`;
   if (all === names.length > 0) throw new QuorateError("USAGE", "Name VMs, or say --all.", hint);
-  return withMachines(places, async (bus, { nodeId }) => {
+  return withVms(places, async (bus, { nodeId }) => {
     const { own, master } = await lookAround(bus, nodeId);
-    const lines = machineLines(own, master);
+    const lines = vmLines(own, master);
     const named = all
       ? lines.filter(({ state }) => state !== "stopped")
       : [...new Set(names.map((name) => lineOf(lines, name)))];

@@ -1,7 +1,7 @@
 import {
   ASK_LIMIT_MS,
   lookAround,
-  machineLines,
+  vmLines,
   nameAsTyped,
   parseConfiguration,
   type Places,
@@ -11,7 +11,7 @@ import { renameGroupMember } from "@quorate/corosync-conf";
 import { issuer } from "../issuer.ts";
 import type { Shown } from "../output.ts";
 import { propose } from "./change.ts";
-import { lineOf, withMachines } from "./machines.ts";
+import { lineOf, withVms } from "./machines.ts";
 import { COMMAND_LIMIT_MS, pendingJson, pendingText } from "./recorded.ts";
 
 /** Renames a stopped VM, and then its entries in the configuration's groups. A repetition finishes what is missing. */
@@ -21,9 +21,9 @@ export async function renameVm(places: Places, name: string, to: string): Promis
       "Use up to 63 letters, digits, blanks and the characters _ . + -, and begin with a letter or digit.";
     throw new QuorateError("USAGE", `"${to}" is not a valid name for a VM.`, hint);
   }
-  const { vm, recorded, isRepeated, isInGroups } = await withMachines(places, async (bus, { nodeId }) => {
+  const { vm, recorded, isRepeated, isInGroups } = await withVms(places, async (bus, { nodeId }) => {
     const { own, master } = await lookAround(bus, nodeId);
-    const lines = machineLines(own, master);
+    const lines = vmLines(own, master);
     const names = lines.map((line) => line.vm);
     // After an interrupted rename only the new name is left.
     const mayBeRepeated = names.includes(to) && name !== to && (nameAsTyped(names, name) ?? to) === to;

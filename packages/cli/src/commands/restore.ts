@@ -4,7 +4,7 @@ import {
   failureJson,
   findNode,
   lookAround,
-  machineLines,
+  vmLines,
   parseConfiguration,
   type Places,
 } from "@quorate/answers";
@@ -161,7 +161,7 @@ async function untilReady(bus: Bus): Promise<{ managed: ReadonlySet<string>; hos
     });
     const silent = hosts.filter((host) => known?.own.reports.some(({ node }) => node === host) !== true);
     if (known?.own.recorded !== undefined && known.master !== null && silent.length === 0)
-      return { managed: new Set(namesOf(machineLines(known.own, known.master))), hosts };
+      return { managed: new Set(namesOf(vmLines(known.own, known.master))), hosts };
     if (performance.now() >= endMs) {
       throw new QuorateError(
         "UNSAFE",

@@ -12,7 +12,7 @@ import {
   shrink,
 } from "@quorate/sim";
 import type { Output } from "../output.ts";
-import { readKeptRun, SearchFolder } from "../sim/search-folder.ts";
+import { readKeptRun, SearchDirectory } from "../sim/search-folder.ts";
 
 /** What shrinking may take, in runs of one violation. */
 export const SHRINK_RUNS = 200;
@@ -35,8 +35,8 @@ export async function search(
   options: SearchOptions,
   output: Output,
 ): Promise<ExitCode> {
-  const folder = new SearchFolder(options.keep);
-  const before = firstSeed(folder, options.resume === true);
+  const directory = new SearchDirectory(options.keep);
+  const before = firstSeed(directory, options.resume === true);
   const endMs = performance.now() + options.minutes * 60_000;
   const done = new Set<number>();
   let { next } = before;
@@ -45,7 +45,7 @@ export async function search(
   const save = () => {
     while (done.delete(next)) next += 1;
     const seeds = before.seeds + next - before.next;
-    folder.saveProgress({
+    directory.saveProgress({
       next,
       seeds,
       simulatedHours: before.simulatedHours + simulatedUs / 3_600_000_000,
@@ -64,28 +64,28 @@ export async function search(
       simulatedUs += each.simulatedUs;
       if (each.violations.length > 0) {
         failed += 1;
-        const file = folder.keep({ ...run, seed: each.seed }, each, false);
+        const file = directory.keep({ ...run, seed: each.seed }, each, false);
         output.complain(`${file}: ${each.violations[0]?.invariant ?? ""}\n`);
       }
       if (performance.now() - savedMs < SAVE_EVERY_MS) return;
       savedMs = performance.now();
-      output.complain(`${save()} seeds, ${folder.runs().length} runs kept\n`);
+      output.complain(`${save()} seeds, ${directory.runs().length} runs kept\n`);
     },
   });
   save();
-  await shrinkKept(folder, output);
+  await shrinkKept(directory, output);
   output.write(campaignText(result));
   if (options.json === true) output.write(`${JSON.stringify(campaignJson(result))}\n`);
   return result.failed.length === 0 ? EXIT_CODES.ok : EXIT_CODES.error;
 }
 
-function firstSeed(folder: SearchFolder, isResumed: boolean) {
-  const progress = folder.progress();
+function firstSeed(directory: SearchDirectory, isResumed: boolean) {
+  const progress = directory.progress();
   if (isResumed) {
     if (progress !== null) return progress;
     throw new QuorateError(
       "USAGE",
-      `${folder.path} contains no earlier search.`,
+      `${directory.path} contains no earlier search.`,
       "Omit --resume to start one.",
     );
   }
@@ -94,15 +94,15 @@ function firstSeed(folder: SearchFolder, isResumed: boolean) {
 }
 
 /** Also those that an interrupted search has left as they were. */
-async function shrinkKept(folder: SearchFolder, output: Output): Promise<void> {
-  for (const file of folder.runs()) {
+async function shrinkKept(directory: SearchDirectory, output: Output): Promise<void> {
+  for (const file of directory.runs()) {
     const { run, isShrunk } = readKeptRun(file);
     if (isShrunk) continue;
     output.complain(`shrinking ${file}\n`);
     const found = await runSeed(run);
     if (found.violations.length === 0) continue;
     const shortest = await shrink(run, found, { runsMax: SHRINK_RUNS });
-    folder.keep(run, shortest, true);
+    directory.keep(run, shortest, true);
     output.write(`${runText(shortest, false)}again: quorate sim --replay ${file}\n\n`);
   }
 }

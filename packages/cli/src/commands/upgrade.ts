@@ -13,7 +13,7 @@ import {
   type Member,
   planUpgrade,
   rotateKeysScript,
-  toFolderScript,
+  toDirectoryScript,
   UNTIL_RENEWED_SCRIPT,
   type Upgrade,
   type UpgradeStep,
@@ -213,7 +213,7 @@ async function act(step: UpgradeStep, facts: HostFacts | undefined, work: Work):
       return await sendPackage(shell, BRING_SCRIPT, facts, work.packages);
     case "install":
       return await shell.run(
-        step.from === "folder" ? toFolderScript(step.version) : installKeptScript(step.from, step.version),
+        step.from === "folder" ? toDirectoryScript(step.version) : installKeptScript(step.from, step.version),
       );
     case "prove":
       return await untilWell(work, shell);

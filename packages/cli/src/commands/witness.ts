@@ -30,7 +30,7 @@ import { openDoor } from "../invitation/door.ts";
 import { HostLineSchema, linesFrom, send } from "../invitation/lines.ts";
 import { readTicket, type Ticket } from "../invitation/ticket.ts";
 import { failureText, type Output, type Shown } from "../output.ts";
-import { SMALL_HEAPS, serviceFolder } from "../node-run/programs.ts";
+import { SMALL_HEAPS, serviceDirectory } from "../node-run/programs.ts";
 import { propose, withBus } from "./change.ts";
 import { connected } from "./join.ts";
 
@@ -214,9 +214,9 @@ export interface RunWitnessOptions {
 
 /** Becomes the witness: a small program of its own, without what a command line needs. */
 export function runWitness({ stateDir, port, listen }: RunWitnessOptions): never {
-  const folder = serviceFolder("membership");
-  const built = join(folder, "dist", "witness.js");
-  const entry = existsSync(built) ? built : join(folder, "src", "witness", "main.ts");
+  const directory = serviceDirectory("membership");
+  const built = join(directory, "dist", "witness.js");
+  const entry = existsSync(built) ? built : join(directory, "src", "witness", "main.ts");
   const where = listen === undefined ? [] : ["--address", listen];
   const flags = [
     "--disable-warning=ExperimentalWarning",

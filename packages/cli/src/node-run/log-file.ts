@@ -48,9 +48,9 @@ export function rotateLog(path: string, limitBytes: number = LOG_LIMIT_BYTES): b
 }
 
 /** All logs of the folder: of our programs, and of the managed service, which the failover-actuator starts. */
-export function rotateLogs(folder: string, limitBytes: number = LOG_LIMIT_BYTES): void {
-  for (const file of readdirSync(folder).sort()) {
-    if (file.endsWith(".log")) rotateLog(join(folder, file), limitBytes);
+export function rotateLogs(directory: string, limitBytes: number = LOG_LIMIT_BYTES): void {
+  for (const file of readdirSync(directory).sort()) {
+    if (file.endsWith(".log")) rotateLog(join(directory, file), limitBytes);
   }
 }
 

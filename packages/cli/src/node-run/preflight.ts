@@ -16,7 +16,7 @@ import {
   BusCredentialsSchema,
   DEFAULT_HEALTH_BASE,
   type NodeFile,
-  holdFolder,
+  holdDirectory,
   type ProcessIdentity,
   pidFilePath,
   type RunningDocument,
@@ -40,7 +40,7 @@ export interface NodeRunOptions {
   busPort: number;
   healthBase: number;
   /** At a stop, machines on this host's own disks run on, behind closed gates. */
-  keepLocalMachines?: boolean;
+  keepLocalVms?: boolean;
 }
 
 export interface Preflight {
@@ -65,7 +65,7 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
     );
   }
   refuseSecond(options.runDir);
-  await holdRunFolder(options.runDir);
+  await holdRunDirectory(options.runDir);
   const programs = nodePrograms(options);
   const running = findRunning(programs, options.runDir);
   const warnings: string[] = [];
@@ -130,10 +130,10 @@ function refuseSecond(runDir: string): void {
  * The pid file is what people read; this is what holds, whatever becomes of the file, and in a container, where the other
  * node's processes cannot be seen.
  */
-async function holdRunFolder(runDir: string): Promise<void> {
+async function holdRunDirectory(runDir: string): Promise<void> {
   makeFolder(join(runDir, "pids"), 0o755);
   try {
-    await holdFolder(runDir);
+    await holdDirectory(runDir);
   } catch (error) {
     if (!(error instanceof QuorateError) || error.code !== "ALREADY_RUNNING") throw error;
     throw new QuorateError(

@@ -55,7 +55,7 @@ export const SMALL_HEAPS = {
   MALLOC_MMAP_THRESHOLD_: "32768",
 };
 
-export interface NodePlaces {
+export interface NodePaths {
   nodeId: NodeId;
   stateDir: string;
   runDir: string;
@@ -63,9 +63,14 @@ export interface NodePlaces {
 
 /** Found like a shell finds it, and in the folders that a shell of root searches. */
 export function findTool(name: string): string {
-  const folders = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/local/sbin", "/usr/sbin", "/sbin"];
-  for (const folder of folders) {
-    const path = join(folder, name);
+  const directories = [
+    ...(process.env["PATH"] ?? "").split(delimiter),
+    "/usr/local/sbin",
+    "/usr/sbin",
+    "/sbin",
+  ];
+  for (const directory of directories) {
+    const path = join(directory, name);
     try {
       accessSync(path, constants.X_OK);
       return path;
@@ -82,8 +87,8 @@ export function findTool(name: string): string {
 
 /** The bundle of a service, beside the one that runs now; its source in a checkout that is not built. */
 export function serviceEntry(service: ServiceName, from: string = import.meta.dirname): string {
-  const folder = serviceFolder(service, from);
-  const entries = [join(folder, "dist", "main.js"), join(folder, "src", "main.ts")];
+  const directory = serviceDirectory(service, from);
+  const entries = [join(directory, "dist", "main.js"), join(directory, "src", "main.ts")];
   const entry = entries.find((path) => existsSync(path));
   if (entry !== undefined) return entry;
   throw new QuorateError(
@@ -93,19 +98,19 @@ export function serviceEntry(service: ServiceName, from: string = import.meta.di
   );
 }
 
-export function serviceFolder(service: ServiceName, from: string = import.meta.dirname): string {
+export function serviceDirectory(service: ServiceName, from: string = import.meta.dirname): string {
   return join(servicesRoot(from), service);
 }
 
 function servicesRoot(from: string): string {
-  for (let folder = from; ; folder = dirname(folder)) {
-    if (existsSync(join(folder, "services", "membership"))) return join(folder, "services");
-    if (folder === dirname(folder)) return join(from, "services");
+  for (let directory = from; ; directory = dirname(directory)) {
+    if (existsSync(join(directory, "services", "membership"))) return join(directory, "services");
+    if (directory === dirname(directory)) return join(from, "services");
   }
 }
 
 /** nats-server and the services, in the order in which they are started. */
-export function nodePrograms(places: NodePlaces): Program[] {
+export function nodePrograms(places: NodePaths): Program[] {
   const { nodeId, stateDir, runDir } = places;
   const nats: Program = {
     name: "nats-server",
@@ -153,9 +158,9 @@ export function nodePrograms(places: NodePlaces): Program[] {
 
 /** With what it may load later, from beside it. As they are: a process that has died is not started before they are read. */
 function programFiles(entry: string): Buffer[] {
-  const folder = dirname(entry);
-  const files = readdirSync(folder).filter((name) => /\.[jt]s$/.test(name));
-  return files.sort().map((name) => readFileSync(join(folder, name)));
+  const directory = dirname(entry);
+  const files = readdirSync(directory).filter((name) => /\.[jt]s$/.test(name));
+  return files.sort().map((name) => readFileSync(join(directory, name)));
 }
 
 function listenLines(path: string): string {

@@ -1,6 +1,6 @@
 import type { Successor, SupervisedProcess } from "./supervised-process.ts";
 
-export interface RenewalDoors {
+export interface RenewalDeps {
   /** What is wrong with this node at present: a sentence for each thing, by a name for it. */
   troubles(): Promise<ReadonlyMap<string, string>>;
   /** So long nothing may be wrong before the next process is touched: a token, in which every lease is renewed. */
@@ -17,7 +17,7 @@ const LOOK_EVERY_MS = 250;
  */
 export async function renewAll(
   processes: readonly SupervisedProcess[],
-  doors: RenewalDoors,
+  doors: RenewalDeps,
   signal: AbortSignal,
 ): Promise<{ process: string; why: string } | null> {
   const ending = new AbortController();
@@ -34,7 +34,7 @@ export async function renewAll(
 
 async function renewLoaded(
   processes: readonly SupervisedProcess[],
-  doors: RenewalDoors,
+  doors: RenewalDeps,
   signal: AbortSignal,
   ending: AbortSignal,
 ): Promise<{ process: string; why: string } | null> {
@@ -76,7 +76,7 @@ function load(one: SupervisedProcess | undefined, ending: AbortSignal): Promise<
  */
 async function settle(
   known: ReadonlyMap<string, string>,
-  doors: RenewalDoors,
+  doors: RenewalDeps,
   signal: AbortSignal,
   wellFirst: () => void = () => {},
 ): Promise<ReadonlyMap<string, string>> {

@@ -8,24 +8,18 @@ import {
 } from "@quorate/contracts";
 import type { Command } from "commander";
 import { choiceOption, relocateAfter, wholeNumber } from "../argument-types.ts";
-import { adoptMachines } from "../commands/adopt.ts";
-import { defineMachines } from "../commands/define.ts";
+import { adoptVms } from "../commands/adopt.ts";
+import { defineVms } from "../commands/define.ts";
 import { dumpDefinition } from "../commands/dumpxml.ts";
-import {
-  discoverMachines,
-  listMachines,
-  planMachines,
-  showMachine,
-  wishMachine,
-} from "../commands/machines.ts";
-import { cancelMove, moveMachine, type MoveOptions } from "../commands/move.ts";
-import { protectMachines } from "../commands/protection.ts";
+import { discoverVms, listVms, planVms, showMachine, wishVm } from "../commands/machines.ts";
+import { cancelMove, moveVm, type MoveOptions } from "../commands/move.ts";
+import { protectVms } from "../commands/protection.ts";
 import { renameVm } from "../commands/rename.ts";
 import type { Output } from "../output.ts";
 import { located, type Shows } from "./registration.ts";
 
 /** The VMs that Quorate manages. */
-export function addMachines(program: Command, output: Output, shows: Shows): void {
+export function addVms(program: Command, output: Output, shows: Shows): void {
   const vm = program.command("vm").description("manage virtual machines");
   shows(
     located(
@@ -34,7 +28,7 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
         .summary("list all VMs")
         .description("list all VMs: where each one runs, or what it waits for"),
     ),
-    listMachines,
+    listVms,
   );
   const showing = located(vm.command("show").description("show one VM").argument("<name>"));
   shows(showing, (options) => showMachine(options, showing.args[0] ?? ""));
@@ -50,12 +44,12 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
     .option("--prio <number>", "higher is started first", wholeNumber(0, PRIO_MAXIMUM))
     .option("--stopped", "do not start the VM")
     .option("--node <node>", "first start: id, name or address (default: this host; any for several files)");
-  shows(defining, (options) => defineMachines(options, defining.args, defining.opts()));
+  shows(defining, (options) => defineVms(options, defining.args, defining.opts()));
   const discovering = located(vm.command("discover"))
     .summary("list VMs that Quorate does not manage yet")
     .description("list VMs of libvirt that Quorate does not manage yet")
     .option("--node <node>", "look on this node: id, name or address (default: this host)");
-  shows(discovering, (options) => discoverMachines(options, discovering.opts<{ node?: string }>().node));
+  shows(discovering, (options) => discoverVms(options, discovering.opts<{ node?: string }>().node));
   const adopting = located(vm.command("adopt"), "act")
     .summary("let Quorate manage VMs without a restart")
     .description(
@@ -65,7 +59,7 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
     .option("--all", "all VMs that Quorate does not manage yet")
     .option("--dry-run", "show what would be done, and change nothing")
     .option("--yes", "do not ask for confirmation");
-  shows(adopting, (options) => adoptMachines(options, adopting.args, adopting.opts(), output));
+  shows(adopting, (options) => adoptVms(options, adopting.args, adopting.opts(), output));
   const wishes: [string, Wish, string][] = [
     ["start", "running", "start a VM, on a host that has room for it"],
     ["stop", "stopped", "shut a VM down; it stays off"],
@@ -73,7 +67,7 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
   ];
   for (const [name, wanted, description] of wishes) {
     const command = located(vm.command(name).description(description).argument("<name>"), "act");
-    shows(command, (options) => wishMachine(options, command.args[0] ?? "", { wanted }));
+    shows(command, (options) => wishVm(options, command.args[0] ?? "", { wanted }));
   }
   const renaming = located(vm.command("rename"), "act")
     .description("rename a stopped VM, in its groups too")
@@ -89,7 +83,7 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
       .argument("[name...]")
       .option("--all", "all of them, on all hosts");
     shows(command, (options) =>
-      protectMachines(options, command.args, { ...command.opts<{ all?: boolean }>(), isWanted }),
+      protectVms(options, command.args, { ...command.opts<{ all?: boolean }>(), isWanted }),
     );
   }
   const moving = located(vm.command("move"), "act")
@@ -106,13 +100,7 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
     const progress = (text: string) => {
       if (options.json !== true) output.write(text);
     };
-    return moveMachine(
-      options,
-      moving.args[0] ?? "",
-      moving.args[1] ?? "",
-      progress,
-      moving.opts<MoveOptions>(),
-    );
+    return moveVm(options, moving.args[0] ?? "", moving.args[1] ?? "", progress, moving.opts<MoveOptions>());
   });
   const cancelling = located(vm.command("cancel"), "act")
     .summary("cancel a VM's live migration")
@@ -143,7 +131,7 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
     }>();
     const wish = wait === undefined ? rest : { ...rest, relocateAfterMs: wait === "default" ? null : wait };
     if (rest.prio !== undefined || rest.move !== undefined || wait !== undefined)
-      return wishMachine(options, policy.args[0] ?? "", wish);
+      return wishVm(options, policy.args[0] ?? "", wish);
     throw new QuorateError(
       "USAGE",
       "None of --prio, --move and --relocate-after was given.",
@@ -154,5 +142,5 @@ export function addMachines(program: Command, output: Output, shows: Shows): voi
     .summary("show where VMs would run after a failure")
     .description("show where the VMs would run after a failure, without changing anything")
     .option("--if <what...>", '"node 4 down", or "node 4 loses vmbr0" (default: how many hosts may fail)');
-  shows(planning, (options) => planMachines(options, planning.opts<{ if?: string[] }>().if ?? []));
+  shows(planning, (options) => planVms(options, planning.opts<{ if?: string[] }>().if ?? []));
 }

@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 import type { Stepped } from "@quorate/contracts";
-import { replayTools, stepRegister, type ToolAnswer } from "@quorate/core-config";
+import { replayTools, stepConfigStore, type ToolAnswer } from "@quorate/core-config";
 import { step, stepRelocator, stepStorageWatch, stepVmHost } from "@quorate/core-failover";
 import { stepMembership } from "@quorate/core-membership";
 import { stepQuorum } from "@quorate/core-quorum";
-import { encodeTagged, type MachineCore, type RecordedService } from "@quorate/runtime";
+import { encodeTagged, type VmCore, type RecordedService } from "@quorate/runtime";
 import type { ServiceRecording } from "./recording-file.ts";
 
 type Step = (state: never, input: never, nowUs: number) => Stepped<unknown, unknown>;
@@ -14,13 +14,13 @@ type Given = { readonly input: never; readonly nowUs: number; readonly answers?:
  * The same cores as in the services. What stands in a recording was written by them and is sealed by a digest, so its
  * form is not checked again.
  */
-const CORES: Record<RecordedService | MachineCore, (given: Given) => Step> = {
+const CORES: Record<RecordedService | VmCore, (given: Given) => Step> = {
   membership: () => stepMembership,
   "quorum-evaluator": () => stepQuorum,
   "failover-actuator": () => step,
   "config-distributor": ({ answers = [] }) => {
     const tools = replayTools(answers);
-    return (state, input, nowUs) => stepRegister(state, input, nowUs, tools);
+    return (state, input, nowUs) => stepConfigStore(state, input, nowUs, tools);
   },
   "vm-host": () => stepVmHost,
   "vm-master": () => stepRelocator,
@@ -49,7 +49,7 @@ export interface Difference {
 export interface ServiceReplay {
   service: RecordedService;
   /** Where the service has more than one. */
-  core?: MachineCore;
+  core?: VmCore;
   node: number;
   build: string;
   steps: number;
@@ -99,7 +99,7 @@ export function replayService({ head, segments, end }: ServiceRecording): Servic
   return answer(null);
 }
 
-function attempt(core: (typeof CORES)[MachineCore], before: unknown, given: Given): Replayed {
+function attempt(core: (typeof CORES)[VmCore], before: unknown, given: Given): Replayed {
   try {
     const { state, ...decided } = core(given)(before as never, given.input, given.nowUs);
     return { state, decided };

@@ -79,7 +79,7 @@ interface Greeting {
 
 /** Connections to some hosts, until `close`. */
 export class Connections {
-  readonly #folder = mkdtempSync(join(tmpdir(), "quorate-"));
+  readonly #directory = mkdtempSync(join(tmpdir(), "quorate-"));
   readonly #places: HostPlace[] = [];
   /** By the name under which they were reached: nobody is asked for a password twice. */
   readonly #shells = new Map<string, HostShell>();
@@ -144,7 +144,7 @@ export class Connections {
   /** A path that is gone after `close`. It is short: a socket's has 104 characters at most, and a Mac's temporary directory half of them. */
   temporaryFile(): string {
     this.#files += 1;
-    return join(this.#folder, String(this.#files));
+    return join(this.#directory, String(this.#files));
   }
 
   async #finish({ place, said }: Greeting, mayAsk: boolean): Promise<HostShell | QuorateError> {
@@ -184,7 +184,7 @@ export class Connections {
 
   /** At once: the connections end by themselves when nobody has used them for a while. */
   abandon(): void {
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 
   async close(): Promise<void> {

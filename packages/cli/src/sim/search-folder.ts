@@ -28,7 +28,7 @@ export type KeptRun = { readonly run: RunOptions; readonly isShrunk: boolean; re
 const PROGRESS_FILE = "search.json";
 const RUN_FILE = /^seed-\d+\.json$/;
 
-export class SearchFolder {
+export class SearchDirectory {
   readonly path: string;
 
   constructor(path: string) {

@@ -1,4 +1,4 @@
-import type { MachineLine, MachineList, NodeLine, Status } from "@quorate/answers";
+import type { VmLine, VmList, NodeLine, Status } from "@quorate/answers";
 import { printable } from "@quorate/contracts";
 import type { Paint } from "../status-text.ts";
 import { tabular } from "../table.ts";
@@ -7,7 +7,7 @@ import { type Happening, happeningLines } from "./happenings.ts";
 export interface Picture {
   status: Status;
   /** Null where no VM is under care, or nobody says. */
-  machines: MachineList | null;
+  machines: VmList | null;
   /** Of all nodes, newest last. */
   events: readonly Happening[];
 }
@@ -62,7 +62,7 @@ function votesOf({ votes, endurance }: Status): string[] {
 const HOST_TITLES = ["HOST", "ADDRESS", "STATE", "ROLE", "LINK", "VMS", "MEMORY"];
 
 /** Those that need somebody first, where there is no room for all. */
-function hostRows(status: Status, machines: MachineList | null, room: number): Row[] {
+function hostRows(status: Status, machines: VmList | null, room: number): Row[] {
   const rows = status.nodes.map((node) => {
     const here = (machines?.machines ?? []).filter(
       (vm) => vm.node === node.id && vm.state !== "stopped" && vm.state !== "down",
@@ -97,7 +97,7 @@ function linkText({ id, isLocal }: NodeLine, { peers }: Status): string {
 
 const VM_TITLES = ["VM", "NODE", "STATE", ""];
 
-function vmRows(lines: readonly MachineLine[], { nodes }: Status): Row[] {
+function vmRows(lines: readonly VmLine[], { nodes }: Status): Row[] {
   const away = new Set(nodes.filter(({ isMember }) => !isMember).map(({ id }) => id));
   return lines
     .toSorted((one, other) => rankOf(one) - rankOf(other))
@@ -112,12 +112,12 @@ function vmRows(lines: readonly MachineLine[], { nodes }: Status): Row[] {
     });
 }
 
-function stateOf({ state, movingTo }: MachineLine): string {
+function stateOf({ state, movingTo }: VmLine): string {
   return movingTo === null ? state : `moves to ${movingTo}`;
 }
 
 /** What needs somebody comes first, then what is under way. */
-function rankOf({ wanted, state, blocked, troubles, movingTo }: MachineLine): number {
+function rankOf({ wanted, state, blocked, troubles, movingTo }: VmLine): number {
   if (blocked !== null || troubles.length > 0) return 0;
   if (movingTo !== null || state === "starting" || state === "migrating") return 1;
   return wanted === "running" && state !== "running" ? 0 : 2;

@@ -1,12 +1,4 @@
-import {
-  ask,
-  locateNode,
-  lookIntoJournal,
-  machineList,
-  openBus,
-  type Places,
-  statusOf,
-} from "@quorate/answers";
+import { ask, locateNode, lookIntoJournal, vmList, openBus, type Places, statusOf } from "@quorate/answers";
 import { EVENT_DOMAINS, EventEnvelopeSchema, eventSubject } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { type Output, paintFor } from "../output.ts";
@@ -46,7 +38,7 @@ export async function showTop(places: Places, output: Output): Promise<void> {
   const draw = async (size: typeof PAPER) => {
     const snapshot = await ask(await connected(), where);
     const around = snapshot.machines?.value ?? null;
-    const machines = around === null ? null : machineList(around);
+    const machines = around === null ? null : vmList(around);
     return topText({ status: statusOf(snapshot), machines, events }, size, paintFor(output));
   };
   if (!output.isTerminal) {

@@ -2,7 +2,15 @@ import type { NodeId, VmRecord } from "@quorate/contracts";
 import { type Entry, isOwned, type Kept, type Owned, type RelocatorTurn } from "./relocator-state.ts";
 import { candidateNodes, lacksDisk, lacksNetwork, lacksStorage } from "./place.ts";
 import { STOP_PATIENCE_US, targetOf } from "./review.ts";
-import { answered, caredFor, copyAt, isBackSoon, isHandingOver, isLeaving, isSameCopy } from "./survey.ts";
+import {
+  answered,
+  caredFor,
+  instanceAt,
+  isBackSoon,
+  isHandingOver,
+  isLeaving,
+  isSameInstance,
+} from "./survey.ts";
 import { isPromised } from "./words.ts";
 import { waitsUntil } from "../turn.ts";
 
@@ -13,8 +21,8 @@ const PATIENCE_TOKENS = 3;
  * Machines of hosts that are being stopped: `beginMoves` takes off what can be moved; what cannot is shut down, all of it
  * at once, and is placed like any other when its host's disk says that it is over.
  */
-export function clearLeavers(turn: RelocatorTurn): void {
-  noteLeavers(turn);
+export function clearStoppingHosts(turn: RelocatorTurn): void {
+  noteStoppingHosts(turn);
   if (isHandingOver(turn)) return;
   for (const { entry, newest } of caredFor(turn)) {
     if (!isOwned(entry)) continue;
@@ -27,8 +35,8 @@ export function clearLeavers(turn: RelocatorTurn): void {
     // What counts on the watchdog of its host keeps that armed, and nobody feeds it meanwhile: all that runs there would go.
     const comesBack = isBackSoon(turn, entry.owner) && !isPromised(newest.record);
     if (newest.record.storage === "local" && comesBack) continue;
-    const copy = copyAt(turn, entry.owner, vm);
-    if (!isSameCopy(copy, entry.placement) || !copy.confirmed) continue;
+    const copy = instanceAt(turn, entry.owner, vm);
+    if (!isSameInstance(copy, entry.placement) || !copy.confirmed) continue;
     if (copy.state !== "running" && copy.held !== true) continue;
     const why = copy.held === true ? "it is paused" : whyNotLive(turn, entry, newest);
     if (why === null) continue;
@@ -40,32 +48,32 @@ export function clearLeavers(turn: RelocatorTurn): void {
       continue;
     }
     entry.leavingFor = entry.owner;
-    delete turn.reign.moves[vm];
+    delete turn.masterState.moves[vm];
     const message = `${vm} is shut down, because node ${entry.owner} is being stopped and the VM cannot be moved live: ${why}.`;
     turn.say("VM_STOPS_WITH_HOST", message, { vm, node: entry.owner });
   }
 }
 
-function noteLeavers(turn: RelocatorTurn): void {
-  const { reign, nowUs } = turn;
+function noteStoppingHosts(turn: RelocatorTurn): void {
+  const { masterState, nowUs } = turn;
   const since = (nodes: NodeId[], known: Record<NodeId, number>) =>
     Object.fromEntries(nodes.map((node) => [node, known[node] ?? nowUs]));
   const leaving = turn.nodes.filter((node) => isLeaving(turn, node));
   const diskless = turn.nodes.filter((node) => lacksDisk(turn, node));
-  reign.leavers = since(leaving, reign.leavers);
-  reign.diskless = since(diskless, reign.diskless);
+  masterState.stoppingHosts = since(leaving, masterState.stoppingHosts);
+  masterState.diskless = since(diskless, masterState.diskless);
 }
 
 /** Whether a host that stays may still turn out to have room. */
 function mayStillBeTaken(turn: RelocatorTurn, entry: Owned, record: VmRecord): boolean {
-  const { reign, judgement, state, nowUs } = turn;
+  const { masterState, judgement, state, nowUs } = turn;
   const staying = judgement.members.filter((node) => !isLeaving(turn, node));
   if (staying.length === 0) return false;
   const isPassing = staying.some((node) => cannotJustNow(turn, node, entry, record));
   const patienceUs = isPassing ? STOP_PATIENCE_US : 0;
   const sinceUs = Math.max(
-    reign.leavers[entry.owner] ?? nowUs,
-    ...staying.map((node) => reign.diskless[node] ?? 0),
+    masterState.stoppingHosts[entry.owner] ?? nowUs,
+    ...staying.map((node) => masterState.diskless[node] ?? 0),
   );
   const endUs = sinceUs + Math.max(patienceUs, PATIENCE_TOKENS * state.config.tokenUs);
   return waitsUntil(turn, endUs) || staying.some((node) => !answered(turn, node));
@@ -83,11 +91,11 @@ function whyNotLive(turn: RelocatorTurn, entry: Owned, newest: Kept): string | n
   if (newest.record.storage === "local") return "its disk is on that host only";
   if (newest.record.move === "restart" && isBackSoon(turn, entry.owner))
     return "it is set to restart when it moves";
-  const sinceUs = turn.reign.diskless[entry.owner];
+  const sinceUs = turn.masterState.diskless[entry.owner];
   // One slow write, as an upgrade brings them, is not worth a machine's memory.
   if (sinceUs !== undefined)
     return waitsUntil(turn, sinceUs + STOP_PATIENCE_US) ? null : "the disk of that host takes no writes";
-  if (entry.moveBroken) return turn.reign.refusals[vm]?.why ?? "its live move failed";
+  if (entry.moveBroken) return turn.masterState.refusals[vm]?.why ?? "its live move failed";
   if (turn.state.blocked[vm]?.code === "VM_MOVE_WAITS" || targetOf(turn, entry, newest) !== null) return null;
   if (mayStillBeTaken(turn, entry, newest.record)) return null;
   return turn.state.blocked[vm]?.message.replace(/\.$/, "") ?? "no other host can take it";

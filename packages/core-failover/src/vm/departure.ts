@@ -1,4 +1,4 @@
-import type { ClusterConfig, CopyReport, NodeId, VmId } from "@quorate/contracts";
+import type { ClusterConfig, InstanceReport, NodeId, VmId } from "@quorate/contracts";
 import { STOP_PATIENCE_US } from "./review.ts";
 import { isLeftBehind, isStillHere, staysBehind } from "./host-leaving.ts";
 import type { VmFacts, VmHostState } from "./host-state.ts";
@@ -59,7 +59,7 @@ export function departureOf(
 
 /** Once the others know that this node comes back to it; a disk that refuses or hangs holds up nobody. */
 function mayStay(host: VmHostState, facts: VmFacts, nowUs: number): boolean {
-  const hangs = nowUs - (host.flights["records"]?.startedAtUs ?? nowUs) > STOP_PATIENCE_US;
+  const hangs = nowUs - (host.operations["records"]?.startedAtUs ?? nowUs) > STOP_PATIENCE_US;
   const isRefused = hangs || hasFailed(host, "records", "save-records");
   // That it was shut down cannot be written: it starts elsewhere only when this node has gone and is fenced.
   if (isRefused && facts.copy === null && facts.record?.released?.to === null) return true;
@@ -71,7 +71,7 @@ function mayStay(host: VmHostState, facts: VmFacts, nowUs: number): boolean {
 /** Where a machine that was moved off this host still stands still: who moves it may be this host's own master. */
 function arrivingAt({ reports }: RelocatorState, { vm, record }: VmFacts): NodeId | undefined {
   const target = record?.released?.to;
-  const isThere = (copy: CopyReport) =>
+  const isThere = (copy: InstanceReport) =>
     copy.vm === vm && samePlacement(copy.placement, target) && copy.state.startsWith("incoming");
   return Object.values(reports).find(({ copies }) => copies.some(isThere))?.node;
 }
@@ -80,9 +80,9 @@ function hasMachines({ reports }: RelocatorState, node: NodeId): boolean {
   return reports[node]?.copies.some(({ placement, stays }) => placement !== null && stays !== true) === true;
 }
 
-function fateOf({ orders, flights }: VmHostState, { vm, copy, movedTo }: VmFacts): string {
+function fateOf({ orders, operations }: VmHostState, { vm, copy, movedTo }: VmFacts): string {
   const order = orders[vm]?.order;
-  const step = flights[`copy:${vm}`]?.step;
+  const step = operations[`copy:${vm}`]?.step;
   if (step?.kind === "shutdown-copy") return `is shut down, up to ${Math.round(step.graceUs / 1_000_000)} s`;
   if (copy?.state === "migrating" && order?.kind === "migrate") return `moves to node ${order.to}`;
   if (copy?.state === "incoming") return "was being moved here";

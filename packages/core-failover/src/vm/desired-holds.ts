@@ -7,8 +7,8 @@ import type { VmId, VmRecord } from "@quorate/contracts";
 import { waitsUntil } from "../turn.ts";
 
 /** Until then the master may lack a command that was acknowledged under its predecessor. */
-export function isDesiredRead({ state, reign }: RelocatorTurn): boolean {
-  return state.desired === undefined || state.desired.term >= reign.term;
+export function isDesiredRead({ state, masterState }: RelocatorTurn): boolean {
+  return state.desired === undefined || state.desired.term >= masterState.term;
 }
 
 /**
@@ -39,7 +39,7 @@ function replacedBy(turn: RelocatorTurn, vm: VmId): VmId[] {
 export function waitsForDesired(turn: RelocatorTurn, vm: VmId): boolean {
   if (!isDesiredRead(turn)) {
     // Reading takes milliseconds after every election, which is not worth a reason.
-    if (waitsUntil(turn, turn.reign.sinceUs + turn.state.config.tokenUs)) return true;
+    if (waitsUntil(turn, turn.masterState.sinceUs + turn.state.config.tokenUs)) return true;
     const message = `${vm} waits: the master has not read the VM records from enough hosts yet, so it may lack a command.`;
     block(turn, vm, "VM_WAITS_FOR_RECORDS", message);
     return true;
@@ -59,12 +59,12 @@ export function waitsForDesired(turn: RelocatorTurn, vm: VmId): boolean {
  * destroyed. To be shut down it would have to be resumed, and would write to the other VM's disks.
  */
 export function disownReplaced(turn: RelocatorTurn): void {
-  const { state, reign, known } = turn;
-  const disown = (vm: VmId) => Object.assign(reign.table[vm] ?? {}, { owner: null, moving: null });
+  const { state, masterState, known } = turn;
+  const disown = (vm: VmId) => Object.assign(masterState.table[vm] ?? {}, { owner: null, moving: null });
   for (const [vm, desired] of Object.entries(state.desired?.vms ?? {})) {
     if (desired.replaces?.length) replacedBy(turn, vm).forEach(disown);
     if (desired.createdBy === 0) continue;
-    const entry = reign.table[vm];
+    const entry = masterState.table[vm];
     const record = entry?.owner == null ? undefined : known.at.get(entry.owner)?.records.get(vm);
     if (entry === undefined || record === undefined || !isOfPredecessor(record, desired)) continue;
     if (comparePlacements(entry.placement, record.placement) <= 0) disown(vm);

@@ -1,19 +1,19 @@
-import { assertNever, type CopyState, quotedForShell, type VmId } from "@quorate/contracts";
+import { assertNever, type InstanceState, quotedForShell, type VmId } from "@quorate/contracts";
 import { renews } from "./host-gates.ts";
 import { forgetWatchdogTroubles } from "./host-watchdog.ts";
 import {
-  type CopyEnd,
+  type InstanceEnd,
   ENDLESS_US,
   factsFor,
-  isGateShut,
+  isGateClosed,
   isUnmanaged,
   isUnprotected,
   leaseVerdict,
   RELAPSE_FORGIVEN_US,
-  type SeenCopy,
+  type SeenInstance,
   setSuspended,
   type VmFacts,
-  type VmFlight,
+  type VmOperation,
   type VmOutcome,
   type VmTurn,
 } from "./host-state.ts";
@@ -33,39 +33,39 @@ export function takeVmOutcome(turn: VmTurn, id: number, outcome: VmOutcome): voi
   const { state } = turn;
   const landed = land(state, id);
   if (landed === null) return;
-  const { key, flight } = landed;
+  const { key, operation } = landed;
   if (outcome.kind === "failed") {
     // A migration that this host cancelled is no fault of the host.
-    const cancellation = cancellationOf(state, flight);
-    if (cancellation !== null) return applyFailed(turn, flight, cancellation);
+    const cancellation = cancellationOf(state, operation);
+    if (cancellation !== null) return applyFailed(turn, operation, cancellation);
     // A shut voids the renewal under way. The gates of other machines must not wait for that as for a fault.
-    if (!flight.overtaken) noteTrouble(turn, key, flight.step.kind, outcome.error);
-    return applyFailed(turn, flight, outcome.error);
+    if (!operation.overtaken) noteTrouble(turn, key, operation.step.kind, outcome.error);
+    return applyFailed(turn, operation, outcome.error);
   }
-  clearTrouble(state, key, flight.step.kind);
+  clearTrouble(state, key, operation.step.kind);
   switch (outcome.kind) {
     case "done":
-      if (outcome.forced === true) noteForced(turn, flight);
-      return applyDone(turn, flight);
+      if (outcome.forced === true) noteForced(turn, operation);
+      return applyDone(turn, operation);
     case "copies-seen":
-      return applyCopiesSeen(turn, flight, outcome);
+      return applyInstancesSeen(turn, operation, outcome);
     case "gates-seen":
       return applyGatesSeen(turn, outcome);
     case "renewed":
-      return applyRenewed(turn, flight, outcome.leaseEndUs);
+      return applyRenewed(turn, operation, outcome.leaseEndUs);
     case "armed":
       turn.state.watchdogLooked = true;
       forgetWatchdogTroubles(turn);
       // From when it was asked for: it was fed then, or later.
-      turn.state.watchdog = { timeoutUs: outcome.timeoutUs, fedAtUs: flight.startedAtUs };
+      turn.state.watchdog = { timeoutUs: outcome.timeoutUs, fedAtUs: operation.startedAtUs };
       return;
     default:
       assertNever(outcome);
   }
 }
 
-function applyDone(turn: VmTurn, flight: VmFlight): void {
-  const { step } = flight;
+function applyDone(turn: VmTurn, operation: VmOperation): void {
+  const { step } = operation;
   switch (step.kind) {
     case "inspect-copies":
     case "inspect-gates":
@@ -80,13 +80,13 @@ function applyDone(turn: VmTurn, flight: VmFlight): void {
       turn.state.watchdogLooked = true;
       return;
     case "feed-watchdog":
-      if (turn.state.watchdog !== null) turn.state.watchdog.fedAtUs = flight.startedAtUs;
+      if (turn.state.watchdog !== null) turn.state.watchdog.fedAtUs = operation.startedAtUs;
       return;
     case "disarm-watchdog":
       turn.state.watchdog = null;
       return;
     case "shut-gates":
-      return applyShut(turn, flight, step.vms);
+      return applyClose(turn, operation, step.vms);
     case "save-records":
       turn.state.savedMarks = step.marks ?? [];
       for (const facts of Object.values(turn.state.vms)) facts.saved = null;
@@ -100,20 +100,20 @@ function applyDone(turn: VmTurn, flight: VmFlight): void {
     }
     case "start-copy":
       factsFor(turn.state, step.vm).unannounced = true;
-      return setCopy(turn, step.vm, "running");
+      return setInstance(turn, step.vm, "running");
     case "resume-copy":
       factsFor(turn.state, step.vm).unannounced = true;
       setSuspended(factsFor(turn.state, step.vm), false);
       // Its disk may have paused it again before this answer, while no look at it counted.
-      turn.state.copiesStale = true;
-      return setCopy(turn, step.vm, "running");
+      turn.state.instancesStale = true;
+      return setInstance(turn, step.vm, "running");
     case "pause-copy":
-      return setCopy(turn, step.vm, "paused");
+      return setInstance(turn, step.vm, "paused");
     case "destroy-copy":
     case "shutdown-copy": {
       const facts = factsFor(turn.state, step.vm);
       if (facts.copy === null) return;
-      setCopy(turn, step.vm, "ended");
+      setInstance(turn, step.vm, "ended");
       // A guest that shut down may leave something behind all the same.
       facts.destroyed = step.kind === "destroy-copy";
       return;
@@ -122,7 +122,7 @@ function applyDone(turn: VmTurn, flight: VmFlight): void {
       const facts = factsFor(turn.state, step.vm);
       facts.movedTo = facts.migrationTried;
       facts.migration = null;
-      setCopy(turn, step.vm, "moved-out");
+      setInstance(turn, step.vm, "moved-out");
       return;
     }
     default:
@@ -130,7 +130,7 @@ function applyDone(turn: VmTurn, flight: VmFlight): void {
   }
 }
 
-function noteForced(turn: VmTurn, { step }: VmFlight): void {
+function noteForced(turn: VmTurn, { step }: VmOperation): void {
   if (step.kind !== "shutdown-copy") return;
   const { vm } = step;
   const seconds = Math.round(step.graceUs / 1_000_000);
@@ -138,7 +138,7 @@ function noteForced(turn: VmTurn, { step }: VmFlight): void {
   turn.say("VM_ENDED_HARD", message, { vm, seconds });
 }
 
-function setCopy(turn: VmTurn, vm: string, state: CopyState): void {
+function setInstance(turn: VmTurn, vm: string, state: InstanceState): void {
   const facts = factsFor(turn.state, vm);
   if (facts.copy === null) return;
   facts.copy = { state, placement: facts.copy.placement, sinceUs: turn.nowUs };
@@ -155,12 +155,12 @@ function distrust(facts: VmFacts): void {
 }
 
 /** A shut counts for what no older renewal, of this life or the last, can open again. */
-function applyShut(turn: VmTurn, flight: VmFlight, vms: readonly string[]): void {
+function applyClose(turn: VmTurn, operation: VmOperation, vms: readonly string[]): void {
   const { state, nowUs, timing } = turn;
-  if (flight.startedAtUs < state.startedAtUs + timing.permitUs) return;
+  if (operation.startedAtUs < state.startedAtUs + timing.permitUs) return;
   for (const vm of vms) {
     const facts = state.vms[vm];
-    if (facts === undefined || renews(state.flights["gates"], vm)) continue;
+    if (facts === undefined || renews(state.operations["gates"], vm)) continue;
     // Until now something may have left: by an opening of this life, or of the last, of which this one knows nothing.
     facts.quietSinceUs = Math.max(facts.quietSinceUs, Math.min(nowUs, facts.openUntilUs));
     facts.openUntilUs = 0;
@@ -170,33 +170,33 @@ function applyShut(turn: VmTurn, flight: VmFlight, vms: readonly string[]): void
   }
 }
 
-function applyRenewed(turn: VmTurn, flight: VmFlight, leaseEndUs: number): void {
-  const { step } = flight;
+function applyRenewed(turn: VmTurn, operation: VmOperation, leaseEndUs: number): void {
+  const { step } = operation;
   if (step.kind !== "renew-gates" || turn.nowUs >= leaseEndUs) return;
   for (const { vm, network, storage, endless } of step.open) {
     const facts = turn.state.vms[vm];
     // It may have been committed before or after the shut.
-    if (facts === undefined || flight.overtaken) continue;
-    if (facts.open.storage && facts.keptUntilUs > 0 && !facts.isEndless) noteGap(turn, facts, flight);
+    if (facts === undefined || operation.overtaken) continue;
+    if (facts.open.storage && facts.keptUntilUs > 0 && !facts.isEndless) noteGap(turn, facts, operation);
     if (network && !facts.open.network) {
       const message = `${vm} is connected to its network and storage here.`;
       turn.say("VM_REACHABLE", message, { vm, storages: facts.record?.storages.join(" ") ?? "" });
     }
     // While it was shut the guest may have met a dead connection and been paused for it; whoever tells us may be late.
-    if (storage && !facts.open.storage && facts.copy?.state === "running") turn.state.copiesStale = true;
+    if (storage && !facts.open.storage && facts.copy?.state === "running") turn.state.instancesStale = true;
     const hasRun = facts.copy?.state === "running" || facts.copy?.state === "paused";
     if (storage && !facts.open.storage && hasRun) facts.reconnectsUntilUs = turn.nowUs + RECONNECT_US;
     facts.open = { network, storage };
     facts.keptUntilUs = leaseEndUs;
     facts.isEndless = endless === true;
     // It has taken the place of an endless opening, and none of those can come after it.
-    if (endless !== true && facts.openUntilUs === ENDLESS_US && flight.startedAtUs >= facts.endlessDueUs)
+    if (endless !== true && facts.openUntilUs === ENDLESS_US && operation.startedAtUs >= facts.endlessDueUs)
       facts.openUntilUs = leaseEndUs;
   }
 }
 
 /** The lease ran on, but this renewal came after the last opening had run out. */
-function noteGap(turn: VmTurn, facts: VmFacts, { startedAtUs }: VmFlight): void {
+function noteGap(turn: VmTurn, facts: VmFacts, { startedAtUs }: VmOperation): void {
   const { vm, keptUntilUs } = facts;
   if (startedAtUs < keptUntilUs) return;
   const ms = Math.round((startedAtUs - keptUntilUs + turn.timing.permitUs) / 1000);
@@ -207,8 +207,8 @@ function noteGap(turn: VmTurn, facts: VmFacts, { startedAtUs }: VmFlight): void 
   facts.relapses = null;
 }
 
-function applyFailed(turn: VmTurn, flight: VmFlight, error: StepError): void {
-  const { step } = flight;
+function applyFailed(turn: VmTurn, operation: VmOperation, error: StepError): void {
+  const { step } = operation;
   switch (step.kind) {
     case "start-copy":
     case "receive-copy":
@@ -226,11 +226,11 @@ function applyFailed(turn: VmTurn, flight: VmFlight, error: StepError): void {
     case "destroy-copy":
     case "inspect-copies":
     case "cancel-migration":
-      turn.state.copiesStale = true;
+      turn.state.instancesStale = true;
       return;
     case "reset-storage":
       // Open though it should have run out: left so for a record that is lost since.
-      if (error.code === "GATE_OPEN" && isGateShut(factsFor(turn.state, step.vm), turn.nowUs))
+      if (error.code === "GATE_OPEN" && isGateClosed(factsFor(turn.state, step.vm), turn.nowUs))
         factsFor(turn.state, step.vm).openUntilUs = ENDLESS_US;
       return;
     case "inspect-gates":
@@ -261,20 +261,24 @@ function fail(turn: VmTurn, vm: VmId, error: StepError, state: "ended" | "runnin
   const hint = isMove ? { hint: error.hint } : {};
   if (placement !== null)
     facts.failure = { vm, placement, move, code: error.code, message: error.message, ...hint };
-  setCopy(turn, vm, state);
-  if (state === "running") turn.state.copiesStale = true;
+  setInstance(turn, vm, state);
+  if (state === "running") turn.state.instancesStale = true;
 }
 
-function applyCopiesSeen(turn: VmTurn, flight: VmFlight, { copies, ends }: Outcome<"copies-seen">): void {
+function applyInstancesSeen(
+  turn: VmTurn,
+  operation: VmOperation,
+  { copies, ends }: Outcome<"copies-seen">,
+): void {
   const { state, nowUs } = turn;
-  state.copiesSeenAtUs = nowUs;
+  state.instancesSeenAtUs = nowUs;
   const seen = new Map(copies.map((copy) => [copy.vm, copy]));
   for (const vm of new Set([...Object.keys(state.vms), ...seen.keys()].sort())) {
     const facts = factsFor(turn.state, vm);
     // What was ordered while we looked is known better by its own answer.
-    if (state.flights[`copy:${vm}`] !== undefined) continue;
+    if (state.operations[`copy:${vm}`] !== undefined) continue;
     const look = seen.get(vm);
-    if ((facts.copy?.sinceUs ?? 0) > flight.startedAtUs) state.copiesStale = true;
+    if ((facts.copy?.sinceUs ?? 0) > operation.startedAtUs) state.instancesStale = true;
     else if (look === undefined) noteEnd(turn, facts, ends?.[vm] ?? "died");
     else takeSeen(turn, facts, look);
   }
@@ -289,12 +293,12 @@ const END_WORDS = {
 } as const;
 
 /** What is wanted to run is started again, whoever ended it. */
-function noteEnd(turn: VmTurn, facts: VmFacts, how: CopyEnd): void {
+function noteEnd(turn: VmTurn, facts: VmFacts, how: InstanceEnd): void {
   const { vm, copy } = facts;
   if (copy === null || copy.state === "ended" || copy.state === "moved-out") return;
   // It comes into being when its source begins to send.
   if (copy.state === "incoming") return;
-  if (isUnmanaged(turn.state, facts)) return setCopy(turn, vm, "ended");
+  if (isUnmanaged(turn.state, facts)) return setInstance(turn, vm, "ended");
   const remedy =
     how === "died" || how === "panicked" ? "" : ` To keep it off: quorate vm stop ${quotedForShell(vm)}`;
   const message = `${vm} ${END_WORDS[how]}.`;
@@ -303,16 +307,16 @@ function noteEnd(turn: VmTurn, facts: VmFacts, how: CopyEnd): void {
   const code = how === "shut-down" || how === "saved" ? "VM_SHUT_DOWN" : "VM_ENDED";
   if (copy.placement !== null)
     facts.failure = { vm, placement: copy.placement, code, message: `It ${END_WORDS[how]}.` };
-  setCopy(turn, vm, "ended");
+  setInstance(turn, vm, "ended");
 }
 
-function takeSeen(turn: VmTurn, facts: VmFacts, look: SeenCopy): void {
+function takeSeen(turn: VmTurn, facts: VmFacts, look: SeenInstance): void {
   takeState(turn, facts, look);
   takeGuestFault(turn, facts, look);
 }
 
 /** Resuming such a guest would not revive it, and would hide its state from other monitoring. */
-function takeGuestFault(turn: VmTurn, facts: VmFacts, { pausedBy }: SeenCopy): void {
+function takeGuestFault(turn: VmTurn, facts: VmFacts, { pausedBy }: SeenInstance): void {
   const { vm, copy } = facts;
   if (copy === null || copy.pausedBy === pausedBy) return;
   const { pausedBy: _before, ...rest } = copy;
@@ -327,7 +331,11 @@ function takeGuestFault(turn: VmTurn, facts: VmFacts, { pausedBy }: SeenCopy): v
   turn.say("VM_GUEST_FAILED", message, { vm, pausedBy });
 }
 
-function takeState(turn: VmTurn, facts: VmFacts, { state: seen, held: isHeld, pausedBy }: SeenCopy): void {
+function takeState(
+  turn: VmTurn,
+  facts: VmFacts,
+  { state: seen, held: isHeld, pausedBy }: SeenInstance,
+): void {
   const { nowUs } = turn;
   const { vm, copy, record } = facts;
   if (copy === null) {

@@ -5,7 +5,7 @@ import { planProtection } from "./host-protection.ts";
 import { guardOf, isGuarded, isWatchdogLost } from "./host-watchdog.ts";
 import {
   type HeldOrder,
-  isGateShut,
+  isGateClosed,
   isToBegin,
   isUnmanaged,
   leaseVerdict,
@@ -36,14 +36,14 @@ const RESUME_MOST_US = 10_000_000;
 /** Has the copies looked at: first, from time to time, and when they may have changed. */
 export function planLook(turn: VmTurn): void {
   const { state, nowUs } = turn;
-  if (state.copiesSeenAtUs === null && areGatesFirst(state, nowUs))
+  if (state.instancesSeenAtUs === null && areGatesFirst(state, nowUs))
     return wakeAt(turn, state.startedAtUs + state.config.tokenUs);
-  const lookAtUs = (state.copiesSeenAtUs ?? 0) + lookEveryUs(turn.timing.tokenUs);
-  if (state.copiesSeenAtUs !== null) wakeAt(turn, lookAtUs);
-  if (state.copiesSeenAtUs === null || state.copiesStale || nowUs >= lookAtUs) {
+  const lookAtUs = (state.instancesSeenAtUs ?? 0) + lookEveryUs(turn.timing.tokenUs);
+  if (state.instancesSeenAtUs !== null) wakeAt(turn, lookAtUs);
+  if (state.instancesSeenAtUs === null || state.instancesStale || nowUs >= lookAtUs) {
     const vms = sortedValues(state.vms).flatMap(({ vm, copy }) => (copy === null ? [] : vm));
     // Now, and not with the answer: what changes while it is looked at may not be in that.
-    if (orderStep(turn, LOOK_KEY, { kind: "inspect-copies", vms })) state.copiesStale = false;
+    if (orderStep(turn, LOOK_KEY, { kind: "inspect-copies", vms })) state.instancesStale = false;
   }
 }
 
@@ -52,16 +52,16 @@ export function planLook(turn: VmTurn): void {
  * would take the time that its leases have left.
  */
 function areGatesFirst(state: VmHostState, nowUs: number): boolean {
-  const { vms, gatesSeen, flights, startedAtUs, config } = state;
+  const { vms, gatesSeen, operations, startedAtUs, config } = state;
   if (nowUs >= startedAtUs + config.tokenUs || !Object.values(vms).some(isClaimed)) return false;
-  return !gatesSeen || flights["gates"] !== undefined || hasFailed(state, "gates", "renew-gates");
+  return !gatesSeen || operations["gates"] !== undefined || hasFailed(state, "gates", "renew-gates");
 }
 
 /** Compares what is ordered with what is there, machine by machine, and orders what is missing. */
-export function planCopies(turn: VmTurn): void {
+export function planInstances(turn: VmTurn): void {
   const { state } = turn;
   // Nothing is done to a copy before this life has looked which are here.
-  const all = state.copiesSeenAtUs === null ? [] : sortedValues(state.vms);
+  const all = state.instancesSeenAtUs === null ? [] : sortedValues(state.vms);
   for (const facts of all) {
     const held = state.orders[facts.vm];
     if (held !== undefined) planVm(turn, facts, held);
@@ -278,14 +278,14 @@ function planMigrate(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "mig
 
 function resetStorage(turn: VmTurn, facts: VmFacts): void {
   // A reset while bytes may still pass proves nothing.
-  if (!isGateShut(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
+  if (!isGateClosed(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
   orderStep(turn, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm });
 }
 
 /** Nothing is destroyed or reset for an unmanaged domain that has ended: its owner may be starting it again. */
 function dropUnmanaged(turn: VmTurn, facts: VmFacts): void {
   // It may be a managed VM whose record was lost, and whose gate an earlier run of this process left open.
-  if (!isGateShut(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
+  if (!isGateClosed(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
   if (!isQuiet(turn, facts)) return;
   facts.copy = null;
   facts.wasOut = false;
@@ -295,13 +295,13 @@ function dropUnmanaged(turn: VmTurn, facts: VmFacts): void {
 function retire(turn: VmTurn, facts: VmFacts): void {
   if (facts.copy === null) return;
   if (samePlacement(facts.confirmed, facts.copy.placement)) facts.confirmed = null;
-  if (!isGateShut(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
+  if (!isGateClosed(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
   if (facts.copy.state === "migrating") {
     cancelMigration(turn, facts);
     // A move that waits for a silent storage heeds nothing until that connection has ended.
     if (facts.storage === "dirty" && turn.state.unserved[facts.vm] !== undefined) resetStorage(turn, facts);
   }
-  if (turn.state.flights[key(facts)] !== undefined) return;
+  if (turn.state.operations[key(facts)] !== undefined) return;
   if (!facts.destroyed) {
     orderStep(turn, key(facts), { kind: "destroy-copy", vm: facts.vm });
     return;
@@ -329,7 +329,7 @@ function suspendUnconfirmed(turn: VmTurn, facts: VmFacts): void {
   const { state, nowUs } = turn;
   const { copy, record } = facts;
   if (copy === null || facts.confirmed !== null || !state.gatesSeen) return;
-  if (leaseVerdict(state, nowUs) === "pending" || !isGateShut(facts, nowUs)) return;
+  if (leaseVerdict(state, nowUs) === "pending" || !isGateClosed(facts, nowUs)) return;
   if (record === null || !samePlacement(copy.placement, record.placement)) return;
   if (isJustTaken(turn, facts)) return;
   if (copy.state === "migrating") cancelMigration(turn, facts);
@@ -359,7 +359,7 @@ function releaseWhatIsOver(turn: VmTurn, facts: VmFacts): void {
   const { record, copy } = facts;
   if (record === null || record.released !== null || copy !== null || record.unprotected !== undefined)
     return;
-  if (turn.state.flights[key(facts)] !== undefined) return;
+  if (turn.state.operations[key(facts)] !== undefined) return;
   const order = turn.state.orders[facts.vm]?.order;
   const isRun = order?.kind === "run" && samePlacement(order.placement, record.placement);
   // A host that is being stopped starts nothing: another one can.

@@ -4,13 +4,13 @@ import {
   ENDLESS_US,
   factsFor,
   type GateOpening,
-  isGateShut,
+  isGateClosed,
   isToBegin,
   isUnprotected,
   leaseEndUs,
   leaseVerdict,
   type VmFacts,
-  type VmFlight,
+  type VmOperation,
   type VmHostState,
   type VmTurn,
 } from "./host-state.ts";
@@ -35,7 +35,7 @@ export function noteLapses(turn: VmTurn): void {
     if (facts.copy === null) facts.outInTerm = null;
     else if (!facts.wasOut) facts.outInTerm = state.grant?.outInTerm ?? null;
     if (state.grant?.out === true && facts.copy !== null) facts.wasOut = true;
-    if (isGateShut(facts, nowUs)) {
+    if (isGateClosed(facts, nowUs)) {
       facts.open = { network: false, storage: false };
       facts.quietSinceUs = Math.max(facts.quietSinceUs, facts.openUntilUs);
       if (facts.storage === "in-use") facts.storage = "dirty";
@@ -54,7 +54,7 @@ function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateO
   if (wantsEndless(state, facts)) return { vm, network: true, storage: true, endless: true };
   if (leaseVerdict(state, nowUs) !== "yes") return shut;
   const held = state.orders[vm];
-  if (state.copiesSeenAtUs === null) return keepFound(facts, held?.order) ?? shut;
+  if (state.instancesSeenAtUs === null) return keepFound(facts, held?.order) ?? shut;
   if (held === undefined) return keepAdopted(facts) ?? shut;
   const { order } = held;
   if (order.kind === "destroy") return shut;
@@ -90,13 +90,13 @@ function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateO
  * and changes nothing in them until it is resumed (ADR 17). What has arrived goes on looking while its claim is written.
  */
 function mayLook(
-  { flights }: VmHostState,
+  { operations }: VmHostState,
   { vm, copy }: VmFacts,
   { kind, placement }: Exclude<VmOrder, { kind: "destroy" }>,
 ): boolean {
   if (copy === null || !samePlacement(copy.placement, placement)) return false;
   if (copy.state === "incoming-complete") return kind === "incoming" || kind === "run";
-  return kind === "incoming" && copy.state === "incoming" && flights[`copy:${vm}`] === undefined;
+  return kind === "incoming" && copy.state === "incoming" && operations[`copy:${vm}`] === undefined;
 }
 
 /**
@@ -141,7 +141,7 @@ export function planGates(turn: VmTurn): void {
   const close: string[] = [];
   let changed = false;
   let keptUntilUs = Number.MAX_SAFE_INTEGER;
-  const renewal = state.flights["gates"];
+  const renewal = state.operations["gates"];
   for (const facts of sortedValues(state.vms)) {
     const { vm } = facts;
     const opening = wantedOpening(state, facts, nowUs);
@@ -152,7 +152,7 @@ export function planGates(turn: VmTurn): void {
       keptUntilUs = Math.min(keptUntilUs, facts.keptUntilUs);
       continue;
     }
-    if (isGateShut(facts, nowUs)) continue;
+    if (isGateClosed(facts, nowUs)) continue;
     wakeAt(turn, facts.openUntilUs);
     // A token after the start everything has run out; until then, what is not known is left to run out.
     if (leaseVerdict(state, nowUs) === "pending" || !state.gatesSeen) continue;
@@ -196,6 +196,6 @@ function planRenewal(turn: VmTurn, wanted: GateOpening[], changed: boolean, kept
   }
 }
 
-export function renews(flight: VmFlight | undefined, vm: VmId): boolean {
-  return flight?.step.kind === "renew-gates" && flight.step.open.some((opening) => opening.vm === vm);
+export function renews(operation: VmOperation | undefined, vm: VmId): boolean {
+  return operation?.step.kind === "renew-gates" && operation.step.open.some((opening) => opening.vm === vm);
 }

@@ -1,12 +1,12 @@
 /** A host's part in live migrations: it follows their progress, gives up those that stall, and announces a VM's new port. */
 import {
-  type CopyReport,
+  type InstanceReport,
   type MigrationProgress,
   quotedForShell,
   type VmId,
   type VmOrder,
 } from "@quorate/contracts";
-import type { VmFacts, VmFlight, VmHostState, VmTurn } from "./host-state.ts";
+import type { VmFacts, VmOperation, VmHostState, VmTurn } from "./host-state.ts";
 import { addSample, beginHistory, type ProgressHistory, stallOf } from "./migration-progress.ts";
 import { samePlacement } from "./words.ts";
 import type { StepError } from "../step.ts";
@@ -61,11 +61,11 @@ export function cancelMigration(turn: VmTurn, facts: VmFacts): void {
 }
 
 /** Why this host cancelled the migration that has now failed. libvirt only says "canceled by client". */
-export function cancellationOf({ vms }: VmHostState, { step }: VmFlight): StepError | null {
+export function cancellationOf({ vms }: VmHostState, { step }: VmOperation): StepError | null {
   return step.kind === "migrate-copy" ? (vms[step.vm]?.migration?.cancelled ?? null) : null;
 }
 
-export function migrationReport({ migration }: VmFacts): Pick<CopyReport, "migration"> {
+export function migrationReport({ migration }: VmFacts): Pick<InstanceReport, "migration"> {
   if (migration === null) return {};
   const { to, target, history, cancelled } = migration;
   const progress = history.latest === null ? {} : { progress: history.latest };

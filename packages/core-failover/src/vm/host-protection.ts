@@ -1,4 +1,4 @@
-import type { Issuer, VmId, VmRecord, VmStatement } from "@quorate/contracts";
+import type { Issuer, VmId, VmRecord, VmAssignment } from "@quorate/contracts";
 import {
   ENDLESS_US,
   isUnprotected,
@@ -127,12 +127,14 @@ function setStage(facts: VmFacts, stage: "open" | "ending"): void {
 }
 
 /** Until this life knows which copies are here, only what it found open stays so: a boot has ended the machine. */
-export function wantsEndless({ copiesSeenAtUs }: VmHostState, facts: VmFacts): boolean {
-  return isUnprotected(facts) && facts.storage !== "dirty" && (copiesSeenAtUs !== null || facts.open.storage);
+export function wantsEndless({ instancesSeenAtUs }: VmHostState, facts: VmFacts): boolean {
+  return (
+    isUnprotected(facts) && facts.storage !== "dirty" && (instancesSeenAtUs !== null || facts.open.storage)
+  );
 }
 
 /** A master that has not heard of a mark says nothing of it, so only what is named changes. */
-export function takeMarks(state: VmHostState, { marks }: VmStatement): void {
+export function takeMarks(state: VmHostState, { marks }: VmAssignment): void {
   if (marks === undefined) return;
   const kept = new Map(state.marks.map((mark) => [mark.vm, mark]));
   for (const mark of marks.remove) {

@@ -1,6 +1,6 @@
-import { compareViews, type CopyReport, VM_FEATURES, type VmReport } from "@quorate/contracts";
+import { compareViews, type InstanceReport, VM_FEATURES, type VmReport } from "@quorate/contracts";
 import {
-  isGateShut,
+  isGateClosed,
   isToBegin,
   isUnmanaged,
   isUnprotected,
@@ -25,7 +25,7 @@ const SILENT_AFTER_US = 3_000_000;
  */
 export function planReport(turn: VmTurn): void {
   const { state, nowUs } = turn;
-  if (state.copiesSeenAtUs === null) return;
+  if (state.instancesSeenAtUs === null) return;
   const content = bodyOf(turn);
   const said = state.lastReport;
   const text = JSON.stringify(content);
@@ -45,7 +45,7 @@ function bodyOf(turn: VmTurn): Omit<VmReport, "sequence"> {
     incarnation: state.incarnation,
     adopted: state.adopted,
     view: state.adoptedView,
-    copies: all.map((facts) => copyReportOf(turn, facts)).filter((copy) => copy !== null),
+    copies: all.map((facts) => instanceReportOf(turn, facts)).filter((copy) => copy !== null),
     records: all.map(({ saved }) => saved).filter((saved) => saved !== null),
     ...(state.savedMarks.length === 0 ? {} : { marks: [...state.savedMarks] }),
     failures: all.map(({ failure }) => failure).filter((failure) => failure !== null),
@@ -62,7 +62,7 @@ function bodyOf(turn: VmTurn): Omit<VmReport, "sequence"> {
   };
 }
 
-function copyReportOf(turn: VmTurn, facts: VmFacts): CopyReport | null {
+function instanceReportOf(turn: VmTurn, facts: VmFacts): InstanceReport | null {
   const { state, nowUs } = turn;
   const { vm, copy, saved, wasOut, relapses } = facts;
   if (copy === null) {
@@ -71,10 +71,10 @@ function copyReportOf(turn: VmTurn, facts: VmFacts): CopyReport | null {
     // Gone, but what it sent may still be on its way, or a crash would forget that it is over.
     if (!isToBegin(facts, placement)) return { vm, state: "ended", placement, confirmed: false, wasOut };
     // Its gate opens before it starts: from then on it is here for whoever becomes master.
-    return isGateShut(facts, nowUs) ? null : { vm, state: "starting", placement, confirmed: false, wasOut };
+    return isGateClosed(facts, nowUs) ? null : { vm, state: "starting", placement, confirmed: false, wasOut };
   }
   const confirmed = samePlacement(facts.confirmed, copy.placement) && isReceptive(facts);
-  const report: CopyReport = { vm, state: copy.state, placement: copy.placement, confirmed, wasOut };
+  const report: InstanceReport = { vm, state: copy.state, placement: copy.placement, confirmed, wasOut };
   const cutOff = state.network.cutOff[vm] ?? [];
   if (wasOut && facts.outInTerm !== null) report.outInTerm = facts.outInTerm;
   if (isUnguarded(turn, facts)) report.unguarded = true;
@@ -99,8 +99,8 @@ function copyReportOf(turn: VmTurn, facts: VmFacts): CopyReport | null {
 /** It fails to say what is here, or takes long for it. What is ordered of it would wait as long. */
 function isHypervisorSilent(turn: VmTurn): boolean {
   if (hasFailed(turn.state, LOOK_KEY, "inspect-copies")) return true;
-  const flight = turn.state.flights[LOOK_KEY];
-  return flight !== undefined && !waitsUntil(turn, flight.startedAtUs + SILENT_AFTER_US);
+  const operation = turn.state.operations[LOOK_KEY];
+  return operation !== undefined && !waitsUntil(turn, operation.startedAtUs + SILENT_AFTER_US);
 }
 
 /**
@@ -131,11 +131,11 @@ function isReceptive({ copy, open }: VmFacts): boolean {
 export function cleanUnderTerm(turn: VmTurn): number | null {
   const { state, nowUs } = turn;
   const { grant } = state;
-  if (grant === null || !grant.out || state.copiesSeenAtUs === null) return null;
+  if (grant === null || !grant.out || state.instancesSeenAtUs === null) return null;
   // What is unprotected was given to nobody else, or the master names this host among the strays.
   const facts = Object.values(state.vms).filter((each) => !isUnprotected(each));
-  if (!facts.every((each) => isGateShut(each, nowUs))) return null;
-  const isBusy = Object.entries(state.flights).some(
+  if (!facts.every((each) => isGateClosed(each, nowUs))) return null;
+  const isBusy = Object.entries(state.operations).some(
     ([key, { step }]) => key === "gates" || (key.startsWith("copy:") && step.kind !== "pause-copy"),
   );
   if (isBusy) return null;
@@ -161,6 +161,8 @@ function isKept(turn: VmTurn, facts: VmFacts): boolean {
 function isPauseBlocked(turn: VmTurn, { vm }: VmFacts): boolean {
   const { state } = turn;
   if (hasFailed(state, `copy:${vm}`, "pause-copy")) return true;
-  const flight = state.flights[`copy:${vm}`];
-  return flight?.step.kind === "pause-copy" && !waitsUntil(turn, flight.startedAtUs + state.config.tokenUs);
+  const operation = state.operations[`copy:${vm}`];
+  return (
+    operation?.step.kind === "pause-copy" && !waitsUntil(turn, operation.startedAtUs + state.config.tokenUs)
+  );
 }

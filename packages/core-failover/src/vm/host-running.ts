@@ -3,7 +3,7 @@ import type { VmTurn } from "./host-state.ts";
 import { samePlacement } from "./words.ts";
 
 /** A machine that was changed while it runs, past us. */
-export interface RunningMachine {
+export interface RunningVm {
   vm: VmId;
   /** With what of its record it was compared. */
   seen: { definition: string; started: string | null };
@@ -16,7 +16,7 @@ export interface RunningMachine {
  * What runs decides: the record follows it, on disk, and with the next report everywhere. A machine whose guest writes to
  * a file of this host alone is then nobody else's to start, and is started here from that file.
  */
-export function followRunning(turn: VmTurn, { vm, seen, next, started }: RunningMachine): void {
+export function followRunning(turn: VmTurn, { vm, seen, next, started }: RunningVm): void {
   const facts = turn.state.vms[vm];
   const record = facts?.record ?? null;
   if (facts === undefined || record === null || record.released !== null) return;

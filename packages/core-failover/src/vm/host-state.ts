@@ -1,7 +1,7 @@
 import type {
-  CopyFailure,
-  CopyReport,
-  CopyState,
+  InstanceFailure,
+  InstanceReport,
+  InstanceState,
   NodeId,
   PlacementName,
   UnprotectedMark,
@@ -72,14 +72,14 @@ export type VmOutcome =
   | { kind: "done"; forced?: boolean }
   | { kind: "failed"; error: StepError }
   /** `ends`: how those came to their end that are not there any more, as far as it is known. */
-  | { kind: "copies-seen"; copies: SeenCopy[]; ends?: Readonly<Record<VmId, CopyEnd>> }
+  | { kind: "copies-seen"; copies: SeenInstance[]; ends?: Readonly<Record<VmId, InstanceEnd>> }
   | { kind: "gates-seen"; open: (GateOpening & { remainingUs: number })[] }
   | { kind: "renewed"; leaseEndUs: number }
   | { kind: "armed"; timeoutUs: number };
 
-export type CopyEnd = "shut-down" | "destroyed" | "saved" | "died" | "panicked";
+export type InstanceEnd = "shut-down" | "destroyed" | "saved" | "died" | "panicked";
 
-export interface SeenCopy {
+export interface SeenInstance {
   vm: VmId;
   state: "running" | "paused" | "incoming" | "incoming-complete" | "migrating" | "moved-out";
   /** Paused on purpose, and not by us as far as the shell knows. */
@@ -88,7 +88,7 @@ export interface SeenCopy {
   pausedBy?: GuestFault;
 }
 
-type GuestFault = NonNullable<CopyReport["pausedBy"]>;
+type GuestFault = NonNullable<InstanceReport["pausedBy"]>;
 
 /** What the evaluator of this host says of its lease. */
 export interface VmGrant {
@@ -118,7 +118,7 @@ export interface VmHostConfig {
   storagePatienceUs: number | null;
 }
 
-export type VmFlight = Flight<VmStep>;
+export type VmOperation = Flight<VmStep>;
 
 export const WATCHDOG_KEY = "watchdog";
 /** Running for so long, a machine has recovered from whatever paused it. */
@@ -142,7 +142,7 @@ export interface VmFacts {
   /** As it is on disk. */
   saved: VmRecord | null;
   copy: {
-    state: CopyState;
+    state: InstanceState;
     placement: PlacementName | null;
     sinceUs: number;
     held?: boolean;
@@ -182,7 +182,7 @@ export interface VmFacts {
   } | null;
   /** It was started or resumed, and the switches have not been told its port since. */
   unannounced: boolean;
-  failure: CopyFailure | null;
+  failure: InstanceFailure | null;
   /** How often in a row it was found paused though nobody here had paused it, and when last. */
   relapses: { times: number; atUs: number; isExpected?: boolean } | null;
   /** Until then QEMU may still be reconnecting to its storage, because the gate was closed while it ran. */
@@ -223,9 +223,9 @@ export interface VmHostState extends OrderBook<VmStep> {
   /** Of all hosts' unprotected machines, sorted: as masters have said, and as they are on disk. */
   marks: readonly UnprotectedMark[];
   savedMarks: readonly UnprotectedMark[];
-  copiesSeenAtUs: number | null;
+  instancesSeenAtUs: number | null;
   gatesSeen: boolean;
-  copiesStale: boolean;
+  instancesStale: boolean;
   storageGone: string[];
   /** Since when each machine is not served by a storage that is gone. */
   unserved: Readonly<Record<VmId, number>>;
@@ -236,7 +236,7 @@ export interface VmHostState extends OrderBook<VmStep> {
   network: {
     gone: readonly string[];
     cutOff: Readonly<Record<VmId, readonly string[]>>;
-    cutOffAs?: Readonly<Record<VmId, CopyReport["cutOffAs"]>> | undefined;
+    cutOffAs?: Readonly<Record<VmId, InstanceReport["cutOffAs"]>> | undefined;
     used: readonly string[];
   };
   leaving: Leaving | null;
@@ -282,9 +282,9 @@ export function createVmHostState(
     vms: {},
     marks,
     savedMarks: marks,
-    copiesSeenAtUs: null,
+    instancesSeenAtUs: null,
     gatesSeen: false,
-    copiesStale: false,
+    instancesStale: false,
     storageGone: [],
     unserved: {},
     network: { gone: [], cutOff: {}, used: [] },
@@ -343,7 +343,7 @@ export type VmTurn = CoreTurn<VmHostState, VmHostEffect>;
 export function copyHostState(state: VmHostState): VmHostState {
   return {
     ...state,
-    flights: copyEach(state.flights),
+    operations: copyEach(state.operations),
     troubles: { ...state.troubles },
     vms: copyEach(state.vms),
     orders: { ...state.orders },
@@ -372,7 +372,7 @@ export function leaseEndUs(state: VmHostState): number {
 export function forgetTroubles({ state, nowUs }: VmTurn): void {
   for (const [name, { retryAtUs }] of Object.entries(state.troubles)) {
     const key = name.slice(0, name.lastIndexOf("/"));
-    const isOver = state.flights[key] === undefined && nowUs > retryAtUs + FORGOTTEN_AFTER_US;
+    const isOver = state.operations[key] === undefined && nowUs > retryAtUs + FORGOTTEN_AFTER_US;
     if (isOver && key !== WATCHDOG_KEY) delete state.troubles[name];
   }
 }
@@ -395,7 +395,7 @@ export function isUnmanaged({ orders }: VmHostState, { vm, record, copy }: VmFac
   return !isWanted && copy?.placement === null && orders[vm] === undefined;
 }
 
-export function isGateShut(facts: VmFacts, nowUs: number): boolean {
+export function isGateClosed(facts: VmFacts, nowUs: number): boolean {
   return nowUs >= facts.openUntilUs;
 }
 

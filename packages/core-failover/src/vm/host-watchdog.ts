@@ -65,7 +65,7 @@ function isShortEnough({ state: { watchdog } }: VmTurn, promisedUs: number | und
 }
 
 function isBeingDisarmed({ state }: VmTurn): boolean {
-  return state.flights[WATCHDOG_KEY]?.step.kind === "disarm-watchdog";
+  return state.operations[WATCHDOG_KEY]?.step.kind === "disarm-watchdog";
 }
 
 /** Something runs here, or may be started any moment, that only the watchdog ends with the lease. */
@@ -95,7 +95,7 @@ export function planWatchdog(turn: VmTurn): void {
   const { state, nowUs } = turn;
   const awaited = awaitedTimeouts(turn);
   const atRisk = sortedValues(state.vms).filter((each) => isAtRisk(turn, each));
-  const isIdle = atRisk.length === 0 && state.copiesSeenAtUs !== null;
+  const isIdle = atRisk.length === 0 && state.instancesSeenAtUs !== null;
   // With nothing at risk it may be fed as long as anybody likes.
   const mayFeed = isIdle || leaseVerdict(state, nowUs) === "yes";
   noteStarving(turn, atRisk);

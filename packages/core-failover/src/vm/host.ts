@@ -6,10 +6,10 @@ import {
   type Stepped,
   type VmId,
   type VmRecord,
-  type VmStatement,
+  type VmAssignment,
 } from "@quorate/contracts";
 import { takeVmOutcome } from "./host-apply.ts";
-import { planCopies, planLook } from "./host-copies.ts";
+import { planInstances, planLook } from "./host-copies.ts";
 import { noteLapses, planGates } from "./host-gates.ts";
 import { cleanUnderTerm, planReport } from "./host-report.ts";
 import {
@@ -28,7 +28,7 @@ import {
 } from "./host-state.ts";
 import { beginToLeave, endLeaving } from "./host-leaving.ts";
 import { type ProtectionWish, takeMarks, takeProtectionWish } from "./host-protection.ts";
-import { followRunning, type RunningMachine } from "./host-running.ts";
+import { followRunning, type RunningVm } from "./host-running.ts";
 import { planWatchdog } from "./host-watchdog.ts";
 import {
   comparePlacements,
@@ -55,7 +55,7 @@ interface Definition {
 export type VmHostInput =
   | { kind: "tick" }
   | { kind: "grant"; grant: VmGrant }
-  | { kind: "statement"; statement: VmStatement }
+  | { kind: "statement"; statement: VmAssignment }
   | { kind: "done"; id: number; outcome: VmOutcome }
   /** Something about the copies may have changed: look again. Carries no truth. */
   | { kind: "changed" }
@@ -64,7 +64,7 @@ export type VmHostInput =
   | { kind: "withdraw"; vm: VmId; definition: string }
   | ({ kind: "protection" } & ProtectionWish)
   /** What a machine was seen to run with is not what its record says. */
-  | { kind: "runs"; running: RunningMachine }
+  | { kind: "runs"; running: RunningVm }
   /** A sample of libvirt's statistics for an outgoing live migration. */
   | { kind: "migration"; vm: VmId; progress: MigrationProgress }
   | { kind: "storage"; gone: readonly string[] }
@@ -96,7 +96,7 @@ export function stepVmHost(
   take(turn, input);
   noteLapses(turn);
   endLeaving(turn);
-  planCopies(turn);
+  planInstances(turn);
   planWatchdog(turn);
   planGates(turn);
   planLook(turn);
@@ -116,11 +116,11 @@ function take(turn: VmTurn, input: VmHostInput): void {
     case "grant":
       return takeGrant(turn, input.grant);
     case "statement":
-      return takeStatement(turn, input.statement);
+      return takeAssignment(turn, input.statement);
     case "done":
       return takeVmOutcome(turn, input.id, input.outcome);
     case "changed":
-      state.copiesStale = true;
+      state.instancesStale = true;
       return;
     case "define": {
       const before = state.vms[input.record.vm]?.record ?? null;
@@ -180,7 +180,7 @@ function takeGrant(turn: VmTurn, grant: VmGrant): void {
 }
 
 /** Takes what a master says, or refuses it: for another life, or older than what this host knows. */
-function takeStatement(turn: VmTurn, statement: VmStatement): void {
+function takeAssignment(turn: VmTurn, statement: VmAssignment): void {
   const { state, nowUs } = turn;
   const objection = objectionTo(state, statement);
   if (objection !== null) {
@@ -220,7 +220,7 @@ function takeStatement(turn: VmTurn, statement: VmStatement): void {
   state.orders = orders;
 }
 
-function objectionTo(state: VmHostState, statement: VmStatement): string | null {
+function objectionTo(state: VmHostState, statement: VmAssignment): string | null {
   const { grant, adopted } = state;
   if (statement.to !== state.config.node) return "it is for another host";
   if (statement.incarnation !== state.incarnation) return "it was sent before this process was restarted";

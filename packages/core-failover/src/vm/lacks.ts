@@ -14,14 +14,14 @@ export function lacksOf({ state }: RelocatorTurn, vm: VmId, isLive: boolean): Vm
  * report may be wrong or old, and a start that fails costs less than a VM that stays down for that.
  */
 export function planWithFallback(
-  { reign }: RelocatorTurn,
+  { masterState }: RelocatorTurn,
   vms: readonly PlanVm[],
   planFor: (vms: readonly PlanVm[]) => Plan,
 ): Plan {
   const first = planFor(vms);
   const needsFallback = ({ vm, lacks = [] }: PlanVm) => {
     const node = first.placed.get(vm);
-    return lacks.length > 0 && (node === undefined || reign.table[vm]?.tries.includes(node) === true);
+    return lacks.length > 0 && (node === undefined || masterState.table[vm]?.tries.includes(node) === true);
   };
   const again = new Set(vms.filter(needsFallback));
   if (again.size === 0) return first;

@@ -2,7 +2,7 @@ import type { NodeId, VmRecord } from "@quorate/contracts";
 import { blame, planFor, planVmOf } from "./place.ts";
 import type { Entry, Kept, RelocatorTurn } from "./relocator-state.ts";
 import { breakOff, canReceive } from "./review.ts";
-import { caredFor, copyAt, isFenced, isSameCopy } from "./survey.ts";
+import { caredFor, instanceAt, isFenced, isSameInstance } from "./survey.ts";
 import { STORAGE_KNOWN_US } from "./storage-watch.ts";
 
 /**
@@ -31,7 +31,7 @@ export function leaveStorages(turn: RelocatorTurn): void {
       entry.leavingFor = target;
       entry.isStranded = true;
       entry.retryAtUs = turn.nowUs;
-      delete turn.reign.moves[vm];
+      delete turn.masterState.moves[vm];
       const storages = newest.record.storages.join(", ");
       const message = `${vm} is ended on node ${owner}, where its storage (${storages}) does not serve it, to be started on node ${target}.`;
       turn.say("VM_STRANDED", message, { vm, from: owner, to: target });
@@ -46,9 +46,15 @@ export function leaveStorages(turn: RelocatorTurn): void {
  * Whether the storage has answered that host for as long as hosts take to notice. When it comes back for all, the first of them
  * says so seconds before the last: nothing is to be ended for that.
  */
-function isSteady({ state, reign, nowUs }: RelocatorTurn, node: NodeId, { storages }: VmRecord): boolean {
+function isSteady(
+  { state, masterState, nowUs }: RelocatorTurn,
+  node: NodeId,
+  { storages }: VmRecord,
+): boolean {
   const lost = state.storageLostAtUs[node] ?? {};
-  return storages.every((storage) => nowUs - Math.max(reign.sinceUs, lost[storage] ?? 0) >= STORAGE_KNOWN_US);
+  return storages.every(
+    (storage) => nowUs - Math.max(masterState.sinceUs, lost[storage] ?? 0) >= STORAGE_KNOWN_US,
+  );
 }
 
 function isStranded(turn: RelocatorTurn, entry: Entry, { record }: Kept): boolean {
@@ -56,8 +62,8 @@ function isStranded(turn: RelocatorTurn, entry: Entry, { record }: Kept): boolea
   if (owner === null || isFenced(turn, owner)) return false;
   if (record.wanted !== "running" || record.storage === "local") return false;
   if (entry.isStranded) return true;
-  const copy = copyAt(turn, owner, vm);
+  const copy = instanceAt(turn, owner, vm);
   // What somebody else has paused is left alone: a backup may be copying its disk.
-  if (!isSameCopy(copy, placement) || copy.stranded !== true || copy.held === true) return false;
+  if (!isSameInstance(copy, placement) || copy.stranded !== true || copy.held === true) return false;
   return copy.state === "running" || copy.state === "paused" || copy.state === "migrating";
 }

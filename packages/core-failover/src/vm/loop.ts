@@ -2,7 +2,7 @@ import type {
   ClusterConfig,
   GrantMessage,
   LeaseWorld,
-  MachinesConfig,
+  VmsConfig,
   NodeId,
   QuorumMessage,
   Reason,
@@ -10,7 +10,7 @@ import type {
   StepRecorder,
   VmInventory,
   VmReport,
-  VmStatement,
+  VmAssignment,
   WatchdogConfig,
   Given,
 } from "@quorate/contracts";
@@ -35,12 +35,12 @@ import {
 import { straysOf } from "./survey.ts";
 
 /** What follows from the cluster's configuration. */
-export interface MachinesSettings {
+export interface VmsSettings {
   readonly node: NodeId;
   /** Sorted. */
   readonly nodes: readonly NodeId[];
   readonly tokenUs: number;
-  readonly machines: MachinesConfig;
+  readonly machines: VmsConfig;
   /** Drained by hand: nothing is placed there. */
   readonly blocked: readonly NodeId[];
   /** Hosts that a power device can switch off. */
@@ -49,7 +49,7 @@ export interface MachinesSettings {
   readonly watchdog: WatchdogConfig | null;
 }
 
-export interface MachinesWorld extends Pick<LeaseWorld, "nowUs" | "suspendedUs"> {
+export interface VmsWorld extends Pick<LeaseWorld, "nowUs" | "suspendedUs"> {
   readonly recorders: {
     readonly host: StepRecorder<VmHostState, Given<VmHostInput>>;
     readonly master: StepRecorder<RelocatorState, Given<RelocatorInput>>;
@@ -59,20 +59,20 @@ export interface MachinesWorld extends Pick<LeaseWorld, "nowUs" | "suspendedUs">
   /** Begins what is to be done, and answers when it is done, or why not. */
   begin(step: VmStep, answer: (outcome: VmOutcome) => void): void;
   publishReport(report: VmReport): void;
-  publishStatement(statement: VmStatement): void;
+  publishStatement(statement: VmAssignment): void;
   /** The newest replica of all inventories; null when none can be reached. */
   loadReplica(answer: (records: Kept[] | null) => void): void;
   /** Asks a host's power device, and has it switch the host off if that is still wanted then. Null: it is off. Else why not. */
   switchOff(node: NodeId, isWanted: () => boolean, answer: (failure: string | null) => void): void;
   /** For people. */
   tell(reasons: readonly Reason[]): void;
-  /** `withMachines` says something else of this host than before. */
+  /** `withVms` says something else of this host than before. */
   reportChanged(): void;
 }
 
 /** What there was before this life of the process. */
-export interface MachinesStart {
-  readonly settings: MachinesSettings;
+export interface VmsStart {
+  readonly settings: VmsSettings;
   readonly inventory: Readonly<VmInventory>;
   readonly incarnation: number;
   readonly bootedAtUs: number;
@@ -84,13 +84,13 @@ const WAKE_LIMIT_US = 60_000_000;
 const SUSPENDED_CHECK_US = 1000;
 
 /** Turns both cores for machines: the host's on every node, and the master's care for all of them. */
-export class MachinesLoop {
-  readonly #world: MachinesWorld;
+export class VmsLoop {
+  readonly #world: VmsWorld;
   readonly #bootedAtUs: number;
   readonly #seen = new Set<NodeId>();
   /** Who waits for the move of a term to be done. */
   #movers: { term: number; done: () => void }[] = [];
-  #settings: MachinesSettings;
+  #settings: VmsSettings;
   #capacity = { memoryMib: 0, vcpus: 0 };
   #host: VmHostState;
   #relocator: RelocatorState;
@@ -102,7 +102,7 @@ export class MachinesLoop {
   readonly #tickMaster = () => this.toMaster({ kind: "tick" });
   #suspendedCheckUs = 0;
 
-  constructor({ settings, inventory, incarnation, bootedAtUs }: MachinesStart, world: MachinesWorld) {
+  constructor({ settings, inventory, incarnation, bootedAtUs }: VmsStart, world: VmsWorld) {
     this.#world = world;
     this.#settings = settings;
     this.#bootedAtUs = bootedAtUs;
@@ -131,7 +131,7 @@ export class MachinesLoop {
    * The actuator's report with what is to be said of machines: clean is who holds no machine that is not his, too. A host
    * that is being stopped gives the master's role away before its machines, which may take long.
    */
-  withMachines(plain: ReportMessage): ReportMessage {
+  withVms(plain: ReportMessage): ReportMessage {
     const able = { ok: false, code: "NODE_STOPPING", message: "This node is being stopped." };
     const report = this.#host.leaving !== null && plain.able.ok ? { ...plain, able } : plain;
     const isClean = this.#host.cleanUnderTerm === report.cleanUnderTerm;
@@ -143,7 +143,7 @@ export class MachinesLoop {
     this.toHost({ kind: "tick" });
   }
 
-  configure(settings: MachinesSettings): void {
+  configure(settings: VmsSettings): void {
     this.#settings = settings;
     this.toHost({ kind: "config", config: this.#hostConfig() });
     this.toMaster({ kind: "config", config: this.#relocatorConfig() });
@@ -231,8 +231,8 @@ export class MachinesLoop {
 
   /** Calls `done` when the move of this term's mastership is done, or this mastership is over. */
   whenRelocated(term: number, done: () => void): void {
-    const { reign } = this.#relocator;
-    if (reign?.term === term && reign.relocated) done();
+    const { masterState } = this.#relocator;
+    if (masterState?.term === term && masterState.relocated) done();
     else this.#movers.push({ term, done });
   }
 

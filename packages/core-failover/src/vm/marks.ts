@@ -1,4 +1,4 @@
-import type { NodeId, UnprotectedMark, VmId, VmReport, VmStatement } from "@quorate/contracts";
+import type { NodeId, UnprotectedMark, VmId, VmReport, VmAssignment } from "@quorate/contracts";
 import type { Kept, RelocatorTurn } from "./relocator-state.ts";
 import { compareRecords } from "./words.ts";
 
@@ -44,7 +44,7 @@ export function isMarkedEverywhere({ known, state, judgement }: RelocatorTurn, v
 }
 
 /** What a host is to change of its marks. */
-export function marksFor({ known }: RelocatorTurn, node: NodeId): Pick<VmStatement, "marks"> {
+export function marksFor({ known }: RelocatorTurn, node: NodeId): Pick<VmAssignment, "marks"> {
   const own = known.at.get(node)?.marks;
   if (own === undefined || own.size + known.marks.size === 0) return {};
   const add = [...known.marks.values()].filter((mark) => !isSame(own.get(mark.vm), mark));

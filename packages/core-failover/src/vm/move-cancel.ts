@@ -1,18 +1,18 @@
 /** An operator's cancellation of a live migration, and the pause before a drain repeats a migration that did not end well. */
 import { type Issuer, quotedForShell, type VmId } from "@quorate/contracts";
-import type { Entry, Owned, Reign, RelocatorTurn } from "./relocator-state.ts";
+import type { Entry, Owned, MasterState, RelocatorTurn } from "./relocator-state.ts";
 import { waitsUntil } from "../turn.ts";
 
 /** Each attempt slows the guest down and fills the network, so a drain does not repeat it at once. */
 export const DRAIN_PAUSE_US = 600_000_000;
 
 /** Only notes the cancellation, so that it also counts while the master's lease has lapsed for a moment. */
-export function cancelMove(reign: Reign, vm: VmId, nowUs: number): void {
-  const entry = reign.table[vm];
-  const asked = reign.moves[vm];
+export function cancelMove(masterState: MasterState, vm: VmId, nowUs: number): void {
+  const entry = masterState.table[vm];
+  const asked = masterState.moves[vm];
   if (entry === undefined) return;
-  delete reign.moves[vm];
-  if (asked !== undefined) reign.refusals[vm] = { to: asked.to, why: "an operator cancelled the move" };
+  delete masterState.moves[vm];
+  if (asked !== undefined) masterState.refusals[vm] = { to: asked.to, why: "an operator cancelled the move" };
   if (entry.moving !== null) entry.moving = { ...entry.moving, calledOff: true, byOperator: true };
   entry.drainPausedUntilUs = nowUs + DRAIN_PAUSE_US;
 }

@@ -1,7 +1,7 @@
 /** How a new master continues the live migrations that it finds in the hosts' reports. */
 import type { NodeId, PlacementName, VmId } from "@quorate/contracts";
 import type { Entry, Moving, RelocatorTurn } from "./relocator-state.ts";
-import { copyAt, isFenced, isSameCopy, newestRecord, recordAt } from "./survey.ts";
+import { instanceAt, isFenced, isSameInstance, newestRecord, recordAt } from "./survey.ts";
 import { comparePlacements, samePlacement } from "./words.ts";
 
 /**
@@ -21,11 +21,11 @@ export function sourceOfEndingMove(
 function endingMove(turn: RelocatorTurn, vm: VmId, source: NodeId): Pick<Moving, "to" | "target"> | null {
   const record = recordAt(turn, source, vm);
   if (record === null || isFenced(turn, source)) return null;
-  const copy = copyAt(turn, source, vm);
+  const copy = instanceAt(turn, source, vm);
   const hasStopped =
-    isSameCopy(copy, record.placement) && (copy.state === "moved-out" || copy.state === "ended");
+    isSameInstance(copy, record.placement) && (copy.state === "moved-out" || copy.state === "ended");
   for (const to of turn.nodes) {
-    const arriving = copyAt(turn, to, vm);
+    const arriving = instanceAt(turn, to, vm);
     const target = arriving?.state.startsWith("incoming") === true ? arriving.placement : null;
     if (to === source || target === null || isFenced(turn, to)) continue;
     if (comparePlacements(target, record.placement) <= 0) continue;
@@ -39,7 +39,7 @@ function endingMove(turn: RelocatorTurn, vm: VmId, source: NodeId): Pick<Moving,
 export function takeOverMove(turn: RelocatorTurn, entry: Entry): void {
   const { vm, owner } = entry;
   if (owner === null) return;
-  const reported = copyAt(turn, owner, vm)?.migration;
+  const reported = instanceAt(turn, owner, vm)?.migration;
   const move = reported ?? endingMove(turn, vm, owner);
   if (move === null) return;
   const { to, target } = move;

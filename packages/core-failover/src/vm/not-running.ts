@@ -8,9 +8,9 @@ import { caredFor, supposedTurn } from "./survey.ts";
  * does not report. Only the master knows.
  */
 export function vmsNotRunning(state: RelocatorState, nowUs: number): VmId[] {
-  const { reign, judgement, blocked } = state;
-  if (reign === null || judgement === null) return Object.keys(blocked);
-  const turn = supposedTurn({ ...state, reign, judgement }, nowUs);
+  const { masterState, judgement, blocked } = state;
+  if (masterState === null || judgement === null) return Object.keys(blocked);
+  const turn = supposedTurn({ ...state, masterState, judgement }, nowUs);
   const silent = new Set(silentHosts(state, true, nowUs));
   const isCurrent = (node: NodeId) => !silent.has(node) && state.reports[node]?.hypervisorSilent !== true;
   const idle = caredFor(turn).flatMap(({ entry: { vm, owner }, newest }) => {

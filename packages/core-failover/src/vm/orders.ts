@@ -4,10 +4,10 @@ import { isMarkedEverywhere, marksFor } from "./marks.ts";
 import type { Entry, Given, RelocatorTurn, Told } from "./relocator-state.ts";
 import {
   answered,
-  copyAt,
+  instanceAt,
   hasArrived,
   isLeaving,
-  isSameCopy,
+  isSameInstance,
   isSpent,
   knownVms,
   newestRecord,
@@ -18,12 +18,12 @@ import { repeatUs } from "../config.ts";
 import { wakeAt } from "../turn.ts";
 
 /** Says to every host that has been heard what is wanted of it: on change, until it has answered, and now and then. */
-export function planStatements(turn: RelocatorTurn): void {
+export function planAssignments(turn: RelocatorTurn): void {
   for (const node of turn.nodes) tell(turn, node);
 }
 
 function tell(turn: RelocatorTurn, node: NodeId): void {
-  const { reign, judgement, state, nowUs } = turn;
+  const { masterState, judgement, state, nowUs } = turn;
   const report = state.reports[node];
   if (report === undefined) return;
   const orders = ordersFor(turn, node);
@@ -32,7 +32,7 @@ function tell(turn: RelocatorTurn, node: NodeId): void {
     marksFor(turn, node),
     ...orders.map((order) => (order.kind === "run" ? { ...order, waitUs: 0 } : order)),
   ]);
-  const told = reign.told[node];
+  const told = masterState.told[node];
   const hurriedUs = Math.round(state.config.tokenUs / 5);
   const isNew =
     told === undefined ||
@@ -41,17 +41,17 @@ function tell(turn: RelocatorTurn, node: NodeId): void {
     compareViews(told.view, judgement.view) !== 0;
   if (isNew) {
     // The first statement asks, under the number from which answers count.
-    if (told !== undefined || orders.length > 0) reign.counter += 1;
-    const number = told === undefined && orders.length === 0 ? reign.startNumber : reign.counter;
+    if (told !== undefined || orders.length > 0) masterState.counter += 1;
+    const number = told === undefined && orders.length === 0 ? masterState.startNumber : masterState.counter;
     const { incarnation } = report;
     const given = givenBy(told, orders, number);
     const { view } = judgement;
     wakeAt(turn, nowUs + hurriedUs);
     return send(turn, node, { key, number, incarnation, view, sentAtUs: nowUs, orders, given });
   }
-  const unheard = report.adopted.term !== reign.term || report.adopted.number < told.number;
+  const unheard = report.adopted.term !== masterState.term || report.adopted.number < told.number;
   const unconfirmed = orders.some((order) => {
-    const copy = copyAt(turn, node, order.vm);
+    const copy = instanceAt(turn, node, order.vm);
     return copy !== null && !copy.confirmed && order.kind !== "destroy";
   });
   const { ridingUs, aloneUs } =
@@ -62,10 +62,10 @@ function tell(turn: RelocatorTurn, node: NodeId): void {
 }
 
 function send(turn: RelocatorTurn, node: NodeId, told: Told): void {
-  const { reign, state, effects } = turn;
-  reign.told[node] = told;
+  const { masterState, state, effects } = turn;
+  masterState.told[node] = told;
   const { number, incarnation, view, orders } = told;
-  const head = { term: reign.term, view, number, from: state.config.node, to: node, incarnation };
+  const head = { term: masterState.term, view, number, from: state.config.node, to: node, incarnation };
   const clears = isLeaving(turn, node) ? { clears: true } : {};
   effects.push({ kind: "statement", statement: { ...head, ...clears, ...marksFor(turn, node), orders } });
 }
@@ -85,12 +85,12 @@ function givenBy(told: Told | undefined, orders: readonly VmOrder[], number: num
 
 function ordersFor(turn: RelocatorTurn, node: NodeId): VmOrder[] {
   // First only the question; once told, an answer of a new life is not waited for.
-  if (turn.reign.told[node] === undefined && !answered(turn, node)) return [];
+  if (turn.masterState.told[node] === undefined && !answered(turn, node)) return [];
   return knownVms(turn).flatMap((vm) => orderFor(turn, node, vm) ?? []);
 }
 
 function orderFor(turn: RelocatorTurn, node: NodeId, vm: VmId): VmOrder | null {
-  const entry = turn.reign.table[vm];
+  const entry = turn.masterState.table[vm];
   if (entry === undefined) return null;
   if (entry.owner === node) return ownerOrder(turn, node, entry);
   const { moving } = entry;
@@ -100,7 +100,7 @@ function orderFor(turn: RelocatorTurn, node: NodeId, vm: VmId): VmOrder | null {
     return { kind: "incoming", vm, placement: moving.target, from: entry.owner, record };
   }
   const { owner } = entry;
-  const copy = copyAt(turn, node, vm);
+  const copy = instanceAt(turn, node, vm);
   // It is given up, or to be stopped: what somebody starts under that name past us is his affair, behind shut gates.
   const isTheirs = copy?.placement === null && isLeftAlone(turn, vm);
   if (copy !== null && !isTheirs) return { kind: "destroy", vm, owner, forget: false };
@@ -125,16 +125,16 @@ function ownerOrder(turn: RelocatorTurn, node: NodeId, entry: Entry): VmOrder | 
   if (isSpent(turn, node, vm, placement)) return null;
   // As one that is another's: gate, copy and connections are gone before the host says that the placement is over.
   if (entry.isStranded) return { kind: "destroy", vm, owner: entry.leavingFor, forget: false };
-  const target = moving === null ? null : copyAt(turn, moving.to, vm);
-  const isReady = isSameCopy(target, moving?.target ?? null) && (target.confirmed || hasArrived(target));
+  const target = moving === null ? null : instanceAt(turn, moving.to, vm);
+  const isReady = isSameInstance(target, moving?.target ?? null) && (target.confirmed || hasArrived(target));
   if (moving !== null && (isReady || moving.awaitsTarget === true) && !moving.calledOff) {
     const { to, bandwidthMibPerS } = moving;
     const limit = bandwidthMibPerS === undefined ? {} : { bandwidthMibPerS };
     return { kind: "migrate", vm, placement, to, target: moving.target, ...limit };
   }
-  const copy = copyAt(turn, node, vm);
+  const copy = instanceAt(turn, node, vm);
   // What a live move has just brought must run before its guest can shut down; until then it could only be ended hard.
-  const isToWake = isSameCopy(copy, placement) && hasArrived(copy);
+  const isToWake = isSameInstance(copy, placement) && hasArrived(copy);
   if (!isToWake && (record.wanted !== "running" || entry.leavingFor !== null)) {
     return { kind: "stop", vm, placement };
   }

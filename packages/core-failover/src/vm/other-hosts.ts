@@ -15,9 +15,9 @@ export function vmsWithoutOtherHost(
   nowUs: number,
   isObstacle: (lack: { what: string }) => boolean = () => true,
 ): { why: string; vms: VmId[] }[] | undefined {
-  const { reign, judgement, config } = state;
-  if (reign === null || judgement === null) return undefined;
-  const turn = supposedTurn({ ...state, reign, judgement }, nowUs);
+  const { masterState, judgement, config } = state;
+  if (masterState === null || judgement === null) return undefined;
+  const turn = supposedTurn({ ...state, masterState, judgement }, nowUs);
   // A VM that is migrating has another host already.
   const asked = caredFor(turn).flatMap(({ entry, newest }) => {
     const { record, node } = newest;

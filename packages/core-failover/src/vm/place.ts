@@ -6,7 +6,7 @@ import { waitForHost } from "./relocate-after.ts";
 import { block, type Entry, type Kept, type RelocatorTurn } from "./relocator-state.ts";
 import {
   caredFor,
-  copyAt,
+  instanceAt,
   hindrances,
   holdsNone,
   isFenced,
@@ -26,7 +26,7 @@ import { waitsUntil } from "../turn.ts";
  * start on a host that lacks something is tried, but is not promised.
  */
 export function placeAll(turn: RelocatorTurn, isForecast = false): void {
-  const { reign, judgement, state } = turn;
+  const { masterState, judgement, state } = turn;
   const waiting: PlanVm[] = [];
   for (const { entry, newest } of caredFor(turn)) {
     const { vm } = entry;
@@ -47,7 +47,7 @@ export function placeAll(turn: RelocatorTurn, isForecast = false): void {
     ? planFor(turn, waiting)
     : planWithFallback(turn, waiting, (vms) => planFor(turn, vms));
   for (const vm of [...waiting].sort(comparePriority)) {
-    const entry = reign.table[vm.vm];
+    const entry = masterState.table[vm.vm];
     const node = placed.get(vm.vm);
     const reason = left.get(vm.vm);
     if (entry === undefined) continue;
@@ -63,7 +63,7 @@ function needsPlace(turn: RelocatorTurn, entry: Entry, record: VmRecord): boolea
 }
 
 function mayBePlaced(turn: RelocatorTurn, entry: Entry, newest: Kept): boolean {
-  const { state, reign } = turn;
+  const { state, masterState } = turn;
   const { vm } = entry;
   const isHome = newest.record.storage === "local";
   const isAway = reportOf(turn, newest.node) === null || isFenced(turn, newest.node);
@@ -87,7 +87,7 @@ function mayBePlaced(turn: RelocatorTurn, entry: Entry, newest: Kept): boolean {
   }
   if (entry.owner !== null && waitForHost(turn, entry.owner, newest.record)) return false;
   if (waitsForDesired(turn, vm)) return false;
-  return reign.replica !== "asked" && !waitsUntil(turn, entry.retryAtUs);
+  return masterState.replica !== "asked" && !waitsUntil(turn, entry.retryAtUs);
 }
 
 /** Hosts that are members, have answered, are neither fenced nor being stopped, and whose hypervisor and disk answer. */
@@ -179,7 +179,7 @@ export function lacksStorage(turn: RelocatorTurn, node: NodeId, record: VmRecord
 
 /** Whether it is cut off as well, on its own bridge of a network for which the VM is to leave its host. */
 export function lacksNetwork(turn: RelocatorTurn, node: NodeId, { vm, owner }: Entry): boolean {
-  const copy = owner === null ? null : copyAt(turn, owner, vm);
+  const copy = owner === null ? null : instanceAt(turn, owner, vm);
   const needed = copy?.cutOffAs?.[node] ?? copy?.cutOff ?? [];
   return needed.some((device) => reportOf(turn, node)?.networkGone?.includes(device) === true);
 }
@@ -214,10 +214,10 @@ export function blame(turn: RelocatorTurn, vm: VmId, message: string): [string, 
 
 /** A new placement: one more start, on this host. */
 function give(turn: RelocatorTurn, entry: Entry, node: NodeId): void {
-  const { reign, nowUs, state } = turn;
-  reign.counter += 1;
+  const { masterState, nowUs, state } = turn;
+  masterState.counter += 1;
   entry.owner = node;
-  entry.placement = { term: reign.term, number: reign.counter };
+  entry.placement = { term: masterState.term, number: masterState.counter };
   entry.moving = null;
   entry.leavingFor = null;
   entry.isMovedByHand = false;

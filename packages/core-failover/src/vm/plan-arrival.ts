@@ -30,10 +30,10 @@ export interface PlanArrival {
  * knows. Nothing is changed.
  */
 export function planArrival(state: RelocatorState, arrival: Arrival, nowUs: number): PlanArrival {
-  const { config, reign, judgement } = state;
-  if (reign === null || judgement === null) return { to: null, why: "there is no master" };
+  const { config, masterState, judgement } = state;
+  if (masterState === null || judgement === null) return { to: null, why: "there is no master" };
   if (judgement.disarmed) return { to: null, why: "automatic failover is off (quorate arm switches it on)" };
-  const turn = supposedTurn({ ...state, reign, judgement }, nowUs);
+  const turn = supposedTurn({ ...state, masterState, judgement }, nowUs);
   // No gate holds it yet: a host that is silent might have it, for all that is known.
   const silent = config.nodes.filter((node) => !answered(turn, node));
   if (silent.length > 0)

@@ -1,4 +1,4 @@
-import type { CopyReport, NodeId, Reason, VmId } from "@quorate/contracts";
+import type { InstanceReport, NodeId, Reason, VmId } from "@quorate/contracts";
 import type { RelocatorState, RelocatorTurn } from "./relocator-state.ts";
 import { beginMoves } from "./review.ts";
 import { supposedTurn } from "./survey.ts";
@@ -16,7 +16,7 @@ interface SupposedLoss {
   vms: readonly VmId[];
   /** Those of `vms` whose libvirt network too few other hosts map to this bridge, so that the loss would not be noticed. */
   unnoticed?: readonly VmId[];
-  cutOffAs?: ReadonlyMap<VmId, CopyReport["cutOffAs"]>;
+  cutOffAs?: ReadonlyMap<VmId, InstanceReport["cutOffAs"]>;
 }
 
 /**
@@ -28,9 +28,9 @@ export function planCutOff(
   { node, device, vms, unnoticed = [], cutOffAs }: SupposedLoss,
   nowUs: number,
 ): PlanCutOff {
-  const { config, reign, judgement } = state;
+  const { config, masterState, judgement } = state;
   const report = state.reports[node];
-  if (reign === null || judgement === null || report === undefined) return { moved: [], left: [] };
+  if (masterState === null || judgement === null || report === undefined) return { moved: [], left: [] };
   const copies = report.copies.map((copy) =>
     vms.includes(copy.vm) && !unnoticed.includes(copy.vm)
       ? { ...copy, cutOff: [device], cutOffAs: cutOffAs?.get(copy.vm) }
@@ -42,10 +42,10 @@ export function planCutOff(
     config: { ...config, policy: { ...config.policy, liveMovesPerNode: Number.MAX_SAFE_INTEGER } },
     judgement: { ...judgement, disarmed: false },
     reports: { ...state.reports, [node]: { ...report, copies, networkGone: [device] } },
-    reign,
+    masterState,
   };
   const turn = supposedTurn(supposed, nowUs);
-  const { table } = turn.reign;
+  const { table } = turn.masterState;
   for (const entry of Object.values(table)) entry.retryAtUs = Math.min(entry.retryAtUs, nowUs);
   beginMoves(turn);
   const plan: PlanCutOff = { moved: [], left: [] };

@@ -24,10 +24,10 @@ export interface PlanWithout {
  * with the nodes out of the view and fenced. Nothing is changed. Empty on a node that is not master.
  */
 export function planWithout(state: RelocatorState, down: readonly NodeId[], nowUs: number): PlanWithout {
-  const { config, reign, judgement } = state;
+  const { config, masterState, judgement } = state;
   const settleMs = config.storageSettleUs / 1000;
   const fencedWithinMs = Math.ceil((ORDERED_WITHIN_TOKENS * config.tokenUs) / 1000 + settleMs);
-  if (reign === null || judgement === null)
+  if (masterState === null || judgement === null)
     return { placed: [], left: [], unreachable: [], orderedWithinMs: fencedWithinMs };
   const supposed: Judgement = {
     ...judgement,
@@ -39,11 +39,11 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
       // The plan shows where the VMs are once they have stopped waiting for their hosts.
     ].map((fence) => ({ ...fence, gone: true })),
   };
-  const turn = supposedTurn({ ...state, reign, judgement: supposed }, nowUs);
+  const turn = supposedTurn({ ...state, masterState, judgement: supposed }, nowUs);
   placeAll(turn, true);
   const placed: PlanWithout["placed"] = [];
-  for (const { vm, owner: to } of sortedValues(turn.reign.table)) {
-    const from = reign.table[vm]?.owner ?? null;
+  for (const { vm, owner: to } of sortedValues(turn.masterState.table)) {
+    const from = masterState.table[vm]?.owner ?? null;
     if (to === null || to === from) continue;
     const record = newestRecord(turn, vm)?.record;
     const relocateAfterMs =
@@ -67,7 +67,7 @@ export function planWithout(state: RelocatorState, down: readonly NodeId[], nowU
 /** A host is switched off only after the longest `relocate_after` of its VMs. */
 function withDeviceWait(turn: RelocatorTurn, reason: Reason): Reason {
   if (reason.code !== "VM_WAITS_FOR_DEVICE") return reason;
-  const waitsUs = sortedValues(turn.reign.table).flatMap(({ vm, owner }) => {
+  const waitsUs = sortedValues(turn.masterState.table).flatMap(({ vm, owner }) => {
     const record = owner === reason.facts?.["node"] ? newestRecord(turn, vm)?.record : undefined;
     return record?.wanted === "running" ? [relocateAfterUs(turn.state.config, record)] : [];
   });

@@ -1,4 +1,4 @@
-import type { MachinesConfig, NodeId, Reason, VmId } from "@quorate/contracts";
+import type { VmsConfig, NodeId, Reason, VmId } from "@quorate/contracts";
 
 export interface PlanNode {
   node: NodeId;
@@ -30,7 +30,7 @@ export interface PlanVm {
 
 type Limits = "memoryPercent" | "vcpuPercent" | "maximumPerNode" | "liveMovesPerNode";
 
-export interface PlanPolicy extends Pick<MachinesConfig, Limits | "together" | "apart"> {
+export interface PlanPolicy extends Pick<VmsConfig, Limits | "together" | "apart"> {
   /** Nothing is placed there (drained, in maintenance, blocked by hand). */
   blocked: readonly NodeId[];
 }

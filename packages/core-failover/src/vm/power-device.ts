@@ -27,7 +27,7 @@ const UNTRIED: OffAttempt = { id: null, failures: 0, retryAtUs: 0, why: null };
 
 /** Whether this very attempt is still to be gone on with: asked before anything is switched off. */
 export function isOffWanted(state: RelocatorState, node: NodeId, attempt: number, nowUs: number): boolean {
-  const known = state.reign?.attempts[node];
+  const known = state.masterState?.attempts[node];
   return known?.id === attempt && known.isStatusOnly !== true && whyNotOff(state, node, nowUs) === null;
 }
 
@@ -36,7 +36,7 @@ export function isOffWanted(state: RelocatorState, node: NodeId, attempt: number
  * waits for a host to return, its device is only asked for the host's state: if it is off, there is nothing to wait for.
  */
 export function askDevices(turn: RelocatorTurn): void {
-  const { reign, state, effects } = turn;
+  const { masterState, state, effects } = turn;
   const wanted = state.config.devices.length === 0 ? new Map<NodeId, VmId[]>() : hostsInTheWay(turn);
   for (const node of state.config.devices) {
     const mayAsk = mayBeAsked(turn, node);
@@ -44,17 +44,17 @@ export function askDevices(turn: RelocatorTurn): void {
     const vms = wanted.get(node) ?? [];
     // An attempt that is no longer wanted ends with its entry: its answer names nothing any more.
     if (!mayAsk || (!isStatusOnly && vms.length === 0)) {
-      delete reign.attempts[node];
+      delete masterState.attempts[node];
       continue;
     }
     // A device that is slow to tell the state must not delay the switching off once the wait has ended.
-    const before = reign.attempts[node];
+    const before = masterState.attempts[node];
     const isSameKind = before !== undefined && (before.isStatusOnly === true) === isStatusOnly;
     const known = isSameKind ? before : { ...UNTRIED, ...(isStatusOnly ? { isStatusOnly } : {}) };
     if (known.id !== null || waitsUntil(turn, known.retryAtUs)) continue;
-    reign.counter += 1;
-    reign.attempts[node] = { ...known, id: reign.counter };
-    effects.push({ kind: isStatusOnly ? "power-status" : "power-off", node, attempt: reign.counter });
+    masterState.counter += 1;
+    masterState.attempts[node] = { ...known, id: masterState.counter };
+    effects.push({ kind: isStatusOnly ? "power-status" : "power-off", node, attempt: masterState.counter });
     if (isStatusOnly || known.failures > 0) continue;
     const message = `Node ${node} is being switched off by its power device, because ${vms.join(", ")} may still run there.`;
     turn.say("HOST_OFF_ORDERED", message, { node, vms: joinVmNames(vms) });
@@ -66,19 +66,19 @@ export function takeAttempt(
   turn: RelocatorTurn,
   { node, attempt, failure }: { node: NodeId; attempt: number; failure: string | null },
 ): void {
-  const { reign, state, nowUs } = turn;
-  const known = reign.attempts[node];
+  const { masterState, state, nowUs } = turn;
+  const known = masterState.attempts[node];
   if (known?.id !== attempt) return;
   if (failure === null && whyNotOff(state, node, nowUs) === null) {
     prove(turn, node, "device");
     const message = `Node ${node} is off, as its power device reports: its VMs may be started elsewhere.`;
-    turn.say("HOST_OFF_PROVED", message, { node, term: reign.term });
+    turn.say("HOST_OFF_PROVED", message, { node, term: masterState.term });
     return;
   }
   const failures = known.failures + 1;
   const waitUs = backOffUs(RETRY_FIRST_US, RETRY_MOST_US, known.failures);
   const why = failure ?? "The host was heard meanwhile.";
-  reign.attempts[node] = { ...known, id: null, failures, retryAtUs: nowUs + waitUs, why };
+  masterState.attempts[node] = { ...known, id: null, failures, retryAtUs: nowUs + waitUs, why };
   wakeAt(turn, nowUs + waitUs);
   if (known.isStatusOnly === true || known.why === why) return;
   const message = `The power device of node ${node} failed: ${why} It is tried again.`;
@@ -87,7 +87,7 @@ export function takeAttempt(
 
 function mayBeAsked(turn: RelocatorTurn, node: NodeId): boolean {
   const { state, judgement, nowUs } = turn;
-  if (judgement.disarmed || turn.reign.proofs[node] !== undefined) return false;
+  if (judgement.disarmed || turn.masterState.proofs[node] !== undefined) return false;
   // What is unprotected there would go with it, and that host may be silent on purpose.
   if (whyNotOff(state, node, nowUs) !== null || hasUnprotected(turn, node)) return false;
   return !mayBeBooting(turn, node);
@@ -99,7 +99,7 @@ function hostsInTheWay(turn: RelocatorTurn): Map<NodeId, VmId[]> {
   const holders = new Map<VmId, NodeId[]>();
   for (const vm of knownVms(turn)) {
     const newest = newestRecord(turn, vm);
-    const entry = turn.reign.table[vm];
+    const entry = turn.masterState.table[vm];
     if (newest === null || newest.record.wanted !== "running" || isGated(newest.record)) continue;
     if (entry !== undefined && entry.owner !== null && !isFenced(turn, entry.owner)) continue;
     // It would go with its host, and all that runs beside it.

@@ -10,8 +10,8 @@ import { knownOf, ungatedKeepers } from "./survey.ts";
 
 /** What speaks against taking this host for off; null when nothing is known to. */
 export function whyNotOff(state: RelocatorState, node: NodeId, nowUs: number): string | null {
-  const { config, judgement, reign } = state;
-  if (judgement === null || reign === null || nowUs >= judgement.masterLeaseEndUs)
+  const { config, judgement, masterState } = state;
+  if (judgement === null || masterState === null || nowUs >= judgement.masterLeaseEndUs)
     return "This node is not the master at present.";
   if (node === config.node) return `Node ${node} is the master, and it is running.`;
   if (judgement.members.includes(node)) return `Node ${node} is a member of the cluster, so it is on.`;
@@ -31,27 +31,27 @@ export function confirmOff(
   turn: RelocatorTurn,
   { node, by }: { node: NodeId; by?: Issuer | undefined },
 ): void {
-  const { state, reign, nowUs } = turn;
+  const { state, masterState, nowUs } = turn;
   if (whyNotOff(state, node, nowUs) !== null) return;
   prove(turn, node, "operator");
   const message = `Node ${node} is off, as an operator confirmed: its VMs may be started elsewhere.`;
-  turn.say("HOST_OFF_CONFIRMED", message, { node, term: reign.term }, by);
+  turn.say("HOST_OFF_CONFIRMED", message, { node, term: masterState.term }, by);
 }
 
 /** From now on what no gate holds is over there as well. */
 export function prove(turn: RelocatorTurn, node: NodeId, witness: OffProof["witness"]): void {
   const fencedAtUs = fenceOf(turn, node);
-  if (fencedAtUs !== null) turn.reign.proofs[node] = { witness, atUs: turn.nowUs, fencedAtUs };
+  if (fencedAtUs !== null) turn.masterState.proofs[node] = { witness, atUs: turn.nowUs, fencedAtUs };
 }
 
 /** Drops what is proved no longer, before anything is decided. A new mastership has none to begin with. */
 export function reviewProofs(turn: RelocatorTurn): void {
-  const { reign } = turn;
-  for (const [name, proof] of Object.entries(reign.proofs)) {
+  const { masterState } = turn;
+  for (const [name, proof] of Object.entries(masterState.proofs)) {
     const node = Number(name);
     const why = whyVoid(turn, node, proof);
     if (why === null) continue;
-    delete reign.proofs[node];
+    delete masterState.proofs[node];
     turn.say("HOST_OFF_VOID", `Node ${node} no longer counts as off: ${why}.`, { node });
   }
 }

@@ -1,6 +1,6 @@
 import {
   compareViews,
-  type CopyReport,
+  type InstanceReport,
   type NodeId,
   type PlacementName,
   type VmId,
@@ -10,7 +10,7 @@ import { isHostAwaited, waitForHost } from "./relocate-after.ts";
 import type { Entry, Kept, RelocatorTurn } from "./relocator-state.ts";
 import {
   answered,
-  copyAt,
+  instanceAt,
   isFenced,
   isFencedFor,
   knownVms,
@@ -24,13 +24,13 @@ import { sourceOfEndingMove, takeOverMove } from "./move-takeover.ts";
 
 /** Finds out, for every machine not yet in the table, whose it is. The existing placement wins. */
 export function recognise(turn: RelocatorTurn): void {
-  const { reign } = turn;
+  const { masterState } = turn;
   for (const vm of knownVms(turn)) {
-    if (reign.table[vm] !== undefined) continue;
+    if (masterState.table[vm] !== undefined) continue;
     const found = findOwner(turn, vm);
     if (found === null) continue;
     const entry = entryOf(vm, found.owner, found.placement);
-    reign.table[vm] = entry;
+    masterState.table[vm] = entry;
     const where = found.owner === null ? "has no host" : `belongs to node ${found.owner}`;
     const message = `${vm} ${where}: ${found.why}.`;
     turn.say("VM_RECOGNISED", message, { vm, owner: found.owner, placement: nameOf(found.placement) });
@@ -82,7 +82,7 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
   const newest = newestRecord(turn, vm);
   const known = newest?.record.placement ?? FIRST_PLACEMENT;
   const copies = nodes.flatMap((node) => {
-    const copy = copyAt(turn, node, vm);
+    const copy = instanceAt(turn, node, vm);
     return copy === null || copy.placement === null ? [] : [{ node, copy, placement: copy.placement }];
   });
   // Under a lease that never lapsed since a master's word: nobody else can have been given it.
@@ -116,7 +116,7 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
     else if (wanted) waitForHolders(turn, vm, open);
     return null;
   }
-  const moved = movedCopy(turn, vm);
+  const moved = movedInstance(turn, vm);
   if (moved !== null) return moved;
   const source = sourceOfEndingMove(turn, vm);
   if (source !== null) return foundAt(source, "its live migration from there is just ending");
@@ -136,9 +136,9 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
  * The host was a member when this term began, and had not been removed since its copy was last confirmed: a removed host
  * learns of it before it is readmitted. So no earlier master can have given the VM away, whichever hosts are dead now.
  */
-function wasOnlyRemovedInThisTerm(turn: RelocatorTurn, node: NodeId, copy: CopyReport): boolean {
-  const { judgement, reign } = turn;
-  if (!reign.isFirstOfTerm || copy.outInTerm !== reign.term) return false;
+function wasOnlyRemovedInThisTerm(turn: RelocatorTurn, node: NodeId, copy: InstanceReport): boolean {
+  const { judgement, masterState } = turn;
+  if (!masterState.isFirstOfTerm || copy.outInTerm !== masterState.term) return false;
   return judgement.fences.some((fence) => fence.node === node && fence.removedInTerm === true);
 }
 
@@ -146,15 +146,15 @@ function wasOnlyRemovedInThisTerm(turn: RelocatorTurn, node: NodeId, copy: CopyR
  * A VM that is entered without an owner loses its memory, because every copy of it is destroyed. So it stays out of the table
  * while its host may return, or, if that host is back with a copy, while all the hosts may return that have to vouch for it.
  */
-function waitsForMemory(turn: RelocatorTurn, { node, record }: Kept, hasCopy: boolean): boolean {
+function waitsForMemory(turn: RelocatorTurn, { node, record }: Kept, hasInstance: boolean): boolean {
   if (record.released !== null) return false;
-  const silent = (hasCopy ? turn.nodes : [node]).filter((each) => !answered(turn, each));
+  const silent = (hasInstance ? turn.nodes : [node]).filter((each) => !answered(turn, each));
   const [first] = silent;
   if (first === undefined || !silent.every((each) => isHostAwaited(turn, each, record))) return false;
   return waitForHost(turn, first, record);
 }
 
-function isWhole(turn: RelocatorTurn, node: NodeId, copy: CopyReport): boolean {
+function isWhole(turn: RelocatorTurn, node: NodeId, copy: InstanceReport): boolean {
   switch (copy.state) {
     case "starting":
     case "running":
@@ -174,13 +174,13 @@ function isWhole(turn: RelocatorTurn, node: NodeId, copy: CopyReport): boolean {
 }
 
 /** A live migration that was complete when the last master was lost: its source says so, from its disk. */
-function movedCopy(turn: RelocatorTurn, vm: VmId): Found | null {
+function movedInstance(turn: RelocatorTurn, vm: VmId): Found | null {
   const { nodes } = turn;
   const newest = newestRecord(turn, vm);
   const target = newest?.record.released?.to ?? null;
   if (newest === null || target === null || recordAt(turn, newest.node, vm) === null) return null;
   for (const node of nodes) {
-    const copy = copyAt(turn, node, vm);
+    const copy = instanceAt(turn, node, vm);
     if (copy?.state !== "incoming-complete" || !samePlacement(copy.placement, target)) continue;
     if (isFenced(turn, node)) return null;
     return { owner: node, placement: target, why: `it was moved there live from node ${newest.node}` };

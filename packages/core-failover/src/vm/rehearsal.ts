@@ -15,7 +15,7 @@ const PLACEMENT = { term: 1, number: 1 };
  * were renewed. Touches nothing outside itself. Why: functions are compiled when they are first called, and the predecessor's leases
  * are running out while a successor begins.
  */
-export function rehearseRestart(): number {
+export function warmUpRestart(): number {
   let renewals = 0;
   for (let life = 1; life <= LIVES; life += 1) {
     let nowUs = life * 100 * TOKEN_US;

@@ -4,7 +4,7 @@
  */
 import type { NodeId, VmRecord } from "@quorate/contracts";
 import { block, type Fence, type RelocatorConfig, type RelocatorTurn } from "./relocator-state.ts";
-import { copyAt, isSpent, resetAtUs } from "./survey.ts";
+import { instanceAt, isSpent, resetAtUs } from "./survey.ts";
 import { isGated } from "./words.ts";
 import { waitsUntil } from "../turn.ts";
 
@@ -50,7 +50,7 @@ export function awaitedHosts(turn: RelocatorTurn): ReadonlyMap<NodeId, VmRecord>
   if (hosts !== undefined) return hosts;
   hosts = new Map();
   for (const [vm, { node: keeper, record }] of turn.known.newest) {
-    const entry = turn.reign.table[vm];
+    const entry = turn.masterState.table[vm];
     const node = entry === undefined && record.released === null ? keeper : (entry?.owner ?? null);
     if (node !== null && !hosts.has(node) && isHostAwaited(turn, node, record)) hosts.set(node, record);
   }
@@ -63,13 +63,13 @@ const awaitedByTurn = new WeakMap<RelocatorTurn, Map<NodeId, VmRecord>>();
 
 /** Whether it is known that the VM's memory is no longer there. */
 function isGone(turn: RelocatorTurn, { node, gone }: Fence, record: VmRecord): boolean {
-  if (gone === true || turn.reign.proofs[node] !== undefined) return true;
+  if (gone === true || turn.masterState.proofs[node] !== undefined) return true;
   const resetUs = isGated(record) ? null : resetAtUs(turn, node, record.vm);
   if (resetUs !== null && !waitsUntil(turn, resetUs)) return true;
   // The host itself says so. This also shows a reboot to a master that did not see the removal.
   const { vm } = record;
-  const { placement } = turn.reign.table[vm] ?? record;
-  return isSpent(turn, node, vm, placement) || copyAt(turn, node, vm)?.state === "ended";
+  const { placement } = turn.masterState.table[vm] ?? record;
+  return isSpent(turn, node, vm, placement) || instanceAt(turn, node, vm)?.state === "ended";
 }
 
 /** A host that is still heard, but only in one direction for example, counts from its removal: it must not hold its VMs for ever. */

@@ -1,5 +1,5 @@
 import type {
-  CopyReport,
+  InstanceReport,
   Issuer,
   NodeId,
   PlacementName,
@@ -11,7 +11,7 @@ import type {
   VmOrder,
   VmRecord,
   VmReport,
-  VmStatement,
+  VmAssignment,
 } from "@quorate/contracts";
 import type { DesiredVms } from "./desired.ts";
 import type { PlanPolicy } from "./planner.ts";
@@ -153,7 +153,7 @@ export interface OffAttempt {
 }
 
 /** One mastership, as long as the process lives. Nothing of it is durable: it is asked together anew. */
-export interface Reign {
+export interface MasterState {
   term: number;
   /** An answer counts when the host has adopted this number or a higher one. */
   startNumber: number;
@@ -173,7 +173,7 @@ export interface Reign {
   /** Hosts that are off: what no gate holds is over there too. */
   proofs: Record<NodeId, OffProof>;
   /** Hosts that are being stopped, since this master knows it. */
-  leavers: Record<NodeId, number>;
+  stoppingHosts: Record<NodeId, number>;
   /** Hosts whose disk takes no writes, and since when. */
   diskless: Record<NodeId, number>;
   attempts: Record<NodeId, OffAttempt>;
@@ -209,7 +209,7 @@ export interface RelocatorState {
   heardAtUs: Record<NodeId, number>;
   /** What hosts lack for each VM. A host that has not said lacks nothing here. */
   lacks?: Readonly<Record<VmId, readonly VmLack[]>>;
-  reign: Reign | null;
+  masterState: MasterState | null;
   /** The newest term in which this host may have placed VMs. Null until the first judgement. */
   usedTerm: number | null;
   /** Since when this node's own host is being stopped. */
@@ -219,7 +219,7 @@ export interface RelocatorState {
 }
 
 export type RelocatorEffect =
-  | { kind: "statement"; statement: VmStatement }
+  | { kind: "statement"; statement: VmAssignment }
   /** Fetch the newest replica of all inventories, or say that none can be reached. */
   | { kind: "load-replica"; term: number }
   /** Have the host's device switch it off, while `isOffWanted` says so; answered by `power-off`. */
@@ -248,13 +248,13 @@ export interface Known {
 
 export interface KnownHost {
   records: ReadonlyMap<VmId, VmRecord>;
-  copies: ReadonlyMap<VmId, CopyReport>;
+  copies: ReadonlyMap<VmId, InstanceReport>;
   marks: ReadonlyMap<VmId, UnprotectedMark>;
 }
 
 export class RelocatorTurn extends CoreTurn<RelocatorState, RelocatorEffect> {
   readonly known: Known;
-  readonly reign: Reign;
+  readonly masterState: MasterState;
   readonly judgement: Judgement;
   /** Everybody who may have a copy: the node list, and whom the evaluator counts while it changes. Sorted. */
   readonly nodes: NodeId[];
@@ -262,14 +262,14 @@ export class RelocatorTurn extends CoreTurn<RelocatorState, RelocatorEffect> {
   constructor(state: Reigning, known: Known, nodes: NodeId[], nowUs: number) {
     super(state, nowUs);
     this.known = known;
-    this.reign = state.reign;
+    this.masterState = state.masterState;
     this.judgement = state.judgement;
     this.nodes = nodes;
   }
 }
 
 /** The state of a master. */
-export type Reigning = RelocatorState & { reign: Reign; judgement: Judgement };
+export type Reigning = RelocatorState & { masterState: MasterState; judgement: Judgement };
 
 export function createRelocatorState(config: RelocatorConfig): RelocatorState {
   return {
@@ -281,7 +281,7 @@ export function createRelocatorState(config: RelocatorConfig): RelocatorState {
     reportedAtUs: {},
     storageLostAtUs: {},
     heardAtUs: {},
-    reign: null,
+    masterState: null,
     usedTerm: null,
     ownLeavingSinceUs: null,
     blocked: {},
@@ -289,15 +289,15 @@ export function createRelocatorState(config: RelocatorConfig): RelocatorState {
 }
 
 /** A private copy of what one turn may change. */
-export function copyReign(reign: Reign): Reign {
+export function copyMasterState(masterState: MasterState): MasterState {
   return {
-    ...reign,
-    table: copyEach(reign.table),
-    told: { ...reign.told },
-    moves: { ...reign.moves },
-    refusals: { ...reign.refusals },
-    proofs: { ...reign.proofs },
-    attempts: { ...reign.attempts },
+    ...masterState,
+    table: copyEach(masterState.table),
+    told: { ...masterState.told },
+    moves: { ...masterState.moves },
+    refusals: { ...masterState.refusals },
+    proofs: { ...masterState.proofs },
+    attempts: { ...masterState.attempts },
   };
 }
 

@@ -8,7 +8,7 @@ import {
   type VmId,
   type VmReport,
 } from "@quorate/contracts";
-import { clearLeavers } from "./clear-leavers.ts";
+import { clearStoppingHosts } from "./clear-leavers.ts";
 import { disownReplaced } from "./desired-holds.ts";
 import { leaveStorages } from "./leave-storages.ts";
 import { recognise } from "./recognise.ts";
@@ -16,14 +16,14 @@ import { WAITS_FOR_HOST } from "./relocate-after.ts";
 import { placeAll } from "./place.ts";
 import { askDevices, takeAttempt } from "./power-device.ts";
 import { confirmOff, reviewProofs } from "./power-off.ts";
-import { planStatements } from "./orders.ts";
+import { planAssignments } from "./orders.ts";
 import { beginMoves, reviewAll } from "./review.ts";
 import {
-  copyReign,
+  copyMasterState,
   type Judgement,
   type Kept,
   type Known,
-  type Reign,
+  type MasterState,
   type RelocatorConfig,
   type RelocatorEffect,
   type RelocatorState,
@@ -71,21 +71,22 @@ export function stepRelocator(
   take(state, input, nowUs);
   const { judgement } = state;
   if (judgement === null || !judgement.master) {
-    state.reign = null;
+    state.masterState = null;
     state.blocked = {};
     return idle;
   }
   // A thawed master whose lease has lapsed says and decides nothing.
   if (nowUs >= judgement.masterLeaseEndUs) {
-    if (state.reign !== null) state.reign = keepForLater(state.reign, input, nowUs);
+    if (state.masterState !== null) state.masterState = keepForLater(state.masterState, input, nowUs);
     return idle;
   }
   const { term } = judgement;
-  const goesOn = state.reign?.term === term ? state.reign : null;
-  const reign = goesOn === null ? newReign(term, term > (state.usedTerm ?? term), nowUs) : copyReign(goesOn);
+  const goesOn = state.masterState?.term === term ? state.masterState : null;
+  const masterState =
+    goesOn === null ? newMasterState(term, term > (state.usedTerm ?? term), nowUs) : copyMasterState(goesOn);
   state.usedTerm = term;
   const known = knownOf(state);
-  const reigning = Object.assign(state, { reign, judgement, blocked: { ...state.blocked } });
+  const reigning = Object.assign(state, { masterState, judgement, blocked: { ...state.blocked } });
   const turn = new RelocatorTurn(reigning, known, nodesOf(state, judgement, known), nowUs);
   wakeAt(turn, judgement.masterLeaseEndUs);
   if (goesOn === null) {
@@ -99,42 +100,42 @@ export function stepRelocator(
   recognise(turn);
   disownReplaced(turn);
   if (input.kind === "cancel-move") {
-    cancelMove(reign, input.vm, nowUs);
+    cancelMove(masterState, input.vm, nowUs);
     sayCancelled(turn, input.vm, input.by);
   }
   reviewAll(turn);
-  if (input.kind === "move") askToMove(reign, input, nowUs);
+  if (input.kind === "move") askToMove(masterState, input, nowUs);
   placeAll(turn);
   beginMoves(turn);
   leaveStorages(turn);
-  clearLeavers(turn);
+  clearStoppingHosts(turn);
   askDevices(turn);
-  planStatements(turn);
+  planAssignments(turn);
   markRelocated(turn);
   dropBlocks(turn);
   return turn.result();
 }
 
 function askToMove(
-  reign: Reign,
+  masterState: MasterState,
   { vm, to, bandwidthMibPerS, by }: RelocatorInput & { kind: "move" },
   nowUs: number,
 ): void {
-  reign.moves[vm] = { to, askedAtUs: nowUs, bandwidthMibPerS, by };
-  delete reign.refusals[vm];
-  const entry = reign.table[vm];
+  masterState.moves[vm] = { to, askedAtUs: nowUs, bandwidthMibPerS, by };
+  delete masterState.refusals[vm];
+  const entry = masterState.table[vm];
   if (entry !== undefined) entry.moveFailure = null;
 }
 
 /** While the lease has lapsed nothing is decided, and what cannot be said again is not lost. */
-function keepForLater(before: Reign, input: RelocatorInput, nowUs: number): Reign {
-  const reign = copyReign(before);
-  if (input.kind === "cancel-move") cancelMove(reign, input.vm, nowUs);
-  if (input.kind === "move") askToMove(reign, input, nowUs);
+function keepForLater(before: MasterState, input: RelocatorInput, nowUs: number): MasterState {
+  const masterState = copyMasterState(before);
+  if (input.kind === "cancel-move") cancelMove(masterState, input.vm, nowUs);
+  if (input.kind === "move") askToMove(masterState, input, nowUs);
   // What a device said then proves nothing: it is asked again.
-  if (input.kind === "power-off" && reign.attempts[input.node]?.id === input.attempt)
-    delete reign.attempts[input.node];
-  return reign;
+  if (input.kind === "power-off" && masterState.attempts[input.node]?.id === input.attempt)
+    delete masterState.attempts[input.node];
+  return masterState;
 }
 
 /**
@@ -192,9 +193,9 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
     }
     case "replica":
       // What an earlier mastership asked for is older than what this one waits for.
-      if (state.reign?.term !== input.term) return;
+      if (state.masterState?.term !== input.term) return;
       state.replica = input.records ?? state.replica;
-      state.reign = { ...state.reign, replica: input.records === null ? "none" : "here" };
+      state.masterState = { ...state.masterState, replica: input.records === null ? "none" : "here" };
       return;
     case "desired": {
       const changed = Object.fromEntries(input.changed.map((each) => [each.record.vm, each]));
@@ -209,8 +210,8 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
       return;
     case "config":
       // An answer of a device that is another one now, or none any more, proves nothing.
-      if (state.reign !== null && state.config.devicesKey !== input.config.devicesKey)
-        state.reign = { ...state.reign, attempts: {} };
+      if (state.masterState !== null && state.config.devicesKey !== input.config.devicesKey)
+        state.masterState = { ...state.masterState, attempts: {} };
       state.config = input.config;
       return;
     default:
@@ -229,7 +230,7 @@ function hear(state: RelocatorState, node: NodeId, atUs: number): void {
   if (atUs > (state.heardAtUs[node] ?? 0)) state.heardAtUs = { ...state.heardAtUs, [node]: atUs };
 }
 
-function newReign(term: number, isFirstOfTerm: boolean, nowUs: number): Reign {
+function newMasterState(term: number, isFirstOfTerm: boolean, nowUs: number): MasterState {
   return {
     term,
     // The clock never goes back in a boot, and a boot ends every mastership: no number is used twice in a term.
@@ -242,7 +243,7 @@ function newReign(term: number, isFirstOfTerm: boolean, nowUs: number): Reign {
     moves: {},
     refusals: {},
     proofs: {},
-    leavers: {},
+    stoppingHosts: {},
     diskless: {},
     attempts: {},
     replica: "asked",
@@ -252,17 +253,17 @@ function newReign(term: number, isFirstOfTerm: boolean, nowUs: number): Reign {
 
 /** Everything known was looked at once, and what could be ordered was: the move of the mastership is complete. */
 function markRelocated(turn: RelocatorTurn): void {
-  const { reign, state, effects } = turn;
-  if (reign.relocated || reign.replica === "asked") return;
+  const { masterState, state, effects } = turn;
+  if (masterState.relocated || masterState.replica === "asked") return;
   // What runs on where its host's node is away for a moment is looked at, too.
   const known = knownVms(turn).every((vm) => {
     const code = state.blocked[vm]?.code;
-    return reign.table[vm] !== undefined || code === WAITS_FOR_RETURN || code === WAITS_FOR_HOST;
+    return masterState.table[vm] !== undefined || code === WAITS_FOR_RETURN || code === WAITS_FOR_HOST;
   });
   const asked = turn.nodes.every((node) => answered(turn, node) || isFenced(turn, node));
   if (!known || !asked) return;
-  reign.relocated = true;
-  effects.push({ kind: "relocated", term: reign.term });
+  masterState.relocated = true;
+  effects.push({ kind: "relocated", term: masterState.term });
   wakeAt(turn, turn.nowUs + 1);
 }
 

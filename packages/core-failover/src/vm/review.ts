@@ -1,5 +1,5 @@
 import {
-  type CopyFailure,
+  type InstanceFailure,
   type Issuer,
   type NodeId,
   quotedForShell,
@@ -24,20 +24,20 @@ import {
   type Kept,
   type Moving,
   type Owned,
-  type Reign,
+  type MasterState,
   type RelocatorTurn,
 } from "./relocator-state.ts";
 import {
   answered,
   caredFor,
-  copyAt,
+  instanceAt,
   holdsNone,
   isBackSoon,
   isFenced,
   isFencedFor,
   isHandingOver,
   isLeaving,
-  isSameCopy,
+  isSameInstance,
   newestRecord,
   recordAt,
   reportOf,
@@ -67,7 +67,7 @@ const FORGIVEN_AFTER_US = 60_000_000;
 
 /** Takes what the hosts say of the machines in the table: started, refused, ended, moved. */
 export function reviewAll(turn: RelocatorTurn): void {
-  for (const entry of sortedValues(turn.reign.table)) {
+  for (const entry of sortedValues(turn.masterState.table)) {
     if (!isOwned(entry)) continue;
     if (entry.moving !== null) followMove(turn, entry, entry.moving);
     if (entry.moving !== null) reviewMove(turn, entry, entry.moving);
@@ -87,8 +87,8 @@ function reviewOwner(turn: RelocatorTurn, entry: Owned): void {
   const report = reportOf(turn, owner);
   // Silence is neither a refusal nor an end. What a fenced host ran is placed anew by the plan.
   if (report === null || isFenced(turn, owner)) return;
-  const copy = copyAt(turn, owner, vm);
-  if (isSameCopy(copy, placement)) {
+  const copy = instanceAt(turn, owner, vm);
+  if (isSameInstance(copy, placement)) {
     if (copy.confirmed && copy.state === "running" && turn.nowUs - entry.givenAtUs > FORGIVEN_AFTER_US) {
       entry.failures = 0;
       entry.tries = [];
@@ -105,7 +105,7 @@ function reviewOwner(turn: RelocatorTurn, entry: Owned): void {
     // It had run there: the host is well, as far as anybody knows.
     return comeToNothing(turn, entry, failure?.message ?? "It ended.", failure?.code === "VM_ENDED");
   }
-  const since = Math.max(entry.givenAtUs, entry.notBeforeUs, turn.reign.sinceUs);
+  const since = Math.max(entry.givenAtUs, entry.notBeforeUs, turn.masterState.sinceUs);
   if (!waitsUntil(turn, since + START_LIMIT_US)) comeToNothing(turn, entry, "It was not started in time.");
 }
 
@@ -143,13 +143,13 @@ function comeToNothing(turn: RelocatorTurn, entry: Entry, why: string, hasRun = 
 /** Notes the source's progress, and the first answer of the target of a migration that was taken over. */
 function followMove(turn: RelocatorTurn, entry: Owned, known: Moving): void {
   const { vm, owner } = entry;
-  const reportedMs = copyAt(turn, owner, vm)?.migration?.progress?.elapsedMs;
+  const reportedMs = instanceAt(turn, owner, vm)?.migration?.progress?.elapsedMs;
   const isNews = reportedMs !== undefined && reportedMs !== known.reportedMs;
   const moving = isNews ? { ...known, reportedMs, sinceUs: turn.nowUs } : known;
   entry.moving = moving;
   if (moving.awaitsTarget !== true || !answered(turn, moving.to)) return;
   entry.moving = { ...moving, awaitsTarget: false };
-  if (!isSameCopy(copyAt(turn, moving.to, vm), moving.target))
+  if (!isSameInstance(instanceAt(turn, moving.to, vm), moving.target))
     breakOff(turn, entry, "the target host lost it");
 }
 
@@ -160,8 +160,8 @@ function reviewMove(turn: RelocatorTurn, entry: Owned, moving: Moving): void {
   const source = recordAt(turn, owner, vm);
   const gone = source !== null && samePlacement(source.placement, placement) && source.released !== null;
   if (gone && holdsNone(turn, owner, vm)) {
-    const copy = copyAt(turn, moving.to, vm);
-    const complete = isSameCopy(copy, moving.target) && copy.state === "incoming-complete";
+    const copy = instanceAt(turn, moving.to, vm);
+    const complete = isSameInstance(copy, moving.target) && copy.state === "incoming-complete";
     if (samePlacement(source.released?.to ?? null, moving.target) && complete && !isFenced(turn, moving.to)) {
       const free = record !== null && isFreeBut(turn, vm, record, [moving.to]);
       if (!free) return;
@@ -185,7 +185,7 @@ function reviewMove(turn: RelocatorTurn, entry: Owned, moving: Moving): void {
     const leftAtUs = moving.leftAtUs ?? turn.nowUs;
     entry.moving = { ...moving, leftAtUs };
     const { tokenUs } = turn.state.config;
-    const limitUs = 2 * (isSameCopy(copy, moving.target) ? lookEveryUs(tokenUs) : tokenUs);
+    const limitUs = 2 * (isSameInstance(copy, moving.target) ? lookEveryUs(tokenUs) : tokenUs);
     if (!lost && waitsUntil(turn, leftAtUs + limitUs)) return;
     return breakOff(turn, entry, "the target host lost it");
   }
@@ -223,8 +223,8 @@ function whyCalledOff(turn: RelocatorTurn, { to, byOperator }: Moving): string {
 }
 
 /** The source has heard that it is to keep the machine, and none of it is on its way. */
-function isKept({ reign, state }: RelocatorTurn, { vm, owner }: Owned): boolean {
-  const told = reign.told[owner];
+function isKept({ masterState, state }: RelocatorTurn, { vm, owner }: Owned): boolean {
+  const told = masterState.told[owner];
   const report = state.reports[owner];
   const isTold = told?.orders.some((order) => order.vm === vm && order.kind === "run") === true;
   if (!isTold || report === undefined || report.adopted.number < told.number) return false;
@@ -239,7 +239,7 @@ export function breakOff(turn: RelocatorTurn, entry: Entry, why: string, hint?: 
   if (moving !== null) entry.moveFailure = { to: moving.to, why, hint, atUs: turn.nowUs };
   // There is no time to wait for.
   if (owner !== null && isLeaving(turn, owner)) entry.retryAtUs = turn.nowUs;
-  if (moving !== null) turn.reign.refusals[vm] = { to: moving.to, why: `it failed: ${why}` };
+  if (moving !== null) turn.masterState.refusals[vm] = { to: moving.to, why: `it failed: ${why}` };
   const message = `The move of ${vm} from node ${owner} to node ${moving?.to} failed: ${why}.`;
   turn.say("VM_MOVE_FAILED", message, { vm, to: moving?.to ?? null });
 }
@@ -248,7 +248,7 @@ export function breakOff(turn: RelocatorTurn, entry: Entry, why: string, hint?: 
 function refuseMove(
   turn: RelocatorTurn,
   entry: Owned,
-  failure: Pick<CopyFailure, "code" | "message" | "hint">,
+  failure: Pick<InstanceFailure, "code" | "message" | "hint">,
 ): void {
   const { vm, owner, moving } = entry;
   if (moving === null) return;
@@ -265,7 +265,7 @@ function refuseMove(
     // The guest would be as busy on its way to any other host.
     if (isStalled) entry.moveBroken = true;
     // Elsewhere first, where there is an elsewhere; a host that refuses to the end means it.
-    const sinceUs = turn.reign.leavers[owner] ?? turn.nowUs;
+    const sinceUs = turn.masterState.stoppingHosts[owner] ?? turn.nowUs;
     if (!entry.refusedBy.includes(moving.to)) entry.refusedBy = [...entry.refusedBy, moving.to];
     else if (turn.nowUs - sinceUs >= STOP_PATIENCE_US) entry.moveBroken = true;
     else {
@@ -283,20 +283,20 @@ function refuseMove(
   }
   entry.moveBroken = true;
   entry.retryAtUs = turn.nowUs;
-  delete turn.reign.refusals[vm];
-  turn.reign.moves[vm] = { to: moving.to, askedAtUs: turn.nowUs };
+  delete turn.masterState.refusals[vm];
+  turn.masterState.moves[vm] = { to: moving.to, askedAtUs: turn.nowUs };
 }
 
 /** Begins the moves that were asked for, and those off hosts that take nothing any more. */
 export function beginMoves(turn: RelocatorTurn): void {
-  const { reign, state, judgement } = turn;
+  const { masterState, state, judgement } = turn;
   if (judgement.disarmed) return;
   const { blocked } = state.config.policy;
   for (const { entry, newest } of caredFor(turn)) {
     if (!isOwned(entry) || entry.moving !== null || entry.leavingFor !== null) continue;
     const { vm } = entry;
-    const asked = reign.moves[vm];
-    if (asked?.to === entry.owner) delete reign.moves[vm];
+    const asked = masterState.moves[vm];
+    if (asked?.to === entry.owner) delete masterState.moves[vm];
     else if (asked !== undefined && isRefused(turn, entry, newest, asked)) continue;
     // It would stand still between the two hosts until that disk is repaired.
     if (lacksDisk(turn, entry.owner)) continue;
@@ -318,16 +318,16 @@ export function beginMoves(turn: RelocatorTurn): void {
       continue;
     }
     if (waitsForTurn(turn, entry, target)) continue;
-    reign.counter += 1;
+    masterState.counter += 1;
     entry.moving = {
       to: target,
-      target: { term: reign.term, number: reign.counter },
+      target: { term: masterState.term, number: masterState.counter },
       sinceUs: turn.nowUs,
       leftAtUs: null,
       calledOff: false,
       bandwidthMibPerS: asked?.bandwidthMibPerS,
     };
-    delete reign.moves[vm];
+    delete masterState.moves[vm];
     // One that breaks off is not begun again at once.
     entry.retryAtUs = turn.nowUs + RETRY_MOST_US;
     const why = lost === null ? "" : `, because it cannot be reached there on ${lost}`;
@@ -342,7 +342,7 @@ function goesLive(entry: Entry, record: VmRecord): boolean {
 
 /**
  * Whether a VM that may be restarted has to be, because the host that was asked for, or every host that could take it, has
- * an unlike processor. `clearLeavers` decides that for a host that is being stopped.
+ * an unlike processor. `clearStoppingHosts` decides that for a host that is being stopped.
  */
 function restartsForProcessor(
   turn: RelocatorTurn,
@@ -362,13 +362,13 @@ function restartsForProcessor(
  */
 function unreachedAt(turn: RelocatorTurn, { vm, owner }: Owned, record: VmRecord): string | null {
   if (lacksStorage(turn, owner, record)) return null;
-  return copyAt(turn, owner, vm)?.cutOff?.join(", ") ?? null;
+  return instanceAt(turn, owner, vm)?.cutOff?.join(", ") ?? null;
 }
 
 /** Network and memory of a host are shared by its live moves: all at once, none would arrive. The next report looks again. */
-function waitsForTurn({ state, reign }: RelocatorTurn, { vm }: Entry, node: NodeId): boolean {
+function waitsForTurn({ state, masterState }: RelocatorTurn, { vm }: Entry, node: NodeId): boolean {
   const most = state.config.policy.liveMovesPerNode;
-  const under = Object.values(reign.table).filter(
+  const under = Object.values(masterState.table).filter(
     ({ owner, moving }) => moving !== null && (owner === node || moving.to === node),
   );
   if (under.length < most) return false;
@@ -378,12 +378,17 @@ function waitsForTurn({ state, reign }: RelocatorTurn, { vm }: Entry, node: Node
 }
 
 /** Waits a little for what stands against a move that was asked for, then drops it: nothing moves long after it was asked. */
-function isRefused(turn: RelocatorTurn, entry: Owned, newest: Kept, asked: Reign["moves"][VmId]): boolean {
+function isRefused(
+  turn: RelocatorTurn,
+  entry: Owned,
+  newest: Kept,
+  asked: MasterState["moves"][VmId],
+): boolean {
   const why = whyNotMoved(turn, entry, newest, asked.to);
   if (why === null) return false;
   if (waitsUntil(turn, asked.askedAtUs + MOVE_PATIENCE_TOKENS * turn.state.config.tokenUs)) return true;
-  delete turn.reign.moves[entry.vm];
-  turn.reign.refusals[entry.vm] = { to: asked.to, why };
+  delete turn.masterState.moves[entry.vm];
+  turn.masterState.refusals[entry.vm] = { to: asked.to, why };
   const message = `${entry.vm} is not moved to node ${asked.to}: ${why}.`;
   turn.say("VM_MOVE_FAILED", message, { vm: entry.vm, to: asked.to }, asked.by);
   return true;
@@ -422,7 +427,7 @@ function restartThere(turn: RelocatorTurn, entry: Entry, target: NodeId, by: Iss
   entry.isMovedByHand = by !== undefined;
   entry.moveBroken = false;
   entry.refusedBy = [];
-  delete turn.reign.moves[vm];
+  delete turn.masterState.moves[vm];
   const message = `${vm} is shut down on node ${owner} and will be started on node ${target}.`;
   turn.say("VM_RESTARTING", message, { vm, from: owner, to: target }, by);
 }
@@ -430,8 +435,8 @@ function restartThere(turn: RelocatorTurn, entry: Entry, target: NodeId, by: Iss
 function isMovable(turn: RelocatorTurn, { owner, vm, placement }: Owned, record: VmRecord): boolean {
   if (isFenced(turn, owner) || record.storage === "local" || record.wanted !== "running") return false;
   if (record.unprotected !== undefined) return false;
-  const copy = copyAt(turn, owner, vm);
-  return isSameCopy(copy, placement) && copy.state === "running" && copy.confirmed;
+  const copy = instanceAt(turn, owner, vm);
+  return isSameInstance(copy, placement) && copy.state === "running" && copy.confirmed;
 }
 
 /** The best other host for it; null: none, and `blocked` says why. */
@@ -458,7 +463,7 @@ export function targetOf(
 function companionsOf(turn: RelocatorTurn, { vm, owner }: Entry): PlanVm[] {
   const groups = turn.state.config.policy.together.filter((group) => group.includes(vm));
   return [...new Set(groups.flat())].flatMap((other) => {
-    const entry = turn.reign.table[other];
+    const entry = turn.masterState.table[other];
     const newest = newestRecord(turn, other);
     if (other === vm || entry === undefined || newest === null) return [];
     const { wanted, storage, unprotected, move } = newest.record;

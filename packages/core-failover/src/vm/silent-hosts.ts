@@ -26,13 +26,13 @@ export function silentHosts(state: RelocatorState, hasLease: boolean, nowUs: num
  * their memory. Only the master knows that.
  */
 export function vmsDownWithHost(state: RelocatorState, nowUs: number): VmId[] {
-  const { reign, judgement } = state;
-  if (reign === null || judgement === null) return [];
-  const turn = supposedTurn({ ...state, reign, judgement }, nowUs);
+  const { masterState, judgement } = state;
+  if (masterState === null || judgement === null) return [];
+  const turn = supposedTurn({ ...state, masterState, judgement }, nowUs);
   return [...turn.known.newest].flatMap(([vm, { node: keeper, record }]) => {
-    const node = reign.table[vm]?.owner ?? (record.released === null ? keeper : null);
+    const node = masterState.table[vm]?.owner ?? (record.released === null ? keeper : null);
     if (node === null || !isFencedFor(turn, node, record)) return [];
-    const isOff = reign.proofs[node] !== undefined;
+    const isOff = masterState.proofs[node] !== undefined;
     return isOff || !(isAwaited(turn, { node, record }) || isHostAwaited(turn, node, record)) ? vm : [];
   });
 }

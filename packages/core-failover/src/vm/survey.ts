@@ -1,6 +1,6 @@
 import {
   CLOCK_RATE_ERROR,
-  type CopyReport,
+  type InstanceReport,
   type NodeId,
   type PlacementName,
   type VmId,
@@ -10,7 +10,7 @@ import {
 import { withDesired } from "./desired.ts";
 import { marksOf, unprotectedOn } from "./marks.ts";
 import {
-  copyReign,
+  copyMasterState,
   type Entry,
   type Kept,
   type Known,
@@ -25,7 +25,7 @@ import { waitsUntil } from "../turn.ts";
 /** Whether a host has taken a statement of this reign, and so will obey nothing older. */
 export function answered(turn: RelocatorTurn, node: NodeId): boolean {
   const adopted = turn.state.reports[node]?.adopted;
-  const { term, startNumber } = turn.reign;
+  const { term, startNumber } = turn.masterState;
   return adopted !== undefined && adopted.term === term && adopted.number >= startNumber;
 }
 
@@ -64,7 +64,7 @@ export function isFenced(turn: RelocatorTurn, node: NodeId): boolean {
 /** Fenced well enough for this machine: what passes by the gates needs a proof that the host is off, or was reset. */
 export function isFencedFor(turn: RelocatorTurn, node: NodeId, record: VmRecord | null): boolean {
   if (!isFenced(turn, node)) return false;
-  if (record === null || turn.reign.proofs[node] !== undefined) return true;
+  if (record === null || turn.masterState.proofs[node] !== undefined) return true;
   if (unprotectedOn(turn, record.vm) === node) return false;
   if (isGated(record)) return true;
   // It is counted for what it kept, not for the others' machines.
@@ -99,7 +99,7 @@ export function resetAtUs(turn: RelocatorTurn, node: NodeId, vm: VmId): number |
   return saidAtUs > resetUs ? null : Math.max(resetUs, saidAtUs + tokenUs);
 }
 
-export function copyAt(turn: RelocatorTurn, node: NodeId, vm: VmId): CopyReport | null {
+export function instanceAt(turn: RelocatorTurn, node: NodeId, vm: VmId): InstanceReport | null {
   return answered(turn, node) ? (turn.known.at.get(node)?.copies.get(vm) ?? null) : null;
 }
 
@@ -114,8 +114,8 @@ export function recordAt(turn: RelocatorTurn, node: NodeId, vm: VmId): VmRecord 
  */
 export function holdsNone(turn: RelocatorTurn, node: NodeId, vm: VmId): boolean {
   const report = reportOf(turn, node);
-  if (report === null || copyAt(turn, node, vm) !== null) return false;
-  const given = turn.reign.told[node]?.given[vm];
+  if (report === null || instanceAt(turn, node, vm) !== null) return false;
+  const given = turn.masterState.told[node]?.given[vm];
   if (given === undefined) return true;
   if (given.withdrawnBy !== null && report.adopted.number >= given.withdrawnBy) return true;
   return isSpent(turn, node, vm, given.placement);
@@ -154,7 +154,7 @@ export function knownOf({ reports, replica, desired }: RelocatorState): Known {
 
 /** A turn on a copy of what a master knows, for asking what would be done: nothing of it is kept. */
 export function supposedTurn(state: Reigning, nowUs: number): RelocatorTurn {
-  const copy = { ...state, reign: copyReign(state.reign), blocked: {} };
+  const copy = { ...state, masterState: copyMasterState(state.masterState), blocked: {} };
   return new RelocatorTurn(copy, knownOf(state), state.config.nodes, nowUs);
 }
 
@@ -181,10 +181,10 @@ export function newestRecord(turn: RelocatorTurn, vm: VmId): Kept | null {
 }
 
 /** The machines in the table of which somebody has a record, sorted. */
-export function caredFor({ reign, known }: RelocatorTurn): { entry: Entry; newest: Kept }[] {
+export function caredFor({ masterState, known }: RelocatorTurn): { entry: Entry; newest: Kept }[] {
   const all = [];
   for (const vm of known.names) {
-    const entry = reign.table[vm];
+    const entry = masterState.table[vm];
     const newest = known.newest.get(vm);
     if (entry !== undefined && newest !== undefined) all.push({ entry, newest });
   }
@@ -202,11 +202,11 @@ export function mayBeBooting(turn: RelocatorTurn, node: NodeId): boolean {
  * Hosts outside of the view that have a copy of a machine which was given to another: what they said of themselves may
  * have been true before that. Empty on a node that is not master.
  */
-export function straysOf({ reign, judgement, reports }: RelocatorState): NodeId[] {
-  if (reign === null || judgement === null) return [];
+export function straysOf({ masterState, judgement, reports }: RelocatorState): NodeId[] {
+  if (masterState === null || judgement === null) return [];
   const hasAnothers = (node: NodeId) =>
     reports[node]?.copies.some(({ vm }) => {
-      const entry = reign.table[vm];
+      const entry = masterState.table[vm];
       return entry !== undefined && entry.owner !== null && entry.owner !== node && entry.moving?.to !== node;
     }) === true;
   const nodes = Object.values(reports).map(({ node }) => node);
@@ -214,8 +214,8 @@ export function straysOf({ reign, judgement, reports }: RelocatorState): NodeId[
 }
 
 /** Every machine under care, sorted: somebody has a record of it. What merely runs on a host is nobody's business. */
-export function knownVms({ known, reign }: RelocatorTurn): readonly VmId[] {
-  const others = Object.keys(reign.table).filter((vm) => !known.newest.has(vm));
+export function knownVms({ known, masterState }: RelocatorTurn): readonly VmId[] {
+  const others = Object.keys(masterState.table).filter((vm) => !known.newest.has(vm));
   return others.length === 0 ? known.names : [...known.names, ...others].sort();
 }
 
@@ -230,11 +230,11 @@ export function settledAtUs(turn: RelocatorTurn, vm: VmId): number {
   for (const { node, verdict, atUs } of turn.judgement.fences) {
     if (verdict !== "yes" || atUs === null || holdsNone(turn, node, vm)) continue;
     // What no gate holds may have been sent until the host was switched off, not until its lease was over.
-    const ends = [turn.reign.proofs[node]?.atUs, resetAtUs(turn, node, vm)].flatMap((end) => end ?? []);
+    const ends = [turn.masterState.proofs[node]?.atUs, resetAtUs(turn, node, vm)].flatMap((end) => end ?? []);
     const sentUntilUs = gated || ends.length === 0 ? atUs : Math.max(atUs, Math.min(...ends));
     untilUs = Math.max(untilUs, sentUntilUs + turn.state.config.storageSettleUs);
   }
-  for (const [node, { atUs }] of Object.entries(turn.reign.proofs)) {
+  for (const [node, { atUs }] of Object.entries(turn.masterState.proofs)) {
     if (!gated && isRemoved(turn, Number(node)))
       untilUs = Math.max(untilUs, atUs + turn.state.config.storageSettleUs);
   }
@@ -242,10 +242,13 @@ export function settledAtUs(turn: RelocatorTurn, vm: VmId): number {
 }
 
 /** A live move to there is complete: it waits for its word. */
-export function hasArrived(copy: CopyReport): boolean {
+export function hasArrived(copy: InstanceReport): boolean {
   return copy.state === "incoming-complete";
 }
 
-export function isSameCopy(copy: CopyReport | null, placement: PlacementName | null): copy is CopyReport {
+export function isSameInstance(
+  copy: InstanceReport | null,
+  placement: PlacementName | null,
+): copy is InstanceReport {
   return copy !== null && samePlacement(copy.placement, placement);
 }

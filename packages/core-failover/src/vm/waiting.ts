@@ -51,7 +51,7 @@ export function waitForHolders(turn: RelocatorTurn, vm: VmId, holders: readonly 
   const node = holders.find((each) => resetAtUs(turn, each, vm) === null) ?? holders[0];
   if (node === undefined) return;
   const resetUs = resetAtUs(turn, node, vm);
-  const { reign, state } = turn;
+  const { masterState, state } = turn;
   const wait = (code: string, what: string, how: string) => block(turn, vm, code, `${what} ${how}`, node);
   const confirm = `quorate node confirm-off ${node}`;
   const switchOff = `Switch that host off, then confirm it: ${confirm}`;
@@ -80,7 +80,7 @@ export function waitForHolders(turn: RelocatorTurn, vm: VmId, holders: readonly 
     const how = `Its power device is not used while ${awaited.vm} waits for that host to return (relocate_after). If you know that it is off: ${confirm}`;
     return wait("VM_WAITS_FOR_DEVICE", what, how);
   }
-  const why = reign.attempts[node]?.why ?? null;
+  const why = masterState.attempts[node]?.why ?? null;
   const said = why === null ? "" : ` So far: ${why} If you know that it is off: ${confirm}`;
   wait("VM_WAITS_FOR_DEVICE", what, `It waits until the host's power device reports that it is off.${said}`);
 }

@@ -47,7 +47,7 @@ export type GateRenewal =
     }
   | { readonly outcome: "refused"; readonly refusal: GateRefusal; readonly message: string };
 
-export type GateShut =
+export type GateClosing =
   | { readonly outcome: "confirmed" }
   /** Not read back as shut: take the gate as open until the lease has run out. */
   | { readonly outcome: "unconfirmed"; readonly message: string };
@@ -93,7 +93,7 @@ export interface Gate {
   /** Opens, or keeps open, for one lease (the permit rule). Expected failures are results, never thrown. */
   renew(request: GateRenewRequest): Promise<GateRenewal>;
   /** Shuts all addresses and reads the kernel back. */
-  shut(): Promise<GateShut>;
+  shut(): Promise<GateClosing>;
   /** Reads the kernel. Throws QuorateError when it cannot. */
   inspect(): Promise<GateInspection>;
   stats(): GateStats;

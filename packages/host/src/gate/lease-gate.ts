@@ -7,7 +7,7 @@ import type {
   GateRefusal,
   GateRenewal,
   GateRenewRequest,
-  GateShut,
+  GateClosing,
   GateStats,
   GateVip,
 } from "./gate.ts";
@@ -27,7 +27,7 @@ const PERMIT_OVER = "the host is so busy that the command was carried out too la
 
 export type LeaseRequest = Pick<GateRenewRequest, "leaseEndUs" | "permitUs"> & {
   /** What is shut when the answer comes after the lease's end; everything, without names. */
-  readonly shutIfLate?: readonly string[] | undefined;
+  readonly closeIfLate?: readonly string[] | undefined;
 };
 
 /** An element in the kernel that one transaction may take away, and only while it lives. */
@@ -125,9 +125,9 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     });
   }
 
-  shut(names?: readonly string[]): Promise<GateShut> {
+  shut(names?: readonly string[]): Promise<GateClosing> {
     this.#epoch += 1;
-    return this.#inTurn(() => this.#shutInTurn(names));
+    return this.#inTurn(() => this.#closeInTurn(names));
   }
 
   inspect(): Promise<Reading & { readonly intact: boolean }> {
@@ -236,7 +236,7 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     const acknowledgedUs = this.#context.nowUs();
     if (acknowledgedUs >= request.leaseEndUs) {
       this.#lateAcknowledgements += 1;
-      await this.#shutInTurn(request.shutIfLate);
+      await this.#closeInTurn(request.closeIfLate);
       return refused(
         "lease-passed",
         `the lease ended ${acknowledgedUs - request.leaseEndUs} us before the answer`,
@@ -248,7 +248,7 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     return { outcome: "open", leaseEndUs: request.leaseEndUs, tookUs: acknowledgedUs - startedUs };
   }
 
-  async #shutInTurn(names?: readonly string[]): Promise<GateShut> {
+  async #closeInTurn(names?: readonly string[]): Promise<GateClosing> {
     this.#kept = undefined;
     const answer = await this.#filter.shut(names).catch((error: unknown) => ({
       kind: "failed" as const,
@@ -311,7 +311,7 @@ export class LeaseGate implements Gate {
     return this.#rule.prepare(permitUs);
   }
 
-  shut(): Promise<GateShut> {
+  shut(): Promise<GateClosing> {
     return this.#rule.shut();
   }
 

@@ -4,7 +4,7 @@ import type { HostContext } from "../tools/host-context.ts";
 import { runTool } from "../tools/run-tool.ts";
 import { parseDomain } from "./definition.ts";
 import { child, children } from "./disk-layers.ts";
-import { machineNumber, machineUser } from "./machine-number.ts";
+import { vmNumber, vmUser } from "./machine-number.ts";
 
 /**
  * Libvirt gives a kernel, initrd, device tree or ACPI table to the user of the VM that boots from it, and refuses it to every
@@ -36,7 +36,7 @@ export async function copyBootFiles(context: HostContext, name: string, xml: str
   const domain = parseDomain(xml, name);
   const files = bootFilesOf(domain);
   if (files.length === 0) return xml;
-  const user = String(machineUser(machineNumber(child(domain, "uuid")?.textContent?.trim() ?? "")));
+  const user = String(vmUser(vmNumber(child(domain, "uuid")?.textContent?.trim() ?? "")));
   for (const [role, element] of files) {
     const [original, copy] = [element.textContent?.trim() ?? "", join(directoryOf(name), role)];
     if (!original.startsWith("/")) continue;

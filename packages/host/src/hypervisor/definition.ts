@@ -24,12 +24,12 @@ import {
   pathOf,
   targetOf,
 } from "./disk-layers.ts";
-import type { DiskImage, MachineDefinition, MachineDisk, MachineNic, StorageEndpoint } from "./hypervisor.ts";
+import type { DiskImage, VmDefinition, VmDisk, VmNic, StorageEndpoint } from "./hypervisor.ts";
 import { isWithin } from "../tools/subnets.ts";
 import { differencesElsewhere, isEmulated, mediumOf } from "./elsewhere.ts";
 import { networkOfNic, obstacleOfNetwork, restoreNics } from "./libvirt-networks.ts";
 import { obstacleOfVolume } from "./libvirt-volumes.ts";
-import { isMachineUser, machineMac, machineNumber, machineUser, tapName } from "./machine-number.ts";
+import { isVmUser, vmMac, vmNumber, vmUser, tapName } from "./machine-number.ts";
 import { dropNetworkHosts } from "./network-hosts.ts";
 import {
   obstacleOfConnections,
@@ -59,7 +59,7 @@ export function readDefinition(
   xml: string,
   fileName: string,
   sharedMounts: readonly string[] = [],
-): MachineDefinition {
+): VmDefinition {
   const domain = parseDomain(xml, fileName);
   const name = textOf(domain, "name") ?? "";
   if (!VmIdSchema.safeParse(name).success) {
@@ -86,7 +86,7 @@ export function readDefinition(
       ? []
       : children(devices, "interface").map((nic, index) => {
           const mac = child(nic, "mac")?.getAttribute("address")?.toLowerCase();
-          return { ...readNic(nic), mac: mac || machineMac(machineNumber(uuid), index) };
+          return { ...readNic(nic), mac: mac || vmMac(vmNumber(uuid), index) };
         });
   return {
     name,
@@ -109,7 +109,7 @@ export function readDefinition(
  */
 export function prepareDefinition(xml: string, { number }: { readonly number: number }): string {
   const domain = parseDomain(xml, "the definition");
-  setUser(domain, machineUser(number));
+  setUser(domain, vmUser(number));
   dropNetworkHosts(domain);
   const devices = child(domain, "devices");
   const disks = devices === null ? [] : children(devices, "disk");
@@ -118,7 +118,7 @@ export function prepareDefinition(xml: string, { number }: { readonly number: nu
   for (const tpm of devices === null ? [] : children(devices, "tpm")) if (isEmulated(tpm)) keepState(tpm);
   for (const channel of devices === null ? [] : children(devices, "channel")) dropOwnSocket(channel);
   const all = devices === null ? [] : children(devices, "interface");
-  for (const [index, nic] of all.entries()) setMac(nic, machineMac(number, index));
+  for (const [index, nic] of all.entries()) setMac(nic, vmMac(number, index));
   const nics = all.filter((nic) => readNic(nic).gated);
   for (const [index, nic] of nics.entries())
     obtain(nic, "target").setAttribute("dev", tapName(number, index));
@@ -134,7 +134,7 @@ export function isStartedOutside(domain: Element): boolean {
   const label = children(domain, "seclabel").find((each) => each.getAttribute("model") === "dac");
   if (label === undefined) return false;
   const user = /^\+?(\d+)/.exec(textOf(label, "label") ?? "")?.[1];
-  return user === undefined || !isMachineUser(Number(user));
+  return user === undefined || !isVmUser(Number(user));
 }
 
 /** Its files become that user's, as far as libvirt gives files to users at all. */
@@ -339,7 +339,7 @@ export function readVcpus(domain: Element, fileName: string): number {
 }
 
 /** None for a drive without a medium. */
-function readDisk(disk: Element, fileName: string, sharedMounts: readonly string[]): MachineDisk[] {
+function readDisk(disk: Element, fileName: string, sharedMounts: readonly string[]): VmDisk[] {
   const layers = layersOf(disk);
   if (layers.every(({ source }) => isOnWebServer(source))) return [];
   const images = layers.map((layer) => readImage(layer, fileName, sharedMounts));
@@ -361,7 +361,7 @@ function readDisk(disk: Element, fileName: string, sharedMounts: readonly string
 }
 
 /** Each is written like the disk itself, so each counts as a disk of the same target. */
-function readDataStores(disk: Element, fileName: string, sharedMounts: readonly string[]): MachineDisk[] {
+function readDataStores(disk: Element, fileName: string, sharedMounts: readonly string[]): VmDisk[] {
   const top = child(disk, "source");
   return dataStoresOf(disk).flatMap((store) => {
     const image = readImage(store, fileName, sharedMounts);
@@ -372,11 +372,7 @@ function readDataStores(disk: Element, fileName: string, sharedMounts: readonly 
 }
 
 /** The guest keeps data in that file as it does on a disk, unless the mapping is private. */
-function readPersistentMemory(
-  memory: Element,
-  index: number,
-  sharedMounts: readonly string[],
-): MachineDisk[] {
+function readPersistentMemory(memory: Element, index: number, sharedMounts: readonly string[]): VmDisk[] {
   const model = memory.getAttribute("model") ?? "";
   const source = child(memory, "source");
   const path = source === null ? null : textOf(source, "path");
@@ -410,7 +406,7 @@ function readImage(layer: DiskLayer, fileName: string, sharedMounts: readonly st
 }
 
 /** Whether no other host can start a machine with it. */
-export function isOfThisHost({ kind, standsOn }: MachineDisk): boolean {
+export function isOfThisHost({ kind, standsOn }: VmDisk): boolean {
   return kind === "local" || standsOn !== undefined;
 }
 
@@ -418,7 +414,7 @@ export function isBelow(mounts: readonly string[], path: string): boolean {
   return mounts.some((mount) => posix.normalize(path).startsWith(`${mount}/`));
 }
 
-function writingOf(disk: Element): MachineDisk["writing"] {
+function writingOf(disk: Element): VmDisk["writing"] {
   if (["cdrom", "floppy"].includes(disk.getAttribute("device") ?? "") || child(disk, "readonly") !== null)
     return "none";
   return child(disk, "shareable") === null ? "alone" : "shareable";
@@ -441,7 +437,7 @@ function readEndpoint(host: Element, protocol: string, fileName: string): Storag
   );
 }
 
-function readNic(nic: Element): Omit<MachineNic, "mac"> {
+function readNic(nic: Element): Omit<VmNic, "mac"> {
   const kind = nic.getAttribute("type") ?? "?";
   const source = child(nic, "source");
   const name =
@@ -463,13 +459,9 @@ function hasArguments(domain: Element): boolean {
   return [...found].some((each) => each.parentNode === domain);
 }
 
-function obstaclesOf(
-  disks: readonly MachineDisk[],
-  nics: readonly MachineNic[],
-  devices: Element | null,
-): string[] {
+function obstaclesOf(disks: readonly VmDisk[], nics: readonly VmNic[], devices: Element | null): string[] {
   const obstacles: string[] = [];
-  const unnamed: MachineDisk[] = [];
+  const unnamed: VmDisk[] = [];
   for (const disk of disks) {
     const { target, kind, source, endpoints, networks, snapshotOf, standsOn } = disk;
     const [protocol = ""] = source.split(":", 1);

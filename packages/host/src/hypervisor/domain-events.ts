@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { HostContext } from "../tools/host-context.ts";
-import type { MachineEnd } from "./hypervisor.ts";
+import type { VmEnd } from "./hypervisor.ts";
 import { toolCommand, toolEnvironment } from "../tools/run-tool.ts";
 
 const RESTART_FIRST_MS = 500;
@@ -10,7 +10,7 @@ const RESTART_MOST_MS = 10_000;
 const SUBSCRIBED_MS = 1000;
 
 /** Libvirt's words for the end of a domain. The others are its process that died, and troubles. */
-const ENDS: Readonly<Record<string, MachineEnd>> = {
+const ENDS: Readonly<Record<string, VmEnd>> = {
   Shutdown: "shut-down",
   Destroyed: "destroyed",
   Saved: "saved",
@@ -20,7 +20,7 @@ const ENDS: Readonly<Record<string, MachineEnd>> = {
 };
 
 /** Of one line of `virsh event`: whose end it tells, and how that came; null: of something else. */
-export function endIn(line: string): { name: string; how: MachineEnd } | null {
+export function endIn(line: string): { name: string; how: VmEnd } | null {
   const [, name, word] = /'lifecycle' for domain '(.*)': (?:Stopped|Crashed) ?(.*)$/.exec(line) ?? [];
   return name === undefined ? null : { name, how: ENDS[word ?? ""] ?? "died" };
 }
@@ -31,7 +31,7 @@ export class DomainEvents {
   readonly #uri: string;
   readonly #listeners = new Set<() => void>();
   /** How the last run of each machine ended. */
-  readonly ends = new Map<string, MachineEnd>();
+  readonly ends = new Map<string, VmEnd>();
   /** The VMs that were resumed after a panic, until somebody takes them out. */
   readonly resets = new Set<string>();
   /** The VMs whose guest has panicked, and whose process has neither ended nor been resumed since. */

@@ -28,8 +28,8 @@ export function differencesElsewhere(domain: Element, isShared: (path: string) =
   const given = [...children(devices, "hostdev"), ...cards].map(
     (device) => `it needs ${nameOfDevice(device)} there too, at the same address`,
   );
-  const folders = children(devices, "filesystem").flatMap((folder) => {
-    const source = child(folder, "source");
+  const directories = children(devices, "filesystem").flatMap((directory) => {
+    const source = child(directory, "source");
     const path = ["dir", "file", "dev"].flatMap((key) => source?.getAttribute(key) || [])[0] ?? null;
     return path === null || isShared(path) ? [] : [`it uses that host's own ${path}`];
   });
@@ -37,7 +37,7 @@ export function differencesElsewhere(domain: Element, isShared: (path: string) =
     ...media,
     ...variablesOf(domain),
     ...given,
-    ...folders,
+    ...directories,
     ...networkNotes(domain),
     ...children(devices, "graphics").flatMap(addressOfDisplay),
   ].map(printable);

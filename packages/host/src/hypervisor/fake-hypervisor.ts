@@ -1,30 +1,30 @@
 import { type MigrationProgress, QuorateError } from "@quorate/contracts";
 import { isStartedOutside, parseDomain, prepareDefinition, readDefinition } from "./definition.ts";
 import { FakeResources } from "./fake-resources.ts";
-import { machineNumber } from "./machine-number.ts";
+import { vmNumber } from "./machine-number.ts";
 import type {
   HostCapacity,
   Hypervisor,
   KnownDomain,
-  LiveMachine,
-  MachineEnd,
-  MachineState,
+  LiveVm,
+  VmEnd,
+  VmState,
   MigrationTarget,
-  SeenMachine,
+  SeenVm,
 } from "./hypervisor.ts";
 
 interface Guest {
   readonly name: string;
   readonly uuid: string;
   xml: string;
-  state: MachineState;
+  state: VmState;
   held?: boolean;
   /** Ends when it is asked to. */
   readonly answersShutdown: boolean;
 }
 
 /** The machines of one host that does not exist: what libvirtd and its processes would hold. Outlives its drivers. */
-export class FakeMachines {
+export class FakeVms {
   readonly guests = new Map<string, Guest>();
   readonly kept = new Map<string, { xml: string; autostart: boolean }>();
   readonly resources = new FakeResources();
@@ -36,10 +36,10 @@ export class FakeMachines {
   /** Disks whose storage does not answer, by their source in the XML. */
   readonly unreachable = new Set<string>();
   /** Other hosts to which machines can be moved, by their address. */
-  readonly others = new Map<string, FakeMachines>();
+  readonly others = new Map<string, FakeVms>();
   readonly capacity: HostCapacity = { memoryMib: 8192, vcpus: 8 };
 
-  readonly ends = new Map<string, MachineEnd>();
+  readonly ends = new Map<string, VmEnd>();
   /** Those that libvirt keeps. */
   readonly snapshots = new Map<string, string[]>();
   /** Their bridge was made anew. */
@@ -48,7 +48,7 @@ export class FakeMachines {
   readonly openVswitchBridges = new Set<string>();
 
   /** The guest ends, by itself unless it is said how. */
-  end(name: string, how: MachineEnd = "died"): void {
+  end(name: string, how: VmEnd = "died"): void {
     if (!this.guests.delete(name)) return;
     this.ends.set(name, how);
     this.changed();
@@ -60,16 +60,16 @@ export class FakeMachines {
 }
 
 /** Proved by the suite that the real one passes. Guests whose name begins with "deaf" do not answer a shutdown. */
-export function createFakeHypervisor(machines: FakeMachines): Hypervisor {
+export function createFakeHypervisor(machines: FakeVms): Hypervisor {
   return new FakeHypervisor(machines);
 }
 
 class FakeHypervisor implements Hypervisor {
   readonly resources: FakeResources;
-  readonly #machines: FakeMachines;
+  readonly #machines: FakeVms;
   readonly #own = new Set<() => void>();
 
-  constructor(machines: FakeMachines) {
+  constructor(machines: FakeVms) {
     this.#machines = machines;
     this.resources = machines.resources;
   }
@@ -78,7 +78,7 @@ class FakeHypervisor implements Hypervisor {
     return this.#machines.isAbsent;
   }
 
-  async inspect(): Promise<SeenMachine[]> {
+  async inspect(): Promise<SeenVm[]> {
     this.#mustAnswer();
     return [...this.#machines.guests.values()]
       .map(({ name, state, held }) => ({
@@ -88,7 +88,7 @@ class FakeHypervisor implements Hypervisor {
       .sort((left, right) => (left.name < right.name ? -1 : 1));
   }
 
-  async live(names: readonly string[]): Promise<LiveMachine[]> {
+  async live(names: readonly string[]): Promise<LiveVm[]> {
     this.#mustAnswer();
     return names.flatMap((name) => {
       const guest = this.#machines.guests.get(name);
@@ -215,7 +215,7 @@ class FakeHypervisor implements Hypervisor {
     }
     guest.state = "migrating";
     const xml = isStartedOutside(parseDomain(guest.xml, name))
-      ? prepareDefinition(guest.xml, { number: machineNumber(guest.uuid) })
+      ? prepareDefinition(guest.xml, { number: vmNumber(guest.uuid) })
       : guest.xml;
     there.guests.set(name, { ...guest, xml, state: "incoming" });
     there.changed();
@@ -238,7 +238,7 @@ class FakeHypervisor implements Hypervisor {
     this.#mustAnswer();
   }
 
-  endOf(name: string): MachineEnd | null {
+  endOf(name: string): VmEnd | null {
     return this.#machines.ends.get(name) ?? null;
   }
 

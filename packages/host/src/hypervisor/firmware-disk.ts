@@ -16,7 +16,7 @@ import {
 import type { HostContext } from "../tools/host-context.ts";
 import { runTool } from "../tools/run-tool.ts";
 import { TPM_DIRECTORY } from "./firmware-files.ts";
-import { machineNumber, machineUser } from "./machine-number.ts";
+import { vmNumber, vmUser } from "./machine-number.ts";
 
 const READ_ATTEMPTS = 4;
 const CHUNK_BYTES = 512 * 1024;
@@ -80,7 +80,7 @@ export class FirmwareDisk {
       await using handle = await open(temporary, "wx", 0o600);
       await handle.writeFile(bytes);
       // libvirt gives the TPM's files to swtpm's user at every start, but this one only with dynamic_ownership.
-      if (file.kind === "nvram") await handle.chown(machineUser(machineNumber(uuid)), -1).catch(() => null);
+      if (file.kind === "nvram") await handle.chown(vmUser(vmNumber(uuid)), -1).catch(() => null);
       await handle.sync();
       await this.setAside(file);
       await rename(temporary, path);

@@ -2,7 +2,7 @@ import { OUTSIDE_PROCESS } from "@quorate/contracts";
 import type { Element } from "@xmldom/xmldom";
 import { isStartedOutside, parseDomain, readUuid } from "./definition.ts";
 import { child, children, layersOf, nameOfLayer } from "./disk-layers.ts";
-import { machineMac, machineNumber, TAP_PREFIX } from "./machine-number.ts";
+import { vmMac, vmNumber, TAP_PREFIX } from "./machine-number.ts";
 import { disksOf } from "./running-disks.ts";
 import { addedResources, largerSize, type VmSize } from "./running-size.ts";
 import { isGatedPort } from "./open-vswitch.ts";
@@ -61,7 +61,7 @@ function macsOnUnresolvedNetworks(domain: Element): string[] {
   return tagged(domain, "interface").flatMap((nic, index) => {
     if (!isOnNetwork(nic)) return [];
     const named = child(nic, "mac")?.getAttribute("address")?.toLowerCase();
-    return named || machineMac(machineNumber(readUuid(domain, "the VM", "the definition")), index);
+    return named || vmMac(vmNumber(readUuid(domain, "the VM", "the definition")), index);
   });
 }
 

@@ -16,7 +16,7 @@ export interface DiskImage {
 }
 
 /** One disk of a machine, as its definition has it: the image that is written to, with the endpoints of all. */
-export interface MachineDisk extends DiskImage {
+export interface VmDisk extends DiskImage {
   /** The name in the guest: `vda`. */
   readonly target: string;
   /** `alone`: a second writer destroys it. `shareable`: the guests see to that among themselves. */
@@ -43,7 +43,7 @@ export interface StorageNetwork {
   readonly ports: string;
 }
 
-export interface MachineNic {
+export interface VmNic {
   /** `bridge`: a tap on a bridge, which the gate holds. Anything else passes by it, and `kind` says what it is. */
   readonly kind: string;
   readonly source: string;
@@ -57,26 +57,20 @@ export interface MachineNic {
 }
 
 /** What a domain's XML says, as far as we care. */
-export interface MachineDefinition {
+export interface VmDefinition {
   readonly name: string;
   readonly uuid: string;
   readonly memoryMib: number;
   readonly vcpus: number;
-  readonly disks: readonly MachineDisk[];
-  readonly nics: readonly MachineNic[];
+  readonly disks: readonly VmDisk[];
+  readonly nics: readonly VmNic[];
   /** Why a lease alone does not fence it: local disks, NICs that no gate holds, host devices. Empty: it does. */
   readonly obstacles: readonly string[];
   /** What is otherwise when another host starts it: a CD of this one, UEFI variables, the state of a TPM. */
   readonly elsewhere: readonly string[];
 }
 
-export type MachineState =
-  | "running"
-  | "paused"
-  | "incoming"
-  | "incoming-complete"
-  | "migrating"
-  | "moved-out";
+export type VmState = "running" | "paused" | "incoming" | "incoming-complete" | "migrating" | "moved-out";
 
 export interface KnownDomain {
   readonly name: string;
@@ -87,9 +81,9 @@ export interface KnownDomain {
   readonly persistent: boolean;
 }
 
-export interface SeenMachine {
+export interface SeenVm {
   readonly name: string;
-  readonly state: MachineState;
+  readonly state: VmState;
   /** Paused on purpose, by whomever; not for a trouble of its own. */
   readonly held?: true;
   /** The guest has panicked and libvirt preserves it, or the guest's watchdog has paused it. */
@@ -97,9 +91,9 @@ export interface SeenMachine {
 }
 
 /** `shut-down`: by its guest, or asked to; `destroyed`: ended hard by somebody; `saved`: to a file; `died`: its process; `panicked`: its guest. */
-export type MachineEnd = "shut-down" | "destroyed" | "saved" | "died" | "panicked";
+export type VmEnd = "shut-down" | "destroyed" | "saved" | "died" | "panicked";
 
-export interface LiveMachine {
+export interface LiveVm {
   readonly name: string;
   readonly xml: string;
 }
@@ -119,9 +113,9 @@ export interface Hypervisor {
   /** No libvirt has been here since the boot, so it has started nothing. One that has died, or hangs, is not absent. Never throws. */
   isAbsent(): Promise<boolean>;
   /** All domains that run, are paused, or hold resources; ended ones are not there. */
-  inspect(): Promise<SeenMachine[]>;
+  inspect(): Promise<SeenVm[]>;
   /** What these run with at this moment, as XML; one that does not run is not there. */
-  live(names: readonly string[]): Promise<LiveMachine[]>;
+  live(names: readonly string[]): Promise<LiveVm[]>;
   /**
    * Another text whenever what the machine runs with may have changed, for next to nothing; null where nobody can tell.
    * Whoever has seen it before looks, misses nothing.
@@ -170,7 +164,7 @@ export interface Hypervisor {
   /** Sends frames from each of the VM's MAC addresses, so that switches learn its port. Done also if there is no such VM. */
   announce(name: string): Promise<void>;
   /** How the last run of a machine ended, as far as it was told; null: nobody knows. */
-  endOf(name: string): MachineEnd | null;
+  endOf(name: string): VmEnd | null;
   /** The VMs whose guest has panicked and was reset in its process since the last call. */
   takeResets(): string[];
   /**

@@ -3,7 +3,7 @@ import { type Element } from "@xmldom/xmldom";
 import { isOfThisHost, parseDomain } from "./definition.ts";
 import { child, children } from "./disk-layers.ts";
 import { nameOfDevice } from "./elsewhere.ts";
-import type { MachineDefinition, MachineDisk } from "./hypervisor.ts";
+import type { VmDefinition, VmDisk } from "./hypervisor.ts";
 
 export interface LiveObstacle {
   readonly why: string;
@@ -14,7 +14,7 @@ export interface LiveObstacle {
  * What keeps a machine that libvirt runs by itself from going on elsewhere as a user of its own. `live`: what it runs with;
  * `meaning`: the same, read.
  */
-export function liveObstacles(live: string, meaning: MachineDefinition): LiveObstacle[] {
+export function liveObstacles(live: string, meaning: VmDefinition): LiveObstacle[] {
   const { name } = meaning;
   const domain = parseDomain(live, name);
   const devices = child(domain, "devices");
@@ -34,7 +34,7 @@ export function needsSameProcessor(live: string): boolean {
   return ["host-passthrough", "maximum"].includes(cpu?.getAttribute("mode") ?? "");
 }
 
-function obstacleOfDisk(name: string, disk: MachineDisk, restart: string): LiveObstacle[] {
+function obstacleOfDisk(name: string, disk: VmDisk, restart: string): LiveObstacle[] {
   const { target, kind, source, snapshotOf, standsOn } = disk;
   if (snapshotOf !== undefined) {
     const why = `disk ${target} is written to a snapshot file on this host (${source})`;

@@ -1,5 +1,5 @@
 import type { DomainJobs, DomainProcess } from "./domain-states.ts";
-import type { MachineState, SeenMachine } from "./hypervisor.ts";
+import type { VmState, SeenVm } from "./hypervisor.ts";
 
 /** Others are foreign, and their names cannot be told to virsh without a doubt. */
 const PLAIN_NAME = /^[A-Za-z0-9_.+ -]+$/;
@@ -39,7 +39,7 @@ export class Moves {
     return this.#arrived.delete(name);
   }
 
-  async judge(seen: readonly DomainProcess[], ask: AskForJobs): Promise<SeenMachine[]> {
+  async judge(seen: readonly DomainProcess[], ask: AskForJobs): Promise<SeenVm[]> {
     const jobs = await this.#jobsOf(seen, ask);
     for (const name of this.#arrived) {
       if (!seen.some((each) => each.name === name)) this.#arrived.delete(name);
@@ -87,7 +87,7 @@ export class Moves {
     }
   }
 
-  #stateOf({ name, process }: DomainProcess, jobs: DomainJobs | undefined): MachineState {
+  #stateOf({ name, process }: DomainProcess, jobs: DomainJobs | undefined): VmState {
     const begun = this.#begun.has(name);
     switch (process) {
       case "running":

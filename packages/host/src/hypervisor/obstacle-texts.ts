@@ -2,13 +2,13 @@
 import { posix } from "node:path";
 import type { Element } from "@xmldom/xmldom";
 import { nameOfDevice } from "./elsewhere.ts";
-import type { MachineDisk, MachineNic } from "./hypervisor.ts";
+import type { VmDisk, VmNic } from "./hypervisor.ts";
 
 /** As udev names a LUN of the kernel's iSCSI initiator. */
 const ISCSI_BY_PATH = /^\/dev\/disk\/by-path\/ip-\[?(.+?)\]?:(\d+)-iscsi-(.+)-lun-(\d+)$/;
 
 /** A path does not say whether other hosts have it too. */
-export function obstacleOfPath({ target, source }: MachineDisk): string {
+export function obstacleOfPath({ target, source }: VmDisk): string {
   const counts = `disk ${target} counts as on this host only (${source})`;
   const [, address, port, name, lun] = ISCSI_BY_PATH.exec(source) ?? [];
   if (lun !== undefined) {
@@ -21,15 +21,12 @@ export function obstacleOfPath({ target, source }: MachineDisk): string {
   return `${counts}. If all hosts share ${posix.dirname(source)}, as over NFS, name it in machines.shared_mount`;
 }
 
-export function obstacleOfSharedFile({ target, source }: MachineDisk): string {
+export function obstacleOfSharedFile({ target, source }: VmDisk): string {
   return `disk ${target} is reached through this host's kernel (${source}), which cannot be cut off for one VM alone. A failover needs a power device or a watchdog (section fencing)`;
 }
 
 /** `hasOthers`: something else keeps the VM from failing over; `storage_network` is not applied then, even if it is set. */
-export function obstacleOfConnections(
-  { target, source, endpoints }: MachineDisk,
-  hasOthers: boolean,
-): string {
+export function obstacleOfConnections({ target, source, endpoints }: VmDisk, hasOthers: boolean): string {
   const disk = `disk ${target} (${source})`;
   if (!source.startsWith("rbd:"))
     return `${disk} uses connections that its definition does not name. Only NBD, iSCSI and Ceph with a <host> can be cut off`;
@@ -41,7 +38,7 @@ export function obstacleOfConnections(
   return `${disk} can be cut off only if machines.storage_network includes Ceph's OSDs and its monitors (${monitors})`;
 }
 
-export function obstacleOfNic({ kind, source }: MachineNic, element: Element | undefined): string {
+export function obstacleOfNic({ kind, source }: VmNic, element: Element | undefined): string {
   const hostdev = kind.startsWith("hostdev") && element !== undefined ? nameOfDevice(element) : null;
   const place = hostdev === null ? (source === "" ? "" : ` on ${source}`) : ` (${hostdev})`;
   const remedy = kind.endsWith("(openvswitch)")

@@ -2,8 +2,8 @@ import { stat, statfs } from "node:fs/promises";
 import { printable, quotedForShell } from "@quorate/contracts";
 import { parseDomain } from "./definition.ts";
 import { children } from "./disk-layers.ts";
-import type { MachineDefinition } from "./hypervisor.ts";
-import { machineNumber, machineUser } from "./machine-number.ts";
+import type { VmDefinition } from "./hypervisor.ts";
+import { vmNumber, vmUser } from "./machine-number.ts";
 
 const NFS_MAGIC = 0x6969;
 const READ_WRITE_FOR_OTHERS = 0o006;
@@ -30,10 +30,10 @@ async function readFileFacts(path: string): Promise<FileFacts | null> {
 /** What works for this VM under plain libvirt and does not once its process has a user of its own. */
 export async function ownUserWarnings(
   xml: string,
-  { uuid, disks }: MachineDefinition,
+  { uuid, disks }: VmDefinition,
   factsOf: (path: string) => Promise<FileFacts | null> = readFileFacts,
 ): Promise<string[]> {
-  const user = machineUser(machineNumber(uuid));
+  const user = vmUser(vmNumber(uuid));
   const warnings = [];
   for (const { kind, source, target } of disks) {
     const facts = kind === "network" ? null : await factsOf(source);

@@ -12,17 +12,17 @@ import type {
   HostCapacity,
   Hypervisor,
   KnownDomain,
-  LiveMachine,
-  MachineEnd,
+  LiveVm,
+  VmEnd,
   MigrationTarget,
-  SeenMachine,
+  SeenVm,
 } from "./hypervisor.ts";
 import { isStartedOutside, parseDomain, prepareDefinition } from "./definition.ts";
 import { domainXml, nameOfRunning, uuidOf } from "./domain-xml.ts";
-import { markOf, STATUS_FOLDER, StatusFolder } from "./live-machines.ts";
+import { markOf, STATUS_DIRECTORY, StatusDirectory } from "./live-machines.ts";
 import { openVswitchBypass } from "./open-vswitch.ts";
 import { hasLooseTap, hostLinks, replugTaps } from "./replug.ts";
-import { machineNumber } from "./machine-number.ts";
+import { vmNumber } from "./machine-number.ts";
 import { Moves } from "./moves.ts";
 import { createRealResources } from "./real-resources.ts";
 import { resolveDefinition } from "./resolve-definition.ts";
@@ -44,7 +44,7 @@ export interface RealHypervisorOptions {
   /** How long one command may take; starts, stops and moves have limits of their own. Default 10 s. */
   readonly timeoutMs?: number;
   /** Where that libvirt writes down what runs. */
-  readonly statusFolder?: string;
+  readonly statusDirectory?: string;
 }
 
 const DEFAULT_TIMEOUT_MS = 10_000;
@@ -60,7 +60,7 @@ const MIGRATE_TIMEOUT_MS = 2 ** 31 - 1;
 const PRESS_AGAIN_MS = 5000;
 const UUID_LENGTH = 36;
 /** Libvirt keeps a folder for each machine's process in it. */
-const PROCESSES_FOLDER = "/var/lib/libvirt/qemu";
+const PROCESSES_DIRECTORY = "/var/lib/libvirt/qemu";
 
 /** Libvirt by its own command line, one process for each command (20 to 35 ms), one for its events, one for the states. */
 export function createRealHypervisor(context: HostContext, options: RealHypervisorOptions): Hypervisor {
@@ -75,11 +75,11 @@ class RealHypervisor implements Hypervisor {
   readonly #events: DomainEvents;
   readonly #states: StateQuery;
   readonly #moves = new Moves();
-  readonly #statusFolder: string;
-  #status: StatusFolder | undefined;
+  readonly #statusDirectory: string;
+  #status: StatusDirectory | undefined;
 
-  constructor(context: HostContext, { uri, timeoutMs, statusFolder }: RealHypervisorOptions) {
-    this.#statusFolder = statusFolder ?? STATUS_FOLDER;
+  constructor(context: HostContext, { uri, timeoutMs, statusDirectory }: RealHypervisorOptions) {
+    this.#statusDirectory = statusDirectory ?? STATUS_DIRECTORY;
     this.#context = context;
     this.#uri = uri;
     this.#timeoutMs = timeoutMs ?? DEFAULT_TIMEOUT_MS;
@@ -92,7 +92,7 @@ class RealHypervisor implements Hypervisor {
   async isAbsent(): Promise<boolean> {
     // Where another libvirt keeps its files is not known.
     if (this.#uri !== SYSTEM_URI) return false;
-    return await readdir(dirname(this.#statusFolder)).then(
+    return await readdir(dirname(this.#statusDirectory)).then(
       (names) => names.length === 0,
       // A container that was not given the folder knows nothing of its host.
       (error: NodeJS.ErrnoException) =>
@@ -100,11 +100,11 @@ class RealHypervisor implements Hypervisor {
     );
   }
 
-  async inspect(): Promise<SeenMachine[]> {
+  async inspect(): Promise<SeenVm[]> {
     return this.#moves.judge(await this.#states.ask(), (domains) => this.#jobsOf(domains));
   }
 
-  async live(names: readonly string[]): Promise<LiveMachine[]> {
+  async live(names: readonly string[]): Promise<LiveVm[]> {
     const handles = [];
     for (const name of names)
       handles.push(await domainHandle(this.#context, this.#options(), { name, active: true }));
@@ -117,7 +117,7 @@ class RealHypervisor implements Hypervisor {
   }
 
   async liveMark(name: string): Promise<string | null> {
-    return markOf(this.#statusFolder, name);
+    return markOf(this.#statusDirectory, name);
   }
 
   async definitions(): Promise<KnownDomain[]> {
@@ -180,14 +180,14 @@ class RealHypervisor implements Hypervisor {
 
   async start(_name: string, xml: string, { paused = false } = {}): Promise<void> {
     await this.#refuseAtShutdown();
-    await this.#openFolder();
+    await this.#openDirectory();
     await withFile(xml, (path) =>
       this.#virsh(["create", path, ...(paused ? ["--paused"] : [])], START_TIMEOUT_MS),
     );
   }
 
   async receive(): Promise<void> {
-    await this.#openFolder();
+    await this.#openDirectory();
   }
 
   async replug(names: readonly string[]): Promise<string[]> {
@@ -283,7 +283,7 @@ class RealHypervisor implements Hypervisor {
     // The target's gates know its NICs and storages as its stored definition has them.
     const resolved = await resolveDefinition(xml, name, this.resources);
     const complete = await completeDefinition(resolved, name, () => Promise.resolve(uuid));
-    const prepared = prepareDefinition(complete, { number: machineNumber(uuid) });
+    const prepared = prepareDefinition(complete, { number: vmNumber(uuid) });
     return copiesBootFiles === true ? await this.copyBootFiles(name, prepared) : prepared;
   }
 
@@ -312,12 +312,12 @@ class RealHypervisor implements Hypervisor {
     return names;
   }
 
-  endOf(name: string): MachineEnd | null {
+  endOf(name: string): VmEnd | null {
     return this.#events.ends.get(name) ?? null;
   }
 
   onChange(callback: (what: "state" | "definition") => void): void {
-    this.#status ??= new StatusFolder(this.#statusFolder, () => callback("definition"));
+    this.#status ??= new StatusDirectory(this.#statusDirectory, () => callback("definition"));
     this.#status.follow();
     this.#events.listen(() => {
       this.#status?.follow();
@@ -376,9 +376,9 @@ class RealHypervisor implements Hypervisor {
    * For processes that are not of libvirt's own user or group: they may go through the folder, as upstream has it
    * (0751), and not read it. Debian's package makes it 0750, and anew with each upgrade.
    */
-  async #openFolder(): Promise<void> {
+  async #openDirectory(): Promise<void> {
     // Where that is impossible, the start itself says what is missing.
-    await runTool(this.#context, ["chmod", "o+x", PROCESSES_FOLDER]);
+    await runTool(this.#context, ["chmod", "o+x", PROCESSES_DIRECTORY]);
   }
 
   /**
@@ -413,12 +413,12 @@ class RealHypervisor implements Hypervisor {
 
 /** virsh opens what it reads by name, and a pipe of ours has none. */
 async function withFile<Result>(text: string, act: (path: string) => Promise<Result>): Promise<Result> {
-  const folder = await mkdtemp(join(tmpdir(), "quorate-machine-"));
+  const directory = await mkdtemp(join(tmpdir(), "quorate-machine-"));
   try {
-    const path = join(folder, "definition.xml");
+    const path = join(directory, "definition.xml");
     await writeFile(path, text, { mode: 0o600 });
     return await act(path);
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(directory, { recursive: true, force: true });
   }
 }

@@ -2,7 +2,7 @@ import { printable, QuorateError } from "@quorate/contracts";
 import { XMLSerializer } from "@xmldom/xmldom";
 import { parseDomain } from "./definition.ts";
 import type { LibvirtObjects } from "./host-resources.ts";
-import type { MachineNic } from "./hypervisor.ts";
+import type { VmNic } from "./hypervisor.ts";
 import { hasBridge, networkOfNic, readNetwork, resolveNic, restoreNics } from "./libvirt-networks.ts";
 import { resolveVolume, resolveVolumeByPath, volumeLayers } from "./libvirt-volumes.ts";
 import { devicesOf } from "./xml-elements.ts";
@@ -70,10 +70,7 @@ export async function refuseUngatedNetworks(xml: string, resources: LibvirtObjec
 }
 
 /** The bridge that a NIC is on, on this host: a libvirt network may use another one on each. */
-export async function localBridge(
-  { source, network }: MachineNic,
-  resources: LibvirtObjects,
-): Promise<string> {
+export async function localBridge({ source, network }: VmNic, resources: LibvirtObjects): Promise<string> {
   const xml = network === undefined ? null : await resources.network(network);
   return xml === null ? source : readNetwork(xml).bridge;
 }

@@ -13,7 +13,7 @@ import {
 import path from "node:path";
 import { QuorateError } from "@quorate/contracts";
 import { type LockContent, type LockFile, type LockFileState, parseLockText } from "./lock-file.ts";
-import { below, codeOf, fileError, openFolderSafely, symlinkRefused } from "./safe-folder.ts";
+import { below, codeOf, fileError, openDirectorySafely, symlinkRefused } from "./safe-folder.ts";
 
 /** More than this is nobody's lock: read as foreign. */
 const READ_LIMIT_BYTES = 4_096;
@@ -33,12 +33,12 @@ class RealLockFile implements LockFile {
   }
 
   read(): Promise<LockFileState> {
-    return this.#inFolder((folder) => {
+    return this.#inDirectory((directory) => {
       // Without blocking: a named pipe placed here must not hold us up.
       const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
       let file: number;
       try {
-        file = openSync(below(folder, this.#name), flags);
+        file = openSync(below(directory, this.#name), flags);
       } catch (error) {
         if (codeOf(error) === "ENOENT") return { kind: "absent" };
         throw error;
@@ -55,8 +55,8 @@ class RealLockFile implements LockFile {
   }
 
   write(content: LockContent): Promise<void> {
-    return this.#inFolder((folder) => {
-      const target = below(folder, this.#name);
+    return this.#inDirectory((directory) => {
+      const target = below(directory, this.#name);
       const existing = lstatSync(target, { throwIfNoEntry: false });
       if (existing?.isSymbolicLink()) throw symlinkRefused(this.path);
       if (existing !== undefined && !existing.isFile()) {
@@ -66,7 +66,7 @@ class RealLockFile implements LockFile {
           "Remove it, or configure another path.",
         );
       }
-      const temporary = below(folder, `.${this.#name}.${randomUUID()}`);
+      const temporary = below(directory, `.${this.#name}.${randomUUID()}`);
       // Atomic, but not made durable: it tells running programs who serves, and after a crash of the host nobody
       // does. Waiting for the disk here would hold the address back.
       try {
@@ -80,8 +80,8 @@ class RealLockFile implements LockFile {
   }
 
   remove(): Promise<void> {
-    return this.#inFolder((folder) => {
-      const target = below(folder, this.#name);
+    return this.#inDirectory((directory) => {
+      const target = below(directory, this.#name);
       const existing = lstatSync(target, { throwIfNoEntry: false });
       if (existing?.isSymbolicLink()) throw symlinkRefused(this.path);
       try {
@@ -94,14 +94,14 @@ class RealLockFile implements LockFile {
   }
 
   /** Blocks, see openFolderSafely; a promise because the drivers' interface is one. */
-  async #inFolder<Result>(act: (folder: number) => Result): Promise<Result> {
-    const folder = openFolderSafely(path.dirname(this.path));
+  async #inDirectory<Result>(act: (directory: number) => Result): Promise<Result> {
+    const directory = openDirectorySafely(path.dirname(this.path));
     try {
-      return act(folder);
+      return act(directory);
     } catch (error) {
       throw fileError(error, this.path);
     } finally {
-      closeSync(folder);
+      closeSync(directory);
     }
   }
 }

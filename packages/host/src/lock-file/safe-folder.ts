@@ -9,17 +9,17 @@ import { QuorateError } from "@quorate/contracts";
  * dozen calls that never leave memory, and handing each to another thread took a busy host 40 ms of a failover.
  * Answers a descriptor that the caller closes.
  */
-export function openFolderSafely(folder: string): number {
-  if (!path.isAbsolute(folder)) {
+export function openDirectorySafely(directory: string): number {
+  if (!path.isAbsolute(directory)) {
     throw new QuorateError(
       "CONFIG_INVALID",
-      `"${folder}" is not an absolute path.`,
+      `"${directory}" is not an absolute path.`,
       "Write the full path, from / on.",
     );
   }
   let handle = openSync("/", constants.O_RDONLY | constants.O_DIRECTORY);
   let walked = "/";
-  for (const name of folder.split("/").filter((part) => part !== "" && part !== ".")) {
+  for (const name of directory.split("/").filter((part) => part !== "" && part !== ".")) {
     const parent = handle;
     try {
       handle = openBelow(parent, name, path.join(walked, name));
@@ -32,8 +32,8 @@ export function openFolderSafely(folder: string): number {
 }
 
 /** The path of a name inside an open folder. */
-export function below(folder: number, name: string): string {
-  return `/proc/self/fd/${folder}/${name}`;
+export function below(directory: number, name: string): string {
+  return `/proc/self/fd/${directory}/${name}`;
 }
 
 export function symlinkRefused(where: string): QuorateError {
@@ -67,10 +67,12 @@ function isLink(target: string): boolean {
 
 /** Made by root, in a folder where only root can make or exchange anything. */
 function isTrustedLink(parent: number, target: string): boolean {
-  const [folder, link] = [fstatSync(parent), lstatSync(target)];
+  const [directory, link] = [fstatSync(parent), lstatSync(target)];
   if (!link.isSymbolicLink()) return false;
   const others = constants.S_IWGRP | constants.S_IWOTH;
-  return link.uid === 0 && folder.uid === 0 && (folder.mode & others) === 0 && statSync(target).isDirectory();
+  return (
+    link.uid === 0 && directory.uid === 0 && (directory.mode & others) === 0 && statSync(target).isDirectory()
+  );
 }
 
 export function codeOf(error: unknown): string {

@@ -2,47 +2,47 @@ import { QuorateError } from "@quorate/contracts";
 import type { FilterAnswer, NewPermit } from "../gate/kernel-filter.ts";
 import type { LeaseGateOptions } from "../gate/lease-gate.ts";
 import type { HostContext } from "../tools/host-context.ts";
-import { FakeMachineKernel } from "./fake-machine-kernel.ts";
-import { LeaseMachineGate } from "./lease-machine-gate.ts";
+import { FakeVmKernel } from "./fake-machine-kernel.ts";
+import { LeaseVmGate } from "./lease-machine-gate.ts";
 import {
   confinedUsersOf,
   ENDLESS_DAYS,
-  type HeldMachines,
+  type HeldVms,
   leasedUsersOf,
-  type MachineFilter,
-  type MachineReading,
+  type VmFilter,
+  type VmReading,
   NOTHING_HELD,
   readOpenings,
   type SelectedOpening,
   tapsOf,
   userOf,
 } from "./machine-filter.ts";
-import type { MachineGate } from "./machine-gate.ts";
+import type { VmGate } from "./machine-gate.ts";
 import { storageKeys } from "./machine-ruleset.ts";
 
-export interface FakeMachineGateOptions extends LeaseGateOptions {
+export interface FakeVmGateOptions extends LeaseGateOptions {
   /** The kernel, which outlives the gate; give the same one to play a restarted process. */
-  readonly kernel?: FakeMachineKernel;
+  readonly kernel?: FakeVmKernel;
   /** Runs before every transaction reaches the kernel: the place for delays. */
   beforeTransaction?(): Promise<void> | void;
 }
 
-class FakeMachineFilter implements MachineFilter {
-  readonly #kernel: FakeMachineKernel;
+class FakeVmFilter implements VmFilter {
+  readonly #kernel: FakeVmKernel;
   readonly #beforeTransaction: () => Promise<void> | void;
-  #held: HeldMachines = NOTHING_HELD;
+  #held: HeldVms = NOTHING_HELD;
   readonly toolStarts = 1;
   readonly isDamaged = false;
-  found: MachineReading["open"] | null = null;
+  found: VmReading["open"] | null = null;
 
-  constructor(kernel: FakeMachineKernel, beforeTransaction: () => Promise<void> | void) {
+  constructor(kernel: FakeVmKernel, beforeTransaction: () => Promise<void> | void) {
     this.#kernel = kernel;
     this.#beforeTransaction = beforeTransaction;
   }
 
   async warmUp(): Promise<void> {}
 
-  async load(held: HeldMachines): Promise<void> {
+  async load(held: HeldVms): Promise<void> {
     await this.#beforeTransaction();
     this.#held = held;
     const isAsItWas = this.#kernel.storage?.join() === storageKeys(held.storage).join();
@@ -90,7 +90,7 @@ class FakeMachineFilter implements MachineFilter {
     return { kind: "done" };
   }
 
-  async read(): Promise<MachineReading> {
+  async read(): Promise<VmReading> {
     await this.#beforeTransaction();
     const held = this.#kernel.storage;
     const differences: string[] = [];
@@ -119,25 +119,22 @@ class FakeMachineFilter implements MachineFilter {
 const NO_ENTRY: FilterAnswer = { kind: "no-entry", message: "No such file or directory" };
 
 /** The machines' gate without a kernel: the same permit rule over a kernel in memory and the context's clock. */
-export function createFakeMachineGate(
-  context: HostContext,
-  options: FakeMachineGateOptions = {},
-): MachineGate {
-  const kernel = options.kernel ?? new FakeMachineKernel(() => context.nowUs());
-  const filter = new FakeMachineFilter(kernel, options.beforeTransaction ?? ((): void => {}));
+export function createFakeVmGate(context: HostContext, options: FakeVmGateOptions = {}): VmGate {
+  const kernel = options.kernel ?? new FakeVmKernel(() => context.nowUs());
+  const filter = new FakeVmFilter(kernel, options.beforeTransaction ?? ((): void => {}));
   const sockets = {
-    async destroy(...target: Parameters<FakeMachineKernel["destroyConnections"]>): Promise<void> {
+    async destroy(...target: Parameters<FakeVmKernel["destroyConnections"]>): Promise<void> {
       kernel.destroyConnections(...target);
     },
-    async outsiders(...target: Parameters<FakeMachineKernel["outsiders"]>): Promise<readonly number[]> {
+    async outsiders(...target: Parameters<FakeVmKernel["outsiders"]>): Promise<readonly number[]> {
       return kernel.outsiders(...target);
     },
-    async unheld(...target: Parameters<FakeMachineKernel["unheld"]>) {
+    async unheld(...target: Parameters<FakeVmKernel["unheld"]>) {
       return kernel.unheld(...target);
     },
-    async served(...target: Parameters<FakeMachineKernel["served"]>): Promise<readonly number[]> {
+    async served(...target: Parameters<FakeVmKernel["served"]>): Promise<readonly number[]> {
       return kernel.served(...target);
     },
   };
-  return new LeaseMachineGate(context, filter, sockets, options);
+  return new LeaseVmGate(context, filter, sockets, options);
 }

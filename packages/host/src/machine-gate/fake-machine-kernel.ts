@@ -1,10 +1,5 @@
 import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
-import {
-  LIBVIRT_USER,
-  MACHINE_USER_FIRST,
-  MACHINE_USER_LAST,
-  TAP_PREFIX,
-} from "../hypervisor/machine-number.ts";
+import { LIBVIRT_USER, VM_USER_FIRST, VM_USER_LAST, TAP_PREFIX } from "../hypervisor/machine-number.ts";
 import { isWithin } from "../tools/subnets.ts";
 import type { LeasedUsers } from "./lease-ruleset.ts";
 import type { UserPeer } from "./machine-sockets.ts";
@@ -24,7 +19,7 @@ export interface FakeConnection {
  * The kernel's side of a fake gate: what passes, and the connections of the host. Time is an argument, so an element is
  * dead at its instant, whatever our processes do.
  */
-export class FakeMachineKernel {
+export class FakeVmKernel {
   readonly #nowUs: () => number;
   #storage: readonly string[] | undefined;
   #networks: readonly StorageNetwork[] = [];
@@ -57,7 +52,7 @@ export class FakeMachineKernel {
     const isStorage = this.#storage.includes(storageKeys([endpoint])[0] ?? "");
     if (user === null) return false;
     if (this.#letThrough.includes(user)) return true;
-    const isMachine = (user >= MACHINE_USER_FIRST && user <= MACHINE_USER_LAST) || user === LIBVIRT_USER;
+    const isMachine = (user >= VM_USER_FIRST && user <= VM_USER_LAST) || user === LIBVIRT_USER;
     return this.remainingUs(String(user)) > 0 || (!isStorage && !isMachine);
   }
 

@@ -1,36 +1,31 @@
 import { QuorateError } from "@quorate/contracts";
-import type { GateRenewal, GateShut, GateStats } from "../gate/gate.ts";
+import type { GateRenewal, GateClosing, GateStats } from "../gate/gate.ts";
 import { LeaseRule, type LeaseGateOptions, type LeaseRequest } from "../gate/lease-gate.ts";
 import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
-import { machineUser } from "../hypervisor/machine-number.ts";
+import { vmUser } from "../hypervisor/machine-number.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import {
-  type HeldMachines,
+  type HeldVms,
   hookedTapsOf,
-  type MachineFilter,
-  type MachineReading,
+  type VmFilter,
+  type VmReading,
   NOTHING_HELD,
   type SelectedOpening,
 } from "./machine-filter.ts";
-import type { GatedMachine, MachineGate, MachineGateInspection, MachineOpening } from "./machine-gate.ts";
-import { checkMachines } from "./machine-ruleset.ts";
-import type { MachineSockets } from "./machine-sockets.ts";
+import type { GatedVm, VmGate, VmGateInspection, VmOpening } from "./machine-gate.ts";
+import { checkVms } from "./machine-ruleset.ts";
+import type { VmSockets } from "./machine-sockets.ts";
 
 /** The gate of virtual machines: the permit rule over taps and users, and their connections. */
-export class LeaseMachineGate implements MachineGate {
-  readonly #rule: LeaseRule<HeldMachines, SelectedOpening, MachineReading>;
-  readonly #filter: MachineFilter;
-  readonly #sockets: MachineSockets;
-  #held: HeldMachines = NOTHING_HELD;
+export class LeaseVmGate implements VmGate {
+  readonly #rule: LeaseRule<HeldVms, SelectedOpening, VmReading>;
+  readonly #filter: VmFilter;
+  readonly #sockets: VmSockets;
+  #held: HeldVms = NOTHING_HELD;
   /** Raised by `close` and `unload`, so that a load that began earlier does not bring the tables back. */
   #lifetime = 0;
 
-  constructor(
-    context: HostContext,
-    filter: MachineFilter,
-    sockets: MachineSockets,
-    options: LeaseGateOptions = {},
-  ) {
+  constructor(context: HostContext, filter: VmFilter, sockets: VmSockets, options: LeaseGateOptions = {}) {
     this.#rule = new LeaseRule(context, filter, stillOpen, options);
     this.#filter = filter;
     this.#sockets = sockets;
@@ -41,12 +36,12 @@ export class LeaseMachineGate implements MachineGate {
   }
 
   async load(
-    machines: readonly GatedMachine[],
+    machines: readonly GatedVm[],
     storage: readonly StorageEndpoint[],
     networks: readonly StorageNetwork[] = [],
-  ): Promise<MachineGateInspection["open"] | null> {
+  ): Promise<VmGateInspection["open"] | null> {
     const wanted = { machines: [...machines], storage: [...storage], networks: [...networks] };
-    checkMachines(wanted);
+    checkVms(wanted);
     const lifetime = this.#lifetime;
     const outsiders = await this.#sockets.outsiders(wanted);
     if (lifetime !== this.#lifetime) return null;
@@ -59,7 +54,7 @@ export class LeaseMachineGate implements MachineGate {
     return this.#filter.found;
   }
 
-  async hookPorts(machines: readonly GatedMachine[]): Promise<ReadonlyMap<string, QuorateError>> {
+  async hookPorts(machines: readonly GatedVm[]): Promise<ReadonlyMap<string, QuorateError>> {
     const failures = await this.#filter.hook(machines.flatMap(hookedTapsOf));
     return new Map(
       machines.flatMap((machine) => {
@@ -73,17 +68,17 @@ export class LeaseMachineGate implements MachineGate {
     return this.#held.outsiders.length > 0;
   }
 
-  renew(request: LeaseRequest & { readonly open: readonly MachineOpening[] }): Promise<GateRenewal> {
+  renew(request: LeaseRequest & { readonly open: readonly VmOpening[] }): Promise<GateRenewal> {
     const leased = request.open.filter(({ endless }) => endless !== true).map(({ vm }) => vm);
-    const shutIfLate = leased.length < request.open.length ? leased : undefined;
-    return this.#rule.renew({ ...request, shutIfLate }, (held) => select(held, request.open));
+    const closeIfLate = leased.length < request.open.length ? leased : undefined;
+    return this.#rule.renew({ ...request, closeIfLate }, (held) => select(held, request.open));
   }
 
-  shut(vms?: readonly string[]): Promise<GateShut> {
+  shut(vms?: readonly string[]): Promise<GateClosing> {
     return this.#rule.shut(vms);
   }
 
-  async inspect(): Promise<MachineGateInspection> {
+  async inspect(): Promise<VmGateInspection> {
     const { intact, differences, open } = await this.#rule.inspect();
     return { intact, differences, open };
   }
@@ -94,18 +89,16 @@ export class LeaseMachineGate implements MachineGate {
 
   async resetStorage(vm: string): Promise<void> {
     const held = this.#held;
-    const machine = machineNamed(held.machines, vm);
-    await this.#assertShut(vm);
-    await this.#sockets.destroy(machineUser(machine.number), held);
+    const machine = vmNamed(held.machines, vm);
+    await this.#assertClose(vm);
+    await this.#sockets.destroy(vmUser(machine.number), held);
     // Not one turn with the reading, so that a slow tool keeps no renewal of other machines waiting.
-    await this.#assertShut(vm);
+    await this.#assertClose(vm);
   }
 
   async served(storage: readonly StorageEndpoint[]): Promise<readonly string[]> {
     const users = await this.#sockets.served(storage);
-    return this.#held.machines
-      .filter(({ number }) => users.includes(machineUser(number)))
-      .map(({ vm }) => vm);
+    return this.#held.machines.filter(({ number }) => users.includes(vmUser(number))).map(({ vm }) => vm);
   }
 
   async unheldPeers(): Promise<ReadonlyMap<string, readonly StorageEndpoint[]>> {
@@ -113,7 +106,7 @@ export class LeaseMachineGate implements MachineGate {
     const byUser = Map.groupBy(await this.#sockets.unheld(held), ({ user }) => user);
     return new Map(
       held.machines.flatMap(({ vm, number }) => {
-        const peers = byUser.get(machineUser(number))?.map(({ address, port }) => ({ address, port }));
+        const peers = byUser.get(vmUser(number))?.map(({ address, port }) => ({ address, port }));
         return peers === undefined ? [] : [[vm, peers] as const];
       }),
     );
@@ -129,7 +122,7 @@ export class LeaseMachineGate implements MachineGate {
     return this.#rule.unload();
   }
 
-  async #assertShut(vm: string): Promise<void> {
+  async #assertClose(vm: string): Promise<void> {
     const { differences, open } = await this.#rule.inspect();
     const isOpen = open.some((opening) => opening.vm === vm && opening.storage);
     const why = isOpen ? `The storage gate of ${vm} is open.` : differences[0];
@@ -139,26 +132,26 @@ export class LeaseMachineGate implements MachineGate {
 }
 
 /** The VMs that a failed load leaves renewable: the kernel holds them already, and `shut` still knows them. */
-function inBoth(before: HeldMachines, wanted: HeldMachines): HeldMachines {
+function inBoth(before: HeldVms, wanted: HeldVms): HeldVms {
   const numbers = new Map(before.machines.map(({ vm, number }) => [vm, number]));
   return { ...wanted, machines: wanted.machines.filter(({ vm, number }) => numbers.get(vm) === number) };
 }
 
-function stillOpen({ open, strangers }: MachineReading, vms?: readonly string[]): string | undefined {
+function stillOpen({ open, strangers }: VmReading, vms?: readonly string[]): string | undefined {
   if (vms === undefined) return open[0]?.vm ?? strangers[0];
   return open.find(({ vm }) => vms.includes(vm))?.vm;
 }
 
-function select({ machines }: HeldMachines, openings: readonly MachineOpening[]): readonly SelectedOpening[] {
+function select({ machines }: HeldVms, openings: readonly VmOpening[]): readonly SelectedOpening[] {
   return openings.map(({ vm, network, storage, endless }) => ({
-    machine: machineNamed(machines, vm),
+    machine: vmNamed(machines, vm),
     network,
     storage,
     endless: endless === true,
   }));
 }
 
-function machineNamed(machines: readonly GatedMachine[], vm: string): GatedMachine {
+function vmNamed(machines: readonly GatedVm[], vm: string): GatedVm {
   const machine = machines.find((each) => each.vm === vm);
   if (machine !== undefined) return machine;
   throw new QuorateError("USAGE", `The gate holds no machine ${vm}.`, "load() the machines before.");

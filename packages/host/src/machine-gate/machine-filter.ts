@@ -1,23 +1,23 @@
 import type { QuorateError } from "@quorate/contracts";
 import type { LeaseFilter } from "../gate/kernel-filter.ts";
 import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
-import { machineUser, tapName } from "../hypervisor/machine-number.ts";
+import { vmUser, tapName } from "../hypervisor/machine-number.ts";
 import type { LeasedUsers } from "./lease-ruleset.ts";
-import type { GatedMachine, MachineOpening } from "./machine-gate.ts";
+import type { GatedVm, VmOpening } from "./machine-gate.ts";
 
-export interface HeldMachines {
-  readonly machines: readonly GatedMachine[];
+export interface HeldVms {
+  readonly machines: readonly GatedVm[];
   readonly storage: readonly StorageEndpoint[];
   readonly networks: readonly StorageNetwork[];
   /** Users of machines that nobody has taken under care and that were at these storages first: they are left alone. */
   readonly outsiders: readonly number[];
 }
 
-export const NOTHING_HELD: HeldMachines = { machines: [], storage: [], networks: [], outsiders: [] };
+export const NOTHING_HELD: HeldVms = { machines: [], storage: [], networks: [], outsiders: [] };
 
 /** What is to be opened for one machine. */
 export interface SelectedOpening {
-  readonly machine: GatedMachine;
+  readonly machine: GatedVm;
   readonly network: boolean;
   readonly storage: boolean;
   readonly endless: boolean;
@@ -26,18 +26,18 @@ export interface SelectedOpening {
 /** A hundred years. An element without any timeout is somebody else's, and is taken away. */
 export const ENDLESS_DAYS = 36_500;
 
-export interface MachineReading {
+export interface VmReading {
   readonly differences: readonly string[];
   /** Sorted by the machines' names. */
-  readonly open: readonly (MachineOpening & { readonly remainingUs: number })[];
+  readonly open: readonly (VmOpening & { readonly remainingUs: number })[];
   /** Open for machines that are not held: a predecessor's, which run out. */
   readonly strangers: readonly string[];
 }
 
 /** What holds the machines; names are those of machines, and unknown ones have nothing to shut. */
-export interface MachineFilter extends LeaseFilter<HeldMachines, SelectedOpening, MachineReading> {
+export interface VmFilter extends LeaseFilter<HeldVms, SelectedOpening, VmReading> {
   /** What the last `load` found open; null when it had something to change. */
-  readonly found: MachineReading["open"] | null;
+  readonly found: VmReading["open"] | null;
   /** Whether a `load` found the tables missing or changed, and could not write them again. */
   readonly isDamaged: boolean;
   /** Attaches the gate to those of these taps that exist, and returns those for which that failed. */
@@ -52,9 +52,9 @@ export interface OpenElement {
 
 /** Whose taps and users these are. What is open for a part of a machine's taps counts as open for its network. */
 export function readOpenings(
-  machines: readonly GatedMachine[],
+  machines: readonly GatedVm[],
   found: { readonly taps: readonly OpenElement[]; readonly users: readonly OpenElement[] },
-): Pick<MachineReading, "open" | "strangers"> {
+): Pick<VmReading, "open" | "strangers"> {
   const taps = new Map(found.taps.map(({ key, remainingUs }) => [key, remainingUs]));
   const users = new Map(found.users.map(({ key, remainingUs }) => [key, remainingUs]));
   const take = (from: Map<string, number>, key: string): number => {
@@ -62,7 +62,7 @@ export function readOpenings(
     from.delete(key);
     return remainingUs;
   };
-  const open: (MachineOpening & { remainingUs: number })[] = [];
+  const open: (VmOpening & { remainingUs: number })[] = [];
   for (const machine of machines) {
     const networkUs = Math.max(0, ...tapsOf(machine).map((tap) => take(taps, tap)));
     const storageUs = take(users, userOf(machine));
@@ -75,24 +75,24 @@ export function readOpenings(
   return { open, strangers: [...taps.keys(), ...users.keys()].sort() };
 }
 
-export function tapsOf({ number, nicCount }: GatedMachine): readonly string[] {
+export function tapsOf({ number, nicCount }: GatedVm): readonly string[] {
   return Array.from({ length: nicCount }, (_, nic) => tapName(number, nic));
 }
 
-export function hookedTapsOf({ number, hookedNics = [] }: GatedMachine): readonly string[] {
+export function hookedTapsOf({ number, hookedNics = [] }: GatedVm): readonly string[] {
   return hookedNics.map((nic) => tapName(number, nic));
 }
 
-export function confinedUsersOf(machines: readonly GatedMachine[]): number[] {
-  return machines.flatMap(({ number, confined }) => (confined === true ? [machineUser(number)] : []));
+export function confinedUsersOf(machines: readonly GatedVm[]): number[] {
+  return machines.flatMap(({ number, confined }) => (confined === true ? [vmUser(number)] : []));
 }
 
-export function leasedUsersOf(machines: readonly GatedMachine[]): LeasedUsers {
+export function leasedUsersOf(machines: readonly GatedVm[]): LeasedUsers {
   const usersWhere = (isLeased: boolean) =>
-    machines.filter(({ leased }) => (leased === true) === isLeased).map(({ number }) => machineUser(number));
+    machines.filter(({ leased }) => (leased === true) === isLeased).map(({ number }) => vmUser(number));
   return { leased: usersWhere(true), exempt: usersWhere(false) };
 }
 
-export function userOf({ number }: GatedMachine): string {
-  return String(machineUser(number));
+export function userOf({ number }: GatedVm): string {
+  return String(vmUser(number));
 }

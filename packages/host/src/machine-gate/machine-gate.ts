@@ -1,11 +1,11 @@
 import type { QuorateError } from "@quorate/contracts";
-import type { GateRenewal, GateShut, GateStats } from "../gate/gate.ts";
+import type { GateRenewal, GateClosing, GateStats } from "../gate/gate.ts";
 import type { StorageEndpoint, StorageNetwork } from "../hypervisor/hypervisor.ts";
 
 /** A machine that the gate holds. */
-export interface GatedMachine {
+export interface GatedVm {
   readonly vm: string;
-  /** From `machineNumber(uuid)`: names its taps and the user its process runs as. */
+  /** From `vmNumber(uuid)`: names its taps and the user its process runs as. */
   readonly number: number;
   /** Its taps are `tapName(number, 0)` to `tapName(number, nicCount - 1)`. */
   readonly nicCount: number;
@@ -18,7 +18,7 @@ export interface GatedMachine {
 }
 
 /** What passes for one machine; a part not named is shut. */
-export interface MachineOpening {
+export interface VmOpening {
   readonly vm: string;
   readonly network: boolean;
   readonly storage: boolean;
@@ -26,10 +26,10 @@ export interface MachineOpening {
   readonly endless?: true;
 }
 
-export interface MachineGateInspection {
+export interface VmGateInspection {
   readonly intact: boolean;
   readonly differences: readonly string[];
-  readonly open: readonly (MachineOpening & { readonly remainingUs: number })[];
+  readonly open: readonly (VmOpening & { readonly remainingUs: number })[];
 }
 
 /**
@@ -44,7 +44,7 @@ export interface MachineGateInspection {
  * packet socket straight into a tap, and connections that a machine's process was handed by another (they have that
  * one's user, so they stay shut).
  */
-export interface MachineGate {
+export interface VmGate {
   /** Starts the tool and reads the kernel, which makes the first `load` quick. Changes nothing. Throws as `load`. */
   warmUp(): Promise<void>;
   /**
@@ -54,26 +54,26 @@ export interface MachineGate {
    * be renewed, unless the tables were found damaged.
    */
   load(
-    machines: readonly GatedMachine[],
+    machines: readonly GatedVm[],
     storage: readonly StorageEndpoint[],
     networks?: readonly StorageNetwork[],
-  ): Promise<MachineGateInspection["open"] | null>;
+  ): Promise<VmGateInspection["open"] | null>;
   /**
    * Puts the Open vSwitch ports of these VMs behind the gate, as far as their taps exist. Returns the VMs for which that
    * failed. Renewals neither wait for it nor depend on it. One call at a time.
    */
-  hookPorts(machines: readonly GatedMachine[]): Promise<ReadonlyMap<string, QuorateError>>;
+  hookPorts(machines: readonly GatedVm[]): Promise<ReadonlyMap<string, QuorateError>>;
   /** Whether a machine that nobody has taken under care was let through at the last `load`: the next one looks again. */
   readonly hasOutsiders: boolean;
   /** Leaves open exactly these until the lease's end, in one transaction; all others shut with it. */
   renew(request: {
-    readonly open: readonly MachineOpening[];
+    readonly open: readonly VmOpening[];
     readonly leaseEndUs: number;
     readonly permitUs: number;
   }): Promise<GateRenewal>;
   /** Shuts these (all, without a list) and reads the kernel back. A renewal under way is void for all. */
-  shut(vms?: readonly string[]): Promise<GateShut>;
-  inspect(): Promise<MachineGateInspection>;
+  shut(vms?: readonly string[]): Promise<GateClosing>;
+  inspect(): Promise<VmGateInspection>;
   stats(): GateStats;
   /**
    * No connection of the machine that exists now is left on this host, nor bytes queued in one, nor an orphan to any

@@ -1,16 +1,11 @@
 import { isIPv4, isIPv6 } from "node:net";
 import { QuorateError } from "@quorate/contracts";
 import type { StorageEndpoint } from "../hypervisor/hypervisor.ts";
-import {
-  MACHINE_USER_FIRST,
-  MACHINE_USER_LAST,
-  STORAGE_PROBE_USER,
-  TAP_PREFIX,
-} from "../hypervisor/machine-number.ts";
+import { VM_USER_FIRST, VM_USER_LAST, STORAGE_PROBE_USER, TAP_PREFIX } from "../hypervisor/machine-number.ts";
 import { normaliseAddress } from "@quorate/contracts/addresses";
 import { isStorageNetwork } from "../tools/subnets.ts";
 import { LEASE_CHAINS, LEASE_OUTPUT, LEASE_SETS } from "./lease-ruleset.ts";
-import type { HeldMachines } from "./machine-filter.ts";
+import type { HeldVms } from "./machine-filter.ts";
 import {
   NETWORK_CHAIN,
   NETWORK_OUTPUT,
@@ -32,8 +27,8 @@ import {
  * over, which it would otherwise keep for ever. Who looks whether a storage is there may knock, at any time, and nothing
  * more: neither an acknowledgement nor a byte of his passes, so that no connection ever comes about at the storage.
  */
-export const MACHINE_TABLES = ["bridge", "inet"] as const;
-export type MachineTable = (typeof MACHINE_TABLES)[number];
+export const VM_TABLES = ["bridge", "inet"] as const;
+export type VmTable = (typeof VM_TABLES)[number];
 
 const FROM_TAP = `iifname "${TAP_PREFIX}*" iifname != @tap drop`;
 const TO_TAP = `oifname "${TAP_PREFIX}*" oifname != @tap drop`;
@@ -45,7 +40,7 @@ const TO_TAP = `oifname "${TAP_PREFIX}*" oifname != @tap drop`;
 export const TableForm = { basic: 0, networks: 1, leases: 2 } as const;
 export type TableForm = (typeof TableForm)[keyof typeof TableForm];
 
-const BODIES: Readonly<Record<MachineTable, (form: TableForm) => readonly string[]>> = {
+const BODIES: Readonly<Record<VmTable, (form: TableForm) => readonly string[]>> = {
   bridge: () => [
     // One permit serves both tables, since a transaction spans them.
     ...["set permit {", "type mark", "flags timeout", "}"],
@@ -84,31 +79,31 @@ function baseChain(hook: string, priority: number, rules: readonly string[]): re
 }
 
 /** The listing that `list table` must give, elements aside, one trimmed line per element. */
-export function expectedMachineTable(table: MachineTable, form: TableForm = TableForm.basic): string {
+export function expectedVmTable(table: VmTable, form: TableForm = TableForm.basic): string {
   return [`table ${table} quorate_machines {`, ...BODIES[table](form), "}"].join("\n");
 }
 
 /** The script that makes the tables anew and shut, whatever was there; to be carried out as one transaction. */
-export function renderMachineTables(
+export function renderVmTables(
   storage: readonly StorageEndpoint[],
   networks: NetworkElements,
   form: TableForm,
 ): string {
-  const lines = MACHINE_TABLES.flatMap((table) => [
+  const lines = VM_TABLES.flatMap((table) => [
     // Declared first, so that the deletion does not fail when it isn't there.
     ...removeTable(table),
-    expectedMachineTable(table, form),
+    expectedVmTable(table, form),
   ]);
   lines.push(...renderStorageChange([], storageKeys(storage)));
   lines.push(...renderNetworkChange(networkElements([], []), networks));
   return `${lines.join("\n")}\n`;
 }
 
-export function renderMachineRemoval(): string {
-  return `${MACHINE_TABLES.flatMap(removeTable).join("\n")}\n`;
+export function renderVmRemoval(): string {
+  return `${VM_TABLES.flatMap(removeTable).join("\n")}\n`;
 }
 
-function removeTable(table: MachineTable): readonly string[] {
+function removeTable(table: VmTable): readonly string[] {
   return [`table ${table} quorate_machines {`, "}", `delete table ${table} quorate_machines`];
 }
 
@@ -135,11 +130,10 @@ function elementLines(verb: "add" | "delete", keys: readonly string[]): readonly
 const MOST_NICS = 64;
 
 /** What goes into nft's language must be what it claims to be; a machine's name never does. */
-export function checkMachines({ machines, storage, networks }: Omit<HeldMachines, "outsiders">): void {
+export function checkVms({ machines, storage, networks }: Omit<HeldVms, "outsiders">): void {
   const numbers = new Map<number, string>();
   for (const { vm, number, nicCount } of machines) {
-    const inRange =
-      Number.isInteger(number) && number >= 0 && number <= MACHINE_USER_LAST - MACHINE_USER_FIRST;
+    const inRange = Number.isInteger(number) && number >= 0 && number <= VM_USER_LAST - VM_USER_FIRST;
     if (!inRange)
       throw invalid(`The number of ${vm} is ${number}.`, "Take the number that machineNumber() gives.");
     if (!Number.isInteger(nicCount) || nicCount < 0 || nicCount > MOST_NICS) {

@@ -2,13 +2,13 @@ import { QuorateError } from "@quorate/contracts";
 import type { StorageEndpoint } from "../hypervisor/hypervisor.ts";
 import type { HostContext } from "../tools/host-context.ts";
 import { normaliseAddress } from "@quorate/contracts/addresses";
-import { isMachineUser } from "../hypervisor/machine-number.ts";
+import { isVmUser } from "../hypervisor/machine-number.ts";
 import { runToolOrThrow } from "../tools/run-tool.ts";
 import { isWithin } from "../tools/subnets.ts";
-import type { HeldMachines } from "./machine-filter.ts";
+import type { HeldVms } from "./machine-filter.ts";
 import { outsidersHere, usersWith } from "./outsiders.ts";
 
-export type HeldStorage = Pick<HeldMachines, "storage" | "networks">;
+export type HeldStorage = Pick<HeldVms, "storage" | "networks">;
 
 /** The other end of a connection, and the user whose process has it. */
 export interface UserPeer extends StorageEndpoint {
@@ -16,7 +16,7 @@ export interface UserPeer extends StorageEndpoint {
 }
 
 /** The connections of this host. */
-export interface MachineSockets {
+export interface VmSockets {
   /**
    * Destroys every TCP connection that the user's processes have, and every orphan (its process is gone, its bytes may
    * not be) to one of the storages; done when they are seen to be gone. Throws TOOL_FAILED.
@@ -39,14 +39,14 @@ const MOST_ROUNDS = 5;
  * orphans (refused at their next attempt, which may be two minutes away); not for a process that lives on, whose bytes
  * would pass as soon as its gate is open again.
  */
-export class RealMachineSockets implements MachineSockets {
+export class RealVmSockets implements VmSockets {
   readonly #context: HostContext;
-  readonly #processesFolder: string | undefined;
+  readonly #processesDirectory: string | undefined;
 
-  /** `processesFolder`: where libvirt keeps its machines' process numbers. */
-  constructor(context: HostContext, processesFolder?: string) {
+  /** `processesDirectory`: where libvirt keeps its machines' process numbers. */
+  constructor(context: HostContext, processesDirectory?: string) {
     this.#context = context;
-    this.#processesFolder = processesFolder;
+    this.#processesDirectory = processesDirectory;
   }
 
   async destroy(user: number, { storage, networks }: HeldStorage): Promise<void> {
@@ -73,13 +73,13 @@ export class RealMachineSockets implements MachineSockets {
 
   async outsiders({ storage, networks }: HeldStorage): Promise<readonly number[]> {
     if (storage.length + networks.length === 0) return [];
-    const here = outsidersHere(this.#processesFolder);
+    const here = outsidersHere(this.#processesDirectory);
     // At boot, where nothing may fail, there are none yet.
     if (here.length === 0) return [];
     const endpoints = endpointKeys(storage);
     const theirs = (await this.#list()).filter(
       ({ user, inode, peer, address, port }) =>
-        inode !== 0 && !isMachineUser(user) && (endpoints.has(peer) || isWithin({ address, port }, networks)),
+        inode !== 0 && !isVmUser(user) && (endpoints.has(peer) || isWithin({ address, port }, networks)),
     );
     return usersWith(new Map(theirs.map(({ inode, user }) => [inode, user])), here);
   }
@@ -96,7 +96,7 @@ export class RealMachineSockets implements MachineSockets {
     const others = (await this.#list()).filter(
       (each) =>
         each.state === "ESTAB" &&
-        isMachineUser(each.user) &&
+        isVmUser(each.user) &&
         !endpoints.has(each.peer) &&
         !isWithin(each, networks),
     );

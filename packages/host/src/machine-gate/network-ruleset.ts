@@ -1,8 +1,8 @@
 import { isInNetwork } from "@quorate/contracts/addresses";
 import {
   LIBVIRT_USER,
-  MACHINE_USER_FIRST,
-  MACHINE_USER_LAST,
+  VM_USER_FIRST,
+  VM_USER_LAST,
   STORAGE_PROBE_USER,
 } from "../hypervisor/machine-number.ts";
 import type { StorageNetwork } from "../hypervisor/hypervisor.ts";
@@ -44,7 +44,7 @@ export const NETWORK_CHAIN: readonly string[] = [
   "tcp flags rst / fin,syn,rst accept",
   `meta skuid ${STORAGE_PROBE_USER} tcp flags syn / fin,syn,rst,ack accept`,
   `meta skuid ${STORAGE_PROBE_USER} drop`,
-  `meta l4proto tcp meta skuid ${MACHINE_USER_FIRST}-${MACHINE_USER_LAST} reject with tcp reset`,
+  `meta l4proto tcp meta skuid ${VM_USER_FIRST}-${VM_USER_LAST} reject with tcp reset`,
   // A machine under care that somebody starts by hand must not get at its disk: it may run elsewhere.
   `meta l4proto tcp meta skuid ${LIBVIRT_USER} reject with tcp reset`,
   // Whoever has an owner at all: the kernel's own sockets have none, nor have orphans.

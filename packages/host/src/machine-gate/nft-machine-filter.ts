@@ -1,6 +1,6 @@
 import type { QuorateError } from "@quorate/contracts";
 import type { FilterAnswer, NewPermit } from "../gate/kernel-filter.ts";
-import { isMachineUser } from "../hypervisor/machine-number.ts";
+import { isVmUser } from "../hypervisor/machine-number.ts";
 import { type ListedElement, splitListing } from "../gate/nft-listing.ts";
 import { NftTool } from "../gate/nft-tool.ts";
 import { TableForms } from "../gate/table-forms.ts";
@@ -9,11 +9,11 @@ import { FLOW_SETS, type LeasedUsers, renderLeaseAddition, renderLeaseChange } f
 import {
   confinedUsersOf,
   ENDLESS_DAYS,
-  type HeldMachines,
+  type HeldVms,
   hookedTapsOf,
   leasedUsersOf,
-  type MachineFilter,
-  type MachineReading,
+  type VmFilter,
+  type VmReading,
   NOTHING_HELD,
   readOpenings,
   type SelectedOpening,
@@ -21,10 +21,10 @@ import {
   userOf,
 } from "./machine-filter.ts";
 import {
-  expectedMachineTable,
-  type MachineTable,
-  renderMachineRemoval,
-  renderMachineTables,
+  expectedVmTable,
+  type VmTable,
+  renderVmRemoval,
+  renderVmTables,
   renderStorageChange,
   storageKeys,
   TableForm,
@@ -49,21 +49,19 @@ interface Listing {
 }
 
 /** The machines in nftables. */
-export class NftMachineFilter implements MachineFilter {
+export class NftVmFilter implements VmFilter {
   readonly #nft: NftTool;
   readonly #hooks: PortHooks;
-  #held: HeldMachines = NOTHING_HELD;
-  #found: MachineReading["open"] | null = null;
+  #held: HeldVms = NOTHING_HELD;
+  #found: VmReading["open"] | null = null;
   #isDamaged = false;
-  readonly #forms: Readonly<Record<TableForm, TableForms<MachineTable>>>;
+  readonly #forms: Readonly<Record<TableForm, TableForms<VmTable>>>;
 
   constructor(context: HostContext, answerTimeoutMs: number) {
     this.#nft = new NftTool(context, answerTimeoutMs);
     this.#hooks = new PortHooks(context, this.#nft);
     const formsOf = (form: TableForm) =>
-      new TableForms<MachineTable>(this.#nft, "quorate_machines", (table) =>
-        expectedMachineTable(table, form),
-      );
+      new TableForms<VmTable>(this.#nft, "quorate_machines", (table) => expectedVmTable(table, form));
     this.#forms = [formsOf(TableForm.basic), formsOf(TableForm.networks), formsOf(TableForm.leases)];
   }
 
@@ -71,7 +69,7 @@ export class NftMachineFilter implements MachineFilter {
     return this.#nft.starts;
   }
 
-  get found(): MachineReading["open"] | null {
+  get found(): VmReading["open"] | null {
     return this.#found;
   }
 
@@ -84,7 +82,7 @@ export class NftMachineFilter implements MachineFilter {
     await this.#list("inet");
   }
 
-  async load(held: HeldMachines): Promise<void> {
+  async load(held: HeldVms): Promise<void> {
     await this.#loadTables(held);
     await this.#hooks.adopt(held.machines.flatMap(hookedTapsOf));
   }
@@ -93,7 +91,7 @@ export class NftMachineFilter implements MachineFilter {
     return this.#hooks.attach(taps);
   }
 
-  async #loadTables(held: HeldMachines): Promise<void> {
+  async #loadTables(held: HeldVms): Promise<void> {
     this.#held = held;
     this.#found = null;
     const networks = heldNetworks(held);
@@ -104,7 +102,7 @@ export class NftMachineFilter implements MachineFilter {
     this.#isDamaged = !(await this.#isOurs("bridge", bridge)) || !(await this.#isOurs("inet", inet));
     if (this.#isDamaged) {
       // Both, so that a machine is never open in one table by an older word than in the other.
-      const tables = renderMachineTables(held.storage, networks, form);
+      const tables = renderVmTables(held.storage, networks, form);
       await this.#nft.run(
         `${[tables, ...renderLeaseChange([], leased), ...this.#letThrough()].join("\n")}\n`,
       );
@@ -124,7 +122,7 @@ export class NftMachineFilter implements MachineFilter {
       lines.push(...FLUSH_ALL, ...this.#letThrough());
     else {
       const users = elements(inet, "user").map(({ key }) => Number(key));
-      const before = users.filter((user) => !isMachineUser(user));
+      const before = users.filter((user) => !isVmUser(user));
       const gone = before.filter((user) => !held.outsiders.includes(user));
       if (gone.length > 0) lines.push(`delete element inet quorate_machines user { ${gone.join(", ")} }`);
       lines.push(...this.#letThrough(before));
@@ -178,7 +176,7 @@ export class NftMachineFilter implements MachineFilter {
     ]);
   }
 
-  async read(): Promise<MachineReading> {
+  async read(): Promise<VmReading> {
     const bridge = await this.#list("bridge");
     const inet = await this.#list("inet");
     const ports = await this.#hooks.read();
@@ -216,7 +214,7 @@ export class NftMachineFilter implements MachineFilter {
   }
 
   async unload(): Promise<void> {
-    await this.#nft.run(renderMachineRemoval());
+    await this.#nft.run(renderVmRemoval());
     await this.#hooks.unload();
   }
 
@@ -230,18 +228,18 @@ export class NftMachineFilter implements MachineFilter {
     return addOpen([], users.map(String), OUTSIDERS_TIMEOUT);
   }
 
-  async #differences(table: MachineTable, listing: Listing | undefined): Promise<string[]> {
+  async #differences(table: VmTable, listing: Listing | undefined): Promise<string[]> {
     if (listing === undefined) return [`table ${table} quorate_machines is missing`];
     if (await this.#isOurs(table, listing)) return [];
     return [`table ${table} quorate_machines is not as it was written`];
   }
 
-  async #isOurs(table: MachineTable, listing: Listing | undefined): Promise<boolean> {
+  async #isOurs(table: VmTable, listing: Listing | undefined): Promise<boolean> {
     if (listing === undefined) return false;
     return await this.#forms[formOf(listing)].isOurs(table, listing.skeleton);
   }
 
-  async #list(table: MachineTable): Promise<Listing | undefined> {
+  async #list(table: VmTable): Promise<Listing | undefined> {
     const name = `${table} quorate_machines`;
     const content =
       table === "inet"
@@ -291,7 +289,7 @@ function leasedIn(inet: Listing | undefined): number[] {
   return elements(inet, "leased").map(({ key }) => Number(key));
 }
 
-function heldNetworks({ machines, networks }: HeldMachines): NetworkElements {
+function heldNetworks({ machines, networks }: HeldVms): NetworkElements {
   return networkElements(networks, confinedUsersOf(machines));
 }
 

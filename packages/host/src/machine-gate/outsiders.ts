@@ -1,10 +1,10 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { readdir, readlink } from "node:fs/promises";
 import { join } from "node:path";
-import { isMachineUser } from "../hypervisor/machine-number.ts";
+import { isVmUser } from "../hypervisor/machine-number.ts";
 
 /** Where libvirt's QEMU driver keeps the numbers of the processes that it has started. */
-const PROCESSES_FOLDER = "/run/libvirt/qemu";
+const PROCESSES_DIRECTORY = "/run/libvirt/qemu";
 /** Libvirt's own number is there too, unless a machine is called that. */
 const DAEMON_FILE = "driver.pid";
 const DAEMONS = ["libvirtd", "virtqemud"];
@@ -18,12 +18,12 @@ export interface Outsider {
 }
 
 /** Those that run on this host. At once: in the thread pool it would wait for what is written to disk, and gates wait for it. */
-export function outsidersHere(folder = PROCESSES_FOLDER): readonly Outsider[] {
-  return processFilesIn(folder).flatMap((file) => {
+export function outsidersHere(directory = PROCESSES_DIRECTORY): readonly Outsider[] {
+  return processFilesIn(directory).flatMap((file) => {
     try {
-      const pid = readFileSync(join(folder, file), "utf8").trim();
+      const pid = readFileSync(join(directory, file), "utf8").trim();
       const { uid: user } = statSync(join(PROC, pid));
-      return isMachineUser(user) || (file === DAEMON_FILE && isDaemon(pid)) ? [] : [{ pid, user }];
+      return isVmUser(user) || (file === DAEMON_FILE && isDaemon(pid)) ? [] : [{ pid, user }];
     } catch {
       // It has just ended.
       return [];
@@ -35,9 +35,9 @@ function isDaemon(pid: string): boolean {
   return DAEMONS.includes(readFileSync(join(PROC, pid, "comm"), "utf8").trim());
 }
 
-function processFilesIn(folder: string): string[] {
+function processFilesIn(directory: string): string[] {
   try {
-    return readdirSync(folder).filter((name) => name.endsWith(".pid"));
+    return readdirSync(directory).filter((name) => name.endsWith(".pid"));
   } catch {
     return [];
   }
@@ -63,10 +63,10 @@ export async function usersWith(
 
 /** Null: we may not know. */
 async function hasOneOf(pid: string, sockets: ReadonlyMap<number, number>): Promise<boolean | null> {
-  const folder = join(PROC, pid, "fd");
+  const directory = join(PROC, pid, "fd");
   try {
-    for (const descriptor of await readdir(folder)) {
-      const target = await readlink(join(folder, descriptor)).catch(unlessHidden);
+    for (const descriptor of await readdir(directory)) {
+      const target = await readlink(join(directory, descriptor)).catch(unlessHidden);
       const socket = /^socket:\[(\d+)\]$/.exec(target)?.[1];
       if (socket !== undefined && sockets.has(Number(socket))) return true;
     }

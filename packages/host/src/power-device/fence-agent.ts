@@ -63,8 +63,8 @@ function agentMissing(agent: string): QuorateError {
 }
 
 function isThere(agent: string): boolean {
-  const folders = (toolEnvironment()["PATH"] ?? "").split(":").filter((folder) => folder !== "");
-  const places = isAbsolute(agent) ? [agent] : folders.map((folder) => join(folder, agent));
+  const directories = (toolEnvironment()["PATH"] ?? "").split(":").filter((directory) => directory !== "");
+  const places = isAbsolute(agent) ? [agent] : directories.map((directory) => join(directory, agent));
   return places.some((place) => {
     try {
       accessSync(place, constants.X_OK);

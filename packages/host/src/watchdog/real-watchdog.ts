@@ -165,10 +165,10 @@ class RealWatchdog implements Watchdog {
   }
 
   #read(): Facts {
-    const folder = this.#folder();
+    const directory = this.#directory();
     const text = (name: string) => {
       try {
-        return readFileSync(join(folder, name), "utf8").trim();
+        return readFileSync(join(directory, name), "utf8").trim();
       } catch (error) {
         const what = `The kernel does not report the ${name} of ${this.#options.device}: ${codeOf(error)}.`;
         throw unusable(what, "Use a kernel with CONFIG_WATCHDOG_SYSFS, like Debian's.");
@@ -187,7 +187,7 @@ class RealWatchdog implements Watchdog {
   }
 
   /** Where the kernel tells of it. */
-  #folder(): string {
+  #directory(): string {
     const { device } = this.#options;
     try {
       const { rdev } = statSync(device);

@@ -1,30 +1,30 @@
 /** A lab to measure virtual machines on: a BenchLab whose guests are under the product's care, and watched. */
-import { type CaredMachine, defineGuests, guestsServe, readMachines } from "../guest/care.ts";
+import { type CaredVm, defineGuests, guestsServe, readVms } from "../guest/care.ts";
 import { Pauses } from "../guest/pauses.ts";
-import { type MachineWindow, MachineWatchers } from "../guest/watchers.ts";
+import { type VmWindow, VmWatchers } from "../guest/watchers.ts";
 import type { LabPlan } from "../plan.ts";
 import { BenchLab, WHOLE_LIMIT_MS } from "./bench-lab.ts";
 
 const MOVE_LIMIT_MS = 60_000;
 
-export class MachineBench extends BenchLab {
-  readonly watchers: MachineWatchers;
+export class VmBench extends BenchLab {
+  readonly watchers: VmWatchers;
   #isHanded = false;
 
-  private constructor({ lab, observer }: BenchLab, watchers: MachineWatchers) {
+  private constructor({ lab, observer }: BenchLab, watchers: VmWatchers) {
     super(lab, observer);
     this.watchers = watchers;
   }
 
-  static override with(name: string, plan: LabPlan, body: (bench: MachineBench) => Promise<void>) {
+  static override with(name: string, plan: LabPlan, body: (bench: VmBench) => Promise<void>) {
     return BenchLab.with(name, plan, async (bench) => {
-      await using watchers = await MachineWatchers.start(bench.lab);
-      await body(new MachineBench(bench, watchers));
+      await using watchers = await VmWatchers.start(bench.lab);
+      await body(new VmBench(bench, watchers));
     });
   }
 
   /** Waits until the cluster is whole and every guest is handed over, runs and answers. Answers with the master and where each runs. */
-  async serving(): Promise<{ master: number; machines: CaredMachine[] }> {
+  async serving(): Promise<{ master: number; machines: CaredVm[] }> {
     const master = await this.master();
     if (!this.#isHanded) await defineGuests(this.lab, master, this.ids, WHOLE_LIMIT_MS);
     this.#isHanded = true;
@@ -34,9 +34,9 @@ export class MachineBench extends BenchLab {
   }
 
   /** The same, for who does not ask the guests: without waiting for answers. */
-  async settled(): Promise<CaredMachine[]> {
+  async settled(): Promise<CaredVm[]> {
     if (!this.#isHanded) return (await this.serving()).machines;
-    const machines = await readMachines(this.lab, await this.master());
+    const machines = await readVms(this.lab, await this.master());
     if (machines === null) throw this.stuck("nobody says where the guests are");
     return machines;
   }
@@ -46,7 +46,7 @@ export class MachineBench extends BenchLab {
   }
 
   /** Waits until every guest runs and has answered since this call; null when they do not come to it in time. */
-  async served(master: number): Promise<CaredMachine[] | null> {
+  async served(master: number): Promise<CaredVm[] | null> {
     const machines = await guestsServe(this.lab, this.watchers.guests, master, WHOLE_LIMIT_MS);
     this.watchers.check();
     return machines;
@@ -61,7 +61,7 @@ export class MachineBench extends BenchLab {
   }
 
   /** What must never be seen, counted over the window. */
-  judge(window: MachineWindow): { double_starts: number; lost_writes: number } {
+  judge(window: VmWindow): { double_starts: number; lost_writes: number } {
     const { doubleStarts, lostWrites } = window.verdict();
     window.close();
     for (const { guest, why } of doubleStarts) process.stderr.write(`${guest} ran twice: ${why}\n`);

@@ -1,5 +1,5 @@
 /** docs/evidence/figures-machines.md: the bench's table with what it is about. Pure. */
-export function machineDocument(table: string): string {
+export function vmDocument(table: string): string {
   return `# Figures of virtual machines
 
 Written by \`npm run bench:vms -- --document\`: three hosts with libvirt and QEMU without KVM on one machine, guests that

@@ -5,7 +5,7 @@ import { guestsOn } from "../guest/care.ts";
 import { PortWatch } from "../watch/port-watch.ts";
 import { max, p99, type Series } from "./series-shape.ts";
 import { latenessOf } from "./stood-still.ts";
-import type { MachineBench } from "./machine-bench.ts";
+import type { VmBench } from "./machine-bench.ts";
 import { takeManyPaused } from "./many-machines.ts";
 import { takeReplication } from "./replication.ts";
 import type { Sample } from "./results.ts";
@@ -21,7 +21,7 @@ const TOPOLOGY: LabTopology = { ...DEFAULT_TOPOLOGY, tokenMs: TOKEN_MS, guests: 
 const NEVER_TWICE_NOTHING_LOST = [max("double_starts", 0), max("lost_writes", 0)];
 
 /** The host that is struck, with its guests: the master's in every second round, where it has any; else another that has. */
-async function victimOf(bench: MachineBench, round: number) {
+async function victimOf(bench: VmBench, round: number) {
   const { master, machines } = await bench.serving();
   const hosts = bench.ids.filter((id) => guestsOn(machines, id).length > 0);
   const other = hosts.find((id) => id !== master) ?? master;
@@ -30,13 +30,13 @@ async function victimOf(bench: MachineBench, round: number) {
 }
 
 /** Looks at guests and observer from now on. What it returns ends that, and gives the values of every sample. */
-function watchAll(bench: MachineBench): () => Record<string, number> {
+function watchAll(bench: VmBench): () => Record<string, number> {
   const [window, view] = [bench.watchers.observe(), bench.observer.observe()];
   return () => ({ ...latenessOf(bench.finish(view)), ...bench.judge(window) });
 }
 
 /** A host with guests loses its power, and gets it back after the sample. */
-async function takeDeath(bench: MachineBench, round: number): Promise<Sample> {
+async function takeDeath(bench: VmBench, round: number): Promise<Sample> {
   const { host, isMaster, lost } = await victimOf(bench, round);
   const finish = watchAll(bench);
   const { relocation, end } = bench.watchers.relocation(host, lost);
@@ -49,7 +49,7 @@ async function takeDeath(bench: MachineBench, round: number): Promise<Sample> {
 }
 
 /** A host with guests is cut off alone, silently; its guests must fall silent, then stand still. */
-async function takeQuorumLoss(bench: MachineBench, round: number): Promise<Sample> {
+async function takeQuorumLoss(bench: VmBench, round: number): Promise<Sample> {
   const { host, lost } = await victimOf(bench, round);
   const finish = watchAll(bench);
   await using port = await PortWatch.start(bench.lab, host);
@@ -75,7 +75,7 @@ async function takeQuorumLoss(bench: MachineBench, round: number): Promise<Sampl
 }
 
 /** One guest is moved live to another host and answers all the time, but for its last moments there and the first here. */
-async function takeMove(bench: MachineBench, round: number): Promise<Sample> {
+async function takeMove(bench: VmBench, round: number): Promise<Sample> {
   const { master, machines } = await bench.serving();
   const [machine] = machines;
   const from = machine?.node ?? null;
@@ -101,7 +101,7 @@ async function takeMove(bench: MachineBench, round: number): Promise<Sample> {
   });
 }
 
-export const MACHINE_SERIES: readonly Series<MachineBench>[] = [
+export const VM_SERIES: readonly Series<VmBench>[] = [
   {
     name: "vm-death",
     title: "host death, token 1000",

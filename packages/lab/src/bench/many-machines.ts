@@ -1,12 +1,12 @@
 /** Many machines on one host: enough that it takes time to pause them one after the other. */
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { defineGuests, readMachines } from "../guest/care.ts";
-import { DEFINITION_FOLDER, tinyDomainXml } from "../guest/guests.ts";
+import { defineGuests, readVms } from "../guest/care.ts";
+import { DEFINITION_DIRECTORY, tinyDomainXml } from "../guest/guests.ts";
 import { hostDir } from "../host.ts";
 import { waitUntil } from "../processes.ts";
 import { WHOLE_LIMIT_MS } from "./bench-lab.ts";
-import type { MachineBench } from "./machine-bench.ts";
+import type { VmBench } from "./machine-bench.ts";
 import type { Sample } from "./results.ts";
 import { latenessOf } from "./stood-still.ts";
 
@@ -15,7 +15,7 @@ const DISK_BYTES = 64 * 1024;
 const LOOK_MS = 500;
 const PAUSE_LIMIT_MS = 30_000;
 
-export async function takeManyPaused(bench: MachineBench, round: number): Promise<Sample> {
+export async function takeManyPaused(bench: VmBench, round: number): Promise<Sample> {
   const master = await bench.master();
   const hosts = [master, ...bench.othersOf(master)];
   const host = hosts[round % hosts.length] ?? master;
@@ -23,7 +23,7 @@ export async function takeManyPaused(bench: MachineBench, round: number): Promis
   writeDefinitions(bench, host, names);
   await defineGuests(bench.lab, host, [host], WHOLE_LIMIT_MS, names);
   const isRunning = async () => {
-    const machines = (await readMachines(bench.lab, host)) ?? [];
+    const machines = (await readVms(bench.lab, host)) ?? [];
     return machines.filter(({ state, node }) => state === "running" && node === host).length === COUNT;
   };
   if (!(await waitUntil(isRunning, WHOLE_LIMIT_MS, LOOK_MS)))
@@ -37,12 +37,16 @@ export async function takeManyPaused(bench: MachineBench, round: number): Promis
   return bench.sample(`${COUNT} machines on node-${host}`, values);
 }
 
-function writeDefinitions(bench: MachineBench, host: number, names: readonly string[]): void {
-  const folder = join(hostDir(bench.lab.record(), host), "etc", DEFINITION_FOLDER.split("/").at(-1) ?? "");
-  mkdirSync(folder, { recursive: true });
+function writeDefinitions(bench: VmBench, host: number, names: readonly string[]): void {
+  const directory = join(
+    hostDir(bench.lab.record(), host),
+    "etc",
+    DEFINITION_DIRECTORY.split("/").at(-1) ?? "",
+  );
+  mkdirSync(directory, { recursive: true });
   for (const [index, name] of names.entries()) {
-    writeFileSync(join(folder, `${name}.xml`), tinyDomainXml(name, index));
-    const disk = join(folder, `${name}.raw`);
+    writeFileSync(join(directory, `${name}.xml`), tinyDomainXml(name, index));
+    const disk = join(directory, `${name}.raw`);
     writeFileSync(disk, Buffer.alloc(DISK_BYTES));
     // QEMU is nobody in particular.
     chmodSync(disk, 0o666);

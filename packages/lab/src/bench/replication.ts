@@ -6,7 +6,7 @@ import { z } from "zod";
 import { hostDir } from "../host.ts";
 import { orNull } from "../or-null.ts";
 import { poll } from "../processes.ts";
-import type { MachineBench } from "./machine-bench.ts";
+import type { VmBench } from "./machine-bench.ts";
 import type { Sample } from "./results.ts";
 
 const LIMIT_MS = 10_000;
@@ -15,7 +15,7 @@ const BASE_PRIO = 1000;
 
 const BodySchema = z.object({ prio: z.int() });
 
-export async function takeReplication(bench: MachineBench, round: number): Promise<Sample> {
+export async function takeReplication(bench: VmBench, round: number): Promise<Sample> {
   const machines = await bench.settled();
   const machine = machines[round % machines.length];
   const owner = machine?.node ?? null;

@@ -3,7 +3,7 @@ import type { Fault } from "./fault.ts";
 import { HEALTH_FAULTS } from "./faults-health.ts";
 import { HOST_FAULTS } from "./faults-host.ts";
 import { LOCAL_FAULTS } from "./faults-local.ts";
-import { MACHINES_FAULTS } from "./faults-machines.ts";
+import { VMS_FAULTS } from "./faults-machines.ts";
 import { NETWORK_FAULTS } from "./faults-network.ts";
 import { PEOPLES_FAULTS } from "./faults-people.ts";
 
@@ -13,7 +13,7 @@ export const FAULTS: readonly Fault[] = [
   ...HEALTH_FAULTS,
   ...NETWORK_FAULTS,
   ...PEOPLES_FAULTS,
-  ...MACHINES_FAULTS,
+  ...VMS_FAULTS,
 ];
 
 /** Labs take long to start, those with guests most of all; but who was removed often is kept out ever longer. */

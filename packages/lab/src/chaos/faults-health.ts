@@ -6,18 +6,18 @@ import { limitCpu } from "./cpu-quota.ts";
 import { type Draft, onBoth, onMaster } from "./draft.ts";
 import type { Fault } from "./fault.ts";
 import { GUESTS_GO_ON, GUESTS_KEEP_MEMORY, HANDED_OVER, isNotOurs } from "./faults-host.ts";
-import { OWN_DISK_MARK, STATE_FOLDER } from "./hosts.ts";
+import { OWN_DISK_MARK, STATE_DIRECTORY } from "./hosts.ts";
 import type { Injection } from "./injection.ts";
 
 /** Time to notice, the 3 s for which a master waits whether others have the same, and as much again. */
-const UNWELL_MS = 10_000;
+const UNHEALTHY_MS = 10_000;
 
 const NOTICED = [
   { value: "not_said", limit: 0 },
   { value: "role_kept", limit: 0 },
 ];
 
-const UNWELL = {
+const UNHEALTHY = {
   hosts: "own-disk",
   group: "health",
   // Each host is tried once in a minute.
@@ -35,15 +35,15 @@ async function lookAtHost(injection: Injection, code: string): Promise<void> {
 
 /** A file system with open files cannot be remounted so: those go on taking writes. Votes and records are opened for each. */
 async function whileReadOnly(injection: Injection, then: () => Promise<void>): Promise<void> {
-  await injection.shell(`mount --bind -o ro ${STATE_FOLDER} ${STATE_FOLDER}`);
-  await sleep(UNWELL_MS);
+  await injection.shell(`mount --bind -o ro ${STATE_DIRECTORY} ${STATE_DIRECTORY}`);
+  await sleep(UNHEALTHY_MS);
   await lookAtHost(injection, "DISK_REFUSED");
   await then();
-  await injection.shell(`umount --lazy ${STATE_FOLDER}`);
+  await injection.shell(`umount --lazy ${STATE_DIRECTORY}`);
 }
 
 const readOnly: Draft = {
-  ...UNWELL,
+  ...UNHEALTHY,
   title: "state folder read-only for 10 s",
   expectedCause: { asked: "struck", kind: /^disk-refused: / },
   inject: (injection) => whileReadOnly(injection, async () => {}),
@@ -68,32 +68,32 @@ const STALLED_S = 15;
  * Whoever writes to a frozen file system cannot even be killed. So this runs outside of the host's processes, where it outlives
  * a lab that is taken down; and it freezes nothing but the host's own.
  */
-const STALL = `set -e; test -e ${STATE_FOLDER}/${OWN_DISK_MARK}
-fsfreeze --freeze ${STATE_FOLDER}; sleep ${STALLED_S} || true; fsfreeze --unfreeze ${STATE_FOLDER}`;
+const STALL = `set -e; test -e ${STATE_DIRECTORY}/${OWN_DISK_MARK}
+fsfreeze --freeze ${STATE_DIRECTORY}; sleep ${STALLED_S} || true; fsfreeze --unfreeze ${STATE_DIRECTORY}`;
 
 const stalled: Draft = {
-  ...UNWELL,
+  ...UNHEALTHY,
   title: `every write to the state folder hangs for ${STALLED_S} s`,
   expectedCause: { asked: "struck", kind: /^disk-slow: / },
   inject: async (injection) => {
     const initPid = String(injection.lab.host(injection.node).init?.pid ?? 0);
     await Promise.all([
       command(["nsenter", "--target", initPid, "--mount", "sh", "-c", STALL]),
-      sleep(UNWELL_MS).then(() => lookAtHost(injection, "DISK_SLOW")),
+      sleep(UNHEALTHY_MS).then(() => lookAtHost(injection, "DISK_SLOW")),
     ]);
   },
 };
 
 /** The hosts share the machine's memory: one of them is told that it has none left. */
 const memoryLow: Draft = {
-  ...UNWELL,
+  ...UNHEALTHY,
   title: "/proc/meminfo says for 10 s that 20 MB are left",
   expectedCause: { asked: "struck", kind: /^memory-low: / },
   inject: async (injection) => {
     await injection.shell("sed 's/^MemAvailable:.*/MemAvailable: 20480 kB/' /proc/meminfo > /run/meminfo");
     injection.began();
     await injection.shell("mount --bind /run/meminfo /proc/meminfo");
-    await sleep(UNWELL_MS);
+    await sleep(UNHEALTHY_MS);
     await lookAtHost(injection, "MEMORY_LOW");
     await injection.shell("umount --lazy /proc/meminfo");
   },
@@ -104,7 +104,7 @@ const SHORT_MS = 20_000;
 const SHORT_QUOTA = { runUs: 100_000, periodUs: 360_000 };
 
 const cpuShort: Draft = {
-  ...UNWELL,
+  ...UNHEALTHY,
   title: `our processes wait for a CPU for up to 0.26 s at a time, for ${SHORT_MS / 1000} s`,
   // The hand-over itself may meet such a wait.
   reach: [...NOTICED, { value: "vip_gap_ms", limit: 1000 }, GUESTS_KEEP_MEMORY],

@@ -133,7 +133,7 @@ const unprotectedStop: Draft = {
   },
 };
 
-export const MACHINES_FAULTS: readonly Fault[] = [
+export const VMS_FAULTS: readonly Fault[] = [
   onMaster("vm-killed", killed, "nothing"),
   onMaster("vm-destroyed", destroyed, "nothing"),
   onMaster("vm-suspended", suspended, "nothing"),

@@ -1,13 +1,13 @@
 /** Chaos with virtual machines: the struck host has a guest, and what became of all guests is part of the sample. */
 import { randomInt } from "node:crypto";
-import type { MachineBench } from "../bench/machine-bench.ts";
+import type { VmBench } from "../bench/machine-bench.ts";
 import type { GuestReport } from "../watch/guest-watch.ts";
 
 /** One for each host. */
 export const GUESTS = 3;
 
 /** Waits until all guests serve, and moves one to this host if it has none. */
-export async function giveGuest(machines: MachineBench, host: number): Promise<void> {
+export async function giveGuest(machines: VmBench, host: number): Promise<void> {
   const { master, machines: all } = await machines.serving();
   if (all.some(({ node }) => node === host)) return;
   const guest = all[randomInt(all.length)];
@@ -17,7 +17,7 @@ export async function giveGuest(machines: MachineBench, host: number): Promise<v
 }
 
 /** Looks at the guests from now on; resolves when each has answered: what answers later is held against that run. */
-export async function watchGuests(machines: MachineBench, master: number) {
+export async function watchGuests(machines: VmBench, master: number) {
   const window = machines.watchers.observe();
   const answers = machines.watchers.guests.observe();
   if ((await machines.served(master)) === null) throw machines.stuck("the guests do not all answer");

@@ -16,18 +16,18 @@ const FAKETIME_LIBRARIES = ["x86_64", "aarch64"].map(
 const PERL_WITH_REAL_TIME = `set -e; printf '#!/bin/sh\\nunset LD_PRELOAD\\nexec %s "$@"\\n' /usr/bin/perl5.*.* > /etc/quorate/perl
 chmod 755 /etc/quorate/perl; mount --bind /etc/quorate/perl /usr/bin/perl`;
 
-export const STATE_FOLDER = "/var/lib/quorate";
+export const STATE_DIRECTORY = "/var/lib/quorate";
 /** A file in a state folder that is a file system of this host alone. */
 export const OWN_DISK_MARK = "lost+found/own-disk";
 
-const SMALL_DISK = `mount -t tmpfs -o size=64m,mode=0700 tmpfs ${STATE_FOLDER}`;
+const SMALL_DISK = `mount -t tmpfs -o size=64m,mode=0700 tmpfs ${STATE_DIRECTORY}`;
 
 /** The loop device goes with the host's mounts. A host with guests has a /dev without any. */
-const OWN_DISK = `mount -t tmpfs tmpfs ${STATE_FOLDER}; mkfs.ext4 -q ${STATE_FOLDER}/image 128M
+const OWN_DISK = `mount -t tmpfs tmpfs ${STATE_DIRECTORY}; mkfs.ext4 -q ${STATE_DIRECTORY}/image 128M
 lent=; test -e /dev/loop-control || { mount -t devtmpfs devtmpfs /dev; lent=yes; }
-mount -o loop ${STATE_FOLDER}/image ${STATE_FOLDER}
+mount -o loop ${STATE_DIRECTORY}/image ${STATE_DIRECTORY}
 test -z "$lent" || umount /dev
-chmod 700 ${STATE_FOLDER}; touch ${STATE_FOLDER}/${OWN_DISK_MARK}`;
+chmod 700 ${STATE_DIRECTORY}; touch ${STATE_DIRECTORY}/${OWN_DISK_MARK}`;
 
 export function planOf(kind: HostKind, root: string, name: string, guests: number): LabPlan {
   const rings = kind === "plain" ? 1 : 2;

@@ -40,7 +40,7 @@ export type Replay = z.infer<typeof ReplaySchema>;
 type NodeReplay = { steps: number; differences: string[]; failures: string[] };
 
 /** What the two commands said of one node. Pure. */
-export function judgeReplay(node: number, recorded: string, replayed: string): NodeReplay {
+export function evaluateReplay(node: number, recorded: string, replayed: string): NodeReplay {
   const record = parseOrNull(RecordedSchema, recorded);
   if (record === null) return failed(node, `no recording: ${recorded}`);
   const failures = record.missing.map(({ service, why }) => `node-${node}: ${service}: ${why}`);
@@ -68,17 +68,17 @@ const IN_HOST = "/tmp/chaos.recording.gz";
 const GENTLY = ["nice", "-n", "10"];
 
 /** Fetches and replays the recordings of all living nodes, one after the other; the files stay in `folder` until the next sample's. */
-export async function replayAll(bench: BenchLab, folder: string): Promise<Replay> {
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true });
+export async function replayAll(bench: BenchLab, directory: string): Promise<Replay> {
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory, { recursive: true });
   const { hosts, quorate } = bench.lab.record();
   const living = hosts.filter(({ init }) => init !== null);
   const replays: NodeReplay[] = [];
   const crashes: string[] = [];
   for (const { id, init } of living) {
-    crashes.push(...takeCrashes(init?.pid ?? 0, folder).map((name) => `node-${id}: ${name}`));
+    crashes.push(...takeCrashes(init?.pid ?? 0, directory).map((name) => `node-${id}: ${name}`));
     const recorded = await bench.lab.exec(id, [...GENTLY, ...quorate, "record", "--out", IN_HOST, "--json"]);
-    const path = join(folder, `node-${id}.recording.gz`);
+    const path = join(directory, `node-${id}.recording.gz`);
     try {
       cpSync(`/proc/${init?.pid}/root${IN_HOST}`, path);
     } catch {
@@ -86,7 +86,7 @@ export async function replayAll(bench: BenchLab, folder: string): Promise<Replay
       continue;
     }
     const replayed = await tryCommand([...GENTLY, ...quorate, "replay", path, "--json"]);
-    replays.push(judgeReplay(id, recorded.stdout, replayed.stdout || replayed.stderr));
+    replays.push(evaluateReplay(id, recorded.stdout, replayed.stdout || replayed.stderr));
   }
   return {
     nodes: living.length,
@@ -99,12 +99,12 @@ export async function replayAll(bench: BenchLab, folder: string): Promise<Replay
 }
 
 /** Moves what crashed services of a host left into `folder`: the next sample on this lab shall not find it again. */
-function takeCrashes(initPid: number, folder: string): string[] {
+function takeCrashes(initPid: number, directory: string): string[] {
   const from = `/proc/${initPid}/root/var/lib/quorate/crash`;
   // Without the folder nobody has crashed there.
   const names = (orNull(() => readdirSync(from)) ?? []).filter((name) => name.endsWith(".recording.gz"));
   for (const name of names) {
-    cpSync(join(from, name), join(folder, name));
+    cpSync(join(from, name), join(directory, name));
     rmSync(join(from, name));
   }
   return names;

@@ -2,7 +2,7 @@
 import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { BenchLab } from "../bench/bench-lab.ts";
-import { MachineBench } from "../bench/machine-bench.ts";
+import { VmBench } from "../bench/machine-bench.ts";
 import type { Converged } from "../converged.ts";
 import { hostDir } from "../host.ts";
 import type { Lab } from "../lab.ts";
@@ -26,7 +26,7 @@ export async function takeSample(
   round: number,
   recordings: string | null,
 ): Promise<ChaosSample> {
-  const machines = bench instanceof MachineBench ? bench : null;
+  const machines = bench instanceof VmBench ? bench : null;
   if (machines !== null) await giveGuest(machines, chosenNode(fault, await unshaken(bench), round));
   const guests = machines === null ? null : await watchGuests(machines, (await unshaken(bench)).master);
   const before = await unshaken(bench);
@@ -88,12 +88,12 @@ async function unshaken(bench: BenchLab): Promise<Converged> {
  * Five seconds without news divide one story from the next in the nodes' journals: what comes earlier after the
  * boot of a lab would be told as part of it.
  */
-const STORY_MS = 5500;
+const INCIDENT_MS = 5500;
 
 /** Waits until the cluster of a new lab has been converged for as long as it takes to begin a new story. */
 export async function calm(bench: BenchLab): Promise<void> {
   const first = await bench.converged(CONVERGED_LIMIT_MS);
-  const settled = first === null ? null : await settle(bench, Date.now() + STORY_MS);
+  const settled = first === null ? null : await settle(bench, Date.now() + INCIDENT_MS);
   if (settled === null) throw bench.stuck("the cluster of a new lab does not converge");
 }
 
@@ -126,16 +126,16 @@ async function settle(bench: BenchLab, notBeforeMs: number): Promise<Settled | n
 export function keepEvidence(
   lab: Lab,
   sample: ChaosSample,
-  folder: string,
+  directory: string,
   missed: readonly string[],
   recordings: string | null,
 ): void {
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true });
-  writeFileSync(join(folder, "sample.json"), `${JSON.stringify({ missed, ...sample }, null, 1)}\n`);
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory, { recursive: true });
+  writeFileSync(join(directory, "sample.json"), `${JSON.stringify({ missed, ...sample }, null, 1)}\n`);
   const { replay } = sample;
   if (recordings !== null && replay !== null && replay.differences.length + replay.crashes.length > 0) {
-    cpSync(recordings, join(folder, "recordings"), { recursive: true });
+    cpSync(recordings, join(directory, "recordings"), { recursive: true });
   }
   const record = lab.record();
   for (const host of record.hosts) {
@@ -148,7 +148,7 @@ export function keepEvidence(
     };
     for (const [name, source] of Object.entries(sources)) {
       // The host may have written none, or is just being switched off.
-      orNull(() => cpSync(source, join(folder, host.name, name), { recursive: true }));
+      orNull(() => cpSync(source, join(directory, host.name, name), { recursive: true }));
     }
   }
 }

@@ -64,8 +64,8 @@ export class DebianHost extends TypedHost {
 
   async #boot(): Promise<void> {
     const { name, tree, checkout, port } = this.#plan;
-    const { holder, folder } = this.#ground;
-    const boot = ["sh", HOST_SCRIPT, "boot", folder, name, port.address, tree, DISK_SIZE, checkout ?? ""];
+    const { holder, folder: directory } = this.#ground;
+    const boot = ["sh", HOST_SCRIPT, "boot", directory, name, port.address, tree, DISK_SIZE, checkout ?? ""];
     const enter = ["nsenter", "--target", String(holder.pid), "--mount", "--"];
     // Whoever started the host is its power supply: with him it ends, and with it all that runs in it.
     const child = spawn("setpriv", ["--pdeathsig", "KILL", ...enter, ...boot], { cwd: "/" });

@@ -29,9 +29,9 @@ export type Step = {
 
 /** Every marked block of docs/manual, page by page. */
 export function readManual(root: string): Step[] {
-  const folder = join(root, "docs/manual");
-  const pages = readdirSync(folder).filter((name) => name.endsWith(".md"));
-  return pages.sort().flatMap((name) => readSteps(readFileSync(join(folder, name), "utf8")));
+  const directory = join(root, "docs/manual");
+  const pages = readdirSync(directory).filter((name) => name.endsWith(".md"));
+  return pages.sort().flatMap((name) => readSteps(readFileSync(join(directory, name), "utf8")));
 }
 
 const MARK = /^\s*<!-- step (.*?) -->$/;

@@ -24,14 +24,14 @@ const LOGIN = [
 export class DockerHost extends TypedHost {
   readonly name: string;
   readonly #holder: ProcessName;
-  readonly #folder: string;
+  readonly #directory: string;
 
   /** `folder`: where commands are typed. */
-  constructor(name: string, holder: ProcessName, folder: string) {
+  constructor(name: string, holder: ProcessName, directory: string) {
     super();
     this.name = name;
     this.#holder = holder;
-    this.#folder = folder;
+    this.#directory = directory;
   }
 
   try(script: string, options: CommandOptions = {}): Promise<CommandResult> {
@@ -76,6 +76,6 @@ export class DockerHost extends TypedHost {
 
   #inHost(argv: readonly string[]): string[] {
     const enter = ["nsenter", "--target", String(this.#holder.pid), "--mount", "--uts", "--net", "--pid"];
-    return [...enter, `--wdns=${this.#folder}`, "--", ...LOGIN, ...argv];
+    return [...enter, `--wdns=${this.#directory}`, "--", ...LOGIN, ...argv];
   }
 }

@@ -32,7 +32,7 @@ export type DockerHostsOptions = {
   guests?: number;
 };
 
-export type DockerHostsPlaces = {
+export type DockerHostsPaths = {
   readonly record: LabRecord;
   readonly switchPid: number;
   readonly clientPid: number;
@@ -41,12 +41,12 @@ export type DockerHostsPlaces = {
 };
 
 export class DockerHosts {
-  readonly places: DockerHostsPlaces;
+  readonly places: DockerHostsPaths;
   readonly #site: ChildProcess;
   readonly #options: DockerHostsOptions;
   readonly #hosts = new Map<number, DockerHost>();
 
-  private constructor(site: ChildProcess, places: DockerHostsPlaces, options: DockerHostsOptions) {
+  private constructor(site: ChildProcess, places: DockerHostsPaths, options: DockerHostsOptions) {
     this.#options = options;
     this.#site = site;
     this.places = places;
@@ -113,10 +113,7 @@ export class DockerHosts {
   }
 }
 
-async function fill(
-  site: ChildProcess,
-  { root, guests = 0 }: DockerHostsOptions,
-): Promise<DockerHostsPlaces> {
+async function fill(site: ChildProcess, { root, guests = 0 }: DockerHostsOptions): Promise<DockerHostsPaths> {
   // The shell has started `unshare`, and this the first process of the new namespaces.
   const init = await whenReady(site, (pid) => firstChild(firstChild(pid)?.pid ?? -1));
   const client = await hold(init.pid, ["unshare", "--net", ...IDLE_HOLDER]);

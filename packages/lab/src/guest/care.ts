@@ -5,7 +5,7 @@ import type { GuestWatch } from "../watch/guest-watch.ts";
 import type { Lab } from "../lab.ts";
 import { poll, waitUntil } from "../processes.ts";
 import { ask, question } from "../question.ts";
-import { DEFINITION_FOLDER, guestsOf } from "./guests.ts";
+import { DEFINITION_DIRECTORY, guestsOf } from "./guests.ts";
 
 const LOOK_MS = 250;
 const COMMAND_LIMIT_MS = 20_000;
@@ -22,10 +22,10 @@ const MachineListSchema = z.object({
   ),
   masterKnown: z.boolean(),
 });
-export type CaredMachine = z.infer<typeof MachineListSchema>["machines"][number];
+export type CaredVm = z.infer<typeof MachineListSchema>["machines"][number];
 
 /** The VMs as the node of this host sees them; null when it does not answer, or knows no master. */
-export async function readMachines(lab: Lab, id: number): Promise<CaredMachine[] | null> {
+export async function readVms(lab: Lab, id: number): Promise<CaredVm[] | null> {
   const list = await ask(lab, id, question("vms"), MachineListSchema, COMMAND_LIMIT_MS);
   return list?.masterKnown === true ? list.machines : null;
 }
@@ -42,7 +42,7 @@ export async function defineGuests(
   names = guestsOf(lab.record().guests).map(({ name }) => name),
 ): Promise<void> {
   for (const [index, name] of names.entries()) {
-    const file = `${DEFINITION_FOLDER}/${name}.xml`;
+    const file = `${DEFINITION_DIRECTORY}/${name}.xml`;
     const owner = owners[index % owners.length] ?? from;
     const argv = [...lab.record().quorate, "vm", "define", file, "--node", String(owner)];
     let said = "";
@@ -65,12 +65,12 @@ export async function guestsServe(
   watch: GuestWatch,
   id: number,
   limitMs: number,
-): Promise<CaredMachine[] | null> {
+): Promise<CaredVm[] | null> {
   const silent = new Set(watch.guests.map(({ name }) => name));
   const end = watch.listen(({ guest }) => silent.delete(guest));
   const look = async () => {
     if (watch.failure !== null) return [];
-    const machines = silent.size > 0 ? null : await readMachines(lab, id);
+    const machines = silent.size > 0 ? null : await readVms(lab, id);
     return machines?.every(isSettled) === true && machines.length >= watch.guests.length ? machines : null;
   };
   const machines = await poll(look, limitMs, LOOK_MS).finally(end);
@@ -78,10 +78,10 @@ export async function guestsServe(
 }
 
 /** The names of those that this host has. */
-export function guestsOn(machines: readonly CaredMachine[], host: number): string[] {
+export function guestsOn(machines: readonly CaredVm[], host: number): string[] {
   return machines.filter(({ node }) => node === host).map(({ vm }) => vm);
 }
 
-function isSettled({ state, node, movingTo }: CaredMachine): boolean {
+function isSettled({ state, node, movingTo }: CaredVm): boolean {
   return state === "running" && node !== null && movingTo === null;
 }

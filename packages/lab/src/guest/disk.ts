@@ -60,7 +60,7 @@ export type DiskVerdict = {
 };
 
 /** Holds what was answered (number to run) against the disk. */
-export function judgeDisk(
+export function evaluateDisk(
   guest: string,
   disk: GuestDisk,
   acknowledged: readonly (readonly [number, string])[],

@@ -20,10 +20,10 @@ const UNUSED_INITCALLS = [
 ];
 
 /** Paths in a lab host (assets/init.sh). */
-const IMAGE_FOLDER = "/var/lib/quorate-guests";
-const CONSOLE_FOLDER = "/var/log/quorate-guests";
+const IMAGE_DIRECTORY = "/var/lib/quorate-guests";
+const CONSOLE_DIRECTORY = "/var/log/quorate-guests";
 /** Where the definitions lie in a lab host. */
-export const DEFINITION_FOLDER = "/etc/quorate/vms";
+export const DEFINITION_DIRECTORY = "/etc/quorate/vms";
 
 export type Guest = {
   number: number;
@@ -53,7 +53,7 @@ export function guestsOf(count: number): Guest[] {
 }
 
 /** The cluster configuration's part for the guests; nothing without any. */
-export function machinesSection(count: number, relocateAfterMs: number | undefined): string[] {
+export function vmsSection(count: number, relocateAfterMs: number | undefined): string[] {
   if (count === 0) return [];
   const storage = guestsOf(count).flatMap(({ diskPort }) => [
     "\tstorage {",
@@ -85,8 +85,8 @@ export function domainXml(guest: Guest): string {
   <vcpu>1</vcpu>
   <os>
     <type arch='x86_64' machine='pc'>hvm</type>
-    <kernel>${IMAGE_FOLDER}/${KERNEL_FILE}</kernel>
-    <initrd>${IMAGE_FOLDER}/${INITRD_FILE}</initrd>
+    <kernel>${IMAGE_DIRECTORY}/${KERNEL_FILE}</kernel>
+    <initrd>${IMAGE_DIRECTORY}/${INITRD_FILE}</initrd>
     <cmdline>${kernelArguments(guest)}</cmdline>
   </os>
   <features>
@@ -118,7 +118,7 @@ export function domainXml(guest: Guest): string {
       <rom enabled='no'/>
     </interface>
     <serial type='file'>
-      <source path='${CONSOLE_FOLDER}/${name}.log' append='on'/>
+      <source path='${CONSOLE_DIRECTORY}/${name}.log' append='on'/>
       <target port='0'/>
     </serial>
     <controller type='usb' model='none'/>
@@ -157,7 +157,7 @@ export function tinyDomainXml(name: string, index: number): string {
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <disk type='file' device='disk'>
       <driver name='qemu' type='raw'/>
-      <source file='${DEFINITION_FOLDER}/${name}.raw'/>
+      <source file='${DEFINITION_DIRECTORY}/${name}.raw'/>
       <target dev='vda' bus='virtio'/>
     </disk>
     <interface type='bridge'>

@@ -35,11 +35,11 @@ export const EMULATOR_FILE = "guest-emulator.sh";
 
 /** TOOL_MISSING, naming all that is missing, unless this machine can run guests. */
 export function requireGuestTools(root: string): void {
-  const folders = [...(process.env["PATH"] ?? "").split(":"), "/usr/sbin", "/sbin"];
+  const directories = [...(process.env["PATH"] ?? "").split(":"), "/usr/sbin", "/sbin"];
   const missing: string[] = GUEST_PROGRAMS.filter(
-    (program) => !folders.some((folder) => existsSync(join(folder, program))),
+    (program) => !directories.some((directory) => existsSync(join(directory, program))),
   );
-  if (!existsSync(join(kernelFolder(root), "version"))) missing.push("the guests' kernel");
+  if (!existsSync(join(kernelDirectory(root), "version"))) missing.push("the guests' kernel");
   if (missing.length === 0) return;
   throw new QuorateError(
     "TOOL_MISSING",
@@ -49,24 +49,24 @@ export function requireGuestTools(root: string): void {
 }
 
 /** Writes the kernel and the first root file system into `folder`. */
-export async function buildGuestImage(root: string, folder: string): Promise<void> {
+export async function buildGuestImage(root: string, directory: string): Promise<void> {
   requireGuestTools(root);
-  mkdirSync(folder, { recursive: true });
-  copyFileSync(join(kernelFolder(root), KERNEL_FILE), join(folder, KERNEL_FILE));
+  mkdirSync(directory, { recursive: true });
+  copyFileSync(join(kernelDirectory(root), KERNEL_FILE), join(directory, KERNEL_FILE));
   const initrd = await buildInitrd(root, {
     init: readFileSync(join(ASSETS, "guest-init.sh")),
     modules: MODULES,
     programs: ["perl"],
     files: [{ path: "server.pl", content: readFileSync(join(ASSETS, "guest-server.pl")) }],
   });
-  writeFileSync(join(folder, INITRD_FILE), initrd);
-  await putEmulator(folder);
+  writeFileSync(join(directory, INITRD_FILE), initrd);
+  await putEmulator(directory);
 }
 
 /** QEMU looks for its firmware and modules beside the folder that it lies in. */
-async function putEmulator(folder: string): Promise<void> {
-  copyFileSync(join(ASSETS, EMULATOR_FILE), join(folder, EMULATOR_FILE));
-  const emulator = join(folder, "qemu");
+async function putEmulator(directory: string): Promise<void> {
+  copyFileSync(join(ASSETS, EMULATOR_FILE), join(directory, EMULATOR_FILE));
+  const emulator = join(directory, "qemu");
   mkdirSync(join(emulator, "bin"), { recursive: true });
   copyFileSync(await whichProgram("qemu-system-x86_64"), join(emulator, "bin/qemu-system-x86_64"));
   for (const name of ["share", "lib"]) symlinkSync(join("/usr", name), join(emulator, name));
@@ -84,7 +84,7 @@ export interface InitrdParts {
 
 /** A first root file system for the guests' kernel. */
 export async function buildInitrd(root: string, parts: InitrdParts): Promise<Buffer> {
-  const modules = moduleFiles(join(kernelFolder(root), "modules"), parts.modules);
+  const modules = moduleFiles(join(kernelDirectory(root), "modules"), parts.modules);
   const programs = await Promise.all(parts.programs.map((program) => withLibraries(program)));
   const files = [
     { path: "init", content: parts.init },
@@ -99,7 +99,7 @@ export async function buildInitrd(root: string, parts: InitrdParts): Promise<Buf
 }
 
 /** Where the set-up has put the guests' kernel. */
-export function kernelFolder(root: string): string {
+export function kernelDirectory(root: string): string {
   return join(root, ".toolchain/guest-kernel");
 }
 
@@ -137,15 +137,16 @@ async function withLibraries(name: string): Promise<{ path: string; content: Buf
 }
 
 function entriesOf(files: readonly { path: string; content: Buffer }[]): ArchiveEntry[] {
-  const folders = new Set(["dev", "proc", "sys"]);
+  const directories = new Set(["dev", "proc", "sys"]);
   for (const { path } of files) {
     const parents = dirname(path)
       .split("/")
       .filter((part) => part !== ".");
-    for (let depth = 1; depth <= parents.length; depth += 1) folders.add(parents.slice(0, depth).join("/"));
+    for (let depth = 1; depth <= parents.length; depth += 1)
+      directories.add(parents.slice(0, depth).join("/"));
   }
   return [
-    ...[...folders].sort().map((path) => ({ kind: "directory" as const, path })),
+    ...[...directories].sort().map((path) => ({ kind: "directory" as const, path })),
     // Before anything is mounted, what PID 1 says goes here.
     { kind: "device", path: "dev/console", major: 5, minor: 1 },
     ...files.map(({ path, content }) => ({ kind: "file" as const, path, content })),

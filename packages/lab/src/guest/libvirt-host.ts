@@ -8,20 +8,20 @@ export const LIBVIRTD_COMMAND = ["/usr/sbin/libvirtd", "--listen"];
 
 /** Writes libvirtd's configuration and the guests' definitions to a host's disk. */
 export function writeGuestFiles(
-  hostFolder: string,
+  hostDirectory: string,
   host: { id: number; address: string },
   count: number,
 ): void {
-  const definitions = join(hostFolder, "etc/vms");
+  const definitions = join(hostDirectory, "etc/vms");
   mkdirSync(definitions, { recursive: true });
   for (const guest of guestsOf(count))
     writeFileSync(join(definitions, `${guest.name}.xml`), domainXml(guest));
-  writeLibvirtFiles(hostFolder, host);
+  writeLibvirtFiles(hostDirectory, host);
 }
 
 /** The former alone. */
-export function writeLibvirtFiles(hostFolder: string, host: { id: number; address: string }): void {
-  const libvirt = join(hostFolder, "libvirt/etc");
+export function writeLibvirtFiles(hostDirectory: string, host: { id: number; address: string }): void {
+  const libvirt = join(hostDirectory, "libvirt/etc");
   mkdirSync(libvirt, { recursive: true });
   writeFileSync(join(libvirt, "libvirtd.conf"), libvirtdConf(host.id));
   writeFileSync(join(libvirt, "qemu.conf"), qemuConf(host.address));

@@ -21,8 +21,8 @@ export async function startStorage(
   runDir: string,
   prefix: readonly string[] = [],
 ): Promise<StorageRecord> {
-  const folder = storageFolder(record);
-  mkdirSync(folder, { recursive: true });
+  const directory = storageDirectory(record);
+  mkdirSync(directory, { recursive: true });
   const disks = guestsOf(record.guests).map(({ name, diskPort }) => `${name}:${diskPort}`);
   const argv = [...prefix, "unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
   argv.push("--", "sh", join(ASSETS, "storage-host.sh"), ...disks);
@@ -35,7 +35,7 @@ export async function startStorage(
       ...markedEnvironment(runDir),
       LANG: "C.UTF-8",
       LAB_ASSETS: ASSETS,
-      LAB_STORAGE_DIR: folder,
+      LAB_STORAGE_DIR: directory,
       LAB_STORAGE_ADDRESS: STORAGE_ADDRESS,
       LAB_STORAGE_BYTES: String(DISK_BYTES),
     },
@@ -65,10 +65,10 @@ export async function startStorage(
 /** Where a guest's disk can be read on this machine while the storage host lives. */
 export function diskPath(record: LabRecord, guest: Guest): string {
   if (record.storage === null) throw storageFailed("is not there");
-  return join(`/proc/${record.storage.init.pid}/root`, storageFolder(record), `${guest.name}.raw`);
+  return join(`/proc/${record.storage.init.pid}/root`, storageDirectory(record), `${guest.name}.raw`);
 }
 
-function storageFolder(record: LabRecord): string {
+function storageDirectory(record: LabRecord): string {
   return join(record.dataDir, "storage");
 }
 

@@ -8,12 +8,12 @@ import { type DoubleStart, doubleStarts } from "./double-starts.ts";
 import { LibvirtWatch } from "../watch/libvirt-watch.ts";
 import { Relocation } from "./relocation.ts";
 
-export type MachineWindow = {
+export type VmWindow = {
   verdict: () => { doubleStarts: DoubleStart[]; lostWrites: number };
   close: () => void;
 };
 
-export class MachineWatchers {
+export class VmWatchers {
   readonly guests: GuestWatch;
   readonly storage: StorageWatch;
   readonly decisions: DecisionLog;
@@ -29,10 +29,10 @@ export class MachineWatchers {
     guests.listen(({ guest, run }) => this.#runs.set(guest, run));
   }
 
-  static async start(lab: Lab, asking: Partial<GuestWatchOptions> = {}): Promise<MachineWatchers> {
+  static async start(lab: Lab, asking: Partial<GuestWatchOptions> = {}): Promise<VmWatchers> {
     const guests = await GuestWatch.start(lab, asking);
     try {
-      return new MachineWatchers(lab, guests, await StorageWatch.start(lab));
+      return new VmWatchers(lab, guests, await StorageWatch.start(lab));
     } catch (error) {
       await guests.stop();
       throw error;
@@ -62,8 +62,8 @@ export class MachineWatchers {
   }
 
   /** A window of time that begins now: did a guest run twice, was an answered number lost? */
-  observe(): MachineWindow {
-    return observeMachines(this);
+  observe(): VmWindow {
+    return observeVms(this);
   }
 
   /** Throws when one of them ended by itself: what was not seen then means nothing. */
@@ -72,10 +72,10 @@ export class MachineWatchers {
   }
 }
 
-type Watches = Pick<MachineWatchers, "guests" | "storage">;
+type Watches = Pick<VmWatchers, "guests" | "storage">;
 
 /** As MachineWatchers.observe, for who has these two alone: they need no more than the network. */
-export function observeMachines(watches: Watches): MachineWindow {
+export function observeVms(watches: Watches): VmWindow {
   const answers = watches.guests.observe();
   const traffic = watches.storage.observe();
   return {

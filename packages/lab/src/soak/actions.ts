@@ -1,5 +1,5 @@
 /** What a step means in the present state: command lines and faults. Pure. */
-import { DEFINITION_FOLDER } from "../guest/guests.ts";
+import { DEFINITION_DIRECTORY } from "../guest/guests.ts";
 import { pick, type Step, type StepKind } from "./steps.ts";
 import {
   connectedHosts,
@@ -54,7 +54,7 @@ const MISTAKES = [
   "quorate vm define /tmp/nosuch.xml",
   "quorate vm define --domain nosuch",
   "quorate node drain 99",
-  `head -c 400 ${DEFINITION_FOLDER}/vm2.xml > /tmp/cut.xml && quorate vm define /tmp/cut.xml`,
+  `head -c 400 ${DEFINITION_DIRECTORY}/vm2.xml > /tmp/cut.xml && quorate vm define /tmp/cut.xml`,
   applying("s/^machines {/&\\n\\tshutdown_grace: soon/"),
 ];
 
@@ -70,7 +70,7 @@ const CRASHES = [
 /** Each host begins with one VM; the bystander is on the last. */
 export function firstActions(hosts: readonly number[]): Action[] {
   return [...GUESTS, BYSTANDER].map((vm, index) => {
-    const line = `quorate vm define ${DEFINITION_FOLDER}/${vm}.xml`;
+    const line = `quorate vm define ${DEFINITION_DIRECTORY}/${vm}.xml`;
     return { kind: "command", host: pick(hosts, index), line, sets: { [vm]: "running" } };
   });
 }
@@ -127,7 +127,7 @@ export function actionsOf(step: Step, model: Model, view: View): Action[] {
           command(`virsh shutdown ${vm}`, { host: home, affects: [guest] }),
           command(`virsh suspend ${vm}`, { host: home, affects: [guest], begins: pause }),
           command(`virsh save ${vm} /tmp/saved; rm -f /tmp/saved`, { host: home, affects: [guest] }),
-          command(`virsh create ${DEFINITION_FOLDER}/${guest}.xml`),
+          command(`virsh create ${DEFINITION_DIRECTORY}/${guest}.xml`),
         ],
         step.variant,
       );
@@ -200,7 +200,7 @@ function defining(step: Step, host: number, guest: string, model: Model): Action
     step.variant,
   );
   const isStopped = step.target % 4 === 0;
-  const original = `${DEFINITION_FOLDER}/${guest}.xml`;
+  const original = `${DEFINITION_DIRECTORY}/${guest}.xml`;
   const define = `quorate vm define ${isStopped ? "--stopped " : ""}`;
   const line =
     edit === "" ? define + original : `sed '${edit}' ${original} > /tmp/${vm}.xml && ${define}/tmp/${vm}.xml`;

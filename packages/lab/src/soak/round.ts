@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import type { CommandResult } from "../command.ts";
 import { clusterConf, DEFAULT_TOPOLOGY, serviceCommand } from "../configuration.ts";
-import { MachineWatchers } from "../guest/watchers.ts";
+import { VmWatchers } from "../guest/watchers.ts";
 import { Lab } from "../lab.ts";
 import { ROOT } from "../paths.ts";
 import { quoratePlan } from "../plan.ts";
@@ -73,7 +73,7 @@ export async function runRound(steps: readonly Step[], options: RoundOptions): P
     { own: true },
   );
   try {
-    await using watchers = await MachineWatchers.start(lab, { intervalMs: ASK_GUESTS_EVERY_MS });
+    await using watchers = await VmWatchers.start(lab, { intervalMs: ASK_GUESTS_EVERY_MS });
     const round = await new Administrator(lab, watchers, options).work(steps);
     if (round.violations.length > 0) await options.onFailure?.(lab);
     return round;
@@ -84,14 +84,14 @@ export async function runRound(steps: readonly Step[], options: RoundOptions): P
 
 class Administrator {
   readonly #lab: Lab;
-  readonly #watchers: MachineWatchers;
+  readonly #watchers: VmWatchers;
   readonly #options: RoundOptions;
   readonly #lastAnswers = new Map<string, { run: string; atMs: number }>();
   readonly #round: Round = { steps: [], commands: [], violations: [] };
   #model: Model;
   #view: View = { hosts: [], answering: [] };
 
-  constructor(lab: Lab, watchers: MachineWatchers, options: RoundOptions) {
+  constructor(lab: Lab, watchers: VmWatchers, options: RoundOptions) {
     this.#lab = lab;
     this.#watchers = watchers;
     this.#options = options;

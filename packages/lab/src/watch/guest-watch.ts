@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { type DiskVerdict, judgeDisk, parseGuestDisk } from "../guest/disk.ts";
+import { type DiskVerdict, evaluateDisk, parseGuestDisk } from "../guest/disk.ts";
 import { type Guest, guestsOf } from "../guest/guests.ts";
 import { diskPath } from "../guest/storage-host.ts";
 import { type GuestAnswer, type GuestReport, GuestTally } from "./guest-tally.ts";
@@ -85,7 +85,7 @@ export class GuestWatch extends Watch<GuestAnswer> {
   verify(): DiskVerdict[] {
     return this.guests.map((guest) => {
       const disk = parseGuestDisk(readFileSync(diskPath(this.#lab.record(), guest)));
-      return judgeDisk(guest.name, disk, this.#acknowledged.get(guest.name) ?? []);
+      return evaluateDisk(guest.name, disk, this.#acknowledged.get(guest.name) ?? []);
     });
   }
 

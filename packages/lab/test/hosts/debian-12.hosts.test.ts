@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe } from "vitest";
 import type { DebianHosts } from "../../src/debian/debian-hosts.ts";
-import { describeMachines } from "./machines.ts";
+import { describeVms } from "./machines.ts";
 import { describeManual, NEW } from "./manual.ts";
 import { startCluster } from "./stock-cluster.ts";
 
@@ -21,6 +21,6 @@ describe("Debian 12, set up by the manual", () => {
   });
 
   describe.runIf(hasGuests)("a machine by virt-install", () => {
-    describeMachines(() => hosts);
+    describeVms(() => hosts);
   });
 });

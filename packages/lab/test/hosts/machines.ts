@@ -40,7 +40,7 @@ let observer: Observer;
 let address: Observation;
 
 /** On a cluster that is there already, with a guest's disk on its network. */
-export function describeMachines(bed: () => DebianHosts): void {
+export function describeVms(bed: () => DebianHosts): void {
   beforeAll(async () => {
     hosts = bed();
     cluster = firstCluster(hosts);

@@ -11,7 +11,7 @@ export const NEW = { id: 9, address: "172.31.223.49" };
 const UPGRADES_LIMIT_MS = 480_000;
 
 /** What a host has that was set up by the folder of an earlier version; the package has to come before it. */
-const FOLDER_OF_BEFORE = `program=/opt/quorate/packages/cli/bin/quorate
+const DIRECTORY_OF_BEFORE = `program=/opt/quorate/packages/cli/bin/quorate
 printf "[Service]\\nExecStart=$program node run\\n" > /etc/systemd/system/quorate.service
 ln -s $program /usr/local/bin/quorate`;
 
@@ -39,7 +39,7 @@ export function describeManual(bed: () => DebianHosts): void {
     await added.boot();
     await addService(added);
     await first.run(`scp -q ~/quorate.deb root@${NEW.address}:`);
-    await added.run(FOLDER_OF_BEFORE);
+    await added.run(DIRECTORY_OF_BEFORE);
     await hosts.follow("install", [added]);
     await hosts.follow("add");
     await untilWhole(hosts.hosts);

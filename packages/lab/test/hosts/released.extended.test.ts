@@ -40,7 +40,7 @@ describe.runIf(process.arch === "x64")("Debian hosts that run the first release"
       const runOf = async (vm: string) => (await guests.waitFor(({ guest }) => guest === vm, LIMIT_MS))?.run;
       const runs = async () => [await runOf("vm1"), await runOf("vm2")];
       expect(await runs()).not.toContain(undefined);
-      const unlucky = await hostWithoutMachines();
+      const unlucky = await hostWithoutVms();
       const before = await runs();
 
       const [first] = cluster;
@@ -76,7 +76,7 @@ async function cutWhileUnpacking(host: DebianHost): Promise<void> {
 }
 
 /** One that can lose its power without ending a machine; not the first, where the commands are typed. */
-async function hostWithoutMachines(): Promise<DebianHost> {
+async function hostWithoutVms(): Promise<DebianHost> {
   const [first, ...others] = cluster;
   if (first === undefined) throw new Error("a cluster has hosts");
   const { machines } = ListSchema.parse(JSON.parse(await first.run("quorate vm list --json")));
@@ -85,5 +85,5 @@ async function hostWithoutMachines(): Promise<DebianHost> {
   const vm = machines.find(({ node }) => node === others[0]?.id)?.vm;
   // That version moves machines live between hosts on which libvirt listens: not here.
   await first.run(`quorate vm policy ${vm} --move restart && quorate vm move ${vm} ${first.id}`);
-  return await hostWithoutMachines();
+  return await hostWithoutVms();
 }

@@ -7,7 +7,7 @@ import { buildGuestImage, EMULATOR_FILE, INITRD_FILE, KERNEL_FILE } from "../../
 import { ROOT } from "../stand-in-plan.ts";
 
 /** Libvirt's own folder for what machines boot from. */
-const BOOT_FOLDER = "/var/lib/libvirt/boot";
+const BOOT_DIRECTORY = "/var/lib/libvirt/boot";
 
 /** As in the lab's hosts: assets/guest-emulator.sh says why. */
 const EMULATOR_IN_PLACE = `
@@ -17,17 +17,17 @@ cat > $program; chmod 755 $program`;
 
 /** Puts what the guests boot on these hosts, as an administrator copies files there. */
 export async function copyGuestImage(hosts: readonly DebianHost[]): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-guest-"));
+  const directory = mkdtempSync(join(tmpdir(), "quorate-guest-"));
   try {
-    await buildGuestImage(ROOT, folder);
+    await buildGuestImage(ROOT, directory);
     for (const file of [KERNEL_FILE, INITRD_FILE]) {
-      const input = readFileSync(join(folder, file));
-      for (const host of hosts) await host.run(`cat > ${BOOT_FOLDER}/${file}`, { input });
+      const input = readFileSync(join(directory, file));
+      for (const host of hosts) await host.run(`cat > ${BOOT_DIRECTORY}/${file}`, { input });
     }
-    const input = readFileSync(join(folder, EMULATOR_FILE));
+    const input = readFileSync(join(directory, EMULATOR_FILE));
     for (const host of hosts) await host.run(EMULATOR_IN_PLACE, { input });
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(directory, { recursive: true });
   }
 }
 
@@ -49,8 +49,8 @@ export function installedXml(name: string, guest: Guest): string {
   <os>
     <type arch="x86_64" machine="q35">hvm</type>
     <boot dev="hd"/>
-    <kernel>${BOOT_FOLDER}/${KERNEL_FILE}</kernel>
-    <initrd>${BOOT_FOLDER}/${INITRD_FILE}</initrd>
+    <kernel>${BOOT_DIRECTORY}/${KERNEL_FILE}</kernel>
+    <initrd>${BOOT_DIRECTORY}/${INITRD_FILE}</initrd>
     <cmdline>${kernelArguments(guest)}</cmdline>
   </os>
   <features>

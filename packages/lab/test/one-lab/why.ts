@@ -6,7 +6,7 @@ import { waitUntil } from "../../src/processes.ts";
 import { LIMIT_MS, type ProductLab } from "../product-lab.ts";
 
 /** Longer than decisions of one story lie apart. */
-const STORY_MS = 10_000;
+const INCIDENT_MS = 10_000;
 
 const WhySchema = z.object({
   sentence: z.string().min(1),
@@ -46,10 +46,10 @@ async function whyOf(id: number, about: string[], wanted: (why: Why) => boolean)
 }
 
 /** What follows within seconds is told as one story, by what began it. */
-async function untilStoryIsOver(id: number): Promise<void> {
+async function untilIncidentIsOver(id: number): Promise<void> {
   for (;;) {
     const { decision } = await whyOf(id, [], () => true);
-    const leftMs = decision.wallMs + STORY_MS - Date.now();
+    const leftMs = decision.wallMs + INCIDENT_MS - Date.now();
     if (leftMs <= 0) return;
     await sleep(leftMs);
   }
@@ -72,7 +72,7 @@ export function describeWhy(bed: () => ProductLab): void {
 
   it("names the process that was killed, and the signal; the journal's own death costs nothing", async () => {
     const { master } = await product.whole();
-    await untilStoryIsOver(master);
+    await untilIncidentIsOver(master);
     await product.shell(master, `kill -9 ${await pidOf(master, "journal")}`);
     await product.shell(master, `kill -9 ${await pidOf(master, "quorum-evaluator")}`);
     const why = await whyOf(master, [], ({ cause }) => cause?.kind === "process-killed");
@@ -90,7 +90,7 @@ export function describeWhy(bed: () => ProductLab): void {
   it("tells a cut cable from a silent host: the victim knows, the others say that they cannot", async () => {
     const before = await product.whole();
     const [other = 0] = before.slaves;
-    await untilStoryIsOver(other);
+    await untilIncidentIsOver(other);
     const cutMs = Date.now();
     await product.lab.cut(before.master);
     onTestFinished(() => product.lab.heal());
@@ -147,7 +147,7 @@ export function describeWhy(bed: () => ProductLab): void {
   it("names who moved the role, where, and with which command", async () => {
     const { master, slaves } = await product.whole();
     const [id = 0] = slaves;
-    await untilStoryIsOver(master);
+    await untilIncidentIsOver(master);
     await product.quorate(id, "master", "move", `node-${id}`);
     const why = await whyOf(master, [], ({ cause }) => cause?.kind === "operator");
     expect(why.sentence).toContain(`(root on node-${id}: quorate master move node-${id})`);

@@ -9,7 +9,7 @@ import { VMS } from "./rounds.ts";
 const MOVE_TOKENS = 2;
 
 /** What happens to machines beside everything else: guests that end, live moves, storages out of reach. */
-function machineActions(input: GeneratorInput): FaultAction[] {
+function vmActions(input: GeneratorInput): FaultAction[] {
   const { random, tokenUs, faultUs, cluster } = input;
   const actions: FaultAction[] = [];
   let atUs = 3 * tokenUs;
@@ -56,7 +56,7 @@ function withProtection(base: Generator): Generator {
   };
 }
 
-export function withMachines(base: Generator): Generator {
+export function withVms(base: Generator): Generator {
   return {
     ...base,
     name: `machines-${base.name}`,
@@ -64,10 +64,10 @@ export function withMachines(base: Generator): Generator {
     weight: 0,
     generate(input) {
       const schedule = base.generate(input);
-      const own = machineActions(input);
+      const own = vmActions(input);
       const others = schedule.actions.map((action): FaultAction => {
         const isBackSoon = action.kind === "drain" && input.random.chance(0.5);
-        return isBackSoon ? { ...action, keepsMachines: true } : action;
+        return isBackSoon ? { ...action, keepsVms: true } : action;
       });
       const actions = sorted([...others, ...own]);
       return { ...schedule, machines: VMS.length, actions };
@@ -86,8 +86,8 @@ const BASES = [
 
 /** Not drawn by seeds that name no generator: those stay what they were. */
 export const machines: readonly Generator[] = [
-  withMachines(mixed),
-  withProtection(withMachines(mixed)),
-  withWait(withMachines(mixed), 4),
-  ...directed.filter(({ name }) => BASES.includes(name)).map(withMachines),
+  withVms(mixed),
+  withProtection(withVms(mixed)),
+  withWait(withVms(mixed), 4),
+  ...directed.filter(({ name }) => BASES.includes(name)).map(withVms),
 ];

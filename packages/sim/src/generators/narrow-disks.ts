@@ -70,7 +70,7 @@ const refusingHigherTerm = inRounds({
   },
 });
 
-const STORIES = [refusing, refusingTwo, refusingInTrouble, refusingHigherTerm];
+const INCIDENTS = [refusing, refusingTwo, refusingInTrouble, refusingHigherTerm];
 
 /** Hosts that cannot write. Drawn only by name. */
-export const narrowDisks: readonly Generator[] = STORIES.map((story) => ({ ...story, weight: 0 }));
+export const narrowDisks: readonly Generator[] = INCIDENTS.map((incident) => ({ ...incident, weight: 0 }));

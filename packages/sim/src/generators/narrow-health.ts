@@ -37,9 +37,9 @@ export const narrowHealth: readonly Generator[] = [
     tokens: 38,
     machines: VMS.length,
     play(round) {
-      const [unwell, owner] = round.seat().others;
+      const [unhealthy, owner] = round.seat().others;
       for (const vm of VMS) round.at(0.7, { kind: "vm-move", vm, to: owner });
-      sicken(round, 6, unwell, 28);
+      sicken(round, 6, unhealthy, 28);
       const at = round.between(14, 15);
       // Of three hosts, two of which cannot write, none is proved to be fenced.
       const dies = round.ids.length > 4 && round.random.chance(0.5);

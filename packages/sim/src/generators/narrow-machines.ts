@@ -21,7 +21,7 @@ function protect(round: Round, at: number, isProtected: boolean): void {
 const [SHORT, LONG] = [0.7, 1.8];
 
 /** What tries the rules of machines where they are thin. */
-export const narrowMachines: readonly Generator[] = [
+export const narrowVms: readonly Generator[] = [
   inRounds({
     name: "machines-heir",
     about:
@@ -187,7 +187,7 @@ export const narrowMachines: readonly Generator[] = [
       for (const other of [master, ...rest])
         round.at(stopAt - 0.5, { kind: "storage-gone", node: other, forUs: round.us(round.between(8, 14)) });
       const downTokens = round.between(2, 12);
-      round.at(stopAt, { kind: "drain", node, downUs: round.us(downTokens), keepsMachines: true });
+      round.at(stopAt, { kind: "drain", node, downUs: round.us(downTokens), keepsVms: true });
       round.expectStarts(stopAt - 1, 36, 0);
     },
   }),

@@ -50,7 +50,7 @@ const switchGone = inRounds({
 });
 
 /** The network of the address, and what the others see there. Drawn only by name: most clusters have one ring. */
-export const narrowReach: readonly Generator[] = [portSilent, switchGone].map((story) => ({
-  ...story,
+export const narrowReach: readonly Generator[] = [portSilent, switchGone].map((incident) => ({
+  ...incident,
   weight: 0,
 }));

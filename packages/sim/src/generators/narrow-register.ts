@@ -4,7 +4,7 @@ import { inRounds } from "./rounds.ts";
 const MOST_PRIO = 90;
 
 /** What tries the register and the votes that change with it. */
-export const narrowRegister: readonly Generator[] = [
+export const narrowConfigStore: readonly Generator[] = [
   inRounds({
     name: "late-document",
     about:

@@ -2,11 +2,11 @@ import type { Generator } from "./generator.ts";
 import { narrowDisks } from "./narrow-disks.ts";
 import { narrowGates } from "./narrow-gates.ts";
 import { narrowHealth } from "./narrow-health.ts";
-import { narrowMachines } from "./narrow-machines.ts";
+import { narrowVms } from "./narrow-machines.ts";
 import { narrowPromises } from "./narrow-promises.ts";
 import { narrowQuiet } from "./narrow-quiet.ts";
 import { narrowReach } from "./narrow-reach.ts";
-import { narrowRegister } from "./narrow-register.ts";
+import { narrowConfigStore } from "./narrow-register.ts";
 import { narrowRules } from "./narrow-rules.ts";
 import { narrowViews } from "./narrow-views.ts";
 
@@ -17,8 +17,8 @@ export const narrow: readonly Generator[] = [
   ...narrowGates,
   ...narrowRules,
   ...narrowQuiet,
-  ...narrowRegister,
-  ...narrowMachines,
+  ...narrowConfigStore,
+  ...narrowVms,
   ...narrowReach,
   ...narrowDisks,
   ...narrowHealth,

@@ -1,6 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import type { Generator } from "./generator.ts";
-import { gather, narrowMachines } from "./narrow-machines.ts";
+import { gather, narrowVms } from "./narrow-machines.ts";
 import { inRounds, type Round, VMS } from "./rounds.ts";
 
 const WAIT_TOKENS = 10;
@@ -19,7 +19,7 @@ export function withWait(base: Generator, tokens: number, name = `${base.name}-w
   };
 }
 
-function story(name: string, about: string, play: (round: Round) => void): Generator {
+function incident(name: string, about: string, play: (round: Round) => void): Generator {
   return withWait(
     inRounds({ name, about, tokens: 40, machines: VMS.length, once: true, play }),
     WAIT_TOKENS,
@@ -42,7 +42,7 @@ function mayMoveMaster(round: Round, { host, master, others }: ReturnType<typeof
     round.at(LOST_AT + round.between(2, 8), { kind: "move", target });
 }
 
-const blip = story(
+const blip = incident(
   "machines-blip",
   "A host is cut off for less than relocate_after, perhaps while another one is dead or the master changes; its VMs keep their memory.",
   (round) => {
@@ -58,7 +58,7 @@ const blip = story(
   },
 );
 
-const loss = story(
+const loss = incident(
   "machines-lost-host",
   "A host is lost for good, or is only heard; its VMs start elsewhere when relocate_after ends. If it reboots they start sooner.",
   (round) => {
@@ -101,6 +101,6 @@ const overtaken = inRounds({
 });
 
 /** The heir's story tries the rule by which a copy is trusted, so it is also played with a wait that ends within it. */
-const heir = narrowMachines.filter(({ name }) => name === "machines-heir").map((base) => withWait(base, 2));
+const heir = narrowVms.filter(({ name }) => name === "machines-heir").map((base) => withWait(base, 2));
 
 export const relocateAfter: readonly Generator[] = [blip, loss, overtaken, ...heir];

@@ -164,7 +164,7 @@ export class Round {
  * A generator that plays one narrow story again and again, each time with other instants and nodes, and lets the
  * cluster come to rest in between: what must meet within milliseconds meets in some of them.
  */
-export function inRounds(story: {
+export function inRounds(incident: {
   name: string;
   about: string;
   /** How long a round is, the rest included. */
@@ -178,22 +178,22 @@ export function inRounds(story: {
   play(round: Round): void;
 }): Generator {
   return {
-    name: story.name,
-    about: story.about,
-    weight: story.machines === undefined ? 1 : 0,
-    ...(story.hasWitness === true ? { hasWitness: true } : {}),
-    ...(story.hasDevices === true ? { hasDevices: true } : {}),
+    name: incident.name,
+    about: incident.about,
+    weight: incident.machines === undefined ? 1 : 0,
+    ...(incident.hasWitness === true ? { hasWitness: true } : {}),
+    ...(incident.hasDevices === true ? { hasDevices: true } : {}),
     generate(input) {
       const actions: FaultAction[] = [];
       const { tokenUs, faultUs } = input;
       let number = 0;
-      const lastUs = faultUs - story.tokens * tokenUs;
-      const firstUs = Math.max(SETTLE_TOKENS * tokenUs, story.once === true ? lastUs : 0);
-      for (let fromUs = firstUs; fromUs <= lastUs; fromUs += story.tokens * tokenUs) {
+      const lastUs = faultUs - incident.tokens * tokenUs;
+      const firstUs = Math.max(SETTLE_TOKENS * tokenUs, incident.once === true ? lastUs : 0);
+      for (let fromUs = firstUs; fromUs <= lastUs; fromUs += incident.tokens * tokenUs) {
         number += 1;
-        story.play(new Round(input, number, fromUs, actions));
+        incident.play(new Round(input, number, fromUs, actions));
       }
-      const { machines } = story;
+      const { machines } = incident;
       return { noise: QUIET, ...(machines === undefined ? {} : { machines }), actions: sorted(actions) };
     },
   };

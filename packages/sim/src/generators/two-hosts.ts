@@ -1,7 +1,7 @@
 import type { FaultAction } from "../schedule.ts";
 import { drawLengthUs, sorted } from "./building.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
-import { withMachines } from "./machines.ts";
+import { withVms } from "./machines.ts";
 import { mixed } from "./mixed.ts";
 import { inRounds } from "./rounds.ts";
 
@@ -125,7 +125,7 @@ const shortMeeting = inRounds({
   },
 });
 
-const shortReign = inRounds({
+const shortMasterState = inRounds({
   name: "two-hosts-short-reign",
   about:
     "Both boot, and the winner is stopped before the other one has heard that it is a member: it holds a lease that nobody granted.",
@@ -149,7 +149,7 @@ export const twoHosts: readonly Generator[] = [
   shortMeeting,
   headStart,
   lateWord,
-  shortReign,
-  withMachines(mixedWithDevices),
-  withMachines(apart),
+  shortMasterState,
+  withVms(mixedWithDevices),
+  withVms(apart),
 ];

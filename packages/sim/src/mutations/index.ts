@@ -5,7 +5,7 @@ import { MACHINES } from "./machines.ts";
 import type { Mutation } from "./mutation.ts";
 import { PROMISES } from "./promises.ts";
 import { REACH } from "./reach.ts";
-import { REGISTER_GUARDS } from "./register.ts";
+import { CONFIG_STORE_GUARDS } from "./register.ts";
 import { STAYING } from "./staying.ts";
 import { TWO_HOSTS_GUARDS } from "./two-hosts.ts";
 import { UNPROTECTED } from "./unprotected.ts";
@@ -15,7 +15,7 @@ import { VIEWS } from "./views.ts";
 export const MUTATIONS: readonly Mutation[] = [
   ...PROMISES,
   ...VIEWS,
-  ...REGISTER_GUARDS,
+  ...CONFIG_STORE_GUARDS,
   ...GATES,
   ...HEARTBEATS,
   ...REACH,

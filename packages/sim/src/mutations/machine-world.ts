@@ -18,7 +18,7 @@ type Schedules = Record<(typeof RUNS)[Name], (seed: number) => MachineWorld> & {
 
 const SCHEDULES = "packages/core-failover/test/vm-schedule.ts";
 
-export function isMachineWorld(name: string): name is Name {
+export function isVmWorld(name: string): name is Name {
   return name in RUNS;
 }
 
@@ -28,12 +28,12 @@ export function isMachineWorld(name: string): name is Name {
  * it, so it is found by its path. With `proofs` there is a machine that no gate holds, and operators who vouch for hosts; with
  * `watchdogs` there are these in the place of operators; with `snapshots` backups make some of machines that run.
  */
-export async function runMachines(
+export async function runVms(
   seed: number,
   name: string,
 ): Promise<{ invariant: string; message: string; atUs: number } | null> {
   const schedules = (await import(pathToFileURL(join(ROOT, SCHEDULES)).href)) as Schedules;
-  const world = schedules[RUNS[isMachineWorld(name) ? name : "machines"]](seed);
+  const world = schedules[RUNS[isVmWorld(name) ? name : "machines"]](seed);
   const [message] = world.violations;
   const atUs = Math.round(world.nowUs);
   // What it says without a number is of a gate that outlives its lease, or of a disk written twice.

@@ -1,13 +1,13 @@
 import { guards, seedsOf } from "./mutation.ts";
 
-const REGISTER = "packages/core-quorum/src/register.ts";
+const CONFIG_STORE = "packages/core-quorum/src/register.ts";
 const ELECTION = "packages/core-quorum/src/election.ts";
 const LEADING = "packages/core-config/src/leading.ts";
 const FOLLOWING = "packages/core-config/src/following.ts";
 const CHANGES = "packages/core-config/src/change-rules.ts";
 
 /** The register of the configuration: never lost, never forked, and who votes never in doubt. */
-export const REGISTER_GUARDS = guards({
+export const CONFIG_STORE_GUARDS = guards({
   "configuration-checked-on-votes": {
     rule: "A candidate's configuration is as new as each voter's of some quorum.",
     edits: [
@@ -41,12 +41,12 @@ export const REGISTER_GUARDS = guards({
     rule: "A document is taken only from the master that is followed, under its term, and the master counts only ballots of its own term that follow it.",
     edits: [
       {
-        file: REGISTER,
+        file: CONFIG_STORE,
         find: "    ballot.term === state.durable.term &&\n    ballot.follows === state.durable.node &&\n    ballot.stored.digest",
         replace: "    ballot.stored.digest",
       },
       {
-        file: REGISTER,
+        file: CONFIG_STORE,
         find: "if (stored.ref.term !== durable.term || stored.from !== durable.follows) return null;",
         replace: "",
       },
@@ -57,9 +57,9 @@ export const REGISTER_GUARDS = guards({
   "restamp-by-the-new-master": {
     rule: "A new master first commits the newest document of its quorum, stamped with its own term; until then nothing counts as committed.",
     edits: [
-      { file: REGISTER, find: "if (stored.term === durable.term && isQuorum(", replace: "if (isQuorum(" },
+      { file: CONFIG_STORE, find: "if (stored.term === durable.term && isQuorum(", replace: "if (isQuorum(" },
       {
-        file: REGISTER,
+        file: CONFIG_STORE,
         find: "if (stored.ref.term !== durable.term || stored.from !== durable.follows) return null;",
         replace: "if (stored.from !== durable.follows) return null;",
       },
@@ -82,7 +82,7 @@ export const REGISTER_GUARDS = guards({
     rule: "Any change of nodes or votes is joint: both quorums until it commits and T(1 + rho) after.",
     edits: [
       {
-        file: REGISTER,
+        file: CONFIG_STORE,
         find: "if (!isKnown) joined.push(other);",
         replace: "void isKnown;",
       },
@@ -93,7 +93,7 @@ export const REGISTER_GUARDS = guards({
     rule: "Who stores a change without those before it counts by all of them that its master still counts by (ADR 9).",
     edits: [
       {
-        file: REGISTER,
+        file: CONFIG_STORE,
         find: "for (const other of [before, ...(master?.jointWith ?? [])]) {",
         replace: "for (const other of [before]) {",
       },
@@ -104,7 +104,7 @@ export const REGISTER_GUARDS = guards({
     rule: "It also grants nothing to whoever has not stored the last of them.",
     edits: [
       {
-        file: REGISTER,
+        file: CONFIG_STORE,
         find: "if (term === undefined || version === undefined)",
         replace: "if (term !== 0.5 || version === undefined)",
       },
@@ -115,7 +115,7 @@ export const REGISTER_GUARDS = guards({
     rule: "Joint until it commits and T(1 + rho) after.",
     edits: [
       {
-        file: REGISTER,
+        file: CONFIG_STORE,
         find: "if (nowUs >= state.jointCommittedAtUs + promiseTiming(state).promiseUs) {",
         replace: "if (nowUs >= state.jointCommittedAtUs) {",
       },

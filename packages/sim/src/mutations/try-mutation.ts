@@ -5,7 +5,7 @@
 import type { RunOptions } from "../options.ts";
 import { MUTATIONS } from "./index.ts";
 import { loadMutated } from "./load-mutated.ts";
-import { isMachineWorld, runMachines } from "./machine-world.ts";
+import { isVmWorld, runVms } from "./machine-world.ts";
 import { type Attempt, isCatch, type Mutation } from "./mutation.ts";
 
 const DEFAULT_TOKEN_MS = 1000;
@@ -47,7 +47,7 @@ function lengths(mutation: Mutation, tokenMs: number) {
 
 /** Runs a seed in the whole world, or in the one of virtual machines. Loaded only now, with the cores as they are. */
 async function run(options: RunOptions & { generator: string }) {
-  if (isMachineWorld(options.generator)) return runMachines(options.seed, options.generator);
+  if (isVmWorld(options.generator)) return runVms(options.seed, options.generator);
   const { runSeed } = await import("../run.ts");
   return (await runSeed(options)).violations[0] ?? null;
 }

@@ -76,7 +76,7 @@ export class ActuatorProcess extends LoopProcess {
       recorder: host.world.recorderOf("failover-actuator", host.id),
       begin: (step, answer) => carryOut(this, step, this.answered(answer)),
       publish: (plain) => {
-        const report = this.actor?.loop.withMachines(plain) ?? plain;
+        const report = this.actor?.loop.withVms(plain) ?? plain;
         this.act("report", () => {
           this.world.checker.noteReport(host, report);
           host.bus.publish(this.name, "report", report);
@@ -139,36 +139,36 @@ export class ActuatorProcess extends LoopProcess {
     if (gone.join() === this.networksGone) return;
     this.networksGone = gone.join();
     const cutOff = Object.fromEntries(host.world.vmNames.map((vm) => [vm, gone]));
-    this.machinesMessage((actor) => actor.loop.toHost({ kind: "network", gone, cutOff }));
+    this.vmsMessage((actor) => actor.loop.toHost({ kind: "network", gone, cutOff }));
   }
 
   /** Another host says something. */
-  machinesMessage(act: (actor: VmActor) => void): void {
+  vmsMessage(act: (actor: VmActor) => void): void {
     this.deliver(() => {
       if (this.actor !== null) act(this.actor);
     });
   }
 
   /** The hypervisor tells that something about a copy is different. */
-  machinesChanged(): void {
-    this.machinesMessage((actor) => actor.loop.toHost({ kind: "changed" }));
+  vmsChanged(): void {
+    this.vmsMessage((actor) => actor.loop.toHost({ kind: "changed" }));
   }
 
   storageChanged(): void {
     const { storageGone, world } = this.host;
     const gone = storageGone === null ? [] : ["san"];
     const vms = storageGone === "silent" ? world.vmNames : [];
-    this.machinesMessage((actor) => {
+    this.vmsMessage((actor) => {
       actor.loop.toHost({ kind: "storage", gone });
       actor.loop.toHost({ kind: "unserved", vms });
     });
   }
 
   /** Its host is being stopped; null: nobody answers. */
-  leave(leftUs: number, keepsMachines: boolean): Departure | null {
+  leave(leftUs: number, keepsVms: boolean): Departure | null {
     let departure: Departure | null = null;
-    this.machinesMessage((actor) => {
-      departure = actor.leave(leftUs, keepsMachines);
+    this.vmsMessage((actor) => {
+      departure = actor.leave(leftUs, keepsVms);
     });
     return departure;
   }

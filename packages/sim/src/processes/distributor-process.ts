@@ -3,9 +3,9 @@ import {
   type FetchResult,
   type ProposalRequest,
   type ProposalResult,
-  RegisterLoop,
-  type RegisterState,
-  type RegisterWorld,
+  ConfigStoreLoop,
+  type ConfigStoreState,
+  type ConfigStoreWorld,
   type StoredDocument,
   type WriteResult,
 } from "@quorate/core-config";
@@ -19,7 +19,7 @@ export class DistributorProcess extends LoopProcess {
   private readonly checker: Checker;
   /** The same process of another host. */
   private readonly peer: (node: NodeId) => DistributorProcess | undefined;
-  private loop: RegisterLoop | null = null;
+  private loop: ConfigStoreLoop | null = null;
   /** On its way to the disk. */
   private onItsWay: StoredDocument | null = null;
 
@@ -29,14 +29,14 @@ export class DistributorProcess extends LoopProcess {
     this.peer = peer;
   }
 
-  get state(): RegisterState | null {
+  get state(): ConfigStoreState | null {
     return this.loop?.state ?? null;
   }
 
   protected onStart(): void {
     const { host } = this;
     const { document } = host.disk;
-    this.loop = new RegisterLoop(host.id, document, configOf(document.text), this.registerWorld());
+    this.loop = new ConfigStoreLoop(host.id, document, configOf(document.text), this.configStoreWorld());
     host.bus.join(this.name);
     this.loop.start();
   }
@@ -78,7 +78,7 @@ export class DistributorProcess extends LoopProcess {
     });
   }
 
-  private registerWorld(): RegisterWorld {
+  private configStoreWorld(): ConfigStoreWorld {
     const { host, name } = this;
     return {
       ...this.loopWorld(),

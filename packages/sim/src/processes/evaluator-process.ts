@@ -35,11 +35,15 @@ const TROUBLES = {
 
 /** An ailment shows when it has lasted from one look to the next. */
 function troubleOf(host: Host): HostTrouble | null {
-  const { disk, unwell } = host;
+  const { disk, unwell: unhealthy } = host;
   if (disk.isFull) return { code: "DISK_REFUSED", message: NO_SPACE, refusesWrites: true };
-  if (unwell === null || host.nowUs() < unwell.fromUs + DISK_LOOK_US || host.nowUs() >= unwell.untilUs)
+  if (
+    unhealthy === null ||
+    host.nowUs() < unhealthy.fromUs + DISK_LOOK_US ||
+    host.nowUs() >= unhealthy.untilUs
+  )
     return null;
-  return { code: unwell.ailment, ...TROUBLES[unwell.ailment] };
+  return { code: unhealthy.ailment, ...TROUBLES[unhealthy.ailment] };
 }
 
 /** The loop of services/quorum-evaluator, on a simulated bus and disk. */
@@ -147,7 +151,7 @@ export class EvaluatorProcess extends LoopProcess {
       send: (effect) =>
         this.act(effect.kind, () => {
           if (effect.kind === "ballot") {
-            checker.noteBallot(host, effect.ballot);
+            checker.noteVoterState(host, effect.ballot);
             bus.publish(name, "ballot", { stampUs: host.localUs(), ballot: carry(effect.ballot) });
           } else {
             checker.noteGrant(host, effect.grant);
@@ -165,7 +169,7 @@ export class EvaluatorProcess extends LoopProcess {
       soon: (work) => work(),
       later: (work) => this.later(work),
       barrier: (answer) => bus.barrier(name, this.answered(answer)),
-      readBallot: readCarried,
+      readVoterState: readCarried,
       readDocument: ({ text }) => configOf(text),
     };
   }

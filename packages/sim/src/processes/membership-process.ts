@@ -1,5 +1,5 @@
 import {
-  type BallotMessage,
+  type VoterStateMessage,
   type ClusterConfig,
   type ConfigMessage,
   type Network as SeenNetwork,
@@ -9,7 +9,7 @@ import {
   type Envelope,
   type Heartbeat,
   INCARNATION_MAX,
-  judgeEnvelope,
+  evaluateEnvelope,
   membershipConfigOf,
   MembershipLoop,
   type MembershipNotice,
@@ -96,13 +96,13 @@ export class MembershipProcess extends LoopProcess {
         return;
       }
       // The door: what the envelope forbids is not even opened.
-      if (loop === null || judgeEnvelope(loop.state, envelope) !== null) return;
+      if (loop === null || evaluateEnvelope(loop.state, envelope) !== null) return;
       loop.heartbeat(envelope, heartbeat, receivedAtUs);
     });
   }
 
-  ballot({ stampUs, ballot }: BallotMessage): void {
-    this.deliver(() => this.loop?.input({ kind: "ballot", stampUs, ballot }));
+  ballot({ stampUs, ballot: voterState }: VoterStateMessage): void {
+    this.deliver(() => this.loop?.input({ kind: "ballot", stampUs, ballot: voterState }));
   }
 
   configure({ ref, text }: ConfigMessage): void {

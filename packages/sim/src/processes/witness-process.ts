@@ -1,7 +1,7 @@
 import { WITNESS_RING } from "@quorate/contracts";
-import { INCARNATION_MAX, judgeEnvelope, nextIncarnation } from "@quorate/core-membership";
+import { INCARNATION_MAX, evaluateEnvelope, nextIncarnation } from "@quorate/core-membership";
 import { amnesicState } from "@quorate/core-quorum";
-import { type WitnessDoors, WitnessLoop } from "@quorate/core-witness";
+import { type WitnessDeps, WitnessLoop } from "@quorate/core-witness";
 import { carry, readCarried } from "../carried-ballots.ts";
 import type { Checker } from "../checker.ts";
 import { configOf, refOf } from "../documents.ts";
@@ -50,12 +50,12 @@ export class WitnessProcess extends LoopProcess {
   datagram({ envelope, heartbeat }: Datagram): void {
     this.deliver(() => {
       const { loop } = this;
-      if (loop === null || heartbeat === null || judgeEnvelope(loop.membership, envelope) !== null) return;
+      if (loop === null || heartbeat === null || evaluateEnvelope(loop.membership, envelope) !== null) return;
       loop.heartbeat(envelope, heartbeat, this.host.localUs());
     });
   }
 
-  private doors(): WitnessDoors {
+  private doors(): WitnessDeps {
     const { host, checker, network } = this;
     const { recorderOf } = host.world;
     const writes = () => {
@@ -105,11 +105,11 @@ export class WitnessProcess extends LoopProcess {
       },
       readNote: ({ text }) => configOf(text),
       // Judged as a host's: when it is said, not with each heartbeat that brings it along until there is a newer one.
-      carryBallot: (ballot) => {
-        this.act("ballot", () => checker.noteBallot(host, ballot));
-        return carry(ballot);
+      carryVoterState: (voterState) => {
+        this.act("ballot", () => checker.noteVoterState(host, voterState));
+        return carry(voterState);
       },
-      readBallot: readCarried,
+      readVoterState: readCarried,
       diskTrouble: () => {},
       tell: (reasons) => this.tellReasons(reasons),
     };

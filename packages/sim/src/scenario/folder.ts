@@ -9,7 +9,7 @@ import { readScript, type Script } from "./script.ts";
 /** Seen from this file, and from the command line's bundle, packages/cli/dist. */
 const PLACES = ["../../scenarios", "../../sim/scenarios"].map((place) => join(import.meta.dirname, place));
 /** The ones that come with the source. */
-export const SCENARIOS_FOLDER = PLACES.find(existsSync) ?? join(import.meta.dirname, "../../scenarios");
+export const SCENARIOS_DIRECTORY = PLACES.find(existsSync) ?? join(import.meta.dirname, "../../scenarios");
 export const LOG_FILE = "log.expect";
 
 const FILES = ["README.md", "cluster.conf", LOG_FILE, "script.json"];
@@ -18,21 +18,21 @@ const NAME = /^[a-z]+(-[a-z]+)*-[1-9]\d*$/;
 export type Scenario = { name: string; folder: string; cluster: ClusterSetup; script: Script };
 
 /** Every scenario's name, sorted. Throws QuorateError SCENARIO_INVALID for a folder that is none. */
-export function scenarioNames(folder = SCENARIOS_FOLDER): string[] {
-  if (!existsSync(folder))
+export function scenarioNames(directory = SCENARIOS_DIRECTORY): string[] {
+  if (!existsSync(directory))
     throw new QuorateError(
       "SCENARIO_UNKNOWN",
-      `There are no scenarios in ${folder}.`,
+      `There are no scenarios in ${directory}.`,
       "They come with the source: run this in a checkout of it, or name their folder.",
     );
-  const entries = readdirSync(folder, { withFileTypes: true });
+  const entries = readdirSync(directory, { withFileTypes: true });
   const names: string[] = [];
   for (const entry of entries) {
     if (entry.isDirectory() && NAME.test(entry.name)) names.push(entry.name);
     else if (entry.name !== "README.md")
       throw new QuorateError(
         "SCENARIO_INVALID",
-        `${join(folder, entry.name)} is no scenario.`,
+        `${join(directory, entry.name)} is no scenario.`,
         "Scenarios are folders named <topic>-<number>, in small letters.",
       );
   }
@@ -44,14 +44,14 @@ export function scenarioNames(folder = SCENARIOS_FOLDER): string[] {
  * file too many or too few and for a broken script, CONFIG_* for a broken configuration. A log that has not been
  * written yet is no error here.
  */
-export function readScenario(name: string, folder = SCENARIOS_FOLDER): Scenario {
-  const known = scenarioNames(folder);
+export function readScenario(name: string, directory = SCENARIOS_DIRECTORY): Scenario {
+  const known = scenarioNames(directory);
   if (!known.includes(name)) {
     const close = closestNames(name, known);
     const hint = close.length > 0 ? `Did you mean ${close.join(" or ")}?` : `There are: ${known.join(", ")}.`;
     throw new QuorateError("SCENARIO_UNKNOWN", `There is no scenario ${name}.`, hint);
   }
-  const own = join(folder, name);
+  const own = join(directory, name);
   const files = readdirSync(own);
   for (const file of files) {
     if (!FILES.includes(file))
@@ -75,7 +75,7 @@ export function readScenario(name: string, folder = SCENARIOS_FOLDER): Scenario 
 }
 
 /** The log that a scenario is held against; null when it has not been written yet. */
-export function expectedLog({ folder }: Scenario): string | null {
-  const file = join(folder, LOG_FILE);
+export function expectedLog({ folder: directory }: Scenario): string | null {
+  const file = join(directory, LOG_FILE);
   return existsSync(file) ? readFileSync(file, "utf8") : null;
 }

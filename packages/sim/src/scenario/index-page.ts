@@ -1,11 +1,11 @@
-import { readScenario, SCENARIOS_FOLDER, scenarioNames } from "./folder.ts";
+import { readScenario, SCENARIOS_DIRECTORY, scenarioNames } from "./folder.ts";
 import { STEP_NAMES } from "./script.ts";
 
 /** The page that lists all scenarios: packages/sim/scenarios/README.md. */
-export function indexPage(folder = SCENARIOS_FOLDER): string {
-  const names = scenarioNames(folder);
+export function indexPage(directory = SCENARIOS_DIRECTORY): string {
+  const names = scenarioNames(directory);
   const rows = names.map(
-    (name) => `| [${name}](${name}/README.md) | ${readScenario(name, folder).script.description} |`,
+    (name) => `| [${name}](${name}/README.md) | ${readScenario(name, directory).script.description} |`,
   );
   return `${[HEAD, rows.join("\n"), "", FOOT].join("\n")}\n`;
 }

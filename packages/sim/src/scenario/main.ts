@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { EXIT_CODES, type ExitCode, QuorateError } from "@quorate/contracts";
 import { firstDifference } from "./difference.ts";
-import { expectedLog, LOG_FILE, readScenario, SCENARIOS_FOLDER, scenarioNames } from "./folder.ts";
+import { expectedLog, LOG_FILE, readScenario, SCENARIOS_DIRECTORY, scenarioNames } from "./folder.ts";
 import { indexPage } from "./index-page.ts";
 import { runScenario } from "./run-scenario.ts";
 
@@ -42,7 +42,7 @@ async function main(): Promise<ExitCode> {
     process.stdout.write(`${name}: ${verdict}\n`);
     if (violations.length > 0 || (difference !== null && !values.rewrite)) failed += 1;
   }
-  if (values.rewrite) writeFileSync(join(SCENARIOS_FOLDER, "README.md"), indexPage());
+  if (values.rewrite) writeFileSync(join(SCENARIOS_DIRECTORY, "README.md"), indexPage());
   return failed === 0 ? EXIT_CODES.ok : EXIT_CODES.error;
 }
 

@@ -53,11 +53,11 @@ export async function runScenario(
     listen: (line) => listen(line),
   });
   const { world } = simulation;
-  const story = new Story(world, beginUs, onHeard);
+  const incident = new Story(world, beginUs, onHeard);
   listen = (line) => {
-    if (world.faulty) story.listen(line);
+    if (world.faulty) incident.listen(line);
   };
-  story.watchAddress(endUs);
+  incident.watchAddress(endUs);
   begin(0);
   world.at(endUs - 1, () => end());
   await simulation.run();
@@ -69,7 +69,7 @@ export async function runScenario(
       "Mend the script; --trace shows what each node said.",
     );
   return {
-    log: `${renderLog(story.entries, script.show).join("\n")}\n`,
+    log: `${renderLog(incident.entries, script.show).join("\n")}\n`,
     violations: judge(world.violations),
     trace: world.trace,
   };
@@ -116,7 +116,7 @@ export async function runScenario(
       missed.push(`${place}: there is no such node at that instant`);
       return;
     }
-    story.add(">>", "", sentenceOf(cast, step));
+    incident.add(">>", "", sentenceOf(cast, step));
     const why = doStep(world, cast, step);
     if (why !== null) missed.push(`${place}: ${why}`);
   }
@@ -127,14 +127,14 @@ export async function runScenario(
   }
 
   function end(): void {
-    story.finish();
+    incident.finish();
     const holders = world.holders.map((host) => host.id);
     const who = holders.length === 0 ? "Nobody answers" : `Node ${holders.join(" ")} answers`;
-    story.add("cluster", "", `${who} at the end. ${stateOf(world)}`);
+    incident.add("cluster", "", `${who} at the end. ${stateOf(world)}`);
     const without =
-      story.silentUs === 0
+      incident.silentUs === 0
         ? "The address was never without an answer."
-        : `The address was without an answer for ${seconds(story.silentUs)} s, ${seconds(story.longestSilenceUs)} s at a stretch.`;
-    story.add("cluster", "", without);
+        : `The address was without an answer for ${seconds(incident.silentUs)} s, ${seconds(incident.longestSilenceUs)} s at a stretch.`;
+    incident.add("cluster", "", without);
   }
 }

@@ -1,17 +1,17 @@
 import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
 import { masterTerm } from "./confirm-off.ts";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 
 /** At the master: cancels a VM's live migration, or a request for one that still waits. */
 export function cancelMove(
-  parts: MachineParts,
+  parts: VmParts,
   { vm, by }: { vm: VmId; by?: Issuer | undefined },
 ): { from: NodeId; to: NodeId } {
   masterTerm(parts);
-  const { reign, reports } = parts.machines.relocator;
-  const entry = reign?.table[vm];
+  const { masterState, reports } = parts.machines.relocator;
+  const entry = masterState?.table[vm];
   const from = entry?.owner ?? null;
-  const to = entry?.moving?.to ?? reign?.moves[vm]?.to;
+  const to = entry?.moving?.to ?? masterState?.moves[vm]?.to;
   if (from === null || to === undefined) {
     const isRestarting = (entry?.leavingFor ?? null) !== null;
     const message = isRestarting

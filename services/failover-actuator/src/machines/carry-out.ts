@@ -1,6 +1,6 @@
 import { assertNever, type NodeId, QuorateError, VmIdSchema, type VmRecord } from "@quorate/contracts";
 import { isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-failover";
-import { type Hypervisor, type MachineGate, machineNumber, prepareDefinition } from "@quorate/host";
+import { type Hypervisor, type VmGate, vmNumber, prepareDefinition } from "@quorate/host";
 import { refuseUngatedNetworks } from "@quorate/host/resources";
 import { type Definitions, holdRecord } from "./definitions.ts";
 import type { ConfiguredWatchdog } from "./configured-watchdog.ts";
@@ -11,9 +11,9 @@ import type { Migrations } from "./migrations.ts";
 import type { RecordStore } from "./record-store.ts";
 import { hasGatedPorts, refuseBypassedPorts } from "./open-vswitch.ts";
 
-export interface MachineDoors {
+export interface VmDeps {
   readonly hypervisor: Hypervisor;
-  readonly gate: MachineGate;
+  readonly gate: VmGate;
   readonly holder: GateHolder;
   readonly store: RecordStore;
   readonly definitions: Definitions;
@@ -26,7 +26,7 @@ export interface MachineDoors {
   /** A machine's record, wherever it is known from. */
   recordOf(vm: string): VmRecord | null;
   /** Whether a machine may be on this host, by what was seen here or written down. */
-  mayHaveMachines(): boolean;
+  mayHaveVms(): boolean;
   /** False while a host has an earlier version, to which a VM that boots from its own copies could not migrate. */
   allCopyBootFiles(): boolean;
   /** Logs a failure that does not fail the step. */
@@ -38,7 +38,7 @@ export interface MachineDoors {
 const DONE: VmOutcome = { kind: "done" };
 
 /** One step, answered once, whatever happens. */
-export async function carryOutVmStep(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
+export async function carryOutVmStep(step: VmStep, doors: VmDeps): Promise<VmOutcome> {
   try {
     return await perform(step, doors);
   } catch (error) {
@@ -56,13 +56,13 @@ export async function carryOutVmStep(step: VmStep, doors: MachineDoors): Promise
   }
 }
 
-async function perform(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
+async function perform(step: VmStep, doors: VmDeps): Promise<VmOutcome> {
   const { hypervisor, gate, holder, store } = doors;
   switch (step.kind) {
     case "inspect-copies": {
       // A host that never answers holds up every start in the cluster, and is never taken back. One that had a machine waits
       // for libvirt's own word: a container may merely lack the folder.
-      const hasNone = !doors.mayHaveMachines() && (await hypervisor.isAbsent());
+      const hasNone = !doors.mayHaveVms() && (await hypervisor.isAbsent());
       // A domain whose name no managed VM can have would make this host's whole report invalid.
       const seen = (hasNone ? [] : await hypervisor.inspect()).filter(
         ({ name }) => VmIdSchema.safeParse(name).success,
@@ -167,7 +167,7 @@ async function perform(step: VmStep, doors: MachineDoors): Promise<VmOutcome> {
   }
 }
 
-async function renew(step: VmStep & { kind: "renew-gates" }, doors: MachineDoors): Promise<VmOutcome> {
+async function renew(step: VmStep & { kind: "renew-gates" }, doors: VmDeps): Promise<VmOutcome> {
   const { gate, holder } = doors;
   const { leaseEndUs, permitUs } = step;
   const complain = (error: unknown) => doors.complain(error, "the packet filter for VMs is not up to date");
@@ -194,7 +194,7 @@ async function renew(step: VmStep & { kind: "renew-gates" }, doors: MachineDoors
 
 async function start(
   step: VmStep & { kind: "start-copy" | "receive-copy" },
-  doors: MachineDoors,
+  doors: VmDeps,
 ): Promise<VmOutcome> {
   // A live move brings the target into being by itself; it is only to be known to the gate before.
   await hold(step.record, doors);
@@ -214,7 +214,7 @@ async function start(
   await refuseUngatedNetworks(xml, resources);
   await refuseBypassedPorts(meaning, doors.hypervisor);
   await doors.firmware().install(xml, step.record.placement);
-  const number = machineNumber(meaning.uuid);
+  const number = vmNumber(meaning.uuid);
   const prepared = prepareDefinition(xml, { number });
   const own = doors.allCopyBootFiles() ? await doors.hypervisor.copyBootFiles(step.vm, prepared) : prepared;
   // The tap of an Open vSwitch port can be gated only once it exists, so the guest waits for that.
@@ -228,12 +228,12 @@ async function start(
   return DONE;
 }
 
-async function resume(vm: string, { hypervisor, pauses }: MachineDoors): Promise<void> {
+async function resume(vm: string, { hypervisor, pauses }: VmDeps): Promise<void> {
   await hypervisor.resume(vm);
   pauses.delete(vm);
 }
 
-async function hold(record: VmRecord, { definitions, likelyHolders, holder }: MachineDoors): Promise<void> {
+async function hold(record: VmRecord, { definitions, likelyHolders, holder }: VmDeps): Promise<void> {
   await holdRecord(record, holder, (digest) => definitions.find(digest, likelyHolders()));
 }
 

@@ -14,12 +14,12 @@ import {
   shadowedRecords,
   waitingSuccessors,
 } from "@quorate/core-failover";
-import type { MachineDefinition } from "@quorate/host";
+import type { VmDefinition } from "@quorate/host";
 import type { DesiredWrite } from "./cluster-records.ts";
 import { type KnownDefinition, settingsOfDefinition } from "./definitions.ts";
 import { missingText } from "./desired-upkeep.ts";
 import type { KeptRecord } from "./inventory.ts";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 import { basisOf, isInView, recordCommand } from "./record-command.ts";
 import { refuseCommon, refuseOthers, refuseUnmanaged } from "./refuse-clash.ts";
 import { diskOfBoth } from "./same-disk.ts";
@@ -38,7 +38,7 @@ export interface DefinitionCommand {
 
 /** The entry for a definition that is given on any host, for a new VM or a known one. Throws QuorateError. */
 export async function decideDefinition(
-  room: MachineParts,
+  room: VmParts,
   asked: DefinitionCommand,
   known: KnownDefinition,
   replica: readonly KeptRecord[],
@@ -70,7 +70,7 @@ export async function decideDefinition(
 }
 
 /** Has a quorum store the record that this host has just written for a running VM. Throws QuorateError. */
-export async function recordAdopted(room: MachineParts, vm: VmId): Promise<void> {
+export async function recordAdopted(room: VmParts, vm: VmId): Promise<void> {
   try {
     await recordCommand(room, "definition", async () => {
       const { kept, desired: before } = basisOf(room, vm, []);
@@ -95,8 +95,8 @@ export async function recordAdopted(room: MachineParts, vm: VmId): Promise<void>
  * `renamed`: the VM that it is until now.
  */
 export async function refuseTaken(
-  room: MachineParts,
-  meaning: MachineDefinition,
+  room: VmParts,
+  meaning: VmDefinition,
   node: NodeId,
   replica: readonly KeptRecord[],
   renamed?: VmId,
@@ -122,14 +122,14 @@ export async function refuseTaken(
 }
 
 /** Its host is there, and will say when it has ended. */
-export function isShuttingDown(room: MachineParts, { node, record }: KeptRecord): boolean {
+export function isShuttingDown(room: VmParts, { node, record }: KeptRecord): boolean {
   return record.released?.to !== null && isInView(room, node);
 }
 
 /** A forgotten VM on a host that is away gives up its UUID and disks: the master keeps the two from running together. */
 async function refuseResources(
-  room: MachineParts,
-  meaning: MachineDefinition,
+  room: VmParts,
+  meaning: VmDefinition,
   node: NodeId,
   replica: readonly KeptRecord[],
   renamed?: VmId,
@@ -167,9 +167,9 @@ async function refuseResources(
 
 /** On a host other than its own, only a file with the VM's UUID or one of its disks counts as meant for that VM. */
 async function refuseAnotherVm(
-  room: MachineParts,
+  room: VmParts,
   given: string,
-  meaning: MachineDefinition,
+  meaning: VmDefinition,
   { node, record }: KeptRecord,
 ) {
   const known = await room.definitions.get(record.definition, [node]).catch(() => null);

@@ -1,7 +1,7 @@
 import {
   type DesiredVm,
   DesiredVmSchema,
-  machineSubject,
+  vmSubject,
   type NodeId,
   QuorateError,
   type RecordEntry,
@@ -11,7 +11,7 @@ import {
   type RecordWrite,
   type VmId,
 } from "@quorate/contracts";
-import { desiredOf, type DesiredVms, type MachinesLoop } from "@quorate/core-failover";
+import { desiredOf, type DesiredVms, type VmsLoop } from "@quorate/core-failover";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 
 const SERVICE = "config-distributor";
@@ -36,7 +36,7 @@ export type RecordsBasis = ReadonlyMap<string, Omit<RecordEntry, "value">>;
 
 export interface ClusterRecordsOptions {
   readonly bus: Bus;
-  readonly machines: Pick<MachinesLoop, "relocator" | "host" | "toMaster">;
+  readonly machines: Pick<VmsLoop, "relocator" | "host" | "toMaster">;
   /** `news`: entries with a command that came while this process was following the records. */
   changed(news: readonly DesiredVm[]): void;
   complain(error: unknown, what: string): void;
@@ -93,7 +93,7 @@ export class ClusterRecords {
     void this.#follow();
     return [
       bus.subscribeLocal("quorum", (quorum) => this.#onQuorum(quorum)),
-      bus.subscribe(machineSubject(bus.clusterName, "*", "records"), RecordsNoticeSchema, ({ ref }) => {
+      bus.subscribe(vmSubject(bus.clusterName, "*", "records"), RecordsNoticeSchema, ({ ref }) => {
         if (ref.version !== this.#ref?.version || ref.term !== this.#ref.term) void this.#follow();
       }),
     ];

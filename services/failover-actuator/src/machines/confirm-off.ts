@@ -1,21 +1,21 @@
 import { type Issuer, type NodeId, QuorateError } from "@quorate/contracts";
 import { whyNotOff } from "@quorate/core-failover";
 import { type Bus, monotonicUs } from "@quorate/runtime";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 
 /** Others are asked whether they hear it: who does not answer in this time is not waited for. */
 const ASK_LIMIT_MS = 800;
 
-export function masterTerm(room: MachineParts): number {
-  const { reign } = room.machines.relocator;
-  if (reign !== null) return reign.term;
+export function masterTerm(room: VmParts): number {
+  const { masterState } = room.machines.relocator;
+  if (masterState !== null) return masterState.term;
   throw new QuorateError("NOT_MASTER", "This node is not the master.", "Ask the master: quorate nodes");
 }
 
 /** Takes an operator's word that a host is off, unless anybody knows better, and says what becomes of the machines. */
 export async function confirmOff(
   bus: Bus,
-  room: MachineParts,
+  room: VmParts,
   { node, by }: { node: NodeId; by?: Issuer | undefined },
 ) {
   const term = masterTerm(room);
@@ -28,12 +28,12 @@ export async function confirmOff(
     isAbout(reason, node),
   );
   room.machines.toMaster({ kind: "confirm-off", node, by });
-  const { reign, blocked } = room.machines.relocator;
+  const { masterState, blocked } = room.machines.relocator;
   const placed: { vm: string; to: NodeId }[] = [];
   const left: { vm: string; reason: NonNullable<(typeof blocked)[string]> }[] = [];
   for (const [vm] of waited) {
     const reason = blocked[vm];
-    const to = reign?.table[vm]?.owner ?? null;
+    const to = masterState?.table[vm]?.owner ?? null;
     if (reason !== undefined) left.push({ vm, reason });
     else if (to !== null && to !== node) placed.push({ vm, to });
   }
@@ -44,7 +44,7 @@ function isAbout({ facts }: { facts?: Record<string, unknown> | undefined }, nod
   return facts?.["node"] === node;
 }
 
-function refuseUnlessOff(room: MachineParts, node: NodeId): void {
+function refuseUnlessOff(room: VmParts, node: NodeId): void {
   const why = whyNotOff(room.machines.relocator, node, monotonicUs());
   if (why !== null) throw mayBeOn(node, why);
 }
@@ -53,7 +53,7 @@ function refuseUnlessOff(room: MachineParts, node: NodeId): void {
  * The node itself, and whoever else can be reached: a host that is cut off from the master alone is on. Silence proves
  * nothing; the operator's word is what counts.
  */
-async function refuseIfHeard(bus: Bus, room: MachineParts, node: NodeId): Promise<void> {
+async function refuseIfHeard(bus: Bus, room: VmParts, node: NodeId): Promise<void> {
   await Promise.all(
     room.otherNodes().map(async (other) => {
       const peers = await bus

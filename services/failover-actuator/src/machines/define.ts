@@ -2,12 +2,12 @@ import { randomUUID } from "node:crypto";
 import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promises";
 import { type FirmwareContent, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
 import { desiredOf } from "@quorate/core-failover";
-import { givenDevices, keepSnapshots, type MachineDefinition, ownUserWarnings } from "@quorate/host";
+import { givenDevices, keepSnapshots, type VmDefinition, ownUserWarnings } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
 import { decideDefinition, type DefinitionCommand, recordAdopted } from "./cluster-define.ts";
 import { type KnownDefinition, settingsOfDefinition, type StagedDefinition } from "./definitions.ts";
 import type { KeptRecord } from "./inventory.ts";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 import { basisOf, confirmation, recordCommand, requireRecords } from "./record-command.ts";
 import { refuseClash, refuseLateName, refuseRival } from "./refuse-clash.ts";
 import { withGatedPorts } from "./port-marks.ts";
@@ -37,12 +37,12 @@ interface Staged extends StagedDefinition {
  * waits for by itself (the disk, libvirt, another process) many wait for at once.
  */
 export class Definer {
-  readonly #room: MachineParts;
+  readonly #room: VmParts;
   readonly #reading = oneByOne();
   readonly #taking = oneByOne();
   readonly #hear: () => Promise<Heard>;
 
-  constructor(room: MachineParts) {
+  constructor(room: VmParts) {
     this.#room = room;
     this.#hear = together(async () => {
       const [autostarting, replica] = await Promise.all([
@@ -167,13 +167,13 @@ async function bothSettled<First, Second>(first: Promise<First>, second: Promise
   return await Promise.all([first, second]);
 }
 
-function isReferenced({ inventory }: MachineParts, digest: string): boolean {
+function isReferenced({ inventory }: VmParts, digest: string): boolean {
   return inventory
     .all()
     .some(({ record }) => record.definition === digest || record.started?.definition === digest);
 }
 
-async function untilEndedIsGone({ machines }: MachineParts, vm: string): Promise<void> {
+async function untilEndedIsGone({ machines }: VmParts, vm: string): Promise<void> {
   const endMs = performance.now() + ENDED_WAIT_MS;
   const hasJustEnded = () => {
     const copy = machines.host.vms[vm]?.copy;
@@ -183,7 +183,7 @@ async function untilEndedIsGone({ machines }: MachineParts, vm: string): Promise
 }
 
 /** The record stands by now, so a failure refuses nothing: the VM's start loads the filter again, and reports it. */
-async function holdAccepted({ holder, complain }: MachineParts, vm: string, meaning: MachineDefinition) {
+async function holdAccepted({ holder, complain }: VmParts, vm: string, meaning: VmDefinition) {
   try {
     holder.hold(vm, meaning);
     await holder.load();
@@ -194,7 +194,7 @@ async function holdAccepted({ holder, complain }: MachineParts, vm: string, mean
 
 /** Turns libvirt's autostart on again if `act` refuses the command and the domain had it. */
 async function restoringAutostart<Result>(
-  { hypervisor, complain }: MachineParts,
+  { hypervisor, complain }: VmParts,
   vm: string,
   hadAutostart: boolean,
   act: () => Promise<Result>,
@@ -214,7 +214,7 @@ async function restoringAutostart<Result>(
 
 /** Says whether the machine is new, so that others' records are to be compared with it. */
 async function takeIn(
-  room: MachineParts,
+  room: VmParts,
   { prio, wanted, running: isRunning, anywhere, by }: Asked,
   { digest, xml, meaning }: KnownDefinition,
   { autostarting, replica }: Heard,
@@ -273,7 +273,7 @@ function runsUnmanaged(vm: string, canBeAdopted: boolean): QuorateError {
 }
 
 /** The record that a new definition of this name changes. Without the cluster's records that is only ever this host's. */
-function knownRecord(room: MachineParts, vm: string): VmRecord | null {
+function knownRecord(room: VmParts, vm: string): VmRecord | null {
   const record = room.records.isInUse
     ? basisOf(room, vm, []).current?.record
     : room.machines.host.vms[vm]?.record;
@@ -282,7 +282,7 @@ function knownRecord(room: MachineParts, vm: string): VmRecord | null {
 
 /** What its record says of what runs: until it is moved live, or restarted, no gate holds that. */
 async function startedOutside(
-  { hypervisor }: MachineParts,
+  { hypervisor }: VmParts,
   vm: string,
   { digest, xml }: { digest: string; xml: string },
 ): Promise<NonNullable<VmRecord["started"]>> {
@@ -297,7 +297,7 @@ async function startedOutside(
 }
 
 /** A machine that is defined anew without a UUID keeps the one that it has. */
-async function uuidOf(room: MachineParts, vm: string): Promise<string> {
+async function uuidOf(room: VmParts, vm: string): Promise<string> {
   const record = knownRecord(room, vm);
   if (record === null || record.wanted === "undefined") return randomUUID();
   const { started, definition } = record;
@@ -311,7 +311,7 @@ async function uuidOf(room: MachineParts, vm: string): Promise<string> {
  * definition says so, wherever that lies: a record names but snapshots of this host, and none at all once a master of the
  * released version has ordered by it. Null: it has none, and stays as it is.
  */
-async function withSnapshots(room: MachineParts, vm: string, xml: string): Promise<string | null> {
+async function withSnapshots(room: VmParts, vm: string, xml: string): Promise<string | null> {
   const record = knownRecord(room, vm);
   if (record === null || record.wanted === "undefined") return null;
   try {
@@ -326,7 +326,7 @@ async function withSnapshots(room: MachineParts, vm: string, xml: string): Promi
 }
 
 /** By its UUID the kernel tells a running machine's connections: with another one they would be shut off. */
-async function refuseAnotherUser(room: MachineParts, { vm, definition, started }: VmRecord, uuid: string) {
+async function refuseAnotherUser(room: VmParts, { vm, definition, started }: VmRecord, uuid: string) {
   const { meaning } = await room.definitions.find(started?.definition ?? definition, room.otherNodes());
   // From one that cannot be read nothing was started.
   if (meaning === null || meaning.uuid === uuid) return;

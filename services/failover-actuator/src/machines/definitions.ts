@@ -3,10 +3,10 @@ import { type NodeId, QuorateError, type VmRecord } from "@quorate/contracts";
 import { isGivenUp } from "@quorate/core-failover";
 import {
   completeDefinition,
-  type GatedMachine,
+  type GatedVm,
   isOfThisHost,
-  type MachineDefinition,
-  machineNumber,
+  type VmDefinition,
+  vmNumber,
   readDefinition,
   type StorageEndpoint,
   type StorageNetwork,
@@ -20,7 +20,7 @@ export type AskForDefinition = (digest: string, node: NodeId | null) => Promise<
 export interface KnownDefinition {
   readonly digest: string;
   readonly xml: string;
-  readonly meaning: MachineDefinition;
+  readonly meaning: VmDefinition;
 }
 
 /** What a running machine was led to and nothing can be started from: libvirt can do more than the gates hold. */
@@ -136,7 +136,7 @@ export class Definitions {
   }
 
   /** What such a definition means here. Throws QuorateError DEFINITION_BROKEN. */
-  read(xml: string, name: string): MachineDefinition {
+  read(xml: string, name: string): VmDefinition {
     return readDefinition(xml, name, this.#sharedMounts);
   }
 
@@ -161,7 +161,7 @@ export class Definitions {
   }
 
   /** As `add`, for a command that may still be refused. */
-  async stage(xml: string, meaning: MachineDefinition): Promise<StagedDefinition> {
+  async stage(xml: string, meaning: VmDefinition): Promise<StagedDefinition> {
     const digest = definitionDigest(xml);
     const entry = this.#staged.get(digest) ?? { commands: 0, stays: this.#store.hasDefinition(digest) };
     this.#staged.set(digest, entry);
@@ -226,7 +226,7 @@ function isBroken(error: unknown): error is QuorateError {
 export async function holdRecord(
   { vm, definition, started }: VmRecord,
   holder: {
-    hold(vm: string, meaning: MachineDefinition): void;
+    hold(vm: string, meaning: VmDefinition): void;
     runsBy(definition: KnownDefinition): void;
   },
   find: (digest: string) => Promise<KnownDefinition | UnreadableDefinition>,
@@ -256,12 +256,12 @@ export function recordsToHold(records: readonly VmRecord[]): VmRecord[] {
   ];
 }
 
-export function gatedMachine(vm: string, { uuid, nics }: MachineDefinition): GatedMachine {
-  return { vm, number: machineNumber(uuid), nicCount: nics.filter(({ gated }) => gated).length };
+export function gatedVm(vm: string, { uuid, nics }: VmDefinition): GatedVm {
+  return { vm, number: vmNumber(uuid), nicCount: nics.filter(({ gated }) => gated).length };
 }
 
 /** What a machine's record says of its disks and of what holds it, for whoever has to place it. */
-export function relocatabilityOf({ disks, obstacles }: MachineDefinition) {
+export function relocatabilityOf({ disks, obstacles }: VmDefinition) {
   return {
     storage: disks.some(isOfThisHost) ? ("local" as const) : ("shared" as const),
     gated: obstacles.length === 0,
@@ -281,17 +281,17 @@ export function settingsOfDefinition({ digest, meaning }: KnownDefinition) {
   };
 }
 
-export function endpointsOf({ disks }: MachineDefinition): StorageEndpoint[] {
+export function endpointsOf({ disks }: VmDefinition): StorageEndpoint[] {
   return disks.flatMap(({ endpoints }) => endpoints);
 }
 
 /** Those that its process is kept to. */
-export function networksOf({ disks }: MachineDefinition): StorageNetwork[] {
+export function networksOf({ disks }: VmDefinition): StorageNetwork[] {
   return disks.flatMap(({ images }) => images.flatMap(({ networks = [] }) => networks));
 }
 
 /** The storages that a machine's disks need, by name, sorted. */
-export function storagesOf(meaning: MachineDefinition): string[] {
+export function storagesOf(meaning: VmDefinition): string[] {
   const names = meaning.disks.flatMap(({ endpoints, kind, source }) => [
     ...endpoints.map(({ address, port }) => `${address}:${port}`),
     ...(kind === "network" ? [] : [source]),

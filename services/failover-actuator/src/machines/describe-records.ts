@@ -1,9 +1,9 @@
 import type { FeatureInUse } from "@quorate/contracts";
 import { isDone, withDesired } from "@quorate/core-failover";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 
 /** The VMs that the cluster's records show differently from the hosts' reports. Undefined: the records are not in use. */
-export function recordedVms({ records, inventory }: MachineParts) {
+export function recordedVms({ records, inventory }: VmParts) {
   if (!records.isInUse) return undefined;
   const all = inventory.ofHosts("saved");
   return Object.entries(records.desired).flatMap(([vm, desired]) => {
@@ -17,7 +17,7 @@ export function recordedVms({ records, inventory }: MachineParts) {
  * An earlier version reads only the hosts' own records, so it would lose the commands that those do not have yet.
  * A command that is done but not confirmed would be applied again after the next upgrade, over what was changed meanwhile.
  */
-export function recordsInUse({ records, inventory, machines }: MachineParts): FeatureInUse[] {
+export function recordsInUse({ records, inventory, machines }: VmParts): FeatureInUse[] {
   const all = inventory.ofHosts("saved");
   const { nodes } = machines.relocator.config;
   const open = Object.entries(records.desired).flatMap(([vm, desired]) => {

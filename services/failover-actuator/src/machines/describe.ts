@@ -4,13 +4,13 @@ import { monotonicUs } from "@quorate/runtime";
 import { blanksInUse, tableForAllHosts } from "./blank-names.ts";
 import { recordedVms, recordsInUse } from "./describe-records.ts";
 import { firmwareInUse } from "./firmware/commands.ts";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 import { NEWEST_STATE } from "./offer-watch.ts";
 import { gatedPortsInUse } from "./port-marks.ts";
 import { webServersInUse } from "./web-servers.ts";
 
 /** What is asked for most: machines, who has them, and what is wrong with them here. */
-export function describe(room: MachineParts) {
+export function describe(room: VmParts) {
   const { host, relocator } = room.machines;
   const own = relocator.reports[host.config.node] ?? null;
   const notes = definitionNotes(room);
@@ -22,11 +22,11 @@ export function describe(room: MachineParts) {
     // A VM whose newest firmware state is on an older host is started all the same, and shown as unknown.
     noOtherHost: vmsWithoutOtherHost(relocator, nowUs, ({ what }) => what !== NEWEST_STATE),
     forgotten: forgottenVms(room.records.desired, room.inventory.ofHosts("saved"), relocator.config.nodes),
-    report: host.copiesSeenAtUs === null ? null : own,
+    report: host.instancesSeenAtUs === null ? null : own,
     reports: room.inventory.reports,
     offers: room.offers.summary(),
     recorded: recordedVms(room),
-    table: tableForAllHosts(Object.values(relocator.reign?.table ?? {}), room.inventory).map(
+    table: tableForAllHosts(Object.values(relocator.masterState?.table ?? {}), room.inventory).map(
       ({ vm, owner, placement, moving, leavingFor, moveFailure, ends }) => ({
         vm,
         owner,
@@ -38,7 +38,7 @@ export function describe(room: MachineParts) {
       }),
     ),
     blocked: Object.entries(relocator.blocked).map(([vm, reason]) => ({ vm, reason })),
-    refusedMoves: Object.entries(relocator.reign?.refusals ?? {}).map(([vm, { to, why }]) => ({
+    refusedMoves: Object.entries(relocator.masterState?.refusals ?? {}).map(([vm, { to, why }]) => ({
       vm,
       to,
       why,
@@ -51,12 +51,12 @@ export function describe(room: MachineParts) {
     ),
     groups: { together: relocator.config.policy.together, apart: relocator.config.policy.apart },
     powerDevices: room.devices.configured.map((device) => device.node),
-    offProofs: Object.entries(relocator.reign?.proofs ?? {}).map(([node, { witness, atUs }]) => ({
+    offProofs: Object.entries(relocator.masterState?.proofs ?? {}).map(([node, { witness, atUs }]) => ({
       node: Number(node),
       witness,
       agoMs: agoMs(atUs),
     })),
-    offAttempts: Object.entries(relocator.reign?.attempts ?? {})
+    offAttempts: Object.entries(relocator.masterState?.attempts ?? {})
       .filter(([, { isStatusOnly }]) => isStatusOnly !== true)
       .map(([node, { failures, why }]) => ({ node: Number(node), failures, why })),
     watchdog: watchdogOf(room),
@@ -82,7 +82,7 @@ export function describe(room: MachineParts) {
 }
 
 /** What the newest definition of each VM means for a failover, whichever host has the VM. */
-function definitionNotes({ inventory, definitions, offers }: MachineParts) {
+function definitionNotes({ inventory, definitions, offers }: VmParts) {
   return inventory.all().flatMap(({ record: { vm, definition, wanted, gated, storage } }) => {
     const notes = definitions.peek(definition)?.meaning ?? offers.notesOf(definition);
     if (notes === undefined || wanted === "undefined") return [];
@@ -95,7 +95,7 @@ function agoMs(atUs: number): number {
   return Math.max(0, Math.round((monotonicUs() - atUs) / 1000));
 }
 
-function watchdogOf({ machines: { host }, watchdog }: MachineParts) {
+function watchdogOf({ machines: { host }, watchdog }: VmParts) {
   const { timeoutMs } = watchdog;
   if (host.watchdog === null && timeoutMs !== null && watchdog.problem() !== null)
     return { timeoutMs, state: "missing" as const };
@@ -105,7 +105,7 @@ function watchdogOf({ machines: { host }, watchdog }: MachineParts) {
   return { timeoutMs: timeoutUs / 1000, state: host.watchdog === null ? ("idle" as const) : state };
 }
 
-function watchdogProblems({ watchdog, machines: { host } }: MachineParts): Reason[] {
+function watchdogProblems({ watchdog, machines: { host } }: VmParts): Reason[] {
   const problem = watchdog.problem();
   // What was tried, and why it failed, is said by the attempt.
   const isTried = Object.keys(host.troubles).some((name) => name.startsWith("watchdog/"));
@@ -116,31 +116,31 @@ function watchdogProblems({ watchdog, machines: { host } }: MachineParts): Reaso
 }
 
 /** Until it is mended, a snapshot that somebody makes is not known, and the machine could go back in time. */
-function runningProblems({ running: { problem } }: MachineParts): Reason[] {
+function runningProblems({ running: { problem } }: VmParts): Reason[] {
   if (problem === null || problem.code === "HYPERVISOR_DOWN") return [];
   const message = `It is not known which VMs run here: ${problem.message} ${problem.hint}`;
   return [{ code: problem.code, message, facts: { subject: "running" } }];
 }
 
 /** What does not succeed at present, in the order of the steps' names. */
-function problemsOf(room: MachineParts): Reason[] {
+function problemsOf(room: VmParts): Reason[] {
   return Object.entries(room.machines.host.troubles)
     .sort(([left], [right]) => (left < right ? -1 : 1))
     .map(([subject, { error, failures }]) => ({
       code: error.code,
-      message: `${machineOf(subject)}${error.message} ${error.hint}`,
+      message: `${vmOf(subject)}${error.message} ${error.hint}`,
       facts: { subject, failures },
     }));
 }
 
 /** The machine that a step was about, to be put before what it came to. */
-function machineOf(subject: string): string {
+function vmOf(subject: string): string {
   const vm = /^(?:copy|storage|cancel):([^/]+)\//.exec(subject)?.[1];
   return vm === undefined ? "" : `${vm}: `;
 }
 
 /** Of this host, as if it led: said before a host has to be switched off. */
-function deviceProblems(room: MachineParts): Reason[] {
+function deviceProblems(room: VmParts): Reason[] {
   return room.devices.configured.flatMap((device) => {
     const error = room.devices.problemOf(device);
     if (error === null) return [];

@@ -5,7 +5,7 @@ import {
   followingRecord,
   isGivenUp,
   isOfPredecessor,
-  type MachinesLoop,
+  type VmsLoop,
   recordChange,
   settingsAfter,
 } from "@quorate/core-failover";
@@ -21,7 +21,7 @@ const WRITES_AT_ONCE = 24;
 const RETRY_MS = 2000;
 
 interface Parts {
-  readonly machines: Pick<MachinesLoop, "host" | "relocator" | "toHost">;
+  readonly machines: Pick<VmsLoop, "host" | "relocator" | "toHost">;
   readonly inventory: Inventory;
   readonly records: ClusterRecords;
   readonly definitions: Definitions;
@@ -68,7 +68,7 @@ export class DesiredUpkeep {
   async #applyAll(): Promise<boolean> {
     const { inventory, records, machines, complain } = this.#parts;
     // Until it has looked, this host does not know whether a VM of that name runs here.
-    if (machines.host.copiesSeenAtUs === null) return false;
+    if (machines.host.instancesSeenAtUs === null) return false;
     // First, so that a rename is confirmed only when the VM can start here.
     let isAllDone = await this.#names.follow(records.desired);
     const kept = inventory.ofHosts("record");

@@ -9,10 +9,10 @@ import {
 } from "@quorate/host";
 import { type LibvirtObjects, resolveDefinition } from "@quorate/host/resources";
 import { storagesOf } from "./definitions.ts";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 
 /** What this host's libvirt knows and nobody has taken under care, by name. Throws QuorateError HYPERVISOR_DOWN. */
-export async function discover(room: MachineParts) {
+export async function discover(room: VmParts) {
   const [known, seen, replica] = await Promise.all([
     room.hypervisor.definitions(),
     room.hypervisor.inspect(),
@@ -73,7 +73,7 @@ function resolver(resources: LibvirtObjects): (xml: string, name: string) => Pro
 }
 
 /** What it takes to move it live from here, by what it runs with. */
-async function leavingOf(room: MachineParts, name: string, live: string) {
+async function leavingOf(room: VmParts, name: string, live: string) {
   try {
     const meaning = room.definitions.read(live, name);
     const snapshots = await room.hypervisor.snapshots(name);
@@ -87,7 +87,7 @@ async function leavingOf(room: MachineParts, name: string, live: string) {
   }
 }
 
-function meaningOf(room: MachineParts, { name, xml }: KnownDomain) {
+function meaningOf(room: VmParts, { name, xml }: KnownDomain) {
   try {
     const { memoryMib, vcpus, disks, obstacles } = room.definitions.read(xml, name);
     const shown = disks.map(({ target, kind, source }) => ({ target, kind, source }));

@@ -1,12 +1,12 @@
 import { QuorateError, type VmId } from "@quorate/contracts";
-import type { MachineDefinition } from "@quorate/host";
+import type { VmDefinition } from "@quorate/host";
 import { withLibvirtNetworks } from "@quorate/host/resources";
 import { exportFirmware } from "./firmware/commands.ts";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 import { replicaIfNeeded } from "./record-command.ts";
 
 /** A VM's newest record and the text of its definition, whichever host keeps them, and even if that host is dead. */
-export async function exportVm(room: MachineParts, vm: VmId, withFirmware?: "newest" | "stored") {
+export async function exportVm(room: VmParts, vm: VmId, withFirmware?: "newest" | "stored") {
   const replica = await replicaIfNeeded(room);
   const kept = room.inventory.all(replica).find(({ record }) => record.vm === vm);
   if (kept === undefined || kept.record.wanted === "undefined")
@@ -26,7 +26,7 @@ export async function exportVm(room: MachineParts, vm: VmId, withFirmware?: "new
   };
 }
 
-function partsOf({ uuid, disks }: MachineDefinition) {
+function partsOf({ uuid, disks }: VmDefinition) {
   const written = disks.filter(({ writing }) => writing !== "none");
   return [
     { name: `the UUID ${uuid}`, keys: [uuid] },

@@ -1,19 +1,19 @@
 import { QuorateError } from "@quorate/contracts";
 import {
-  checkMachines,
-  type GatedMachine,
+  checkVms,
+  type GatedVm,
   hasUnnamedServers,
   isWithin,
-  type MachineDefinition,
-  type MachineGate,
-  type MachineGateInspection,
-  machineNumber,
+  type VmDefinition,
+  type VmGate,
+  type VmGateInspection,
+  vmNumber,
   type StorageEndpoint,
   type StorageNetwork,
 } from "@quorate/host";
-import { endpointsOf, gatedMachine, type KnownDefinition, networksOf } from "./definitions.ts";
+import { endpointsOf, gatedVm, type KnownDefinition, networksOf } from "./definitions.ts";
 
-type OpenGates = MachineGateInspection["open"];
+type OpenGates = VmGateInspection["open"];
 
 /**
  * What the gate holds: every VM that this process has heard of, and every storage and network that one of them or the
@@ -21,9 +21,9 @@ type OpenGates = MachineGateInspection["open"];
  * A storage is never dropped while the process lives, because it would then be open to what is left of an old instance.
  */
 export class GateHolder {
-  readonly #gate: MachineGate;
+  readonly #gate: VmGate;
   readonly #isInUse: (vm: string) => boolean;
-  readonly #machines = new Map<string, GatedMachine>();
+  readonly #machines = new Map<string, GatedVm>();
   readonly #namesByNumber = new Map<number, string>();
   /** By address and port. */
   readonly #storage = new Map<string, StorageEndpoint>();
@@ -41,20 +41,20 @@ export class GateHolder {
   #unhooked: ReadonlyMap<string, QuorateError> = new Map();
   #hooking: Promise<void> = Promise.resolve();
   /** The VMs of the last successful load; null when the tables may be gone. */
-  #inKernel: ReadonlyMap<string, GatedMachine> | null = null;
+  #inKernel: ReadonlyMap<string, GatedVm> | null = null;
   #found: { readonly open: OpenGates; readonly atMs: number } | null = null;
   #loading: Promise<void> = Promise.resolve();
 
   /** A VM for which `isInUse` is false gives up its number to another VM that needs it: a renamed one, for example. */
-  constructor(gate: MachineGate, isInUse: (vm: string) => boolean) {
+  constructor(gate: VmGate, isInUse: (vm: string) => boolean) {
     this.#gate = gate;
     this.#isInUse = isInUse;
   }
 
   /** Throws QuorateError where `hold` would, and changes nothing. */
-  check(vm: string, meaning: MachineDefinition): void {
-    const machine = gatedMachine(vm, meaning);
-    checkMachines({ machines: [machine], storage: endpointsOf(meaning), networks: networksOf(meaning) });
+  check(vm: string, meaning: VmDefinition): void {
+    const machine = gatedVm(vm, meaning);
+    checkVms({ machines: [machine], storage: endpointsOf(meaning), networks: networksOf(meaning) });
     const other = this.#namesByNumber.get(machine.number);
     if (other === undefined || other === vm || !this.#isInUse(other)) return;
     throw new QuorateError(
@@ -65,9 +65,9 @@ export class GateHolder {
   }
 
   /** Throws QuorateError if this VM cannot be held; nothing has changed then. */
-  hold(vm: string, meaning: MachineDefinition): void {
+  hold(vm: string, meaning: VmDefinition): void {
     this.check(vm, meaning);
-    const { number, nicCount } = gatedMachine(vm, meaning);
+    const { number, nicCount } = gatedVm(vm, meaning);
     const before = this.#machines.get(vm);
     if (before !== undefined) this.#namesByNumber.delete(before.number);
     this.#machines.delete(this.#namesByNumber.get(number) ?? vm);
@@ -89,16 +89,16 @@ export class GateHolder {
   }
 
   /** The storages of a definition by which something runs that is defined otherwise by now. Throws as `hold`. */
-  holdStorage(meaning: MachineDefinition): void {
+  holdStorage(meaning: VmDefinition): void {
     const [storage, networks] = [endpointsOf(meaning), networksOf(meaning)];
-    checkMachines({ machines: [], storage, networks });
+    checkVms({ machines: [], storage, networks });
     for (const each of storage) this.#storage.set(`${each.address} ${each.port}`, each);
     this.#holdNetworks(networks);
   }
 
   /** Says by which definition the VM's process runs, or is about to be started. */
   runsBy({ xml, meaning }: KnownDefinition): void {
-    const number = machineNumber(meaning.uuid);
+    const number = vmNumber(meaning.uuid);
     const networks = networksOf(meaning);
     // An iSCSI portal or a web server may be anywhere. The lease covers those connections too.
     if (networks.length > 0 && !hasUnnamedServers(xml)) this.#confined.add(number);

@@ -1,9 +1,9 @@
-import { machineSubject, type NodeId, VmReportSchema, VmStatementSchema } from "@quorate/contracts";
+import { vmSubject, type NodeId, VmReportSchema, VmAssignmentSchema } from "@quorate/contracts";
 import type { Bus, BusSubscription } from "@quorate/runtime";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 
 /** What the parts hear of libvirt, of the other hosts and of the master, from now on. */
-export function hearMachines(
+export function hearVms(
   bus: Bus,
   { node, clusterName }: { node: NodeId; clusterName: string },
   {
@@ -18,7 +18,7 @@ export function hearMachines(
     upkeep,
     records,
     desired,
-  }: MachineParts,
+  }: VmParts,
 ): BusSubscription[] {
   hypervisor.onChange((what) => {
     if (what === "state") {
@@ -38,14 +38,14 @@ export function hearMachines(
       machines.onSeen(heard.map((each) => each.node));
       machines.onHeard(heard);
     }),
-    bus.subscribeRepeated(machineSubject(clusterName, "*", "report"), VmReportSchema, (report) => {
+    bus.subscribeRepeated(vmSubject(clusterName, "*", "report"), VmReportSchema, (report) => {
       machines.toMaster({ kind: "report", report });
       desired.onReport(report);
       portals.onReport(report);
       offers.hear(report);
       firmware.hear(report);
     }),
-    bus.subscribeRepeated(machineSubject(clusterName, node, "statement"), VmStatementSchema, (statement) => {
+    bus.subscribeRepeated(vmSubject(clusterName, node, "statement"), VmAssignmentSchema, (statement) => {
       upkeep.fetchFor(statement);
       machines.toHost({ kind: "statement", statement });
       upkeep.review();

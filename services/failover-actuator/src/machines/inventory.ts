@@ -1,5 +1,5 @@
 import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
-import { compareRecords, type MachinesLoop, withDesired } from "@quorate/core-failover";
+import { compareRecords, type VmsLoop, withDesired } from "@quorate/core-failover";
 
 export interface KeptRecord {
   readonly node: NodeId;
@@ -8,9 +8,9 @@ export interface KeptRecord {
 
 /** What is known of the cluster's machines: this host's own records as they are now, and what others say of theirs. */
 export class Inventory {
-  readonly #machines: Pick<MachinesLoop, "host" | "relocator">;
+  readonly #machines: Pick<VmsLoop, "host" | "relocator">;
 
-  constructor(machines: Pick<MachinesLoop, "host" | "relocator">) {
+  constructor(machines: Pick<VmsLoop, "host" | "relocator">) {
     this.#machines = machines;
   }
 

@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
 import { QuorateError } from "@quorate/contracts";
 import { decodeText, encodeText, hostConfig } from "@quorate/corosync-conf";
-import { createRealMachineGate, type MachineGate } from "@quorate/host";
+import { createRealVmGate, type VmGate } from "@quorate/host";
 import {
   createLogger,
   DEFAULT_CONFIG_FILE,
@@ -20,7 +20,7 @@ export interface LoadGatesOptions {
   readonly stateDir: string;
   /** The operator's file; what runs is in the state folder. */
   readonly configFile: string;
-  readonly gate: MachineGate;
+  readonly gate: VmGate;
   readonly logger: Logger;
 }
 
@@ -74,7 +74,7 @@ export async function runLoadGates(argv: readonly string[]): Promise<void> {
     },
   });
   // No lease waits for it, and a host that boots is busy.
-  const gate = createRealMachineGate({ nowUs: monotonicUs }, { answerTimeoutMs: PATIENCE_MS });
+  const gate = createRealVmGate({ nowUs: monotonicUs }, { answerTimeoutMs: PATIENCE_MS });
   try {
     const logger = createLogger({ service: "load-gates", node: Number(values["node-id"]) });
     const said = await loadGates({ stateDir: values["state-dir"], configFile: values.config, gate, logger });

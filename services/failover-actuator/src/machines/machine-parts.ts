@@ -1,7 +1,7 @@
 import {
   type ClusterConfig,
   hostsWithout,
-  machineSubject,
+  vmSubject,
   type NodeId,
   type PlacementName,
   QuorateError,
@@ -9,15 +9,15 @@ import {
   compiled,
   type VmFeature,
   VmReportSchema,
-  VmStatementSchema,
+  VmAssignmentSchema,
 } from "@quorate/contracts";
-import { MachinesLoop, type MachinesSettings, type FailoverEvent } from "@quorate/core-failover";
-import type { MachineGate } from "@quorate/host";
+import { VmsLoop, type VmsSettings, type FailoverEvent } from "@quorate/core-failover";
+import type { VmGate } from "@quorate/host";
 import type { Bus, Logger, ServiceContext } from "@quorate/runtime";
 import { BoottimeJumpDetector, monotonicUs } from "@quorate/runtime";
-import type { MachineDrivers } from "../drivers.ts";
+import type { VmDrivers } from "../drivers.ts";
 import { reportForAllHosts } from "./blank-names.ts";
-import { carryOutVmStep, type MachineDoors } from "./carry-out.ts";
+import { carryOutVmStep, type VmDeps } from "./carry-out.ts";
 import { ClusterRecords } from "./cluster-records.ts";
 import { ConfiguredWatchdog } from "./configured-watchdog.ts";
 import { Definitions } from "./definitions.ts";
@@ -26,7 +26,7 @@ import { DesiredUpkeep } from "./desired-upkeep.ts";
 import { FirmwareSync } from "./firmware/firmware-sync.ts";
 import { GateHolder } from "./gate-holder.ts";
 import { Inventory } from "./inventory.ts";
-import { RealMachinesWorld } from "./machines-world.ts";
+import { RealVmsWorld } from "./machines-world.ts";
 import { MoveTunnels } from "./move-tunnel.ts";
 import { askOffer } from "./ask-offer.ts";
 import { Networks } from "./networks.ts";
@@ -44,10 +44,10 @@ import { StorageWatcher } from "./storage-watcher.ts";
 import { UpgradeWatch } from "./upgrade-watch.ts";
 import { Migrations } from "./migrations.ts";
 
-export interface MachineRoomOptions {
+export interface VmRoomOptions {
   readonly context: ServiceContext;
   readonly bus: Bus;
-  readonly drivers: MachineDrivers;
+  readonly drivers: VmDrivers;
   readonly logger: Logger;
   reportChanged(): void;
   /** It is logged and kept in the journal too. */
@@ -56,22 +56,22 @@ export interface MachineRoomOptions {
   kernelPauseUs?(): number;
 }
 
-interface MachineStart {
-  readonly settings: MachinesSettings;
-  readonly gate: MachineGate;
+interface VmStart {
+  readonly settings: VmsSettings;
+  readonly gate: VmGate;
   readonly store: RecordStore;
   readonly incarnation: number;
   readonly firmwareUnsavedUntil: PlacementName;
 }
 
 /** What a node has for its machines. */
-export type MachineParts = ReturnType<typeof assembleParts>;
+export type VmParts = ReturnType<typeof assembleParts>;
 
 /** Puts together what cares for machines on this node; nothing of it has begun. `config`: the newest. */
 export function assembleParts(
-  options: MachineRoomOptions,
+  options: VmRoomOptions,
   config: () => ClusterConfig,
-  { settings, gate, store, incarnation, firmwareUnsavedUntil }: MachineStart,
+  { settings, gate, store, incarnation, firmwareUnsavedUntil }: VmStart,
 ) {
   const { context, bus, drivers, logger } = options;
   const { nodeId } = context;
@@ -135,14 +135,14 @@ export function assembleParts(
     );
   };
 
-  const doors: MachineDoors = {
+  const doors: VmDeps = {
     ...{ hypervisor, gate, holder, store, definitions, watchdog },
     pauses: new OwnPauses(context.runDir),
     migrations,
     firmware: () => firmware,
     likelyHolders: otherNodes,
     recordOf: (vm) => inventory.recordOf(vm),
-    mayHaveMachines: () =>
+    mayHaveVms: () =>
       lost ||
       Object.values(machines.host.vms).some(({ copy, record }) => copy !== null || record?.released === null),
     allCopyBootFiles: () => heardHostsHave("boot-file-copies"),
@@ -156,7 +156,7 @@ export function assembleParts(
   const boottime = new BoottimeJumpDetector();
   const { inventory: stored, lost } = store.readRecords(logger);
   const { clusterName } = config();
-  const world = new RealMachinesWorld(nodeId, {
+  const world = new RealVmsWorld(nodeId, {
     suspendedUs: () => options.kernelPauseUs?.() ?? boottime.check(),
     carryOut: (step) => carryOutVmStep(step, doors),
     publishReport: (whole) => {
@@ -171,12 +171,12 @@ export function assembleParts(
         firmware: firmware.revision,
         ...report,
       };
-      bus.publish(machineSubject(clusterName, nodeId, "report"), compiled(VmReportSchema), said);
+      bus.publish(vmSubject(clusterName, nodeId, "report"), compiled(VmReportSchema), said);
     },
     publishStatement: (statement) =>
       void bus.publish(
-        machineSubject(clusterName, statement.to, "statement"),
-        compiled(VmStatementSchema),
+        vmSubject(clusterName, statement.to, "statement"),
+        compiled(VmAssignmentSchema),
         statement,
       ),
     loadReplica: () => replicas.records(),
@@ -186,16 +186,16 @@ export function assembleParts(
   });
 
   /** One that cannot be armed is none, to whoever looks for a host for a machine that needs it. */
-  const withWatchdog = (next: MachinesSettings): MachinesSettings =>
+  const withWatchdog = (next: VmsSettings): VmsSettings =>
     watchdog.problem() === null ? next : { ...next, watchdog: null };
-  const holdConfigured = ({ machines: { storage, storageNetworks, sharedMounts } }: MachinesSettings) => {
+  const holdConfigured = ({ machines: { storage, storageNetworks, sharedMounts } }: VmsSettings) => {
     holder.configure(storage, storageNetworks);
     definitions.configure(sharedMounts, storageNetworks);
   };
 
   // CLOCK_MONOTONIC begins with the kernel.
   const start = { settings: withWatchdog(settings), inventory: stored, incarnation, bootedAtUs: 0 };
-  const machines = new MachinesLoop(start, world.doors);
+  const machines = new VmsLoop(start, world.doors);
   const inventory = new Inventory(machines);
   const records: ClusterRecords = new ClusterRecords({
     ...{ bus, machines, complain },

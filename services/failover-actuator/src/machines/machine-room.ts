@@ -1,24 +1,24 @@
 import type { ClusterConfig } from "@quorate/contracts";
-import type { MachinesLoop } from "@quorate/core-failover";
+import type { VmsLoop } from "@quorate/core-failover";
 import type { BusSubscription } from "@quorate/runtime";
-import { hearMachines } from "./hear-machines.ts";
+import { hearVms } from "./hear-machines.ts";
 import { learnCapacity } from "./learn-capacity.ts";
-import { assembleParts, type MachineParts, type MachineRoomOptions } from "./machine-parts.ts";
+import { assembleParts, type VmParts, type VmRoomOptions } from "./machine-parts.ts";
 import { RecordStore } from "./record-store.ts";
-import { serveMachines } from "./serve-machines.ts";
+import { serveVms } from "./serve-machines.ts";
 import { settingsOf } from "./settings.ts";
 
 const KEPT_LIMIT_MS = 1000;
 
 /** The life of what cares for machines on this node (`assembleParts`). There while `machines` is configured. */
-export class MachineRoom {
-  readonly parts: MachineParts;
+export class VmRoom {
+  readonly parts: VmParts;
   readonly #stopping = new AbortController();
   #config: ClusterConfig;
   #subscriptions: BusSubscription[] = [];
   #kept: Promise<void> = Promise.resolve();
 
-  private constructor(config: ClusterConfig, assemble: (newest: () => ClusterConfig) => MachineParts) {
+  private constructor(config: ClusterConfig, assemble: (newest: () => ClusterConfig) => VmParts) {
     this.#config = config;
     this.parts = assemble(() => this.#config);
   }
@@ -28,17 +28,17 @@ export class MachineRoom {
    * soon as it can be acted upon.
    */
   static async open(
-    options: MachineRoomOptions,
+    options: VmRoomOptions,
     config: ClusterConfig,
-    tell: (machines: MachinesLoop) => void,
-  ): Promise<MachineRoom> {
+    tell: (machines: VmsLoop) => void,
+  ): Promise<VmRoom> {
     const { context, logger } = options;
     const settings = settingsOf(config, context.nodeId, Date.now());
     if (settings === null) throw new Error("a machine room without the section machines");
     const store = new RecordStore(context.stateDir);
     const { written, ...life } = store.beginLife(logger);
     const start = { settings, gate: options.drivers.gate(), store, ...life };
-    const room = new MachineRoom(config, (newest) => assembleParts(options, newest, start));
+    const room = new VmRoom(config, (newest) => assembleParts(options, newest, start));
     // The gates are loaded while the disk writes: a predecessor's leases are running out.
     const held = room.parts.upkeep.holdKnown();
     try {
@@ -53,8 +53,8 @@ export class MachineRoom {
   }
 
   async #begin(
-    { bus, context }: MachineRoomOptions,
-    tell: (machines: MachinesLoop) => void,
+    { bus, context }: VmRoomOptions,
+    tell: (machines: VmsLoop) => void,
     held: Promise<void>,
   ): Promise<void> {
     const { machines, inForce } = this.parts;
@@ -65,7 +65,7 @@ export class MachineRoom {
     // The gates are looked at while the rest begins.
     tell(machines);
     const here = { node: context.nodeId, clusterName: this.#config.clusterName };
-    this.#subscriptions = [...hearMachines(bus, here, this.parts), ...serveMachines(bus, this.parts)];
+    this.#subscriptions = [...hearVms(bus, here, this.parts), ...serveVms(bus, this.parts)];
     this.#kept = this.#untilKept();
     void this.#kept.then(() => this.#attend());
   }
@@ -76,7 +76,7 @@ export class MachineRoom {
    */
   async #untilKept(): Promise<void> {
     const endMs = performance.now() + KEPT_LIMIT_MS;
-    while (this.machines.host.copiesSeenAtUs === null && performance.now() < endMs)
+    while (this.machines.host.instancesSeenAtUs === null && performance.now() < endMs)
       await new Promise((resolve) => setTimeout(resolve, 10));
   }
 
@@ -103,7 +103,7 @@ export class MachineRoom {
     return this.#kept;
   }
 
-  get machines(): MachinesLoop {
+  get machines(): VmsLoop {
     return this.parts.machines;
   }
 
@@ -118,7 +118,7 @@ export class MachineRoom {
     this.parts.inForce.follow(config);
   }
 
-  async #stopMachines(): Promise<void> {
+  async #stopVms(): Promise<void> {
     this.machines.stop();
     await this.parts.world.end();
   }
@@ -136,7 +136,7 @@ export class MachineRoom {
     this.parts.portals.close();
     this.parts.records.close();
     this.parts.desired.close();
-    await this.#stopMachines();
+    await this.#stopVms();
     tunnels.close();
     await Promise.all([storages.close(), running.close()]);
     watchdog.close();
@@ -146,7 +146,7 @@ export class MachineRoom {
   /** The section was deleted: machines are nobody's business here any more, and nothing of ours is in their way. */
   async giveUp(): Promise<void> {
     // Nothing arms it, or loads a gate, any more.
-    await this.#stopMachines();
+    await this.#stopVms();
     await this.parts.watchdog.disarm();
     await this.parts.gate.unload();
     await this.close();

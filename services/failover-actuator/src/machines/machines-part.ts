@@ -9,8 +9,8 @@ import type { Departure } from "@quorate/core-failover";
 import type { BridgeFilter } from "@quorate/host";
 import type { BusSubscription } from "@quorate/runtime";
 import { BridgeFilterWatch } from "./bridge-filter-watch.ts";
-import type { MachineRoomOptions } from "./machine-parts.ts";
-import { MachineRoom } from "./machine-room.ts";
+import type { VmRoomOptions } from "./machine-parts.ts";
+import { VmRoom } from "./machine-room.ts";
 
 /** How long after a failure the room is tried again: a full disk, say. */
 const RETRY_MS = 2000;
@@ -19,13 +19,13 @@ const RETRY_MS = 2000;
 const RELOCATE_TOKENS = 2;
 
 /** Machines while the configuration asks for them; opens, follows and closes the room with it. */
-export class MachinesPart {
-  readonly #options: MachineRoomOptions;
+export class VmsPart {
+  readonly #options: VmRoomOptions;
   readonly #filterWatch: BridgeFilterWatch;
   #config: ClusterConfig;
-  #room: MachineRoom | null = null;
+  #room: VmRoom | null = null;
   /** Given up, and not out of the way yet. */
-  #leaving: MachineRoom | null = null;
+  #leaving: VmRoom | null = null;
   /** The newest of each: a room that opens after a restart has no time to wait for the next. */
   #grant: GrantMessage | null = null;
   #quorum: QuorumMessage | null = null;
@@ -35,7 +35,7 @@ export class MachinesPart {
   /** One after the other. */
   #last: Promise<void> = Promise.resolve();
 
-  constructor(options: MachineRoomOptions, config: ClusterConfig, filter: BridgeFilter) {
+  constructor(options: VmRoomOptions, config: ClusterConfig, filter: BridgeFilter) {
     this.#options = options;
     this.#config = config;
     const { logger } = options;
@@ -61,7 +61,7 @@ export class MachinesPart {
     return [...new Set(used)].sort();
   }
 
-  get room(): MachineRoom | null {
+  get room(): VmRoom | null {
     return this.#room;
   }
 
@@ -81,10 +81,10 @@ export class MachinesPart {
   }
 
   /** What the actuator says of this host; a host that has not looked at its machines yet is not clean. */
-  withMachines(report: ReportMessage): ReportMessage {
+  withVms(report: ReportMessage): ReportMessage {
     if (this.#room !== null) {
       const problems = [...report.problems, ...this.#filterWatch.problems];
-      return this.#room.machines.withMachines({ ...report, problems });
+      return this.#room.machines.withVms({ ...report, problems });
     }
     return this.#config.machines === undefined ? report : { ...report, cleanUnderTerm: null };
   }
@@ -138,7 +138,7 @@ export class MachinesPart {
 
   async #open(): Promise<void> {
     this.#hear();
-    this.#room = await MachineRoom.open(this.#options, this.#config, (machines) => {
+    this.#room = await VmRoom.open(this.#options, this.#config, (machines) => {
       if (this.#grant !== null) machines.onGrant(this.#grant);
       if (this.#quorum !== null) machines.onQuorum(this.#quorum);
     });

@@ -1,6 +1,6 @@
 import type { Given, NodeId, Reason } from "@quorate/contracts";
 import type {
-  MachinesWorld,
+  VmsWorld,
   RelocatorInput,
   RelocatorState,
   VmHostInput,
@@ -12,8 +12,8 @@ import type {
 import { Afterwards, type InputRecorder, LoopClock, monotonicUs } from "@quorate/runtime";
 import { recorderFor } from "./recorder-for.ts";
 
-export interface MachinesWorldOptions
-  extends Pick<MachinesWorld, "suspendedUs" | "publishReport" | "publishStatement" | "reportChanged"> {
+export interface VmsWorldOptions
+  extends Pick<VmsWorld, "suspendedUs" | "publishReport" | "publishStatement" | "reportChanged"> {
   carryOut(step: VmStep): Promise<VmOutcome>;
   loadReplica(): Promise<{ node: NodeId; record: VmRecord }[] | null>;
   switchOff(node: NodeId, isWanted: () => boolean): Promise<string | null>;
@@ -21,8 +21,8 @@ export interface MachinesWorldOptions
 }
 
 /** The world of the machines' loop: timers, what is under way, and what is told a little later. */
-export class RealMachinesWorld {
-  readonly doors: MachinesWorld;
+export class RealVmsWorld {
+  readonly doors: VmsWorld;
   readonly recorders: {
     readonly host: InputRecorder<VmHostState, Given<VmHostInput>>;
     readonly master: InputRecorder<RelocatorState, Given<RelocatorInput>>;
@@ -31,11 +31,11 @@ export class RealMachinesWorld {
   readonly #afterwards = new Afterwards();
   readonly #underWay = new Set<Promise<void>>();
 
-  constructor(node: NodeId, options: MachinesWorldOptions) {
-    const { suspendedUs, publishReport, publishStatement, reportChanged } = options;
+  constructor(node: NodeId, options: VmsWorldOptions) {
+    const { suspendedUs, publishReport, publishStatement: publishAssignment, reportChanged } = options;
     this.recorders = { host: recorderFor(node, "vm-host"), master: recorderFor(node, "vm-master") };
     this.doors = {
-      ...{ suspendedUs, publishReport, publishStatement, reportChanged },
+      ...{ suspendedUs, publishReport, publishStatement: publishAssignment, reportChanged },
       recorders: this.recorders,
       nowUs: monotonicUs,
       wakeAfter: (core, delayUs, wake) => this.#clocks[core].wakeAfter(delayUs, wake),

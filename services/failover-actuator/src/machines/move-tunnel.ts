@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
-import { machineSubject, type NodeId, QuorateError, type VmTunnel, VmTunnelSchema } from "@quorate/contracts";
+import { vmSubject, type NodeId, QuorateError, type VmTunnel, VmTunnelSchema } from "@quorate/contracts";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 
 /** Libvirt's own doors on a host, for root alone: that of all daemons in one, and that of QEMU's. */
@@ -34,7 +34,7 @@ interface Channel {
  */
 export class MoveTunnels {
   readonly #bus: Bus;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #expects: (vm: string, from: NodeId) => boolean;
   readonly #libvirtSockets: readonly string[];
   readonly #channels = new Map<string, Channel>();
@@ -48,17 +48,17 @@ export class MoveTunnels {
    */
   constructor(
     bus: Bus,
-    folder: string,
+    directory: string,
     expects: (vm: string, from: NodeId) => boolean,
     libvirtSockets: readonly string[] = LIBVIRT_SOCKETS,
   ) {
     this.#bus = bus;
-    this.#folder = folder;
+    this.#directory = directory;
     this.#expects = expects;
     this.#libvirtSockets = libvirtSockets;
     this.#subscriptions = [
       bus.serve("failover-actuator", "machine-receive", (body) => this.#receive(body)),
-      bus.subscribe(machineSubject(bus.clusterName, bus.nodeId, "tunnel"), VmTunnelSchema, (message) =>
+      bus.subscribe(vmSubject(bus.clusterName, bus.nodeId, "tunnel"), VmTunnelSchema, (message) =>
         this.#take(message),
       ),
     ];
@@ -74,8 +74,8 @@ export class MoveTunnels {
       if (error instanceof QuorateError && error.code === "BUS_UNREACHABLE") return null;
       throw error;
     }
-    const folder = await mkdtemp(join(this.#folder, "move-"));
-    const path = join(folder, "libvirt");
+    const directory = await mkdtemp(join(this.#directory, "move-"));
+    const path = join(directory, "libvirt");
     const server = createServer((socket) => {
       // The other side has opened one connection, for one.
       server.close();
@@ -90,7 +90,7 @@ export class MoveTunnels {
         this.#leaving.delete(vm);
         if (this.#channels.has(id)) this.#end(id);
         else this.#send(to, { id, from: this.#bus.nodeId, number: 0, data: null });
-        await rm(folder, { recursive: true, force: true });
+        await rm(directory, { recursive: true, force: true });
       },
     };
   }
@@ -163,6 +163,6 @@ export class MoveTunnels {
   }
 
   #send(to: NodeId, message: VmTunnel): boolean {
-    return this.#bus.publish(machineSubject(this.#bus.clusterName, to, "tunnel"), VmTunnelSchema, message);
+    return this.#bus.publish(vmSubject(this.#bus.clusterName, to, "tunnel"), VmTunnelSchema, message);
   }
 }

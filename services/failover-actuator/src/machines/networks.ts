@@ -6,12 +6,12 @@ import {
   type NodeId,
   type PeersMessage,
 } from "@quorate/contracts";
-import type { MachinesLoop } from "@quorate/core-failover";
-import type { MachineDefinition } from "@quorate/host";
+import type { VmsLoop } from "@quorate/core-failover";
+import type { VmDefinition } from "@quorate/host";
 import type { Definitions } from "./definitions.ts";
 
 export interface NetworksOptions {
-  readonly machines: Pick<MachinesLoop, "host" | "relocator" | "toHost">;
+  readonly machines: Pick<VmsLoop, "host" | "relocator" | "toHost">;
   readonly definitions: Pick<Definitions, "peek">;
   config(): ClusterConfig;
   /** The bridge that a libvirt network uses on a host, if that is known. */
@@ -75,8 +75,8 @@ export class Networks {
    * What the loss of these devices means for a VM on that host. `used`: its bridges there. `cutOff`: those on which it counts
    * as unreachable. `cutOffAs`: what stands for them on hosts that map its libvirt networks to other bridges.
    */
-  lossFor(nics: MachineDefinition["nics"], node: NodeId, lost: readonly Network[]) {
-    const bridgeAt = ({ source, network }: MachineDefinition["nics"][number], at: NodeId) =>
+  lossFor(nics: VmDefinition["nics"], node: NodeId, lost: readonly Network[]) {
+    const bridgeAt = ({ source, network }: VmDefinition["nics"][number], at: NodeId) =>
       network === undefined ? source : this.#options.bridgeOf?.(network, at);
     const bridgesAt = (these: typeof nics, at: NodeId) => [
       ...new Set(these.flatMap((nic) => bridgeAt(nic, at) ?? [])),

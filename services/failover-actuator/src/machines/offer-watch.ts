@@ -6,8 +6,8 @@ import {
   QuorateError,
   type VmReport,
 } from "@quorate/contracts";
-import type { MachinesLoop } from "@quorate/core-failover";
-import type { MachineDefinition } from "@quorate/host";
+import type { VmsLoop } from "@quorate/core-failover";
+import type { VmDefinition } from "@quorate/host";
 import { firmwareOf, type HostResources, requirementsOf, type VmFirmware } from "@quorate/host/resources";
 import type { Definitions } from "./definitions.ts";
 import type { FirmwareSync } from "./firmware/firmware-sync.ts";
@@ -22,7 +22,7 @@ import {
 import { OwnOffer } from "./own-offer.ts";
 
 export interface OfferWatchOptions {
-  readonly machines: Pick<MachinesLoop, "host" | "relocator" | "toMaster">;
+  readonly machines: Pick<VmsLoop, "host" | "relocator" | "toMaster">;
   readonly inventory: Pick<Inventory, "all">;
   readonly resources: HostResources;
   readonly firmware: Pick<FirmwareSync, "isSaved" | "hostsWithoutState">;
@@ -34,7 +34,7 @@ export interface OfferWatchOptions {
   complain(error: unknown): void;
 }
 
-type Notes = Pick<MachineDefinition, "obstacles" | "elsewhere">;
+type Notes = Pick<VmDefinition, "obstacles" | "elsewhere">;
 type Lack = { what: string; nodes: NodeId[]; only?: "start" | "live" };
 
 export const NEWEST_STATE =

@@ -1,15 +1,15 @@
 /** Decides for which VMs the gate holds Open vSwitch ports, and keeps such a VM from running where it would not. */
 import { QuorateError, quotedForShell } from "@quorate/contracts";
-import type { Hypervisor, MachineDefinition } from "@quorate/host";
+import type { Hypervisor, VmDefinition } from "@quorate/host";
 import { localBridge } from "@quorate/host/resources";
 
-export function hasGatedPorts({ nics }: MachineDefinition): boolean {
+export function hasGatedPorts({ nics }: VmDefinition): boolean {
   return nics.some(({ hooked }) => hooked === true);
 }
 
 /** Throws QuorateError if a port that counts as gated would bypass the gate on this host. */
 export async function refuseBypassedPorts(
-  { name, nics }: MachineDefinition,
+  { name, nics }: VmDefinition,
   hypervisor: Hypervisor,
 ): Promise<void> {
   for (const nic of nics.filter(({ hooked }) => hooked === true)) {

@@ -6,23 +6,23 @@ import { join } from "node:path";
  * and the guest must be paused all the same. In the run directory, which is memory, as the paused guest is: a boot ends both.
  */
 export class OwnPauses {
-  readonly #folder: string;
+  readonly #directory: string;
 
   constructor(runDir: string) {
-    this.#folder = join(runDir, "paused");
+    this.#directory = join(runDir, "paused");
   }
 
   has(vm: string): boolean {
-    return existsSync(join(this.#folder, vm));
+    return existsSync(join(this.#directory, vm));
   }
 
   /** Throws what the file system says. */
   add(vm: string): void {
-    mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
-    writeFileSync(join(this.#folder, vm), "");
+    mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+    writeFileSync(join(this.#directory, vm), "");
   }
 
   delete(vm: string): void {
-    rmSync(join(this.#folder, vm), { force: true });
+    rmSync(join(this.#directory, vm), { force: true });
   }
 }

@@ -1,7 +1,7 @@
 /** Decides, when a VM is defined, which of its Open vSwitch ports the gate holds. */
 import { type FeatureInUse, hostsWithout } from "@quorate/contracts";
 import { markOpenVswitchPorts } from "@quorate/host";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 import { hasGatedPorts } from "./open-vswitch.ts";
 
 const FEATURE = "open-vswitch-gate";
@@ -12,7 +12,7 @@ const FEATURE = "open-vswitch-gate";
  */
 export function withGatedPorts(
   xml: string,
-  { hypervisor, machines, otherNodes }: MachineParts,
+  { hypervisor, machines, otherNodes }: VmParts,
   isRunning: boolean,
 ): Promise<string> {
   const mayGate = !isRunning && hostsWithout(FEATURE, otherNodes(), machines.relocator.reports).length === 0;
@@ -22,7 +22,7 @@ export function withGatedPorts(
   );
 }
 
-export function gatedPortsInUse({ inventory, definitions }: MachineParts): FeatureInUse[] {
+export function gatedPortsInUse({ inventory, definitions }: VmParts): FeatureInUse[] {
   const vms = inventory.all().flatMap(({ record: { vm, wanted, definition, started } }) => {
     const known = [definition, started?.definition ?? definition].flatMap(
       (digest) => definitions.peek(digest) ?? [],

@@ -6,17 +6,17 @@ import {
   type VmRecord,
   type VmReport,
 } from "@quorate/contracts";
-import type { MachinesLoop } from "@quorate/core-failover";
-import { couldBePortal, type MachineGate, usesIscsi } from "@quorate/host";
+import type { VmsLoop } from "@quorate/core-failover";
+import { couldBePortal, type VmGate, usesIscsi } from "@quorate/host";
 import type { Definitions } from "./definitions.ts";
 import type { Inventory } from "./inventory.ts";
 import { olderMembers } from "./upgrade-watch.ts";
 
 export interface PortalWatchOptions {
-  readonly machines: Pick<MachinesLoop, "host" | "relocator">;
+  readonly machines: Pick<VmsLoop, "host" | "relocator">;
   readonly inventory: Pick<Inventory, "reports">;
   readonly definitions: Pick<Definitions, "find" | "peek">;
-  readonly gate: Pick<MachineGate, "unheldPeers">;
+  readonly gate: Pick<VmGate, "unheldPeers">;
   complain(error: unknown): void;
 }
 

@@ -4,7 +4,7 @@ import { desiredOf, isDone, withDesired } from "@quorate/core-failover";
 import type { DesiredWrite } from "./cluster-records.ts";
 import { commandReason } from "./command-reason.ts";
 import type { KeptRecord } from "./inventory.ts";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 
 /** How long a command is decided again because other commands came first. */
 const CONFLICT_LIMIT_MS = 5000;
@@ -21,18 +21,14 @@ export interface VmBasis {
   readonly current: KeptRecord | undefined;
 }
 
-export function basisOf(
-  { inventory, records }: MachineParts,
-  vm: VmId,
-  replica: readonly KeptRecord[],
-): VmBasis {
+export function basisOf({ inventory, records }: VmParts, vm: VmId, replica: readonly KeptRecord[]): VmBasis {
   const kept = inventory.ofVm(vm, "saved", replica);
   const desired = desiredOf(records.desired, vm);
   return { kept, desired, current: desired === undefined ? kept : withDesired(kept, desired) };
 }
 
 /** The replica is worth its size only for the records of hosts that this process has not heard. */
-export async function replicaIfNeeded({ machines, replicas }: MachineParts): Promise<readonly KeptRecord[]> {
+export async function replicaIfNeeded({ machines, replicas }: VmParts): Promise<readonly KeptRecord[]> {
   const { config, reports } = machines.relocator;
   return config.nodes.every((node) => reports[node] !== undefined) ? [] : ((await replicas.records()) ?? []);
 }
@@ -47,7 +43,7 @@ export function requireRecords(isInUse: boolean): void {
   );
 }
 
-export function isInView({ machines }: MachineParts, node: NodeId): boolean {
+export function isInView({ machines }: VmParts, node: NodeId): boolean {
   return machines.relocator.judgement?.members.includes(node) !== false;
 }
 
@@ -56,7 +52,7 @@ export function isInView({ machines }: MachineParts, node: NodeId): boolean {
  * resolves, a quorum has the entries. Throws QuorateError.
  */
 export async function recordCommand(
-  room: MachineParts,
+  room: VmParts,
   kind: "command" | "definition",
   decide: () => Promise<readonly [DesiredWrite, ...DesiredWrite[]]>,
 ): Promise<readonly [DesiredVm, ...DesiredVm[]]> {
@@ -82,7 +78,7 @@ export async function recordCommand(
 
 /** Waits until the VM's host has the command on its disk, as long as that host is there. */
 export async function confirmation(
-  room: MachineParts,
+  room: VmParts,
   desired: DesiredVm,
 ): Promise<{ node: NodeId; isDone: boolean }> {
   const endMs = performance.now() + CONFIRM_LIMIT_MS;

@@ -31,12 +31,12 @@ export function definitionDigest(xml: string): string {
 
 /** This host's inventory on its disk: one file of records, replaced as a whole, and the definitions by digest. */
 export class RecordStore {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #definitions: string;
 
   constructor(stateDir: string) {
-    this.#folder = join(stateDir, "machines");
-    this.#definitions = join(this.#folder, "definitions");
+    this.#directory = join(stateDir, "machines");
+    this.#definitions = join(this.#directory, "definitions");
     mkdirSync(this.#definitions, { recursive: true, mode: 0o700 });
   }
 
@@ -49,7 +49,7 @@ export class RecordStore {
     readonly firmwareUnsavedUntil: PlacementName;
     readonly written: Promise<void>;
   } {
-    const path = join(this.#folder, "life.state");
+    const path = join(this.#directory, "life.state");
     const { state, refused } = takeStateFile(path, VmLifeFileSchema);
     if (refused !== null) logger.error({ code: refused.code, hint: refused.hint }, refused.message);
     const incarnation = Math.max((state?.incarnation ?? 0) + 1, Math.floor(Date.now() / 1000));
@@ -66,7 +66,7 @@ export class RecordStore {
 
   /** A file that cannot be trusted counts as none (`lost`): what runs here is then a copy that nobody ordered. */
   readRecords(logger: Logger): { inventory: VmInventory; lost: boolean } {
-    const { state, refused } = takeStateFile(join(this.#folder, "records.state"), VmInventoryFileSchema);
+    const { state, refused } = takeStateFile(join(this.#directory, "records.state"), VmInventoryFileSchema);
     if (refused !== null) logger.error({ code: refused.code, hint: refused.hint }, refused.message);
     const { records = [], forgotten = [], marks } = state ?? {};
     return {
@@ -78,7 +78,7 @@ export class RecordStore {
   /** The same for who only looks: nothing is moved, for the owner may be writing. */
   peekRecords(logger: Logger): VmRecord[] {
     try {
-      return readStateFile(join(this.#folder, "records.state"), VmInventoryFileSchema)?.records ?? [];
+      return readStateFile(join(this.#directory, "records.state"), VmInventoryFileSchema)?.records ?? [];
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       logger.warn({ code: error.code, hint: error.hint }, error.message);
@@ -89,7 +89,7 @@ export class RecordStore {
   /** Durable when it resolves. Throws QuorateError DISK_FULL. */
   async writeRecords({ records, marks }: VmInventory): Promise<void> {
     const forgotten = records.filter(isForgottenWithBlanks);
-    await writeStateFile(join(this.#folder, "records.state"), {
+    await writeStateFile(join(this.#directory, "records.state"), {
       records: records.filter((record) => !isForgottenWithBlanks(record)),
       ...(marks && { marks }),
       ...(forgotten.length === 0 ? {} : { forgotten }),
@@ -98,14 +98,17 @@ export class RecordStore {
 
   /** The watchdog that was armed last and not taken down, by this life or an earlier one; null: none, or nobody knows. */
   readArmedWatchdog(logger: Logger): WatchdogConfig | null {
-    const { state, refused } = takeStateFile(join(this.#folder, "watchdog.state"), ArmedWatchdogFileSchema);
+    const { state, refused } = takeStateFile(
+      join(this.#directory, "watchdog.state"),
+      ArmedWatchdogFileSchema,
+    );
     if (refused !== null) logger.error({ code: refused.code, hint: refused.hint }, refused.message);
     return state?.watchdog ?? null;
   }
 
   /** Durable when it resolves. Throws QuorateError DISK_FULL. */
   async writeArmedWatchdog(watchdog: WatchdogConfig | null): Promise<void> {
-    await writeStateFile(join(this.#folder, "watchdog.state"), { watchdog });
+    await writeStateFile(join(this.#directory, "watchdog.state"), { watchdog });
   }
 
   /** The definition of that digest; null when it is not here, or not whole any more. */

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { NodeId, VmRecord, VmStatement } from "@quorate/contracts";
-import type { MachinesLoop, VmHostState } from "@quorate/core-failover";
+import type { NodeId, VmRecord, VmAssignment } from "@quorate/contracts";
+import type { VmsLoop, VmHostState } from "@quorate/core-failover";
 import {
   type Definitions,
   holdRecord,
@@ -13,7 +13,7 @@ import type { GateHolder } from "./gate-holder.ts";
 const REFIT_AGAIN_MS = 10_000;
 
 export interface RecordUpkeepOptions {
-  readonly machines: Pick<MachinesLoop, "host" | "toHost">;
+  readonly machines: Pick<VmsLoop, "host" | "toHost">;
   readonly definitions: Definitions;
   readonly holder: GateHolder;
   likelyHolders(): readonly NodeId[];
@@ -51,7 +51,7 @@ export class RecordUpkeep {
   }
 
   /** What an order needs is fetched while it is still being considered. */
-  fetchFor({ orders }: VmStatement): void {
+  fetchFor({ orders }: VmAssignment): void {
     const { machines, definitions, holder, likelyHolders, complain } = this.#options;
     for (const order of orders) {
       if (order.kind !== "run" && order.kind !== "incoming") continue;

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type NodeId, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
 import { compareRecords, isGivenUp } from "@quorate/core-failover";
-import { type MachineDefinition, machineNumber } from "@quorate/host";
+import { type VmDefinition, vmNumber } from "@quorate/host";
 import { refuseBlanksTooEarly } from "./blank-names.ts";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 import type { KeptRecord } from "./inventory.ts";
 import { diskOfBoth } from "./same-disk.ts";
 
@@ -20,8 +20,8 @@ const HINT = "Give it its own name and UUID, or remove the other VM: quorate vm 
  * another node, which gave it up, says of it last. `replica`: what is known of nodes that this process has not heard.
  */
 export async function refuseClash(
-  room: MachineParts,
-  meaning: MachineDefinition,
+  room: VmParts,
+  meaning: VmDefinition,
   replica: readonly KeptRecord[],
 ): Promise<VmRecord | null> {
   const vm = meaning.name;
@@ -38,11 +38,11 @@ export async function refuseClash(
 /** A definition, and the host whose files its local disks are. */
 interface Candidate {
   readonly node: NodeId;
-  readonly meaning: MachineDefinition;
+  readonly meaning: VmDefinition;
 }
 
 /** Throws QuorateError if a host cannot accept the name, or another one runs an unmanaged VM under it. */
-export function refuseUnmanaged(room: MachineParts, vm: string): void {
+export function refuseUnmanaged(room: VmParts, vm: string): void {
   refuseBlanksTooEarly(vm, room.machines.relocator, room.inventory);
   const own = room.machines.host.config.node;
   for (const { node, copies } of room.inventory.reports) {
@@ -53,7 +53,7 @@ export function refuseUnmanaged(room: MachineParts, vm: string): void {
 }
 
 /** Throws QuorateError if one of these VMs has the UUID, a MAC address or a disk of the definition. */
-export async function refuseOthers(room: MachineParts, candidate: Candidate, others: readonly KeptRecord[]) {
+export async function refuseOthers(room: VmParts, candidate: Candidate, others: readonly KeptRecord[]) {
   // Of those that are not known here yet a few at a time: each takes this process's time, and leases are kept by it.
   for (let at = 0; at < others.length; at += ASKED_AT_ONCE) {
     await Promise.all(
@@ -63,7 +63,7 @@ export async function refuseOthers(room: MachineParts, candidate: Candidate, oth
 }
 
 /** What the other machine is started from next, and what it runs with: a definition that nobody has says nothing. */
-export async function refuseCommon(room: MachineParts, candidate: Candidate, other: KeptRecord) {
+export async function refuseCommon(room: VmParts, candidate: Candidate, other: KeptRecord) {
   const { meaning } = candidate;
   const { node, record } = other;
   const digests = new Set([record.definition, record.started?.definition ?? record.definition]);
@@ -79,14 +79,14 @@ export async function refuseCommon(room: MachineParts, candidate: Candidate, oth
 }
 
 /** Two UUIDs of one number would share the user by which the kernel tells the machines' connections. */
-function refuseNumber({ uuid }: MachineDefinition, { node, record }: KeptRecord, other: MachineDefinition) {
-  if (machineNumber(other.uuid) !== machineNumber(uuid)) return;
+function refuseNumber({ uuid }: VmDefinition, { node, record }: KeptRecord, other: VmDefinition) {
+  if (vmNumber(other.uuid) !== vmNumber(uuid)) return;
   const which = other.uuid === uuid ? `the UUID ${uuid}` : `a UUID that counts as the same as ${uuid}`;
   throw new QuorateError("MACHINE_EXISTS", `${record.vm} of node ${node} has ${which}.`, HINT);
 }
 
 /** Two NICs of one address on one bridge: each takes the other's frames away. */
-function refuseMac(meaning: MachineDefinition, { node, record }: KeptRecord, other: MachineDefinition) {
+function refuseMac(meaning: VmDefinition, { node, record }: KeptRecord, other: VmDefinition) {
   const both = meaning.nics.find(({ source, mac }) =>
     other.nics.some((their) => their.source === source && their.mac === mac),
   );
@@ -99,12 +99,7 @@ function refuseMac(meaning: MachineDefinition, { node, record }: KeptRecord, oth
 }
 
 /** Most clones begin as a copy of the XML, with the original's disk in it. */
-function refuseDisk(
-  room: MachineParts,
-  candidate: Candidate,
-  { node, record }: KeptRecord,
-  other: MachineDefinition,
-) {
+function refuseDisk(room: VmParts, candidate: Candidate, { node, record }: KeptRecord, other: VmDefinition) {
   const clash = diskOfBoth(candidate, { node, meaning: other });
   // Whoever has lost a host with the file on top begins anew from the disk below.
   if (clash === null || (clash.above === "other" && isOut(room, node))) return;
@@ -132,7 +127,7 @@ function refuseDisk(
       );
 }
 
-function isOut({ machines }: MachineParts, node: NodeId): boolean {
+function isOut({ machines }: VmParts, node: NodeId): boolean {
   const members = machines.relocator.judgement?.members;
   return members !== undefined && !members.includes(node);
 }
@@ -156,7 +151,7 @@ function succeeded({ node, record }: KeptRecord): VmRecord {
 }
 
 /** Throws MACHINE_EXISTS when a new machine's name became another node's while this one was being taken in. */
-export function refuseLateName(room: MachineParts, vm: string): void {
+export function refuseLateName(room: VmParts, vm: string): void {
   const same = room.inventory.all().find(({ record }) => record.vm === vm);
   if (same !== undefined && same.node !== room.machines.host.config.node) succeeded(same);
 }
@@ -166,7 +161,7 @@ export function refuseLateName(room: MachineParts, vm: string): void {
  * and reports had half a token to arrive, both see both: the newer record counts, of two new ones the lower node's, as
  * for the master. Whoever is not that takes his back and throws MACHINE_EXISTS.
  */
-export async function refuseRival(room: MachineParts, vm: string, definition: string): Promise<void> {
+export async function refuseRival(room: VmParts, vm: string, definition: string): Promise<void> {
   if (room.otherNodes().length === 0) return;
   const { tokenUs } = room.machines.host.config;
   const isSaved = () => room.machines.host.vms[vm]?.saved?.definition === definition;
@@ -183,7 +178,7 @@ export async function refuseRival(room: MachineParts, vm: string, definition: st
   );
 }
 
-function rivalOf(room: MachineParts, vm: string, definition: string): KeptRecord | null {
+function rivalOf(room: VmParts, vm: string, definition: string): KeptRecord | null {
   const { host } = room.machines;
   const { node } = host.config;
   const own = { node, records: [host.vms[vm]?.record ?? []].flat() };

@@ -5,13 +5,13 @@ import { isShuttingDown, refuseTaken } from "./cluster-define.ts";
 import { settingsOfDefinition } from "./definitions.ts";
 import { canMoveVariables } from "./firmware/commands.ts";
 import type { KeptRecord } from "./inventory.ts";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 import { basisOf, confirmation, recordCommand, replicaIfNeeded, requireRecords } from "./record-command.ts";
 import { definitionDigest } from "./record-store.ts";
 import { unknownVm } from "./wish.ts";
 
 /** Forgets the old name and defines the new one in a single commit, so that no interruption leaves both or neither. */
-export async function renameVm(room: MachineParts, asked: { vm: VmId; to: VmId; by?: Issuer | undefined }) {
+export async function renameVm(room: VmParts, asked: { vm: VmId; to: VmId; by?: Issuer | undefined }) {
   const { vm, to, by = null } = asked;
   requireRecords(await room.records.prepare());
   const replica = await replicaIfNeeded(room);
@@ -48,7 +48,7 @@ export async function renameVm(room: MachineParts, asked: { vm: VmId; to: VmId; 
   return { recorded: await confirmation(room, entry), isRepeated: false };
 }
 
-function refuseRunning(room: MachineParts, kept: KeptRecord): void {
+function refuseRunning(room: VmParts, kept: KeptRecord): void {
   const { vm, wanted } = kept.record;
   const name = quotedForShell(vm);
   if (wanted === "running")

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type NodeId, QuorateError, type Reason, type VmRecord } from "@quorate/contracts";
-import type { RunningMachine, VmHostState } from "@quorate/core-failover";
+import type { RunningVm, VmHostState } from "@quorate/core-failover";
 import { followDisks, givenDevices, type Hypervisor, runningDisks } from "@quorate/host";
 import { type Definitions, relocatabilityOf, storagesOf } from "./definitions.ts";
 import type { GateHolder } from "./gate-holder.ts";
@@ -12,7 +12,7 @@ export interface RunningWatchOptions {
   readonly holder: GateHolder;
   host(): Readonly<VmHostState>;
   likelyHolders(): readonly NodeId[];
-  found(running: RunningMachine): void;
+  found(running: RunningVm): void;
   tell(reason: Reason): void;
   complain(error: unknown): void;
 }

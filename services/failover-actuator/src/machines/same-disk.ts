@@ -1,11 +1,11 @@
 import { posix } from "node:path";
 import type { NodeId } from "@quorate/contracts";
-import type { DiskImage, MachineDefinition, MachineDisk } from "@quorate/host";
+import type { DiskImage, VmDefinition, VmDisk } from "@quorate/host";
 
 /** Where a machine is, or would be, with what it writes on. */
 export interface Writer {
   readonly node: NodeId;
-  readonly meaning: MachineDefinition;
+  readonly meaning: VmDefinition;
 }
 
 /** Two disks that do not go together, as messages have them. */
@@ -39,7 +39,7 @@ export function diskOfBoth(one: Writer, other: Writer): DiskClash | null {
   return null;
 }
 
-function writtenBy({ meaning }: Writer): readonly MachineDisk[] {
+function writtenBy({ meaning }: Writer): readonly VmDisk[] {
   return meaning.disks.filter(({ writing }) => writing !== "none");
 }
 

@@ -7,14 +7,14 @@ import { describe } from "./describe.ts";
 import { discover } from "./discover.ts";
 import { exportVm } from "./export-vm.ts";
 import { serveFirmware } from "./firmware/commands.ts";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 import { serveOffers } from "./serve-offers.ts";
 import { renameVm } from "./rename.ts";
 import { wish } from "./wish.ts";
 import { cancelMove } from "./cancel-move.ts";
 
 /** What operators and other nodes can ask of a node's machines. */
-export function serveMachines(bus: Bus, room: MachineParts): BusSubscription[] {
+export function serveVms(bus: Bus, room: VmParts): BusSubscription[] {
   const service = "failover-actuator";
   const definer = new Definer(room);
   return [
@@ -43,7 +43,7 @@ export function serveMachines(bus: Bus, room: MachineParts): BusSubscription[] {
   ];
 }
 
-function protect(room: MachineParts, asked: { vms: string[]; protected: boolean; by?: Issuer | undefined }) {
+function protect(room: VmParts, asked: { vms: string[]; protected: boolean; by?: Issuer | undefined }) {
   const refused = asked.protected
     ? []
     : [...refusalsToUnprotect(room.machines.host, asked.vms, monotonicUs())];
@@ -52,12 +52,12 @@ function protect(room: MachineParts, asked: { vms: string[]; protected: boolean;
 }
 
 function move(
-  room: MachineParts,
+  room: VmParts,
   asked: { vm: string; to: NodeId; bandwidthMibPerS?: number | undefined; by?: Issuer | undefined },
 ) {
   const { vm, to } = asked;
   const term = masterTerm(room);
-  const entry = room.machines.relocator.reign?.table[vm];
+  const entry = room.machines.relocator.masterState?.table[vm];
   if (entry === undefined) {
     throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
   }
@@ -79,7 +79,7 @@ function move(
   return { term };
 }
 
-async function planForNetwork(room: MachineParts, { node, device }: { node: NodeId; device: string }) {
+async function planForNetwork(room: VmParts, { node, device }: { node: NodeId; device: string }) {
   const term = masterTerm(room);
   const copies = room.inventory.reports.find((report) => report.node === node)?.copies ?? [];
   const lost = [
@@ -106,7 +106,7 @@ async function planForNetwork(room: MachineParts, { node, device }: { node: Node
   return { term, ...planCutOff(room.machines.relocator, supposed, monotonicUs()) };
 }
 
-async function planFor(room: MachineParts, down: readonly NodeId[]) {
+async function planFor(room: VmParts, down: readonly NodeId[]) {
   const term = masterTerm(room);
   const plan = planWithout(room.machines.relocator, down, monotonicUs());
   const unchecked = new Map(

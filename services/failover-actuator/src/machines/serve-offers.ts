@@ -3,9 +3,9 @@ import type { NodeId } from "@quorate/contracts";
 import { completeDefinition, isOfThisHost } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
 import type { Bus, BusSubscription } from "@quorate/runtime";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 
-export function serveOffers(bus: Bus, room: MachineParts): BusSubscription[] {
+export function serveOffers(bus: Bus, room: VmParts): BusSubscription[] {
   const service = "failover-actuator";
   return [
     bus.serve(service, "machine-offer", async ({ xml }) => ({ offer: await room.offers.offerFor(xml) })),
@@ -14,10 +14,7 @@ export function serveOffers(bus: Bus, room: MachineParts): BusSubscription[] {
 }
 
 /** Which hosts could start a VM that is defined with this XML on this host. */
-async function offersFor(
-  { hypervisor, definitions, inventory, machines, offers }: MachineParts,
-  asked: string,
-) {
+async function offersFor({ hypervisor, definitions, inventory, machines, offers }: VmParts, asked: string) {
   const resolved = await resolveDefinition(asked, "the definition", hypervisor.resources);
   const xml = await completeDefinition(resolved, "the definition", () => Promise.resolve(randomUUID()));
   const { name: vm, disks } = definitions.read(xml, "the definition");

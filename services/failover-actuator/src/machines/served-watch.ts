@@ -1,10 +1,10 @@
-import type { MachinesLoop } from "@quorate/core-failover";
-import type { MachineGate } from "@quorate/host";
+import type { VmsLoop } from "@quorate/core-failover";
+import type { VmGate } from "@quorate/host";
 import { endpointOf } from "./storage-watcher.ts";
 
 export interface ServedWatchOptions {
-  readonly machines: Pick<MachinesLoop, "host" | "toHost">;
-  readonly gate: Pick<MachineGate, "served">;
+  readonly machines: Pick<VmsLoop, "host" | "toHost">;
+  readonly gate: Pick<VmGate, "served">;
   complain(error: unknown): void;
 }
 

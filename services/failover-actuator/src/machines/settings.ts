@@ -1,5 +1,5 @@
 import { type ClusterConfig, drainLeftMs, type NodeId } from "@quorate/contracts";
-import type { MachinesSettings } from "@quorate/core-failover";
+import type { VmsSettings } from "@quorate/core-failover";
 
 /** A wall clock that is set anew is noticed within this time. */
 const LOOK_AGAIN_MS = 60_000;
@@ -7,11 +7,11 @@ const LOOK_AGAIN_MS = 60_000;
 /** What the newest configuration says by now: a maintenance ends by itself, and no document comes then. */
 export class SettingsInForce {
   readonly #node: NodeId;
-  readonly #apply: (settings: MachinesSettings) => void;
+  readonly #apply: (settings: VmsSettings) => void;
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
 
-  constructor(node: NodeId, apply: (settings: MachinesSettings) => void) {
+  constructor(node: NodeId, apply: (settings: VmsSettings) => void) {
     this.#node = node;
     this.#apply = apply;
   }
@@ -35,7 +35,7 @@ export class SettingsInForce {
 }
 
 /** What the cluster's configuration says at this moment; null without the section `machines`. */
-export function settingsOf(config: ClusterConfig, node: NodeId, wallMs: number): MachinesSettings | null {
+export function settingsOf(config: ClusterConfig, node: NodeId, wallMs: number): VmsSettings | null {
   const { machines, nodes, tokenMs } = config;
   if (machines === undefined) return null;
   return {

@@ -1,8 +1,8 @@
 import type { FeatureInUse } from "@quorate/contracts";
 import { needsConfinement } from "@quorate/host";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 
-export function webServersInUse({ inventory, definitions }: MachineParts): FeatureInUse[] {
+export function webServersInUse({ inventory, definitions }: VmParts): FeatureInUse[] {
   const vms = inventory.all().flatMap(({ record: { vm, wanted, definition } }) => {
     const xml = wanted === "undefined" ? undefined : definitions.peek(definition)?.xml;
     return xml !== undefined && needsConfinement(xml) ? [vm] : [];

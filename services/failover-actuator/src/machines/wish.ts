@@ -1,7 +1,7 @@
 import { type Issuer, QuorateError, quotedForShell, type VmId, type VmRecord } from "@quorate/contracts";
 import { afterCommand } from "@quorate/core-failover";
 import { missingText } from "./desired-upkeep.ts";
-import type { MachineParts } from "./machine-parts.ts";
+import type { VmParts } from "./machine-parts.ts";
 import { basisOf, confirmation, recordCommand, replicaIfNeeded } from "./record-command.ts";
 
 interface Wishes {
@@ -13,7 +13,7 @@ interface Wishes {
 }
 
 /** Starts, stops or forgets a VM, or sets its policies. Without the cluster's records only the VM's own host can. */
-export async function wish(room: MachineParts, vm: VmId, wishes: Wishes) {
+export async function wish(room: VmParts, vm: VmId, wishes: Wishes) {
   const { wanted, prio, move, relocateAfterMs, by = null } = wishes;
   const settings = {
     ...(wanted === null ? {} : { wanted }),
@@ -42,7 +42,7 @@ export function unknownVm(vm: VmId): QuorateError {
   return new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
 }
 
-function ownRecord({ inventory, machines: { host } }: MachineParts, vm: VmId): VmRecord {
+function ownRecord({ inventory, machines: { host } }: VmParts, vm: VmId): VmRecord {
   const found = inventory.all().find((each) => each.record.vm === vm);
   const record = host.vms[vm]?.record ?? null;
   if (found === undefined || found.record.wanted === "undefined") throw unknownVm(vm);
@@ -52,7 +52,7 @@ function ownRecord({ inventory, machines: { host } }: MachineParts, vm: VmId): V
 }
 
 function refuseSecondInstance(
-  room: MachineParts,
+  room: VmParts,
   record: Pick<VmRecord, "vm" | "wanted">,
   wanted: Wishes["wanted"],
 ): void {

@@ -6,7 +6,7 @@ import {
   HostVersionSchema,
   LinksSchema,
   MachineListSchema,
-  MachinePlanSchema,
+  VmPlanSchema,
   SessionSchema,
   StatusSchema,
   ToleranceSchema,
@@ -21,7 +21,7 @@ const ANSWERS = {
   status: { schema: StatusSchema.meta({ id: "Status" }), as: "quorate status --json" },
   vms: { schema: MachineListSchema.meta({ id: "MachineList" }), as: "quorate vm list --json" },
   plan: {
-    schema: MachinePlanSchema.meta({ id: "MachinePlan" }),
+    schema: VmPlanSchema.meta({ id: "MachinePlan" }),
     as: 'quorate plan --if "node 4 down" --json',
   },
   tolerance: { schema: ToleranceSchema.meta({ id: "Tolerance" }), as: "quorate plan --json" },

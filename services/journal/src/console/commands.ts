@@ -46,15 +46,16 @@ export class Commands {
     definition: string | null = null,
   ): Promise<CommandEnd> {
     this.#running += 1;
-    const folder = definition === null ? null : mkdtempSync(join(this.#runDir, "console-order-"));
+    const directory = definition === null ? null : mkdtempSync(join(this.#runDir, "console-order-"));
     const options = form === "json" ? [...this.#places, "--json"] : this.#places;
     try {
-      if (folder !== null) writeFileSync(join(folder, DEFINITION_FILE), definition ?? "", { mode: 0o600 });
+      if (directory !== null)
+        writeFileSync(join(directory, DEFINITION_FILE), definition ?? "", { mode: 0o600 });
       return await new Promise((resolve, reject) => {
         const child = spawn(program(), withOptions(args, options), {
           stdio: ["ignore", "pipe", "pipe"],
           env: { ...process.env, [ISSUER_VARIABLE]: JSON.stringify(by) },
-          ...(folder === null ? {} : { cwd: folder }),
+          ...(directory === null ? {} : { cwd: directory }),
         });
         let stdout = "";
         child.stdout.setEncoding("utf8").on("data", (text: string) => {
@@ -67,7 +68,7 @@ export class Commands {
       });
     } finally {
       this.#running -= 1;
-      if (folder !== null) rmSync(folder, { recursive: true, force: true });
+      if (directory !== null) rmSync(directory, { recursive: true, force: true });
     }
   }
 }
@@ -80,8 +81,8 @@ function withOptions(args: readonly string[], options: readonly string[]): strin
 
 /** Beside the services, in a checkout as on a host. */
 function program(): string {
-  for (let folder = import.meta.dirname; ; folder = dirname(folder)) {
-    const path = join(folder, "packages", "cli", "bin", "quorate");
-    if (existsSync(path) || folder === dirname(folder)) return path;
+  for (let directory = import.meta.dirname; ; directory = dirname(directory)) {
+    const path = join(directory, "packages", "cli", "bin", "quorate");
+    if (existsSync(path) || directory === dirname(directory)) return path;
   }
 }

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { testimony } from "@quorate/answers";
+import { peerLog } from "@quorate/answers";
 import { type Decision, JOURNAL_FILE, type NodeId } from "@quorate/contracts";
 import { readJournal } from "@quorate/journal-file";
 import { Timeline, type Told } from "./timeline.ts";
@@ -83,7 +83,7 @@ export class History {
     if (bus === null) return;
     const nowMs = Date.now();
     const fromMs = this.#asked.get(node) ?? nowMs - OTHERS_MS;
-    const { decisions, problem } = await testimony(bus, node, { fromMs, untilMs: nowMs + OVERLAP_MS });
+    const { decisions, problem } = await peerLog(bus, node, { fromMs, untilMs: nowMs + OVERLAP_MS });
     if (problem !== null) {
       this.#failedMs.set(node, nowMs);
       return;

@@ -1,24 +1,24 @@
-import type { MachineList } from "@quorate/answers";
+import type { VmList } from "@quorate/answers";
 
 /** What became of machines since the last time: there are many, and few change. */
-export interface MachineChange extends MachineList {
+export interface VmChange extends VmList {
   /** Not under care any more. */
   gone: string[];
 }
 
 /** Everything once, then what has changed. */
-export class MachineFeed {
-  #told: MachineList | null = null;
+export class VmFeed {
+  #told: VmList | null = null;
   readonly #lines = new Map<string, string>();
   #rest = "";
 
   /** As of the last `take`. */
-  get all(): MachineList | null {
+  get all(): VmList | null {
     return this.#told;
   }
 
   /** Null: nothing changed. `all`: it has to be told as a whole. */
-  take(now: MachineList | null): { all: MachineList | null } | { change: MachineChange } | null {
+  take(now: VmList | null): { all: VmList | null } | { change: VmChange } | null {
     const before = this.#told;
     this.#told = now;
     if (now === null) {

@@ -27,8 +27,8 @@ export function pageFile(path: string): { type: string; content: Buffer } | null
 
 /** Beside the services, in a checkout as on a host. */
 function placeOf(path: string): string {
-  for (let folder = import.meta.dirname; ; folder = dirname(folder)) {
-    const place = join(folder, path);
-    if (existsSync(place) || folder === dirname(folder)) return place;
+  for (let directory = import.meta.dirname; ; directory = dirname(directory)) {
+    const place = join(directory, path);
+    if (existsSync(place) || directory === dirname(directory)) return place;
   }
 }

@@ -10,8 +10,8 @@ import {
   keptDrills,
   linksOf,
   locateNode,
-  type MachineList,
-  type MachinePlan,
+  type VmList,
+  type VmPlan,
   type Places,
   planWithout,
   previewOf,
@@ -19,7 +19,7 @@ import {
   runningConfiguration,
   type Tolerance,
   toleranceOf,
-  unlessMachinesOff,
+  unlessVmsOff,
   type VersionLine,
   versionList,
   versionText,
@@ -83,7 +83,7 @@ export class Questions {
     return previewOf(action, { status, machines, plan });
   }
 
-  async #machines(): Promise<MachineList> {
+  async #machines(): Promise<VmList> {
     const { machines } = await this.#watch.look();
     if (machines !== null) return machines;
     const hint = "See: quorate status";
@@ -99,7 +99,7 @@ export class Questions {
     return whyJson(where.nodeId, await whyOf(where, about, WHY_ROWS_LIMIT));
   }
 
-  async #plan(suppositions: readonly string[]): Promise<MachinePlan> {
+  async #plan(suppositions: readonly string[]): Promise<VmPlan> {
     const { nodeId, stateDir } = locateNode(this.#places);
     const config = runningConfiguration(stateDir);
     const down = new Set<NodeId>();
@@ -108,13 +108,13 @@ export class Questions {
       down.add(config === null ? Number(name) : findNode(config, name).id);
     }
     const bus = await this.#bus();
-    return unlessMachinesOff(bus, nodeId, () => planWithout(bus, nodeId, [...down]));
+    return unlessVmsOff(bus, nodeId, () => planWithout(bus, nodeId, [...down]));
   }
 
   async #tolerance(): Promise<Tolerance> {
     const bus = await this.#bus();
     const { status } = await this.#watch.look();
-    return unlessMachinesOff(bus, status.node.id, () => toleranceOf(bus, status));
+    return unlessVmsOff(bus, status.node.id, () => toleranceOf(bus, status));
   }
 
   #nodes(): NodeId[] {

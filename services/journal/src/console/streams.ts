@@ -2,7 +2,7 @@ import type { ServerResponse } from "node:http";
 import { type Decision, type NodeId, QuorateError } from "@quorate/contracts";
 import { QUORATE_VERSION } from "@quorate/runtime";
 import { History } from "./history.ts";
-import { MachineFeed } from "./machine-feed.ts";
+import { VmFeed } from "./machine-feed.ts";
 import type { Told } from "./timeline.ts";
 import type { Picture, Watch } from "./watch.ts";
 
@@ -15,7 +15,7 @@ const COME_BACK_MS = 1000;
 export class Streams {
   readonly #watch: Watch;
   readonly #history: History;
-  readonly #machines = new MachineFeed();
+  readonly #machines = new VmFeed();
   readonly #streams = new Set<ServerResponse>();
   #leave: (() => void) | null = null;
 

@@ -1,8 +1,8 @@
 import {
   ask,
   locateNode,
-  machineList,
-  type MachineList,
+  vmList,
+  type VmList,
   openBus,
   type Places,
   type Status,
@@ -23,7 +23,7 @@ const LINGER_MS = 30_000;
 export interface Picture {
   status: Status;
   /** Null where no machine is under care, or nobody says. */
-  machines: MachineList | null;
+  machines: VmList | null;
 }
 
 export interface Onlooker {
@@ -122,7 +122,7 @@ export class Watch {
   async #lookNow(): Promise<Picture> {
     const snapshot = await ask(await this.bus(), locateNode(this.#places));
     const around = snapshot.machines?.value ?? null;
-    return { status: statusOf(snapshot), machines: around === null ? null : machineList(around) };
+    return { status: statusOf(snapshot), machines: around === null ? null : vmList(around) };
   }
 
   /** The sooner of this and what is planned already. */

@@ -3,6 +3,6 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { apiDocument } from "./api-document.ts";
 
-const folder = join(import.meta.dirname, "../../dist");
-mkdirSync(folder, { recursive: true });
-writeFileSync(join(folder, "openapi.json"), `${JSON.stringify(apiDocument())}\n`);
+const directory = join(import.meta.dirname, "../../dist");
+mkdirSync(directory, { recursive: true });
+writeFileSync(join(directory, "openapi.json"), `${JSON.stringify(apiDocument())}\n`);

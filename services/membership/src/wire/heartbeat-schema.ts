@@ -1,5 +1,5 @@
 import {
-  BALLOT_TEXT_MAX,
+  VOTER_STATE_TEXT_MAX,
   BootIdSchema,
   compiled,
   ConfigRefSchema,
@@ -68,15 +68,17 @@ export interface Said {
 }
 
 export function writeHeartbeat({ heartbeat, keys }: Said): Buffer {
-  const { ballot, ...own } = heartbeat;
+  const { ballot: voterState, ...own } = heartbeat;
   const note = {
     ...(keys.table === null ? {} : { table: keys.table }),
     ...(keys.own === null ? {} : { key: keys.own }),
   };
   const head = { ...own, ...note };
-  if (ballot === null) return Buffer.from(JSON.stringify({ ...head, ballot }));
-  const open = { atUs: ballot.name.atUs, leaving: ballot.leaving };
-  return Buffer.from(`${JSON.stringify({ ...head, config: ballot.stored, ballot: open })}\n${ballot.text}`);
+  if (voterState === null) return Buffer.from(JSON.stringify({ ...head, ballot: voterState }));
+  const open = { atUs: voterState.name.atUs, leaving: voterState.leaving };
+  return Buffer.from(
+    `${JSON.stringify({ ...head, config: voterState.stored, ballot: open })}\n${voterState.text}`,
+  );
 }
 
 /** What a peer that holds the key may say; null for anything else. */
@@ -90,14 +92,14 @@ export function readHeartbeat(content: Buffer): Said | null {
   }
   const parsed = compiled(HeadSchema).safeParse(value);
   if (!parsed.success) return null;
-  const { ballot, table, key, ...head } = parsed.data;
+  const { ballot: voterState, table, key, ...head } = parsed.data;
   const keys = { table, own: key };
-  if (ballot === null) return end === -1 ? { heartbeat: { ...head, ballot }, keys } : null;
-  if (end === -1 || head.config === null || content.length - end > BALLOT_TEXT_MAX) return null;
+  if (voterState === null) return end === -1 ? { heartbeat: { ...head, ballot: voterState }, keys } : null;
+  if (end === -1 || head.config === null || content.length - end > VOTER_STATE_TEXT_MAX) return null;
   const carried = {
     node: head.node,
-    name: { bootId: head.bootId, atUs: ballot.atUs },
-    leaving: ballot.leaving,
+    name: { bootId: head.bootId, atUs: voterState.atUs },
+    leaving: voterState.leaving,
     stored: head.config,
     text: content.toString("utf8", end + 1),
   };

@@ -56,7 +56,7 @@ export class Opener {
     this.#keys = options.keys;
   }
 
-  /** `judge` says what the envelope already forbids (`judgeEnvelope` of the core); null lets it pass. */
+  /** `judge` says what the envelope already forbids (`evaluateEnvelope` of the core); null lets it pass. */
   open(datagram: Buffer, ring: number, judge: (envelope: Envelope) => CounterName | null): Opened {
     const unsealed = this.#unseal(datagram, ring, judge);
     if ("refusal" in unsealed) return { ok: false, ...unsealed };

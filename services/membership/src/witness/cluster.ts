@@ -2,9 +2,9 @@ import { randomBytes, randomInt } from "node:crypto";
 import type { RemoteInfo } from "node:dgram";
 import {
   type ClusterConfig,
-  carryBallot,
+  carryVoterState,
   type NodeId,
-  readBallot,
+  readVoterState,
   speakersOf,
   WITNESS_RING,
 } from "@quorate/contracts";
@@ -91,8 +91,8 @@ export class WitnessOfCluster {
           if (next !== null) this.#configure(next);
         },
         readNote,
-        carryBallot,
-        readBallot,
+        carryVoterState,
+        readVoterState,
         diskTrouble: (error) => {
           if (error !== null && trouble === null)
             logger.error(

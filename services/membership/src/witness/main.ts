@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { QuorateError } from "@quorate/contracts";
-import { createLogger, holdFolder } from "@quorate/runtime";
+import { createLogger, holdDirectory } from "@quorate/runtime";
 import { clusterHashOf } from "../wire/envelope.ts";
 import { WitnessOfCluster } from "./cluster.ts";
 import { giveBackStartPages } from "./start-pages.ts";
@@ -50,15 +50,15 @@ async function bindAll(): Promise<Socket> {
 }
 
 /** Whether a cluster's state can be read there. A directory that cannot be entered is logged once, and added to `reported`. */
-function hasState(folder: string, reported: Set<string>): boolean {
+function hasState(directory: string, reported: Set<string>): boolean {
   try {
-    return statSync(join(folder, "witness.state")).isFile();
+    return statSync(join(directory, "witness.state")).isFile();
   } catch (error) {
     const isDenied = (error as NodeJS.ErrnoException).code === "EACCES";
-    if (isDenied && !reported.has(folder) && !folder.endsWith("/lost+found")) {
-      reported.add(folder);
+    if (isDenied && !reported.has(directory) && !directory.endsWith("/lost+found")) {
+      reported.add(directory);
       logger.error(
-        { folder, hint: `As root: chown -R --reference=${stateDir}/. ${folder}` },
+        { folder: directory, hint: `As root: chown -R --reference=${stateDir}/. ${directory}` },
         "The witness may not enter this directory, so it does not vote in the cluster that is stored there.",
       );
     }
@@ -69,19 +69,19 @@ function hasState(folder: string, reported: Set<string>): boolean {
 /** One socket for all clusters. */
 async function run(): Promise<void> {
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
-  await holdFolder(stateDir);
+  await holdDirectory(stateDir);
   const socket = values.address === undefined ? await bindAll() : await bind(values.address);
   /** By what datagrams say of their cluster. Two may have one name: their keys tell them apart. */
   const clusters = new Map<string, WitnessOfCluster[]>();
-  const folders = new Set<string>();
+  const directories = new Set<string>();
   const reported = new Set<string>();
   const look = () => {
     for (const name of readdirSync(stateDir)) {
-      const folder = join(stateDir, name);
+      const directory = join(stateDir, name);
       // A hidden directory is one that `quorate witness join` is still writing.
-      if (folders.has(name) || name.startsWith(".") || !hasState(folder, reported)) continue;
-      folders.add(name);
-      const store = new WitnessStore(folder);
+      if (directories.has(name) || name.startsWith(".") || !hasState(directory, reported)) continue;
+      directories.add(name);
+      const store = new WitnessStore(directory);
       const known = store.open(logger);
       if (known === null) continue;
       const own = logger.child({ cluster: known.config.clusterName, node: known.node });
@@ -91,7 +91,7 @@ async function run(): Promise<void> {
       const hash = clusterHashOf(known.config.clusterName).toString("hex");
       clusters.set(hash, [...(clusters.get(hash) ?? []), witness]);
       witness.start();
-      own.info({ folder }, "This witness has a vote in the cluster, or waits for it.");
+      own.info({ folder: directory }, "This witness has a vote in the cluster, or waits for it.");
     }
   };
   socket.on("message", (datagram, from) => {

@@ -22,9 +22,9 @@ export class WitnessStore {
   readonly folder: string;
   readonly #votes: StateInSlots;
 
-  constructor(folder: string) {
-    this.folder = folder;
-    this.#votes = new StateInSlots(join(folder, VOTE_FILE));
+  constructor(directory: string) {
+    this.folder = directory;
+    this.#votes = new StateInSlots(join(directory, VOTE_FILE));
   }
 
   /** Null: there is no cluster here, or nothing is left by which it could be found. */

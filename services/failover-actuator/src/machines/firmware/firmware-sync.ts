@@ -13,7 +13,7 @@ import {
   type Reason,
   type VmReport,
 } from "@quorate/contracts";
-import { comparePlacements, FIRST_PLACEMENT, type MachinesLoop, samePlacement } from "@quorate/core-failover";
+import { comparePlacements, FIRST_PLACEMENT, type VmsLoop, samePlacement } from "@quorate/core-failover";
 import { type FirmwareDisk, firmwareOf, type VmFirmware, withoutSharedFiles } from "@quorate/host/resources";
 import type { Bus } from "@quorate/runtime";
 import type { KeptRecord } from "../inventory.ts";
@@ -42,7 +42,7 @@ export interface FirmwareSyncOptions {
   readonly bus: Bus;
   readonly disk: FirmwareDisk;
   readonly stateDir: string;
-  readonly machines: Pick<MachinesLoop, "host" | "relocator">;
+  readonly machines: Pick<VmsLoop, "host" | "relocator">;
   /** Up to this placement, the host ran a version that did not save firmware state. */
   readonly unsavedUntil: PlacementName;
   config(): ClusterConfig;
@@ -278,7 +278,7 @@ export class FirmwareSync {
 
   #sources(): Source[] {
     const { machines, unsavedUntil, definitions } = this.#options;
-    if (machines.host.copiesSeenAtUs === null || definitions().size === 0) return [];
+    if (machines.host.instancesSeenAtUs === null || definitions().size === 0) return [];
     return Object.values(machines.host.vms).flatMap(({ record, copy }) => {
       const defined = record === null ? null : this.ofDigest(record.started?.definition ?? record.definition);
       if (record === null || defined === null) return [];
