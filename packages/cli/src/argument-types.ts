@@ -3,7 +3,7 @@ import { NodeIdSchema, RELOCATE_AFTER_MAXIMUM_MS } from "@quorate/contracts";
 import { spanMs } from "@quorate/corosync-conf";
 import { InvalidArgumentError, Option } from "commander";
 
-/** What may stand behind an option, as people type it. */
+/** Parsers for the values of command-line options. Each throws InvalidArgumentError with a hint for the user. */
 
 export function wholeNumber(minimum: number, maximum: number): (text: string) => number {
   return (text) => {
@@ -52,12 +52,12 @@ function chosen(word: string, choices: readonly string[]): string {
   return choice;
 }
 
-/** One of some words, in any case. */
+/** Creates an option that accepts one of `choices`, in upper or lower case. */
 export function choiceOption(flags: string, description: string, choices: readonly string[]): Option {
   return new Option(flags, description).choices(choices).argParser((text) => chosen(text, choices));
 }
 
-/** Several words: the option once for all of them, or for each, with blanks or commas between. */
+/** Collects a list. The user may repeat the option, or separate the values by spaces or commas. */
 export function several(text: string, before: readonly string[] | undefined): string[] {
   return [...(before ?? []), ...text.split(/[\s,]+/).filter((word) => word !== "")];
 }

@@ -1,4 +1,4 @@
-/** A backup: one line with the format, the length and the SHA-256 of the rest, and then JSON. */
+/** A backup file has a header line (format, length and SHA-256 of the body), followed by a JSON body. */
 import { createHash } from "node:crypto";
 import { closeSync, existsSync, openSync, readFileSync, readSync, statSync } from "node:fs";
 import { FirmwareContentsSchema, QuorateError, VmIdSchema, VmRecordSchema } from "@quorate/contracts";
@@ -11,12 +11,12 @@ const HEADER = /^quorate-backup (\d+) (\d+) ([0-9a-f]{64})$/;
 
 const SavedVmSchema = VmRecordSchema.pick({ prio: true, move: true, relocateAfterMs: true }).extend({
   vm: VmIdSchema,
-  /** It was to run. It is restored as stopped all the same. */
+  /** Whether the VM's desired state was "running". It is restored as stopped either way. */
   wasRunning: z.boolean(),
-  /** The address of the host that has its disks. Missing: they are on shared storage. */
+  /** The address of the host that has the VM's disks. Absent if they are on shared storage. */
   disksOn: z.string().optional(),
   xml: z.string(),
-  /** Its UEFI variables and TPM state. */
+  /** The VM's UEFI variables and TPM state. */
   firmware: FirmwareContentsSchema.optional(),
 });
 export type SavedVm = z.infer<typeof SavedVmSchema>;
@@ -33,7 +33,9 @@ function digestOf(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex");
 }
 
-/** Replaces an earlier backup, but no other file. Only its owner can read it. Throws QuorateError. */
+/**
+ * Writes a backup that only its owner can read. It replaces an earlier backup, but no other file. Throws QuorateError.
+ */
 export async function writeBackup(file: string, backup: Backup): Promise<void> {
   const isReplaceable = () => {
     const found = statSync(file);

@@ -5,7 +5,10 @@ const HINT =
   "Name a file with a VM's XML, as virsh dumpxml prints it. For a disk image, or a VM of Proxmox or VMware, " +
   "virt-install creates one: virt-install --import --name NAME --memory MIB --disk PATH --osinfo require=off --print-xml";
 
-/** A machine's XML from a file. Looks before it reads: a device is without end. Throws QuorateError DEFINITION_BROKEN. */
+/**
+ * Reads a VM's XML from a file. It checks type and size first, because reading a device might never end. Throws
+ * QuorateError DEFINITION_BROKEN.
+ */
 export function readDefinitionFile(file: string): string {
   try {
     const status = statSync(file);
@@ -20,23 +23,26 @@ export function readDefinitionFile(file: string): string {
 }
 
 const SAID_ENCODING = /^(\s*<\?xml[^>]*?)\s+encoding\s*=\s*["']([\w.:-]+)["']/;
-/** Copied with an empty line before it, which no parser takes. The lines keep their numbers. */
+/**
+ * An XML declaration after whitespace, as copy and paste produces and parsers reject. Removing it preserves the line
+ * numbers.
+ */
 const LATE_DECLARATION = /^(\s+)<\?xml[^>]*\?>/;
 
 /**
- * As XML has it: by its mark (PowerShell writes UTF-16), else by what it says of itself, else UTF-8. Its digest is its name
- * on every host: nothing in it is guessed.
+ * Decodes by the rules of XML: the byte order mark (PowerShell writes UTF-16), else the declared encoding, else UTF-8.
+ * Invalid bytes are an error and are never replaced, because the definition's digest identifies it on every host.
  */
 function decoded(file: string, bytes: Uint8Array): string {
   const [first, second] = bytes;
   const start = Buffer.from(bytes.subarray(0, 200)).toString("latin1");
   const marked =
     first === 0xff && second === 0xfe ? "utf-16le" : first === 0xfe && second === 0xff ? "utf-16be" : null;
-  // An image, or another program's description of a machine.
+  // This is probably a disk image, or a VM description in another product's format.
   if (marked === null && !/^(\u00ef\u00bb\u00bf)?\s*</.test(start)) throw broken(`${file} is not XML.`);
   const encoding = marked ?? SAID_ENCODING.exec(start)?.[2] ?? "utf-8";
   try {
-    // From here on it is UTF-8, whatever it was.
+    // The text is UTF-8 from here on, so the declared encoding is removed.
     return new TextDecoder(encoding, { fatal: true }).decode(bytes).replace(SAID_ENCODING, "$1");
   } catch {
     const hint = `Convert it from its encoding to UTF-8, for example: iconv -f ISO-8859-1 -t UTF-8 ${file}`;
@@ -45,7 +51,10 @@ function decoded(file: string, bytes: Uint8Array): string {
   }
 }
 
-/** A node that finds fault with a definition does not know where it is from: its place is named by that. */
+/**
+ * Puts the definition's source into a DEFINITION_BROKEN error, because the node that validates it does not know the
+ * file name.
+ */
 export async function whereItIs<Answer>(what: string, asked: Promise<Answer>): Promise<Answer> {
   try {
     return await asked;
@@ -56,7 +65,10 @@ export async function whereItIs<Answer>(what: string, asked: Promise<Answer>): P
   }
 }
 
-/** A node would refuse it too, but cannot say of what it is. Throws QuorateError DEFINITION_BROKEN. */
+/**
+ * Throws QuorateError DEFINITION_BROKEN for an oversized definition. The node would refuse it too, but could not name
+ * the file.
+ */
 export function refuseTooLarge(what: string, bytes: number): void {
   if (bytes <= DEFINITION_LIMIT_BYTES) return;
   const size = bytes < 1024 ** 2 ? `${Math.ceil(bytes / 1024)} KiB` : `${Math.ceil(bytes / 1024 ** 2)} MiB`;

@@ -5,7 +5,7 @@ type Domain = Answer<"failover-actuator", "machine-discover">["domains"][number]
 
 const HEADER = ["NAME", "STATE", "MEMORY", "VCPUS", "AUTOSTART", "DISKS"];
 
-/** The domains of `quorate vm discover`, each with what would keep it from being relocated, and what to do with them. */
+/** Formats the table of `quorate vm discover`: each domain, what would prevent its relocation, and how to manage it. */
 export function domainTable(node: NodeId, domains: readonly Domain[]): string {
   if (domains.length === 0) return `Quorate manages all VMs of the libvirt on node ${node} already.\n`;
   const rows = domains.map(cellsOf);

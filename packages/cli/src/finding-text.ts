@@ -5,7 +5,7 @@ export function noteLine({ host, what, remedy }: Finding): string {
   return `\nNote: ${host === null ? what : `${host} ${what}.`}\n      ${remedy}\n`;
 }
 
-/** Of those that forbid it. */
+/** Builds the error that refuses a command, from the fatal findings. */
 export function refusal(findings: readonly Finding[]): QuorateError {
   const fatal = findings.filter(({ isFatal }) => isFatal);
   const line = ({ host, what }: Finding) => (host === null ? what : `${host} ${what}.`);

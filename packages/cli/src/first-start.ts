@@ -10,13 +10,19 @@ const POLL_MS = 200;
 
 export type FirstStart =
   | { readonly runsOn: NodeId }
-  /** `waits`: the master's reason; null where the VM is to be stopped, or none is known. */
+  /**
+   * `waits` is the master's reason why the VM has not started. It is null if the VM is to stay stopped, or no reason is
+   * known.
+   */
   | { readonly runsOn: null; readonly isStopped: boolean; readonly waits: string | null };
 
 export const STOPPED: FirstStart = { runsOn: null, isStopped: true, waits: null };
 export const UNKNOWN: FirstStart = { runsOn: null, isStopped: false, waits: null };
 
-/** Waits until each of these VMs runs, or is known not to. One that is missing in the result has not started in time. */
+/**
+ * Waits until each of these VMs runs, or is known not to start. A VM that is missing from the result did not start in
+ * time.
+ */
 export async function firstStarts(
   bus: Bus,
   nodeId: NodeId,
@@ -48,7 +54,7 @@ function startOf({ wanted, node, state, blocked }: VmLine): FirstStart | null {
   return blocked === null ? null : { runsOn: null, isStopped: false, waits: blocked };
 }
 
-/** `asked`: the node that was to start it. */
+/** `asked` is the node that was requested for the first start. */
 export function firstStartText(vm: string, start: FirstStart, asked: NodeId): string {
   const managed = `${vm} is managed by Quorate`;
   if (start.runsOn === asked) return `${managed}, on node ${asked}.`;
@@ -57,7 +63,7 @@ export function firstStartText(vm: string, start: FirstStart, asked: NodeId): st
   return `${managed}, and does not run yet. ${start.waits ?? "See: quorate vm list"}`;
 }
 
-/** For several files: `, on node 4` if all of them run there; otherwise how many run where. */
+/** Summarises several starts: `, on node 4` if all VMs run there, and otherwise the count for each node. */
 export function firstStartsText(starts: readonly FirstStart[]): string {
   const counts = Map.groupBy(starts, (start) => {
     if (start.runsOn !== null) return `on node ${start.runsOn}`;

@@ -1,7 +1,9 @@
 import { networkInterfaces } from "node:os";
 import { allAddressesSync } from "@quorate/runtime";
 
-/** Every address of this host, sorted; without `ip` only those of interfaces with carrier. */
+/**
+ * Returns this host's addresses, sorted. Without the `ip` tool it finds only those of interfaces that have a carrier.
+ */
 export function hostAddresses(): string[] {
   return everyAddress().sort();
 }

@@ -4,19 +4,19 @@ import { quotedForShell } from "@quorate/answers";
 import { type Issuer, issuerOf } from "@quorate/contracts";
 import { issuerGiven, personBehind, processFacts } from "@quorate/runtime";
 
-/** What these are given is a secret. */
+/** The commands whose arguments are secret. */
 const WITH_SECRETS: readonly string[] = ["quorate join", "quorate witness join"];
-/** Where the node is says nothing of what was ordered. */
+/** These options only locate the node, so they are left out of the recorded command. */
 const PLACES: readonly string[] = ["--run-dir", "--state-dir"];
 
 const typed = new AsyncLocalStorage<readonly string[]>();
 
-/** Whatever is asked for by `act` was asked for by these words. */
+/** Runs `act` with `args` as the command line that `issuer` reports. */
 export function asTyped<Result>(args: readonly string[], act: () => Promise<Result>): Promise<Result> {
   return typed.run(args, act);
 }
 
-/** Who gives the present command, or for whom it is run. */
+/** Returns who issued the current command or, for a command run remotely, on whose behalf it runs. */
 export function issuer(environment: NodeJS.ProcessEnv = process.env): Issuer {
   const given = issuerGiven(environment);
   if (given !== null) return given;
@@ -29,7 +29,7 @@ export function person(environment: NodeJS.ProcessEnv = process.env): string {
   return personBehind({ environment, login, account });
 }
 
-/** As it would be typed again, but for what is secret. */
+/** Formats the command line so that it could be typed again, with secrets masked. */
 export function commandText(args: readonly string[]): string {
   const words = ["quorate"];
   for (let index = 0; index < args.length; index++) {

@@ -1,12 +1,12 @@
 import type { NodeLine } from "@quorate/answers";
 import type { ClusterConfig, NodeId } from "@quorate/contracts";
 
-/** Right aligned; what is too long for the column is set off by a blank and moves the rest of its line. */
+/** Aligns the text to the right. Text that is too long gets one leading space and shifts the rest of its line. */
 function cell(text: string, width: number): string {
   return text.length < width ? text.padStart(width) : ` ${text}`;
 }
 
-/** `corolistener -l`: columns of 11, 17, 10, 14 and 10, right aligned; a blank and 61 `=`. */
+/** The layout of `corolistener -l`: right-aligned columns of widths 11, 17, 10, 14 and 10, under a space and 61 `=`. */
 export function nodeList(clusterName: string, nodes: readonly NodeLine[]): string {
   const row = (id: string, address: string, status: string, role: string, prio: string) =>
     cell(id, 11) + cell(address, 17) + cell(status, 10) + cell(role, 14) + cell(prio, 10);
@@ -20,7 +20,7 @@ export function nodeList(clusterName: string, nodes: readonly NodeLine[]): strin
   ].join("\n");
 }
 
-/** `corosync-quorumtool -l`. */
+/** The layout of `corosync-quorumtool -l`. */
 export function membershipInformation(nodes: readonly NodeLine[]): string {
   const row = (id: string, votes: string, name: string) => `${id.padStart(10)} ${votes.padStart(10)} ${name}`;
   return [
@@ -46,7 +46,10 @@ export interface QuorumInformation {
   nodes: readonly NodeLine[];
 }
 
-/** `corosync-quorumtool -s`. The ring's id is the lowest member and our view, term and number in one. */
+/**
+ * The layout of `corosync-quorumtool -s`. The ring id is the lowest member id, followed by the view's term and number
+ * combined.
+ */
 export function quorumInformation(information: QuorumInformation): string {
   const { wallClock, nodeId, view, quorate, config, nodes } = information;
   const members = nodes.filter((node) => node.isMember);

@@ -7,15 +7,15 @@ const calledAs = basename(process.env["QUORATE_CALLED_AS"] ?? process.argv[1] ??
   /\.[mc]?[jt]s$/,
   "",
 );
-// A reader that has seen enough (head) closes the pipe: that is no failure.
+// A reader such as `head` may close the pipe early, which is not an error.
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   if (error.code === "EPIPE") process.exit(0);
   throw error;
 });
-// Bundled into one file, this file is also what the simulator's threads run.
+// The bundle is a single file, so this is also the entry point of the simulator's worker threads.
 if (!isMainThread) answerSeeds();
 else {
   const exitCode = await runCommand(calledAs, process.argv.slice(2));
-  // Ends only when a slow reader of the pipe has it all.
+  // The process exits only after stdout is flushed, so that a slow reader gets all of the output.
   process.stdout.write("", () => process.exit(exitCode));
 }

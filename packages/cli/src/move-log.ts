@@ -7,7 +7,7 @@ const SAME_FAILURE_MS = 2000;
 
 type MoveFailure = NonNullable<KnownVms["table"][number]["moveFailure"]>;
 
-/** Turns the polls of a command that waits for VMs to move into lines: changes, progress now and then, and each failure. */
+/** Converts the polled state of moving VMs into output lines: state changes, periodic progress, and each failure. */
 export class MoveLog {
   readonly #beganMs: number;
   readonly #printed = new Map<
@@ -23,7 +23,7 @@ export class MoveLog {
     return this.#printed.has(vm);
   }
 
-  /** What is new about this VM. `state` describes it in the command's own words. */
+  /** Returns the lines that are new for this VM. `state` is the calling command's description of it. */
   lines(line: VmLine, state: string, failure: MoveFailure | undefined, nowMs: number): string {
     const { vm, movingTo, blocked, migration } = line;
     const printed = this.#printed.get(vm) ?? {};

@@ -1,17 +1,17 @@
 import { QuorateError } from "@quorate/contracts";
 import type { Command } from "commander";
 
-/** They install Quorate's package on hosts, or have systemd start and stop it there. An image has neither. */
+/** These commands install Quorate's package on hosts, or control it through systemd. A container image has neither. */
 const NEED_PACKAGE = [
   ...["up", "check", "upgrade", "invite", "join", "recover", "keys rotate"],
   ...["node add", "node remove", "node replace"],
 ];
 
-/** Before it looks at any host, and fails there for another reason. */
+/** Refuses such a command in a container, before it inspects any host and fails there with a misleading error. */
 export function refuseInContainer(command: Command): void {
   if (process.env["QUORATE_IN_CONTAINER"] === undefined) return;
   const name = nameOf(command);
-  // A witness is no host.
+  // Inviting a witness is allowed, because it sets up no host.
   if (!NEED_PACKAGE.includes(name) || command.getOptionValue("witness") === true) return;
   throw new QuorateError(
     "NEEDS_PACKAGE",
@@ -20,7 +20,7 @@ export function refuseInContainer(command: Command): void {
   );
 }
 
-/** As it is typed, without the program's. */
+/** Returns the command's name as typed, without the program's name. */
 function nameOf(command: Command): string {
   const { parent } = command;
   return parent === null || parent.parent === null ? command.name() : `${nameOf(parent)} ${command.name()}`;

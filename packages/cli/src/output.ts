@@ -2,11 +2,11 @@ import { failureJson } from "@quorate/answers";
 import { EXIT_CODES, printable, QuorateError } from "@quorate/contracts";
 import { type Paint, PLAIN } from "./status-text.ts";
 
-/** Where a command writes to. */
+/** The standard output and standard error of a command. */
 export interface Output {
   write(text: string): void;
   complain(text: string): void;
-  /** People look on: colour, and a screen that can be cleared. */
+  /** Whether the output is a terminal, which allows colour and clearing the screen. */
   readonly isTerminal: boolean;
 }
 
@@ -28,18 +28,21 @@ export interface ShowOptions {
   watch?: boolean | undefined;
 }
 
-/** What a command shows, both ways, and how it ends. */
+/** A command's result as JSON and as text, with its exit code. */
 export interface Shown {
   json: unknown;
   text: string;
-  /** For the standard error, beside a result. */
+  /** Text for standard error, printed in addition to the result. */
   complaint?: string;
   exit?: number;
 }
 
 const WATCH_EVERY_MS = 1000;
 
-/** Shows once, or again and again until a signal. With --json one line per showing when watching. */
+/**
+ * Prints a command's result once or, with --watch, every second until a signal. With both --watch and --json each
+ * result is one line.
+ */
 export async function show(
   output: Output,
   options: ShowOptions,
@@ -50,7 +53,7 @@ export async function show(
     try {
       shown = await look();
     } catch (error) {
-      // Whoever watches wants to see it come back.
+      // With --watch the error is shown and polling continues, so that the user sees the node come back.
       if (options.watch !== true || !(error instanceof QuorateError)) throw error;
       shown = { json: failureJson(error), text: failureText(error) };
     }

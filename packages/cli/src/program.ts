@@ -25,13 +25,13 @@ import { refuseInContainer } from "./needs-package.ts";
 import { newProgram, runProgram } from "./run-program.ts";
 import { showTop } from "./top/top.ts";
 
-/** The tools of the field by their names: the same flags, the same layouts. */
+/** The legacy tools that this program replaces, and the subcommand that has the same flags and layout as each. */
 const OTHER_NAMES: Record<string, string> = {
   corolistener: "nodes",
   "corosync-quorumtool": "quorum",
 };
 
-/** Runs one command line. Answers the exit code; prints errors with what to do about them. */
+/** Runs one command line and returns its exit code. Errors are printed with their remedy. */
 export async function runCommand(
   calledAs: string,
   argv: readonly string[],
@@ -44,7 +44,7 @@ export async function runCommand(
     exit = code;
   });
   const failed = await asTyped(args, () => runProgram(program, args, output));
-  // Scripts of the field know 2 for no quorum and 1 for nobody there.
+  // Scripts written for corosync-quorumtool expect 2 without quorum, and 1 if the daemon is unreachable.
   const isTheirs = calledAs === "corosync-quorumtool" && failed === EXIT_CODES.unreachable;
   if (isTheirs) return EXIT_CODES.error;
   return failed === EXIT_CODES.ok ? exit : failed;
@@ -135,7 +135,7 @@ function buildProgram(output: Output, args: readonly string[], end: (code: numbe
   return program;
 }
 
-/** Who may use the console from elsewhere. */
+/** Adds the commands for the tokens that give access to the console over the network. */
 function addTokens(program: Command, shows: Shows): void {
   const token = program
     .command("token")

@@ -1,6 +1,9 @@
 import { hostsWithout, QuorateError, type VmReport } from "@quorate/contracts";
 
-/** An older node drops a VM's own value from its record without notice, so the command is refused while one reports. */
+/**
+ * Refuses `--relocate-after` while any node has an older version, which would silently drop the value from the VM's
+ * record.
+ */
 export function requireRelocateAfter(reports: readonly VmReport[]): void {
   const byNode = Object.fromEntries(reports.map((report) => [report.node, report]));
   const nodes = reports.map(({ node }) => node);

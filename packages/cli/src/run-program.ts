@@ -5,7 +5,7 @@ import { Command, CommanderError } from "commander";
 import { failureText, type Output } from "./output.ts";
 import { usageHint } from "./usage-hint.ts";
 
-/** A program without commands yet, which says what is wrong with `args` and what to do about it. */
+/** Creates the root command, without subcommands. Its usage errors come with a hint that is derived from `args`. */
 export function newProgram(output: Output, args: readonly string[]): Command {
   const program: Command = new Command("quorate")
     .description("Keeps a cluster address, a service and virtual machines running when hosts fail.")
@@ -21,7 +21,7 @@ export function newProgram(output: Output, args: readonly string[]): Command {
   return program;
 }
 
-/** Answers the exit code of what ended otherwise than well; prints errors with what to do about them. */
+/** Runs the program and prints any error with its remedy. Returns the error's exit code, or 0 if nothing was thrown. */
 export async function runProgram(program: Command, args: readonly string[], output: Output): Promise<number> {
   try {
     await program.parseAsync(args, { from: "user" });

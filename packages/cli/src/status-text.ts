@@ -1,7 +1,7 @@
 import { machineRows, networkRows, type Status } from "@quorate/answers";
 import { nodeList } from "./layouts.ts";
 
-/** Marks words; without colour it leaves them as they are. */
+/** Colours text. Without colour support the text is returned unchanged. */
 export interface Paint {
   good(text: string): string;
   bad(text: string): string;
@@ -10,7 +10,7 @@ export interface Paint {
 
 export const PLAIN: Paint = { good: (text) => text, bad: (text) => text, faint: (text) => text };
 
-/** An age or a duration as people say it. */
+/** Formats an age or a duration in a readable unit. */
 export function duration(ms: number | null): string {
   if (ms === null) return "unknown";
   if (ms < 10_000) return `${(ms / 1000).toFixed(ms < 1000 ? 2 : 1)} s`;
@@ -19,7 +19,7 @@ export function duration(ms: number | null): string {
   return `${Math.round(ms / 3_600_000)} h`;
 }
 
-/** `quorate status`: one sentence that says all, then the parts. */
+/** Formats `quorate status`: a one-sentence summary, followed by the details. */
 export function statusText(status: Status, paint: Paint = PLAIN): string {
   const lines = [
     status.degraded.length === 0 ? paint.good(status.summary) : paint.bad(status.summary),

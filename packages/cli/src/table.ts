@@ -1,4 +1,4 @@
-/** Columns as wide as their widest cell, two blanks between them. */
+/** Formats a table. Each column is as wide as its widest cell, with two spaces between columns. */
 export function tabular(rows: readonly (readonly string[])[]): string {
   const widths = rows.reduce<number[]>(
     (known, row) =>

@@ -1,12 +1,12 @@
 import { nearestWord } from "@quorate/corosync-conf";
 import type { Command } from "commander";
 
-/** Those that do something themselves. */
+/** Returns the commands that have no subcommands. */
 function leavesOf(command: Command): Command[] {
   return command.commands.flatMap((each) => (each.commands.length === 0 ? [each] : leavesOf(each)));
 }
 
-/** The command that the words name, as far as they do. */
+/** Returns the deepest command that the leading arguments name. */
 function commandAt(program: Command, words: readonly string[]): Command {
   let command = program;
   for (const word of words) {
@@ -21,7 +21,7 @@ function pathOf(command: Command): string {
   return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
 }
 
-/** `10 s`, which a shell makes two words of. */
+/** Detects a time such as `10 s`, which the shell splits into two arguments, and returns it joined. */
 function partedTime(words: readonly string[]): string | null {
   const at = words.findIndex(
     (word, index) =>
@@ -30,7 +30,7 @@ function partedTime(words: readonly string[]): string | null {
   return at === -1 ? null : `${words[at]}${words[at + 1]}`;
 }
 
-/** The command of that name, wherever it stands; else one with a similar name, here before elsewhere. */
+/** Suggests commands for an unknown name: an exact match at any level, else a similar name, preferably under `here`. */
 function meantCommands(program: Command, here: Command, word: string): string[] {
   const all = leavesOf(program);
   const named = (commands: readonly Command[], name: string | undefined) =>
@@ -45,7 +45,10 @@ function meantCommands(program: Command, here: Command, word: string): string[] 
   );
 }
 
-/** What to do about a command line that commander refuses; it looks for a misspelt word in one place alone. */
+/**
+ * Returns a hint for a command line that commander rejects. Commander's own suggestions cover only one level of
+ * commands.
+ */
 export function usageHint(program: Command, words: readonly string[], complaint: string): string {
   const command = commandAt(program, words);
   const time = complaint.includes("too many arguments") ? partedTime(words) : null;

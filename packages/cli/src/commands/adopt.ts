@@ -36,7 +36,10 @@ export interface AdoptOptions {
   readonly yes?: boolean;
 }
 
-/** What becomes of one machine. `take`: it is off, and stays so; `move`: it goes on elsewhere with its memory. */
+/**
+ * The plan for one VM. `take`: it is off and is adopted as it is. `move`: it is live-migrated to another host. `stay`:
+ * it cannot be adopted.
+ */
 type Step = { readonly vm: string; readonly domain: Domain | null } & (
   | { readonly kind: "take" }
   | { readonly kind: "move"; readonly to: NodeId }
@@ -44,15 +47,15 @@ type Step = { readonly vm: string; readonly domain: Domain | null } & (
 );
 
 const LOOK_AGAIN_MS = 250;
-/** The master hears of a new machine, and gives his word on it, within a token or two. */
+/** The master learns of a new VM and confirms its placement within a token or two. */
 const SETTLE_LIMIT_MS = 20_000;
-/** For a move that an interrupted command has begun. */
+/** How long to wait for a migration that an earlier, interrupted command started. */
 const MOVE_LIMIT_MS = 600_000;
 
 /**
- * Takes machines under care that this host's libvirt has by itself, one after the other. One that runs is moved live to
- * another host: its new process has a user of its own, by which the gates hold it. Typed again after an interruption it goes
- * on, by what it finds.
+ * Adopts unmanaged VMs of this host's libvirt, one at a time. A running VM is live-migrated to another host, because
+ * its new QEMU process then runs as a dedicated user, which the gates match on. After an interruption the command can
+ * be repeated: it continues from the state that it finds.
  */
 export async function adoptVms(
   places: Places & { json?: boolean },
@@ -86,7 +89,7 @@ export async function adoptVms(
       const began = performance.now();
       try {
         const notes = await defineDomain(bus, nodeId, step);
-        // Now, because the migration may fail, and a second attempt does not define it again.
+        // The notes are printed now, because the migration may fail and a second attempt does not define the VM again.
         if (notes !== "") say(`${step.vm}:\n${notes}`);
         const node = await moveAway(bus, nodeId, step, { places, say });
         adopted.push({ vm: step.vm, node, tookMs: Math.round(performance.now() - began) });
@@ -94,7 +97,7 @@ export async function adoptVms(
           `${step.vm} is managed by Quorate, on node ${node}${step.kind === "move" ? "; it was not interrupted" : ""}.\n`,
         );
       } catch (error) {
-        // What stands against one is no reason to leave the others out.
+        // One VM's failure does not stop the adoption of the others.
         if (!(error instanceof QuorateError)) throw error;
         const hint = `${error.hint} The VM runs on as before. To try again: quorate vm adopt ${quotedForShell(step.vm)}`;
         left.push({ vm: step.vm, why: error.message, hint });
@@ -126,7 +129,7 @@ function lineOf(step: Step): string {
   return `${step.vm}: is left alone: ${step.why}\n  what to do: ${step.hint}\n`;
 }
 
-/** Those that are named, or all of this host that are not under care, or not under the gates yet. */
+/** Plans the named VMs or, without names, all VMs of this host that are unmanaged or not yet covered by the gates. */
 async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Promise<Step[]> {
   const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
   const nodes = parseConfiguration(text, "running.conf").config.nodes.map(({ id }) => id);
@@ -137,7 +140,7 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
         const discovery = bus.request("failover-actuator", "machine-discover", node, {}, DISCOVER_LIMIT_MS);
         found.set(node, await discovery);
       } catch (error) {
-        // Nothing is moved to a host that does not say what it has; of this one's nobody else can tell.
+        // Another host that does not answer is just not used as a target. This host's own answer is required.
         if (node === nodeId || !(error instanceof QuorateError)) throw error;
       }
     }),
@@ -155,7 +158,7 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
     };
   const others = new Map(
     [...found].flatMap(([node, { domains: all, processor }]) =>
-      // An older version there would cut off who is not under care, with the first machine that comes.
+      // A host with an older version is no target: with its first managed VM it would cut off its unmanaged ones.
       node === nodeId || processor === undefined ? [] : [[node, loadOf(all)]],
     ),
   );
@@ -224,7 +227,7 @@ function unknown(node: NodeId, vm: string): QuorateError {
   );
 }
 
-/** What runs on a host that nobody has under care: it needs its room too. */
+/** Sums the memory and vCPUs of a host's active unmanaged domains, which use up capacity too. */
 function loadOf(domains: readonly Domain[]) {
   const running = domains.flatMap(({ state, meaning }) =>
     state === "off" || meaning === null ? [] : meaning,
@@ -261,7 +264,10 @@ function whyItStays({ name, state, problem, leaving }: Domain): { why: string; h
   return { why: leaving.obstacles.map(({ why }) => why).join("; "), hint: first.hint };
 }
 
-/** Those that an interrupted adoption has taken in here: they run on as libvirt's own process. */
+/**
+ * Finds VMs that an interrupted adoption defined here but did not migrate. They still run in the process that libvirt
+ * started.
+ */
 async function takenAndNotMoved(bus: Bus, nodeId: NodeId): Promise<Map<string, Machine>> {
   const { own } = await lookAround(bus, nodeId);
   const records = own.report?.records ?? [];
@@ -291,7 +297,8 @@ async function planned(
       "See: quorate status",
     );
   const { leader } = quorum;
-  // Whoever has just configured VMs, or whose master is new, need not type this again.
+  // The request is retried for a while, so that the command also works just after VM management was enabled or a master
+  // was elected.
   const giveUpMs = performance.now() + SETTLE_LIMIT_MS;
   for (;;) {
     const plan = await bus.request(
@@ -306,7 +313,10 @@ async function planned(
   }
 }
 
-/** Answers with the notes on its definition. An interrupted adoption has defined it already. */
+/**
+ * Defines the VM and returns the notes on its definition. Does nothing if an interrupted adoption has defined it
+ * already.
+ */
 async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind }: Step): Promise<string> {
   if (domain === null) return "";
   const isRunning = kind === "move";
@@ -314,11 +324,11 @@ async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind }: Step): P
   const running = isRunning ? { running: true } : {};
   const body = { xml: domain.xml, prio: null, wanted, ...running, by: issuer() };
   const answer = await bus.request("failover-actuator", "machine-define", nodeId, body, DEFINE_LIMIT_MS);
-  // A migration waits for the confirmation.
+  // A running VM needs no "pending" note, because its migration waits for the confirmation.
   return (isRunning ? "" : pendingText(answer.recorded)) + notesText(answer);
 }
 
-/** Migrates a running VM to another host. Answers with the VM's host. */
+/** Live-migrates a running VM to another host. Returns the VM's host. */
 async function moveAway(
   bus: Bus,
   nodeId: NodeId,

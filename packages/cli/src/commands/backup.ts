@@ -35,7 +35,7 @@ export async function backUp(places: Places, file: string, isForced: boolean): P
   });
 }
 
-/** Null: it was forgotten meanwhile. */
+/** Returns null if the VM was forgotten in the meantime. */
 async function savedVm(
   bus: Bus,
   { nodes }: ClusterConfig,

@@ -4,7 +4,10 @@ import type { Output, Shown } from "../output.ts";
 import { askOnTerminal } from "./confirm-off.ts";
 import { bringUp } from "./up.ts";
 
-/** `quorate init` without a node's id: this host becomes the first of a new cluster. Asks what only a person knows. */
+/**
+ * `quorate init` without `--node-id`: prompts for the address and the service, and makes this host the first of a new
+ * cluster.
+ */
 export async function beginCluster(configFile: string, output: Output): Promise<Shown> {
   if (existsSync(configFile) || !output.isTerminal || !process.stdin.isTTY) {
     throw new QuorateError(

@@ -33,10 +33,10 @@ import type { Shown } from "../output.ts";
 import { insist } from "./insist.ts";
 
 const STATUS_LIMIT_MS = 1000;
-/** A commit is a few round trips; it waits longer only while there is an election. */
+/** A commit takes a few round trips. It takes longer only during an election. */
 const PROPOSE_LIMIT_MS = 10_000;
 
-/** Connects to the node's bus for as long as `act` takes. */
+/** Connects to the node's bus, runs `act`, and closes the connection. */
 export async function withBus<Result>(
   places: Places,
   act: (bus: Bus, where: ReturnType<typeof locateNode>) => Promise<Result>,
@@ -53,8 +53,9 @@ export async function withBus<Result>(
 type Edit = (current: { document: ConfDocument; text: string }) => ConfDocument;
 
 /**
- * The running document, changed. By which keys the nodes are known stays, unless that is what is changed: by those of an
- * older document, or of none, hosts would not understand each other. Throws QuorateError CONFIG_INVALID.
+ * Applies `edit` to the running configuration. The nodes' public keys are preserved unless `changesKeys` is set: with
+ * the keys of an older revision, or with none, the hosts could no longer talk to each other. Throws QuorateError
+ * CONFIG_INVALID.
  */
 export function nextText(running: string, version: number, edit: Edit, changesKeys: boolean): string {
   const { document, config } = parseConfiguration(running, "running.conf");
@@ -65,7 +66,10 @@ export function nextText(running: string, version: number, edit: Edit, changesKe
   return text;
 }
 
-/** What is committed, once a master has said so and it has come here. Throws QuorateError. */
+/**
+ * Returns the committed revision. Throws QuorateError if no master has announced it, or if this node has not fetched it
+ * yet.
+ */
 async function settled(bus: Bus, nodeId: NodeId): Promise<{ base: ConfigRef; running: string }> {
   const {
     committed: base,
@@ -95,11 +99,14 @@ async function settled(bus: Bus, nodeId: NodeId): Promise<{ base: ConfigRef; run
 
 interface ChangeOptions {
   readonly changesKeys?: boolean;
-  /** A whole document takes back what somebody else changed meanwhile: it is refused then, and an edit is made again. */
+  /**
+   * The edit replaces the whole file. It is not retried after a concurrent change, which it would undo; other edits
+   * are.
+   */
   readonly isWhole?: boolean;
 }
 
-/** Changes the committed document and waits until the change is committed. */
+/** Proposes a change to the committed configuration and waits until it is committed. */
 export async function propose(
   places: Places,
   reason: Reason,
@@ -118,7 +125,7 @@ export async function propose(
   });
 }
 
-/** An election would pass by itself; this does not. Throws QuorateError NOT_QUORATE. */
+/** Throws QuorateError NOT_QUORATE if this node has no quorum. Unlike an election, that does not pass by waiting. */
 function refuseWithoutQuorum({ quorate, votes }: Pick<QuorumMessage, "quorate" | "votes">): void {
   if (quorate !== "no") return;
   throw new QuorateError(
@@ -158,8 +165,9 @@ export async function applyFile(places: Places, file: string): Promise<Shown> {
 }
 
 /**
- * Where no host has the interface of the cluster address nobody answers for it until the file is corrected. The other
- * hosts are not asked: a name that is mistyped is wrong here too. Throws QuorateError UNSAFE.
+ * Throws QuorateError UNSAFE if the cluster address would move to an interface that is unusable on this host. If no
+ * host has that interface, the address is unreachable until the file is corrected. Other hosts are not checked, because
+ * a mistyped name is wrong here too.
  */
 function refuseDeadInterface(before: ClusterConfig, after: ClusterConfig): void {
   for (const { device } of after.clusterIps) {
@@ -180,7 +188,7 @@ function interfaceLack(device: string): string | null {
   try {
     return readFileSync(join(directory, "carrier"), "utf8").trim() === "1" ? null : "has no link";
   } catch {
-    // The kernel answers for interfaces that are up alone.
+    // The kernel lets `carrier` be read only while the interface is up.
     return "is down";
   }
 }
@@ -208,7 +216,7 @@ export async function arm(places: Places): Promise<Shown> {
   );
 }
 
-/** Null when no answer came in time; throws every other failure. */
+/** Returns null if the request times out. Any other failure is thrown. */
 async function unlessLate<Answer>(request: Promise<Answer>): Promise<Answer | null> {
   try {
     return await request;
@@ -218,10 +226,10 @@ async function unlessLate<Answer>(request: Promise<Answer>): Promise<Answer | nu
   }
 }
 
-/** A hand-over takes a tenth of this, also where the lease has to be waited out; it is asked for once. */
+/** A handover takes a tenth of this, even if the lease has to expire first. It is requested only once. */
 const MOVE_LIMIT_MS = 5000;
 
-/** Waits until the wanted node leads, so that a script may go on. */
+/** Hands over the master role and waits until the target is master, so that a script can rely on it. */
 export async function moveMaster(places: Places, wanted: string): Promise<Shown> {
   return withBus(places, async (bus, { nodeId }) => {
     const ask = async () =>
@@ -252,14 +260,15 @@ export async function moveMaster(places: Places, wanted: string): Promise<Shown>
       );
     }
     const limitMs = Math.max(6 * config.tokenMs, MOVE_LIMIT_MS);
-    // Told, not asked for again and again: that would take time from the evaluator that hands over.
+    // The command subscribes instead of polling, which would slow down the evaluator during the handover.
     const leading = new Promise<QuorumMessage>((resolve) => {
       bus.subscribeLocal("quorum", (message) => {
         if (message.leader === target.id) resolve(message);
       });
     });
     const began = performance.now();
-    // Taken or refused at once; where the answer is late, whether it was taken shows in who leads.
+    // The master accepts or refuses at once. If its answer is late, the quorum messages still show whether the target
+    // took over.
     const order = bus.request(
       "quorum-evaluator",
       "move",

@@ -15,7 +15,7 @@ import type { Output, Shown } from "../output.ts";
 import { findMembers, type Members } from "../remote/members.ts";
 import { inSession } from "../remote/session.ts";
 
-/** Looks at all hosts of a running cluster for what would go wrong at the next failover. Changes nothing. */
+/** Inspects all hosts of a running cluster for anything that would break the next failover. Changes nothing. */
 export async function check(
   named: readonly string[],
   options: { json?: boolean },
@@ -48,7 +48,7 @@ function running({ members }: Members): Member[] {
   return members.filter(({ facts }) => facts?.status !== null && facts !== null);
 }
 
-/** Each host by itself: what would become of its machines if it died. */
+/** Asks each host where its VMs would go if that host failed. */
 async function askForPlans(found: Members, unanswered: Unanswered[]): Promise<VmPlan[]> {
   const plans = await Promise.all(
     running(found).map(async ({ node, host }) => {

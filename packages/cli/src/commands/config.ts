@@ -16,7 +16,10 @@ import { readHostConfig, renderCheck, renderShow, shownValues } from "@quorate/c
 import { DEFAULT_RUN_DIR, readNodeFile } from "@quorate/runtime";
 import type { Shown } from "../output.ts";
 
-/** All findings, also those of a file that is good; exit 0, or 78 when a node would not start with it. */
+/**
+ * Reports all diagnostics, including warnings about a valid file. The exit code is 0, or 78 if a node would not start
+ * with the file.
+ */
 export function checkFile(file: string): Shown {
   const result = readHostConfig(readConfigurationFile(file), file);
   const { text, exitCode } = renderCheck(file, result);
@@ -29,13 +32,13 @@ export function checkFile(file: string): Shown {
 }
 
 /**
- * The document this node runs on, byte for byte; as JSON its meaning. `effective`: every value that counts, and
- * whether it stands in the document, is a default, or follows from others.
+ * Shows this node's configuration: byte for byte as text, or parsed as JSON. With `effective` it lists every value in
+ * effect, and whether it is set in the file, is a default or is derived from others.
  */
 export async function showConfiguration(places: Places, effective = false): Promise<Shown> {
   const snapshot = await takeSnapshot(places);
   const { configText: text } = snapshot;
-  // Nothing printed would be an empty file for whoever redirects it.
+  // This must be an error: empty output that is redirected would produce an empty configuration file.
   if (text === null) {
     throw new QuorateError(
       "CONFIG_UNREADABLE",
@@ -51,13 +54,13 @@ export async function showConfiguration(places: Places, effective = false): Prom
   };
   if (!effective) return { json, text };
   const read = readHostConfig(text, "running.conf");
-  // A document that cannot be read is none: the snapshot has no config then either.
+  // If the text does not parse there are no values to show. The snapshot's `config` is null then too.
   return read.ok
     ? { json: { ...json, values: shownValues(read) }, text: renderShow(read) }
     : { json: { ...json, values: [] }, text: "" };
 }
 
-/** Whether the folder is another than the running node's: a disk that was brought here, or a copy. */
+/** Whether `stateDir` is not the running node's directory, for example a copy or the disk of another host. */
 function isForeign({ stateDir, runDir = DEFAULT_RUN_DIR }: Places): boolean {
   if (stateDir === undefined) return false;
   try {
@@ -67,7 +70,7 @@ function isForeign({ stateDir, runDir = DEFAULT_RUN_DIR }: Places): boolean {
   }
 }
 
-/** The versions this node has had; from its disk when it does not run. */
+/** Lists the config revisions that this node has had. They are read from disk if the node is not running. */
 export async function showHistory(places: Places, limit: number): Promise<Shown> {
   const found = await findVersions(places, limit);
   const json = versionList(found);

@@ -13,13 +13,16 @@ import { issuer } from "../issuer.ts";
 import type { Output, Shown } from "../output.ts";
 import { withBus } from "./change.ts";
 
-/** The master asks all others whether they hear that host. */
+/** This allows for the master asking all other nodes whether they still hear the host. */
 const CONFIRM_LIMIT_MS = 5000;
 
-/** Shows the words and answers what was typed. */
+/** Shows a prompt and returns what the user typed. */
 export type Question = (words: string) => Promise<string>;
 
-/** A person at a terminal. Throws QuorateError USAGE where there is none: silence is no consent. */
+/**
+ * Prompts on the terminal. The result throws QuorateError USAGE without a terminal, so that no answer never counts as
+ * yes.
+ */
 export function askOnTerminal(output: Output): Question {
   return async (words) => {
     if (!output.isTerminal || !process.stdin.isTTY) {
@@ -42,7 +45,7 @@ function warning(id: number, address: string): string {
   return `${offWarning(id, address).join("\n")}\nIf the host is off, type the node's id (${id}): `;
 }
 
-/** An operator's word that a host is off; `ask` null: it was given beforehand. */
+/** Passes on the operator's confirmation that a host is powered off. `ask` is null with `--yes`. */
 export async function confirmOff(places: Places, wanted: string, ask: Question | null): Promise<Shown> {
   return withBus(places, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
@@ -68,7 +71,7 @@ export async function confirmOff(places: Places, wanted: string, ask: Question |
   });
 }
 
-/** One that has left the node list, and for which a VM still waits. */
+/** Finds a node that was removed from the node list, but that a VM is still waiting for. */
 async function formerNode(bus: Bus, nodeId: NodeId, config: ClusterConfig, wanted: string) {
   const id = Number(wanted);
   if (config.machines === undefined || !Number.isInteger(id) || config.nodes.some((node) => node.id === id))

@@ -6,7 +6,10 @@ import type { Shown } from "../output.ts";
 
 const ANSWER_LIMIT_MS = 2000;
 
-/** Where the console is, when it answers, and a login: the journal service has it on its own port. */
+/**
+ * Prints the console's URL and a one-time login link, after checking that the journal service, which serves it,
+ * answers.
+ */
 export async function showConsole({ runDir = DEFAULT_RUN_DIR, stateDir }: Places): Promise<Shown> {
   const { healthBase } = readNodeFile(runDir);
   if (healthBase === 0) {

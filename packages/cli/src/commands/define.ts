@@ -18,9 +18,9 @@ import { DISCOVER_LIMIT_MS, nodeNamed, withVms } from "./machines.ts";
 import { nodeToAsk, pendingJson, pendingText } from "./recorded.ts";
 import { watchReplacement } from "./replaced.ts";
 
-/** A definition is checked, the gate is loaded, and autostart switched off. */
+/** This allows for validating the definition, loading the gate and disabling autostart. */
 export const DEFINE_LIMIT_MS = 15_000;
-/** How many of a long list the node is asked at once: it checks one after the other, and none may wait for too long. */
+/** The limit on concurrent requests. The node validates one definition at a time, so a longer queue could time out. */
 const ASKED_AT_ONCE = 16;
 
 export interface DefineOptions {
@@ -33,13 +33,13 @@ export interface DefineOptions {
 interface Taken extends DefinitionNotes {
   readonly vm: string;
   readonly node: NodeId;
-  /** Recorded, not yet done. */
+  /** A quorum has stored the definition, but the VM's host has not confirmed it yet. */
   readonly pending?: true;
 }
 
 /**
- * Takes machines under care on this node, or on the one named; one that is known gets the new definition there. The files
- * are this host's; `domain` is one that the node's libvirt knows.
+ * Defines managed VMs on this node or on the one named. A known VM gets the new definition. The files are read on this
+ * host; `domain` names a domain in that node's libvirt.
  */
 export async function defineVms(
   places: Places,
@@ -52,7 +52,7 @@ export async function defineVms(
     throw new QuorateError("USAGE", "Name one or more files, or one VM of libvirt.", hint);
   }
   const [file] = files;
-  // A single one is read before the node is asked: whether that runs is another matter.
+  // A single file is read first, so that its errors are reported even if the node is not running.
   const read = file === undefined || files.length > 1 ? null : readDefinitionFile(file);
   return withVms(places, async (bus, { nodeId }) => {
     const node = options.node === undefined ? nodeId : await nodeNamed(bus, nodeId, options.node);
@@ -67,7 +67,7 @@ export async function defineVms(
   });
 }
 
-/** Each for itself: what is wrong with one file is no reason to leave the others out. */
+/** Defines each file independently: an error in one does not stop the others. */
 async function defineAll(
   bus: Bus,
   node: NodeId,
@@ -122,12 +122,12 @@ async function startsOf(bus: Bus, taken: readonly Taken[], { stopped }: DefineOp
   return ({ vm }: Taken) => starts.get(vm) ?? UNKNOWN;
 }
 
-/** `node` is where the VM runs; while it does not, the host that has its record. */
+/** In the result, `node` is the host that runs the VM or, if it is not running, the host that stores its record. */
 function withStart(taken: Taken, { runsOn }: FirstStart) {
   return { ...taken, node: runsOn ?? taken.node, running: runsOn !== null };
 }
 
-/** `anywhere`: the master chooses the host for the first start, so that a long list is spread over the hosts. */
+/** With `anywhere` the master chooses the host for the first start, so that many VMs are spread over the hosts. */
 async function define(
   bus: Bus,
   node: NodeId,

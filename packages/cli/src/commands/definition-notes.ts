@@ -4,14 +4,14 @@ import type { HostLack } from "@quorate/contracts";
 /** What an administrator should know about a definition that was accepted. */
 export interface DefinitionNotes {
   readonly obstacles: readonly string[];
-  /** What the VM of that name had, and no longer has. */
+  /** What the previous VM of that name had and the new definition lacks, such as its UUID or a disk. */
   readonly replaces?: readonly string[] | undefined;
   readonly elsewhere?: readonly string[] | undefined;
   readonly warnings?: readonly string[] | undefined;
   readonly lacking?: readonly HostLack[] | undefined;
 }
 
-/** Indented lines, to stand below the line that names the VM. */
+/** Formats the notes as indented lines, to be printed below the VM's name. */
 export function notesText(notes: DefinitionNotes): string {
   const { obstacles, elsewhere = [], lacking = [], warnings = [], replaces = [] } = notes;
   return [

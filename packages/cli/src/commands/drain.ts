@@ -17,14 +17,15 @@ import { moveMaster, propose, withBus } from "./change.ts";
 const LOOK_AGAIN_MS = 250;
 
 export interface DrainOptions {
-  /** Whether to wait until no machine is left there that can leave. */
+  /** Whether to wait until every VM that can be moved has left the node. */
   readonly wait: boolean;
   readonly progress: (text: string) => void;
 }
 
 /**
- * For a time none is placed on the node, and what is there leaves: the mastership first, so that who orders the moves
- * stays, then each machine as its policy says. Once it is empty, to power the node off is no failover.
+ * Empties a node and keeps new VMs off it for `forMs`. The master role moves first, so that the master does not change
+ * while it directs the migrations. Then each VM moves according to its policy. Powering off the empty node causes no
+ * failover.
  */
 export async function drain(
   places: Places,
@@ -61,7 +62,10 @@ export async function undrain(places: Places, wanted: string): Promise<Shown> {
     : { ...committed, text: committed.text + (await movesGoingOn(places, node)) };
 }
 
-/** The moves that have begun are not ended with the drain: one may be nearly complete, or be an operator's own. */
+/**
+ * Describes the moves in progress. Ending a drain does not cancel them: one may be nearly complete, or an operator may
+ * have requested it.
+ */
 async function movesGoingOn(places: Places, node: NodeId): Promise<string> {
   try {
     const { own, master } = await withBus(places, (bus, { nodeId }) => lookAround(bus, nodeId));
@@ -77,7 +81,7 @@ async function movesGoingOn(places: Places, node: NodeId): Promise<string> {
   }
 }
 
-/** Who is to lead instead of the node, if it leads: the highest of the others that are members. Null: nobody need. */
+/** Returns the member that should take over the master role from the given node, or null if that node is not master. */
 export async function heirAt(places: Places, wanted: string): Promise<NodeId | null> {
   return withBus(places, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
@@ -113,7 +117,7 @@ async function emptied(
       const text = `Node ${node} is empty${lack === null ? ". It can be switched off without an interruption." : `. ${lack}`}\n`;
       return { json: { node, until, left: [], mayGo: lack === null }, text };
     };
-    // Nobody answers for machines where none is under care.
+    // With VM management off there are no VMs to wait for, and no service would answer the request.
     if (config.machines === undefined) return empty();
     let isToldToWait = false;
     while (Date.now() < untilMs) {
@@ -157,7 +161,9 @@ function stuckText(node: NodeId, stuck: readonly VmLine[]): string {
   );
 }
 
-/** Why the node must not be switched off now: the other members are no quorum. Null when they are one. */
+/**
+ * Returns a warning if the other members would have no quorum without this node, and null if it can be switched off.
+ */
 export function lackWithout(config: ClusterConfig, members: readonly NodeId[], node: NodeId): string | null {
   const { quorumVotes, totalVotes } = config;
   const others = votersOf(config).nodes.filter(({ id }) => id !== node);
@@ -171,7 +177,7 @@ export function lackWithout(config: ClusterConfig, members: readonly NodeId[], n
   );
 }
 
-/** It runs there, or might. */
+/** Whether the VM runs, or might be running, on that node. */
 function isHere({ node, state }: VmLine, here: NodeId): boolean {
   return node === here && state !== "stopped";
 }

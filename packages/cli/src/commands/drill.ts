@@ -19,15 +19,15 @@ import { heirAt } from "./drain.ts";
 import { insist } from "./insist.ts";
 
 export interface DrillOptions {
-  /** Whom to hand over to; empty: who would be next. */
+  /** The nodes to hand over to. If empty, the node that would become master next. */
   readonly wanted: readonly string[];
   readonly all: boolean;
-  /** Null: consent was given beforehand. */
+  /** Prompts for confirmation. Null with `--yes`. */
   readonly ask: Question | null;
   readonly progress: (text: string) => void;
 }
 
-/** Hands the mastership to each of the nodes in turn and back to where it was, and measures it as a client. */
+/** Hands the master role to each chosen node and then back, and measures each interruption as a client sees it. */
 export async function drill(places: Places, options: DrillOptions): Promise<Shown> {
   const snapshot = await takeSnapshot(places);
   const { config, stateDir, nodeId } = snapshot;
@@ -49,7 +49,7 @@ export async function drill(places: Places, options: DrillOptions): Promise<Show
     await exercise.begin();
     let from = home;
     for (const to of route) {
-      // A new master takes no order before it has committed the configuration.
+      // The request is retried, because a new master accepts none until it has committed the configuration.
       const seen = await exercise.measure(() => insist(() => moveMaster(places, String(to))));
       const handOver = { from, to, ...seen };
       handOvers.push(handOver);
@@ -68,7 +68,7 @@ export async function drill(places: Places, options: DrillOptions): Promise<Show
   return drillShown(kept, previous, exercise.finestMs);
 }
 
-/** What was measured, after the lines that stood there while it was. */
+/** Builds the summary that follows the progress lines of a drill. */
 export function drillShown(kept: Drill, previous: Drill | null, finestMs: number): Shown {
   const failed = kept.handOvers.filter(({ isBack }) => !isBack).map(({ to }) => to);
   const lines = [`Measured from node ${kept.seenFrom}, with an accuracy of about ${finestMs} ms.`];
@@ -84,7 +84,7 @@ export function drillShown(kept: Drill, previous: Drill | null, finestMs: number
   };
 }
 
-/** What earlier exercises on this node have measured. */
+/** Lists the results of earlier drills on this node. */
 export function listDrills(places: Places): Shown {
   const drills = keptDrills(locateNode(places).stateDir);
   const lines = drills.flatMap(drillLines);
@@ -94,7 +94,7 @@ export function listDrills(places: Places): Shown {
   };
 }
 
-/** Throws QuorateError where nobody else could lead. */
+/** Returns the nodes to hand over to. Throws QuorateError if none was named and no other node can become master. */
 async function stops(
   places: Places,
   config: ClusterConfig,
@@ -114,7 +114,7 @@ interface Intention {
   readonly degraded: readonly Reason[];
 }
 
-/** Throws QuorateError USAGE without it. */
+/** Describes the drill and asks for confirmation. Throws QuorateError USAGE unless the answer is yes. */
 async function consent(ask: Question, { config, home, route, degraded }: Intention): Promise<void> {
   const addresses = config.clusterIps.map(({ address }) => address).join(" and ");
   const isServed = config.managedService.kind !== "none";

@@ -10,8 +10,8 @@ import {
 import type { Output } from "../output.ts";
 
 /**
- * Prints the events of all nodes as they come, until a signal. What does not have its registered form is shown all
- * the same, marked; with --json, where documents stay as they are, it is named and counted on the error output.
+ * Prints the events of all nodes as they arrive, until a signal ends the process. An event that does not match its
+ * schema is printed with a mark. With `--json` it is printed unchanged, and is reported and counted on stderr.
  */
 export async function followEvents(
   output: Output,
@@ -46,7 +46,7 @@ export function eventLine(event: EventEnvelope): string {
   return `${event.time} node ${event.nodeid} ${name}: ${event.data.message} (${event.data.reason})${mark}\n`;
 }
 
-/** What keeps an event from having the form that its type is registered with; null when it has it. */
+/** Describes how an event violates the schema of its type. Returns null if it is valid. */
 export function flawOf(event: EventEnvelope): string | null {
   const schema = eventDataSchema(event.type);
   if (schema === null) return "unknown to this version";

@@ -1,10 +1,13 @@
 import { type HostLack, type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
-/** The node gives each other host three seconds. */
+/** The node that is asked waits up to three seconds for each other host. */
 const NEEDS_LIMIT_MS = 6000;
 
-/** What hosts lack for a VM that is defined with this XML on that node. What is not known in time is left out. */
+/**
+ * Returns what each host lacks to run a VM with this XML, as defined on `node`. Hosts that answer too late are left
+ * out.
+ */
 export async function hostLacks(bus: Bus, node: NodeId, xml: string): Promise<HostLack[]> {
   try {
     const { offers } = await bus.request("failover-actuator", "machine-needs", node, { xml }, NEEDS_LIMIT_MS);

@@ -26,15 +26,17 @@ import type { Question } from "./confirm-off.ts";
 import { heirAt, lackWithout } from "./drain.ts";
 import { drillShown } from "./drill.ts";
 
-/** Beyond three tokens: others take over and start machines within one or two seconds. */
+/**
+ * The cut lasts this long plus three tokens. The other hosts need one or two seconds to take over and start the VMs.
+ */
 const CUT_S = 5;
-/** Whoever was away often is let in again later. */
+/** This is generous because a node that has left often is quarantined for longer before it may rejoin. */
 const BACK_LIMIT_MS = 120_000;
 
 export interface HostLossOptions {
-  /** The master when left out. */
+  /** The node to cut off. Defaults to the master. */
   readonly wanted: string | undefined;
-  /** Null: consent was given beforehand. */
+  /** Prompts for confirmation. Null with `--yes`. */
   readonly ask: Question | null;
   readonly json: boolean;
 }
@@ -131,7 +133,7 @@ function isWithout({ leader, view }: QuorumMessage, lost: NodeId): boolean {
   return leader !== null && leader !== lost && !view.members.some(({ node }) => node === lost);
 }
 
-/** Null: it has not come to that in time. */
+/** Waits for a quorum message that satisfies the predicate. Returns null on timeout. */
 async function untilQuorum(
   places: Places,
   isSo: (quorum: QuorumMessage) => boolean,
@@ -164,7 +166,8 @@ function warning({ machines }: Snapshot, config: ClusterConfig, lost: NodeId, se
     ({ node, state, unprotected }) => node === lost && state !== "stopped" && !unprotected,
   );
   const clusterMs = config.machines?.relocateAfterMs ?? 0;
-  // The wait counts from the last heartbeat, and the host needs some heartbeats to be joined again.
+  // `relocate_after` counts from the last heartbeat, and the host needs a few heartbeats to rejoin, so one token is
+  // added.
   const waits = ({ relocateAfterMs = clusterMs }: VmLine) =>
     relocateAfterMs >= seconds * 1000 + config.tokenMs;
   const paused = there.filter(waits).map(({ vm }) => vm);

@@ -25,13 +25,13 @@ import { type IncidentPage, type PageFormat, renderPage } from "../incident/page
 import type { Shown } from "../output.ts";
 
 const ROWS_LIMIT = 20_000;
-/** Around the decision: what led to it, and until everything has its place again. */
+/** The span shown around the decision: long enough for its causes, and for the cluster to settle afterwards. */
 const BEFORE_MS = 20_000;
 const AFTER_MS = 60_000;
-/** Before and after it, for who has only the file. */
+/** A bundle covers this much time before and after the decision, because its reader cannot query the cluster. */
 const BUNDLE_MS = 15 * 60_000;
 
-/** `quorate incident`: what happened lately, a line each, whichever host noticed it. */
+/** `quorate incident`: lists recent incidents from the journals of all hosts, one per line. */
 export async function listIncidents(places: Places, limit: number): Promise<Shown> {
   const where = locateNode(places);
   const { rows } = await lookIntoJournal(where, { limit: ROWS_LIMIT });
@@ -49,11 +49,11 @@ export async function listIncidents(places: Places, limit: number): Promise<Show
 
 function lineOf({ atMs, sentence, away }: Incident): string {
   const text = awayText(away);
-  // The sentence begins with the time, the day is missing there.
+  // The sentence starts with the time of day but has no date.
   return `${day(atMs)}  ${sentence}${text === "" ? "" : ` ${text}`}\n`;
 }
 
-/** `quorate incident ABOUT`: one of them, told by all hosts, as a page to read or to send on. */
+/** `quorate incident ABOUT`: renders one incident, from the journals of all hosts, as a page to read or forward. */
 export async function showIncident(places: Places, about: string, format: PageFormat): Promise<Shown> {
   const where = locateNode(places);
   const { explanation, accounts, away, advice, notes } = await whyOf(where, about);
@@ -81,7 +81,7 @@ export async function showIncident(places: Places, about: string, format: PageFo
   return { json: { ...page, at: `${day(atMs)} ${clock(atMs)}` }, text: renderPage(page, format) };
 }
 
-/** `quorate incident --bundle FILE`: what all hosts know of it, for somebody who helps. */
+/** `quorate incident --bundle FILE`: saves all hosts' journals around an incident to a file for support. */
 export async function bundleIncident(
   places: Places,
   about: string | undefined,
@@ -92,7 +92,8 @@ export async function bundleIncident(
   const atMs = (await whyOf(where, about)).explanation.decision.wallMs;
   const [fromMs, untilMs] = [atMs - BUNDLE_MS, atMs + BUNDLE_MS];
   const { rows } = await lookIntoJournal(where, { fromMs, untilMs, limit: ROWS_LIMIT });
-  // In two halves: a busy host's answer has room for its newest decisions only.
+  // Each half is requested separately, because a reply is limited in size and a busy host sends only its newest
+  // decisions.
   const before = await peerLogs(where, others, { fromMs, untilMs: atMs });
   const after = await peerLogs(where, others, { fromMs: atMs + 1, untilMs });
   const versions = await versionsOf(where, others);
@@ -123,7 +124,7 @@ export async function bundleIncident(
   return { json: { path, bytes, atMs, missing: silent }, text: `${text.join("\n")}\n` };
 }
 
-/** What runs on the others; nothing where the message server cannot be reached. */
+/** Returns the Quorate version of each of these nodes, or an empty map if the bus is unreachable. */
 async function versionsOf(
   where: ReturnType<typeof locateNode>,
   nodes: readonly NodeId[],

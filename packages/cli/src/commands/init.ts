@@ -23,8 +23,8 @@ export interface InitOptions {
 }
 
 /**
- * Writes keys that are missing and this node's first state. Answers what it did, one line each. Throws QuorateError
- * ALREADY_RUNNING where the node runs: it would write what it remembers over the new state.
+ * Writes any missing keys and this node's initial state. Returns one line for each thing done. Throws QuorateError
+ * ALREADY_RUNNING if the node is running, because it would overwrite the new state from memory.
  */
 export async function initNode(options: InitOptions): Promise<string[]> {
   const { text, config } = loadConfiguration(options.config);
@@ -50,11 +50,12 @@ export async function initNode(options: InitOptions): Promise<string[]> {
       knownTerm(() => readStateFile(join(configDir, "running.json"), ConfigRefSchema)),
     );
     const made = createClusterKeys(resolve(options.keysDir), config);
-    // With --force: the history of documents would else be newer than the first one.
+    // With --force there may be old revisions, which would count as newer than the initial one.
     rmSync(configDir, { recursive: true, force: true });
     mkdirSync(configDir, { recursive: true, mode: 0o700 });
     const ref: ConfigRef = { term: 0, version: config.configVersion, digest: documentDigest(text) };
-    // The document first: state without a document would be a node that cannot start and cannot be made again.
+    // The configuration is written first. With state but no configuration, a node could neither start nor be
+    // initialised again.
     writeFileDurablySync(runningConf, encodeText(text), { mode: 0o600 });
     writeStateFileSync(join(configDir, "running.json"), ref);
     writeStateFileSync(evaluatorFile, initialState(config, ref, options.nodeId, known));
@@ -71,7 +72,10 @@ export async function initNode(options: InitOptions): Promise<string[]> {
   }
 }
 
-/** What is damaged says nothing; the other file, and the other nodes, know as much. */
+/**
+ * Returns the term stored in a file, or 0 if the file is missing or damaged. The other file and the other nodes know
+ * the term too.
+ */
 function knownTerm(read: () => { term: number } | null): number {
   try {
     return read()?.term ?? 0;
@@ -81,7 +85,7 @@ function knownTerm(read: () => { term: number } | null): number {
   }
 }
 
-/** Nothing more than a note: keys may be made on any machine. */
+/** This is a note and not an error, because keys may be created on any computer. */
 function wrongHostNote(nodeId: NodeId, ring0: string): string {
   const again = "quorate init --force --node-id N, before it is started";
   return `note: this host does not have ${ring0}, the address of node ${nodeId}. If it is another node: ${again}`;

@@ -2,11 +2,14 @@ import { setTimeout } from "node:timers/promises";
 import { type ErrorCode, QuorateError } from "@quorate/contracts";
 
 const LOOK_AGAIN_MS = 250;
-/** A new master commits the configuration anew first; until then it takes no change. */
+/** A new master first commits the configuration again, and accepts no change until then. */
 const NEW_MASTER_LIMIT_MS = 10_000;
 const PASSING: readonly ErrorCode[] = ["NOT_MASTER", "CONFIG_STALE"];
 
-/** Again while a new master is not ready: nobody who types a command has to wait for an election himself. */
+/**
+ * Retries `act` while it fails with a transient error, so that the user need not wait for an election and repeat the
+ * command.
+ */
 export async function insist<Result>(
   act: () => Promise<Result>,
   passing: readonly ErrorCode[] = PASSING,

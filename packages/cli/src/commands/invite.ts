@@ -1,4 +1,4 @@
-/** `quorate invite`: a new host joins by one line that is typed there, without ssh. */
+/** `quorate invite`: lets a new host join without ssh, by one command that is run on that host. */
 import { findNode, takeSnapshot } from "@quorate/answers";
 import { QuorateError } from "@quorate/contracts";
 import { openDoor } from "../invitation/door.ts";
@@ -19,7 +19,7 @@ export async function invite(options: InviteOptions, output: Output): Promise<Sh
     throw new QuorateError("STATE_MISSING", "This host has no configuration.", "See: quorate status");
   const [address = ""] = findNode(config, String(nodeId)).addresses;
   const { ticket, guest } = await openDoor(address, options.port, VALID_MS);
-  // Also with --json: without it nobody could join.
+  // The ticket goes to stderr so that it is shown with --json too. No host can join without it.
   output.complain(
     `On the new host, as root, with Quorate installed:\n\n  quorate join ${ticket}\n\nIt works once, within 15 minutes, while this command waits. Ctrl-C withdraws it.\n`,
   );

@@ -1,4 +1,6 @@
-/** `quorate join`: the new host's side of an invitation. It does what the cluster's host says, and nobody else. */
+/**
+ * `quorate join`: the new host's side of an invitation. It runs scripts from the inviting host, and from no one else.
+ */
 import { spawn } from "node:child_process";
 import { connect, type TLSSocket } from "node:tls";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
@@ -41,16 +43,19 @@ export async function accept(ticket: Ticket, output: Output): Promise<Shown> {
 
 async function runHere(script: string) {
   const child = spawn("sh", ["-s"]);
-  // It may end before it has read all.
+  // The script may exit before it has read all of its input.
   child.stdin.on("error", () => undefined);
   child.stdin.end(script);
   return await outputOf(child);
 }
 
-/** Throws QuorateError HOST_UNREACHABLE, or UNSAFE where somebody else answers. */
+/**
+ * Connects to the inviting host. Throws QuorateError HOST_UNREACHABLE, or UNSAFE if its certificate does not match the
+ * ticket.
+ */
 export async function connected({ address, port, fingerprint }: Ticket): Promise<TLSSocket> {
   return await new Promise((resolve, reject) => {
-    // The fingerprint says more than any authority could.
+    // The certificate is checked against the ticket's fingerprint below, so no certificate authority is needed.
     const socket = connect({ host: address, port, rejectUnauthorized: false, minVersion: "TLSv1.3" });
     const fail = (why: string) => {
       socket.destroy();

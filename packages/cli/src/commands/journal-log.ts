@@ -17,7 +17,7 @@ import { word } from "../why/text.ts";
 export interface JournalLogOptions {
   limit: number;
   sinceMs?: number | undefined;
-  /** Only what is about that node: of others what names them, of this one what names nobody else. */
+  /** Shows only rows about this node. A row is about the peer that it names, or else about the node that wrote it. */
   node?: string | undefined;
   services: readonly string[];
   level: DecisionWeight;
@@ -27,10 +27,10 @@ export interface JournalLogOptions {
 
 export const LEVELS: readonly DecisionWeight[] = ["detail", "notable", "important"];
 const FOLLOW_EVERY_MS = 500;
-/** What is asked of the file at once when a filter has to look further back. */
+/** How many rows are read at once. It is far more than are shown, because the filters are applied afterwards. */
 const SCAN_ROWS = 20_000;
 
-/** What this node decided and why, one line each, oldest first; with `follow` until a signal. */
+/** Prints this node's decisions and their reasons, one per line, oldest first. With `follow` it runs until a signal. */
 export async function showJournal(output: Output, places: Places, options: JournalLogOptions): Promise<void> {
   const where = locateNode(places);
   const paint = paintFor(output);
@@ -53,7 +53,7 @@ export async function showJournal(output: Output, places: Places, options: Journ
   let newestId = Math.max(0, ...rows.map(({ id }) => id));
   while (options.follow === true) {
     await new Promise((resolve) => setTimeout(resolve, FOLLOW_EVERY_MS));
-    // A little is read twice: what waited in memory gets its place in the file later.
+    // The reads overlap, because rows that were buffered in memory get their ids in the file later.
     const { rows: more } = await lookIntoJournal(where, { ...query, afterId: Math.max(0, newestId - 100) });
     for (const row of more) {
       const name = `${row.run} ${row.seq}`;
@@ -65,7 +65,7 @@ export async function showJournal(output: Output, places: Places, options: Journ
   }
 }
 
-/** One line: when, who, what, and what it was about. */
+/** Formats a row as one line: time, service, message, changed value and code. */
 function journalLine(row: JournalRow, paint: Paint): string {
   const changed = row.event === null || (row.old === null && row.new === null) ? "" : ` [${change(row)}]`;
   const line = `${day(row.wallMs)} ${clock(row.wallMs)}  ${row.service.padEnd(18)} ${row.message}${changed} (${row.code})`;

@@ -1,4 +1,4 @@
-/** The hosts' keys: which host has which, and new ones for all while the cluster runs. */
+/** `quorate keys`: shows the hosts' keys, and rotates them while the cluster runs. */
 import { setTimeout } from "node:timers/promises";
 import { findNode, parseConfiguration, type Places } from "@quorate/answers";
 import {
@@ -20,14 +20,14 @@ import { tabular } from "../table.ts";
 import { propose, withBus } from "./change.ts";
 
 export interface KeysOptions extends SessionOptions {
-  /** A host of the cluster; this one when left out. */
+  /** A host of the cluster on which to run the command. Defaults to this host. */
   via?: string[];
 }
 
 export interface RotateOptions extends KeysOptions {
-  /** Nodes that are away and get theirs later. */
+  /** Nodes that are down and get their keys later. */
   without?: string[];
-  /** Back to the one key that all hosts have. */
+  /** Whether to go back to one common key for all hosts. */
   common?: boolean;
 }
 
@@ -36,15 +36,15 @@ type Said = NonNullable<Answer<"membership", "status">["keys"]>;
 interface Seen {
   config: ClusterConfig;
   self: NodeId;
-  /** What each node says that answers, and has a version that knows of own keys. */
+  /** The key status of each node that answered and whose version supports per-host keys. */
   said: ReadonlyMap<NodeId, Said>;
 }
 
 const ASK_LIMIT_MS = 1500;
-/** A new list is with everybody within a second or two, and message servers that lost each other dial every second. */
+/** A new key list reaches all nodes within a second or two, and disconnected NATS servers redial every second. */
 const SETTLE_LIMIT_MS = 60_000;
 const LOOK_EVERY_MS = 200;
-/** Passes by itself: another change, an election, a bus that finds itself again. */
+/** Errors that pass without intervention: a concurrent change, an election, or a bus that is reconnecting. */
 const PASSING: readonly string[] = [
   "BUS_UNREACHABLE",
   "CONFIG_STALE",
@@ -113,7 +113,7 @@ function shortName(key: string): string {
   return key === COMMON_KEY ? key : key.slice(0, 12);
 }
 
-/** New keys on all hosts, while the cluster runs; or the end of a change that was interrupted. */
+/** Gives all hosts new keys while the cluster runs, or finishes an interrupted rotation. */
 export async function rotateKeys(options: RotateOptions, output: Output): Promise<Shown> {
   const { via, without = [], common = false } = options;
   if (via !== undefined) {
@@ -150,7 +150,10 @@ export async function rotateKeys(options: RotateOptions, output: Output): Promis
   });
 }
 
-/** Who has the common key has to learn of the others' before they drop it. Throws QuorateError HOST_UNREACHABLE. */
+/**
+ * Throws QuorateError HOST_UNREACHABLE if a node does not answer during a change from or to the common key. A node that
+ * has only the common key must learn the others' keys before they drop the common one.
+ */
 function refuseSilent(silent: readonly NodeConfig[], nodes: readonly NodeConfig[], common: boolean): void {
   const isFirst = common || nodes.some(({ keys = [COMMON_KEY] }) => keys.includes(COMMON_KEY));
   if (silent.length === 0 || !isFirst) return;
@@ -178,7 +181,9 @@ async function renewed(nodes: readonly NodeId[]): Promise<Map<NodeId, string>> {
   });
 }
 
-/** Until the node list says what is wanted, and all who were asked know it and answer again. */
+/**
+ * Advances the rotation until the node list has the wanted keys, and all `asked` nodes know that list and answer again.
+ */
 async function settle(
   wanted: ReadonlyMap<NodeId, string>,
   asked: readonly NodeId[],
@@ -194,7 +199,8 @@ async function settle(
       const isKnown = known?.table === keyTableName(speakersOf(seen.config));
       const agreeing = new Set(isKnown ? [seen.self, ...known.agreeing] : []);
       const next = nextKeys(nodes, { wanted, agreeing, present: asked });
-      // The message servers lose each other for a second when the old keys go.
+      // The NATS servers lose their connections for a second when the old keys are removed, so all nodes must answer
+      // again.
       if (next?.size === 0 && asked.every((id) => seen.said.has(id))) return;
       if (next !== null && next.size > 0) {
         tell(
@@ -229,13 +235,13 @@ async function listKeys(keys: ReadonlyMap<NodeId, readonly string[]>, message: s
   return propose({}, { code: "operator_keys", message }, edit, { changesKeys: true });
 }
 
-/** Makes this host its first key, unless there is one, and says its public half. */
+/** Creates this host's first key unless it has one, and shows the public key. */
 export function ownKey({ nodeId, keysDir }: { nodeId: NodeId; keysDir: string }): Shown {
   const key = readHostKeys(keysDir, nodeId).at(-1) ?? makeHostKey(keysDir, nodeId);
   return { json: { node: nodeId, key: key.name }, text: `${key.name}\n` };
 }
 
-/** By the word of an operator the node is known by this key from now on, and by no other: it has lost the one before. */
+/** Makes `key` the only valid key of a node that has lost its old one. The operator vouches for it. */
 export async function acceptKey(places: Places, wanted: string, key: string): Promise<Shown> {
   if (!isHostKey(key)) {
     const hint = `Run on that host: quorate keys make --node-id ${wanted}. Copy the whole line that it prints.`;
@@ -249,7 +255,7 @@ export async function acceptKey(places: Places, wanted: string, key: string): Pr
   return propose(places, { code: "operator_keys", message }, edit, { changesKeys: true });
 }
 
-/** The same command on a host of the cluster. */
+/** Runs the command over ssh on a host of the cluster. */
 async function typedThere(
   [via = ""]: readonly string[],
   command: string,

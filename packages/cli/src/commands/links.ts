@@ -11,7 +11,7 @@ import type { Shown } from "../output.ts";
 import { tabular } from "../table.ts";
 import { withBus } from "./change.ts";
 
-/** Who hears whom, as every node that answers says it. */
+/** Shows which node hears which, as reported by every node that answers. */
 export async function showLinks(places: Places): Promise<Shown> {
   return withBus(places, async (bus, { nodeId, stateDir }) => {
     const nodes = runningConfiguration(stateDir)?.nodes.map(({ id }) => id) ?? [nodeId];
@@ -33,7 +33,7 @@ export function linksText(nodes: readonly NodeId[], { directions, silent }: Link
   return [tabular(rows), ...notes].join("");
 }
 
-/** One word for each ring. */
+/** Formats the state of one direction of a link, with one entry per ring. */
 function directionText({ rings }: Direction): string {
   if (rings === null) return "unknown";
   const words = rings.map(({ arrives, lossPercent }) => {

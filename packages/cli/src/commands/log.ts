@@ -5,7 +5,7 @@ import { QuorateError } from "@quorate/contracts";
 import type { Output } from "../output.ts";
 import { LOG_KEPT } from "../node-run/log-file.ts";
 
-/** Of each file no more than its end is read. */
+/** At most this much is read from the end of each file. */
 const TAIL_BYTES = 4 * 1024 * 1024;
 const FOLLOW_EVERY_MS = 300;
 
@@ -19,11 +19,11 @@ export interface LogOptions {
   limit: number;
   follow?: boolean | undefined;
   json?: boolean | undefined;
-  /** Names of processes; empty: all. */
+  /** The processes whose logs are shown. Empty means all. */
   names: readonly string[];
 }
 
-/** What the node's processes wrote, in the order of time, as text for people or as it is. */
+/** Prints the logs of the node's processes, merged by time: formatted, or raw with `--json`. */
 export async function showLog(output: Output, places: Places, options: LogOptions): Promise<void> {
   const { stateDir } = locateNode(places);
   const directory = join(stateDir, "log");
@@ -63,11 +63,11 @@ function compare(left: string, right: string): number {
 interface LogFile {
   name: string;
   path: string;
-  /** Read up to here; negative before the first time. */
+  /** The position up to which the file has been read. Negative before the first read. */
   offset: number;
 }
 
-/** The end of the file; of a file that was rotated lately, of the older ones too, until `limit` lines are found. */
+/** Reads the end of a log. If that has fewer than `limit` lines, it continues with the rotated files. */
 function readFirst(file: LogFile, limit: number): Line[] {
   let lines = readNew(file);
   for (let age = 1; age <= LOG_KEPT && lines.length < limit; age++) {
@@ -78,7 +78,10 @@ function readFirst(file: LogFile, limit: number): Line[] {
   return lines;
 }
 
-/** Whole lines that came since last time. A file that became smaller was rotated: the rest is in the older one. */
+/**
+ * Reads the complete lines added since the last call. If the file has shrunk it was rotated, and the unread rest is in
+ * `.1`.
+ */
 function readNew(file: LogFile): Line[] {
   const descriptor = openSync(file.path, "r");
   try {
@@ -113,7 +116,7 @@ const SHOWN_APART = new Set([
   "eventId",
 ]);
 
-/** One line for people. nats-server writes `[pid] 2026/11/22 16:52:45.889961 [INF] …` in the host's time zone. */
+/** Formats one log line. nats-server writes `[pid] 2026/11/22 16:52:45.889961 [INF] …` in the host's time zone. */
 export function logLine(name: string, raw: string): Line {
   const nats = /^\[\d+\] (\d{4})\/(\d\d)\/(\d\d) ([\d:]+\.\d{3})\d* \[(\w+)\] (.*)$/.exec(raw);
   if (nats !== null) {

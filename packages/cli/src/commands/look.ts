@@ -17,7 +17,7 @@ export async function lookAtNodes(places: Places): Promise<Shown> {
   };
 }
 
-/** As corosync-quorumtool: `-l` only lists, `-s` says in its exit code too whether there is quorum. */
+/** Behaves like corosync-quorumtool: `-l` only lists the members, and `-s` also reports the quorum in its exit code. */
 export async function lookAtQuorum(places: Places, listOnly: boolean): Promise<Shown> {
   const snapshot = await takeSnapshot(places);
   const status = statusOf(snapshot);

@@ -39,7 +39,7 @@ import { relocateAfterText, requireRelocateAfter } from "../relocate-after.ts";
 import { withBus } from "./change.ts";
 import { COMMAND_LIMIT_MS, pendingJson, pendingText } from "./recorded.ts";
 
-/** Libvirt is asked for every definition that it has. */
+/** This allows for reading every definition from libvirt. */
 export const DISCOVER_LIMIT_MS = 15_000;
 
 /** What each `--move` policy means, as the predicate of a sentence about the VM. */
@@ -49,7 +49,7 @@ const MOVE_TEXTS: Record<VmMove, string> = {
   "live-or-restart": "is moved live, or by a restart if that fails",
 };
 
-/** As `withBus`, for what the failover-actuator answers where machines are under care. */
+/** Like `withBus`, for requests that the failover-actuator answers only while VM management is on. */
 export async function withVms<Result>(
   places: Places,
   act: (bus: Bus, where: { nodeId: NodeId }) => Promise<Result>,
@@ -107,7 +107,10 @@ export async function showMachine(places: Places, wanted: string): Promise<Shown
   });
 }
 
-/** A machine by its name, else by the only one that differs in case. Throws QuorateError MACHINE_UNKNOWN. */
+/**
+ * Finds a VM by its exact name, or else by the only name that differs just in case. Throws QuorateError
+ * MACHINE_UNKNOWN.
+ */
 export function lineOf(lines: readonly VmLine[], wanted: string): VmLine {
   const names = lines.map(({ vm }) => vm);
   const name = nameAsTyped(names, wanted);
@@ -118,7 +121,7 @@ export function lineOf(lines: readonly VmLine[], wanted: string): VmLine {
   throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${wanted}.`, hint);
 }
 
-/** What libvirt knows on this node, or on the one named, and nobody has taken under care. */
+/** Lists the unmanaged libvirt domains of this node, or of the one named. */
 export async function discoverVms(places: Places, wanted: string | undefined): Promise<Shown> {
   return withVms(places, async (bus, { nodeId }) => {
     const node = wanted === undefined ? nodeId : await nodeNamed(bus, nodeId, wanted);
@@ -180,7 +183,7 @@ export async function wishVm(
   });
 }
 
-/** What would happen to machines, from the live state, by the code that would do it. */
+/** Shows what would happen to the VMs after the supposed failures. It runs the real planner on the live state. */
 export async function planVms(places: Places, suppositions: readonly string[]): Promise<Shown> {
   if (suppositions.length === 0) return planTolerance(places);
   return withVms(places, async (bus, { nodeId }) => {
@@ -246,7 +249,7 @@ function networkPlanShown(plan: NetworkPlan): Shown {
   return { json: plan, text: `${[head, ...lines].join("\n")}\n` };
 }
 
-/** For a proof that its host is off, which a device or a person can give. */
+/** Whether the VM would wait for proof that its host is off, from a power device, a watchdog or an operator. */
 function wouldWait({ code }: Reason): boolean {
   return code === "VM_NEEDS_HUMAN" || code === "VM_WAITS_FOR_DEVICE" || code === "VM_WAITS_FOR_RESET";
 }

@@ -6,8 +6,8 @@ import { failureText, type Shown } from "../output.ts";
 const ANSWER_LIMIT_MS = 2000;
 
 /**
- * The metrics of all services of this node as one text, for what reads files: Prometheus' textfile collector takes each
- * metric's description once. A service that does not answer is missing, and `quorate_up` says so.
+ * Merges the metrics of this node's services into one text, because Prometheus' textfile collector accepts each
+ * metric's description only once. A service that does not answer is left out, and its `quorate_up` is 0.
  */
 export async function showMetrics(places: Places): Promise<Shown> {
   const running = orMissing(() => readNodeFile(places.runDir ?? DEFAULT_RUN_DIR));
@@ -38,7 +38,8 @@ export async function showMetrics(places: Places): Promise<Shown> {
   );
   const text = mergedMetrics([own, ...texts.flatMap((each) => each ?? [])], clusterName);
   if (!isDown) return { json: { text }, text };
-  // Scripts rely on the error and its exit code, and a textfile collector on a text that replaces the one from before the boot.
+  // Both are returned: scripts rely on the error and its exit code, and a textfile collector needs a text that replaces
+  // the one from before the reboot.
   const complaint = failureText(running);
   return { json: { text, ...failureJson(running) }, text, complaint, exit: running.exitCode };
 }
@@ -62,7 +63,10 @@ async function metricsAt(port: number): Promise<string | null> {
   }
 }
 
-/** Each metric once, with its description, and behind it the lines of all texts, which say now of which cluster they are. */
+/**
+ * Merges Prometheus texts: each metric's description appears once, followed by its samples with a `cluster` label
+ * added.
+ */
 export function mergedMetrics(texts: readonly string[], cluster: string): string {
   const label = `cluster="${cluster.replaceAll(/["\\]/g, String.raw`\$&`)}"`;
   const labelled = (line: string) =>

@@ -16,7 +16,7 @@ import { lineOf, nodeNamed, withVms } from "./machines.ts";
 
 /** How long the command waits while nothing happens. A migration that makes progress has no time limit. */
 const IDLE_LIMIT_MS = 600_000;
-/** The master drops what it could not begin in two tokens. */
+/** The master drops a request that it could not start within two tokens. */
 const MOVE_BEGINS_MS = 15_000;
 const CANCEL_LIMIT_MS = 30_000;
 const POLL_MS = 250;
@@ -26,7 +26,7 @@ export interface MoveOptions {
   readonly bandwidth?: number;
 }
 
-/** Moves a VM as its policy says, and waits until it runs there or the move has failed. */
+/** Moves a VM according to its policy, and waits until it runs on the target or the move has failed. */
 export async function moveVm(
   places: Places,
   name: string,
@@ -50,7 +50,7 @@ export async function moveVm(
       );
     const order = { vm, to, bandwidthMibPerS: bandwidth, by: issuer() };
     await bus.request("failover-actuator", "machine-move", asked.node, order, ASK_LIMIT_MS);
-    // Released versions accepted such a move, so it is not refused.
+    // A move that breaks a group only gets a warning, because released versions accepted it.
     const warnings = groupWarnings(known.own.groups, lines, vm, to);
     for (const warning of warnings) progress(`warning: ${warning}\n`);
     const log = new MoveLog(began);
@@ -68,7 +68,7 @@ export async function moveVm(
           text: `${vm} runs on node ${to}; it took ${tookMs} ms.\n`,
         };
       }
-      // While the master changes, nobody knows of the move; the next master takes it over.
+      // During a change of master no node reports the move. The next master takes it over.
       if (entry === undefined && line.blocked === null) continue;
       const refused = master?.refusedMoves?.find((each) => each.vm === vm && each.to === to);
       if (refused !== undefined && line.movingTo === null) {
@@ -78,7 +78,8 @@ export async function moveVm(
       if (line.migration !== undefined || line.blocked !== null) activeMs = nowMs;
       if (line.movingTo !== null) begun = true;
       else if (!begun && line.blocked === null && line.node !== to) {
-        // A request that still waited is known only to the master that took it.
+        // A request that has not started is known only to the master that accepted it, so it is sent again to a new
+        // one.
         const current = await masterOf(bus, nodeId).catch(() => asked);
         if (current.term !== asked.term) {
           [asked, activeMs] = [current, nowMs];
@@ -102,7 +103,7 @@ export async function moveVm(
   });
 }
 
-/** Cancels a VM's live migration, and waits until it is known on which host the VM goes on. */
+/** Cancels a VM's live migration, and waits until it is known on which host the VM continues. */
 export async function cancelMove(places: Places, name: string): Promise<Shown> {
   return withVms(places, async (bus, { nodeId }) => {
     const known = await lookAround(bus, nodeId);
@@ -152,7 +153,10 @@ async function masterOf(bus: Bus, nodeId: NodeId): Promise<{ node: NodeId; term:
   );
 }
 
-/** A released version would ignore what it does not know, or not answer at all. */
+/**
+ * Throws QuorateError if one of the nodes lacks migration control. Its version would ignore the new field, or not
+ * answer at all.
+ */
 function refuseOlder(
   { reports }: KnownVms,
   nodes: readonly (NodeId | null)[],

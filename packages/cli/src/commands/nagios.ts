@@ -2,10 +2,10 @@ import { type Places, type Status, statusOf, takeSnapshot } from "@quorate/answe
 import { printable } from "@quorate/contracts";
 import type { Shown } from "../output.ts";
 
-/** What monitoring plug-ins end with: https://www.monitoring-plugins.org/doc/guidelines.html */
+/** The states of a monitoring plug-in, by exit code: https://www.monitoring-plugins.org/doc/guidelines.html */
 const STATES = ["OK", "WARNING", "CRITICAL", "UNKNOWN"] as const;
 
-/** `quorate status --nagios`: one line, figures behind the bar, and a plug-in's exit code. Never throws. */
+/** `quorate status --nagios`: one line with performance data after the `|`, and a plug-in's exit code. Never throws. */
 export async function plugInLine(places: Places): Promise<Shown> {
   try {
     return judge(statusOf(await takeSnapshot(places)));
@@ -33,7 +33,7 @@ export function judge(status: Status): Shown {
   return { json: { state: STATES[exit], text }, text, exit };
 }
 
-/** The bar begins the figures. */
+/** Joins the text into one line and replaces `|`, which would start the performance data. */
 function oneLine(text: string): string {
   return printable(text).replaceAll(/\s+/g, " ").replaceAll("|", "/").trim();
 }

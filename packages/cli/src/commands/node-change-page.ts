@@ -11,7 +11,7 @@ export interface ChangePage {
   steps: readonly ChangeStep[];
 }
 
-/** What was found and what will be done, on one screen. */
+/** Formats the findings and the planned steps as one screen. */
 export function changePage({ change, members, hosts, findings, steps }: ChangePage): string {
   const { join, leave } = change;
   const newcomer = join === null ? undefined : hosts.get(join.name);

@@ -1,4 +1,4 @@
-/** `quorate node add`, `remove` and `replace`: one node of a running cluster at a time. */
+/** `quorate node add`, `remove` and `replace`: these change one node of a running cluster at a time. */
 import { randomUUID } from "node:crypto";
 import { findNode } from "@quorate/answers";
 import { type ClusterConfig, haveOwnKeys, QuorateError } from "@quorate/contracts";
@@ -43,17 +43,17 @@ import type { HostShell, ShellResult } from "../remote/ssh.ts";
 import { CHANGE_WORDS, changePage } from "./node-change-page.ts";
 
 export interface ChangeOptions extends SessionOptions {
-  /** Hosts of the cluster; this one when left out. */
+  /** Hosts through which the cluster is reached. Defaults to this host. */
   via?: string[];
   voter?: boolean;
   package?: string[];
 }
 
-/** A node that has not joined by then will not by itself. */
+/** A node that has not joined by then will not join without intervention. */
 const JOIN_LIMIT_MS = 60_000;
 const LOOK_EVERY_MS = 300;
 
-/** `guest`: the host that is to join, where it has come by itself; then nobody needs ssh. */
+/** `invitee` is the joining host if it connected by invitation. In that case ssh is not used. */
 export async function changeNodes(
   wanted: { join: string | null; leave: string | null },
   options: ChangeOptions,
@@ -101,7 +101,7 @@ export async function changeNodes(
   });
 }
 
-/** Later commands reach the new node by the name that was typed for it. */
+/** Stores the ssh name that was typed for the new node, so that later commands reach it by that name. */
 async function storeNameOf(
   host: string,
   { config, mark }: RunningCluster,
@@ -114,7 +114,7 @@ async function storeNameOf(
   if (address !== undefined) await storeSshNames(set, members, [{ host, address }], tell);
 }
 
-/** Nothing happens to the others meanwhile, and looking takes longer than most steps. */
+/** Inspects only the hosts that the step affected, because an inspection takes longer than most steps. */
 async function lookAfter(step: ChangeStep | null, set: HostSet, before: Hosts): Promise<Hosts> {
   if (step === null) return before;
   switch (step.kind) {
@@ -125,7 +125,7 @@ async function lookAfter(step: ChangeStep | null, set: HostSet, before: Hosts): 
     case "accept":
       return await set.lookAgain([step.host], before);
     case "stop": {
-      // All others see it leave, and may have another master.
+      // All other nodes see this one leave, and may have a new master.
       const others = [...before.keys()].filter((host) => host !== step.host);
       return await set.lookAgain(others, await set.lookAgain([step.host], before, { isQuick: true }));
     }
@@ -134,7 +134,10 @@ async function lookAfter(step: ChangeStep | null, set: HostSet, before: Hosts): 
   }
 }
 
-/** A host that has yet to start tries the ports with the nodes that run: what a firewall holds back is not guessed. */
+/**
+ * Probes the cluster's ports between a host that has not started yet and the running nodes, to find what a firewall
+ * blocks.
+ */
 async function tryPorts(
   { join }: NodeChange,
   cluster: RunningCluster,
@@ -155,7 +158,10 @@ async function tryPorts(
   return linkFindings(probed, portsOf(cluster.config));
 }
 
-/** Who has left may have kept the common key, or a backup of it. Where each has its own that opens nothing. */
+/**
+ * Rotates to per-host keys after a node has left, because its host may still have the common key or a backup of it.
+ * With per-host keys nothing needs to be done. Returns a note for the user.
+ */
 async function renewAfter(
   { cluster, actor }: ChangePlan,
   set: HostSet,
@@ -170,13 +176,16 @@ async function renewAfter(
   return `\nThe old keys of the node are still valid. ${message}\n  Then: quorate keys rotate`;
 }
 
-/** Without documents: `--json` says what is done, and `quorate config show` what runs. */
+/** The step as `--json` shows it. The configuration text is left out; `quorate config show` prints that. */
 function told(step: ChangeStep): object {
   const { kind, host } = step;
   return "node" in step ? { kind, host, node: step.node } : { kind, host };
 }
 
-/** Throws QuorateError NODE_UNKNOWN. Where the newcomer has the keys an earlier try may have taken the old node out. */
+/**
+ * Throws QuorateError NODE_UNKNOWN, unless the new host already has the cluster's keys: then an earlier attempt may
+ * have removed the old node.
+ */
 function resolveChange(
   { join, leave }: { join: string | null; leave: string | null },
   { voter }: ChangeOptions,

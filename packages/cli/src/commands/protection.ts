@@ -5,7 +5,7 @@ import { issuer } from "../issuer.ts";
 import type { Shown } from "../output.ts";
 import { lineOf, withVms } from "./machines.ts";
 
-/** A host gives the order up after 10 s. */
+/** A host abandons the request after 10 s. */
 const LIMIT_MS = 15_000;
 const LOOK_AGAIN_MS = 250;
 
@@ -18,7 +18,7 @@ interface Chosen {
   node: NodeId;
 }
 
-/** `quorate vm protect` and `unprotect`. Returns when the kernel of each VM's host has it so. */
+/** `quorate vm protect` and `unprotect`. Returns once the change is in effect in the kernel of each VM's host. */
 export async function protectVms(
   places: Places,
   names: readonly string[],
@@ -55,7 +55,10 @@ export async function protectVms(
   });
 }
 
-/** Each has to store it, so who is away would only be waited for in vain. */
+/**
+ * Throws QuorateError MACHINE_BUSY if a host is down. Every host must store the change, so the command would only time
+ * out.
+ */
 async function requireAllHosts(bus: Bus, nodeId: NodeId): Promise<void> {
   const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
   const away = quorum.fences.map(({ node }) => node).filter((node) => node !== quorum.witness);
@@ -68,7 +71,7 @@ async function requireAllHosts(bus: Bus, nodeId: NodeId): Promise<void> {
   );
 }
 
-/** Orders it of one host, and waits. Answers with those for which it came to nothing, and why. */
+/** Sends the request to one host and waits for the result. Returns the VMs for which it failed, with the reasons. */
 async function atHost(
   bus: Bus,
   node: NodeId,
@@ -103,7 +106,7 @@ async function atHost(
   }
 }
 
-/** Those that its report does not show so in time. */
+/** Polls the host's report, and returns the VMs that have not reached the wanted state in time. */
 async function awaitHost(
   bus: Bus,
   node: NodeId,

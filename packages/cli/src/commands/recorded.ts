@@ -5,10 +5,13 @@ import type { Bus } from "@quorate/runtime";
 /** A command waits for the master, for a quorum and for the VM's host, each of which has a shorter limit. */
 export const COMMAND_LIMIT_MS = 20_000;
 
-/** Undefined: the VM's host took the command directly, as long as not all hosts have the cluster's records. */
+/**
+ * Undefined if the VM's host executed the command directly, which happens until all hosts support the cluster's VM
+ * records.
+ */
 export type Recorded = { readonly node: NodeId; readonly isDone: boolean } | undefined;
 
-/** For `--json`. It has no field for a command that is done, as before there was a difference. */
+/** The `pending` field for `--json`. A completed command has none, so its output is the same as in earlier versions. */
 export function pendingJson(recorded: Recorded): { pending?: true } {
   return recorded?.isDone === false ? { pending: true } : {};
 }
@@ -18,7 +21,10 @@ export function pendingText(recorded: Recorded): string {
   return `This is recorded, not yet done: a quorum has stored it, but node ${recorded.node} has not confirmed it.\n`;
 }
 
-/** The node to ask on behalf of `node`: that one, unless it is out of the view and this one can act for it. */
+/**
+ * Returns the node to send a request for `node` to: `node` itself, unless it is out of the view and the local node can
+ * act for it.
+ */
 export async function nodeToAsk(bus: Bus, own: NodeId, node: NodeId): Promise<NodeId> {
   if (node === own) return own;
   const { quorum } = await bus.request("quorum-evaluator", "status", own, {}, ASK_LIMIT_MS);

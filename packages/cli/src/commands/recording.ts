@@ -14,7 +14,7 @@ import { type Difference, replayService, type ServiceReplay } from "../recording
 
 const ASK_LIMIT_MS = 5000;
 
-/** Collects from the services of this node, or of those named, what their cores were given, into one file. */
+/** Collects the recorded core inputs from the services of this node, or of the named nodes, into one file. */
 export async function record(
   places: Places,
   options: { out?: string | undefined; node?: readonly string[] | undefined },
@@ -89,7 +89,7 @@ async function fetchRecording(bus: Bus, service: RecordedService, node: NodeId):
   return Buffer.concat(pieces);
 }
 
-/** Gives a recording to the cores of this program. Exit code 1 when they decide otherwise. */
+/** Replays a recording through this program's cores. The exit code is 1 if they decide differently. */
 export function replay(path: string, force: boolean): Shown {
   const { header, services } = readRecording(path, force);
   const replays = services.map((service) => replayService(service));

@@ -1,4 +1,4 @@
-/** `quorate recover`: for the night on which more than half of the hosts is gone for good. */
+/** `quorate recover`: rebuilds the cluster after more than half of its hosts are permanently lost. */
 import { QuorateError } from "@quorate/contracts";
 import {
   type Hosts,
@@ -20,9 +20,9 @@ import { tabular } from "../table.ts";
 import { askOnTerminal } from "./confirm-off.ts";
 
 export interface RecoverOptions extends SessionOptions {
-  /** Hosts that are left; this one, and whoever it knows, when left out. */
+  /** The remaining hosts. Defaults to this host and the nodes in its configuration. */
   via?: string[];
-  /** Ids of nodes that are switched off for certain. */
+  /** The ids of nodes that the operator confirms are powered off. */
   off?: string[];
 }
 
@@ -95,7 +95,10 @@ function nextPart(hosts: Hosts, set: HostSet): Part<RecoveryStep> | null {
   };
 }
 
-/** Only a person can know it, and everything hangs on it. Throws QuorateError UNSAFE or USAGE. */
+/**
+ * Makes the operator confirm that every unreachable voter is off. Safety depends on that, and Quorate cannot check it.
+ * Throws QuorateError UNSAFE or USAGE.
+ */
 async function confirm({ unseen }: Recovery, off: readonly string[] | null, output: Output): Promise<void> {
   const ids = unseen.filter(({ votes }) => votes > 0).map(({ id }) => String(id));
   if (ids.length === 0) return;

@@ -14,7 +14,10 @@ import { propose } from "./change.ts";
 import { lineOf, withVms } from "./machines.ts";
 import { COMMAND_LIMIT_MS, pendingJson, pendingText } from "./recorded.ts";
 
-/** Renames a stopped VM, and then its entries in the configuration's groups. A repetition finishes what is missing. */
+/**
+ * Renames a stopped VM, and then its entries in the configuration's groups. Repeating the command finishes an
+ * interrupted rename.
+ */
 export async function renameVm(places: Places, name: string, to: string): Promise<Shown> {
   if (!VmIdSchema.safeParse(to).success) {
     const hint =

@@ -1,12 +1,17 @@
-/** A second VM with the name of a stopped one takes its place. Its other UUID or disk is the only sign of that. */
+/**
+ * A new definition with the name of a stopped VM replaces that VM. The only sign of this is a different UUID or disk.
+ */
 import { ASK_LIMIT_MS } from "@quorate/answers";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
-/** Asked once for all files of a command. */
+/** The VM names known before the command. They are fetched once for all of its files. */
 const namesBefore = new WeakMap<Bus, Promise<ReadonlySet<string>>>();
 
-/** Call this before the definition is sent. The result, called afterwards, names what the VM of that name no longer has. */
+/**
+ * Call this before the definition is sent, and the returned function afterwards. It lists what the VM of that name has
+ * lost.
+ */
 export async function watchReplacement(
   bus: Bus,
   node: NodeId,
@@ -34,7 +39,10 @@ async function partsOf(bus: Bus, node: NodeId, vm: string) {
   return (await asked.catch(unanswered))?.parts ?? null;
 }
 
-/** The VM was forgotten, or the node has an older version. A warning is no reason to refuse the definition. */
+/**
+ * Ignores a failed request: the VM was forgotten, or the node has an older version. A missing warning must not fail the
+ * command.
+ */
 function unanswered(error: unknown): null {
   if (error instanceof QuorateError) return null;
   throw error;

@@ -13,7 +13,7 @@ import { propose } from "./change.ts";
 
 const ALL_VERSIONS = 1000;
 
-/** Commits what an earlier version said as the next version. Throws QuorateError NOTHING_KNOWN. */
+/** Commits the content of an earlier revision as the next one. Throws QuorateError NOTHING_KNOWN. */
 export async function restoreVersion(places: Places, wanted: string): Promise<Shown> {
   const { stateDir } = locateNode(places);
   const { ref, doubt } = findVersion(versionList(readVersions(stateDir, ALL_VERSIONS)), wanted);
@@ -32,7 +32,10 @@ export async function restoreVersion(places: Places, wanted: string): Promise<Sh
   return propose(places, { code: "operator_restore", message }, earlier, { isWhole: true });
 }
 
-/** By its number the newest of that number: after a split there may have been two. */
+/**
+ * Finds a revision by number or digest prefix. After a partition two may share a number; the newest committed one is
+ * preferred.
+ */
 export function findVersion(versions: readonly VersionLine[], wanted: string): VersionLine {
   const isNumber = /^\d{1,9}$/.test(wanted);
   const found = versions.filter(({ ref }) =>

@@ -42,7 +42,7 @@ export async function restoreBackup(places: Places, file: string, options: Resto
     const isSameHosts = hostsOf(config) === hostsOf(saved.config);
     const { added, kept } = withMissingSettings(document, saved.document, isSameHosts);
     const hasVms = backup.vms.length > 0;
-    // Whatever refuses the VMs should do so before the configuration is changed.
+    // The checks that can refuse the VMs run first, so that a refusal leaves the configuration unchanged.
     const before = hasVms && config.machines !== undefined ? await untilReady(bus) : null;
     if (options.force !== true && backup.vms.some(({ vm }) => before?.managed.has(vm) !== true))
       await refuseAbsentHosts(bus, config, [
@@ -127,7 +127,10 @@ function hostsOf({ nodes }: ClusterConfig): string {
   return nodes.map(({ id, addresses }) => `${id} ${addresses[0]}`).join();
 }
 
-/** No gate holds an instance that Quorate did not start, so only its host can say that there is none. */
+/**
+ * Throws QuorateError UNSAFE if a host is not a member. No gate covers an instance that Quorate did not start, so only
+ * its host can confirm that there is none.
+ */
 async function refuseAbsentHosts(
   bus: Bus,
   { nodes }: ClusterConfig,
@@ -143,7 +146,9 @@ async function refuseAbsentHosts(
   );
 }
 
-/** Waits until every host in the view has said which VMs run there, so that none is restored beside itself. */
+/**
+ * Waits until every host in the view has reported its VMs, so that a VM that is running is not restored a second time.
+ */
 async function untilReady(bus: Bus): Promise<{ managed: ReadonlySet<string>; hosts: NodeId[] }> {
   const endMs = performance.now() + READY_LIMIT_MS;
   for (;;) {
@@ -190,7 +195,7 @@ function hostWithDisks(
   );
 }
 
-/** `pending`: its host has not confirmed it. */
+/** In the result, `pending` means that the VM's host has not confirmed the definition yet. */
 async function restoreVm(
   bus: Bus,
   { xml, prio, move, relocateAfterMs, firmware }: SavedVm,

@@ -8,7 +8,7 @@ export interface ScenarioOptions {
   json?: boolean;
 }
 
-/** `quorate sim --list`: every scenario with what is done in it. */
+/** `quorate sim --list`: prints the name and description of every scenario. */
 export function listScenarios(options: ScenarioOptions, output: Output): ExitCode {
   const listed = scenarioNames(options.scenarios).map((name) => ({
     name,
@@ -23,8 +23,8 @@ export function listScenarios(options: ScenarioOptions, output: Output): ExitCod
 }
 
 /**
- * `quorate sim --scenario NAME`: its log, or with `--trace` every word that was said. Exit code 1 when an invariant
- * broke or the log is not the expected one.
+ * `quorate sim --scenario NAME`: prints the scenario's log, or its full trace with `--trace`. The exit code is 1 if an
+ * invariant was violated or the log differs from the expected one.
  */
 export async function showScenario(
   name: string,

@@ -1,4 +1,6 @@
-/** `quorate sim --minutes`: a search that may run for days, and what it has found, run again. */
+/**
+ * `quorate sim --minutes`: a search for bugs that may run for days, and the replay of the failed runs that it saves.
+ */
 import { randomInt } from "node:crypto";
 import { EXIT_CODES, type ExitCode, QuorateError } from "@quorate/contracts";
 import {
@@ -14,12 +16,12 @@ import {
 import type { Output } from "../output.ts";
 import { readKeptRun, SearchDirectory } from "../sim/search-folder.ts";
 
-/** What shrinking may take, in runs of one violation. */
+/** The maximum number of runs spent on shrinking one violation. */
 export const SHRINK_RUNS = 200;
 
 const SEEDS = 2 ** 31;
 const SAVE_EVERY_MS = 10_000;
-/** What breaks so often needs no further search. */
+/** The search stops after this many failed seeds, because more would add nothing. */
 const FAILED_MAX = 100;
 
 interface SearchOptions {
@@ -89,11 +91,11 @@ function firstSeed(directory: SearchDirectory, isResumed: boolean) {
       "Omit --resume to start one.",
     );
   }
-  // Fresh seeds each time: the same ones would find the same.
+  // A new search starts at a random seed, because the same seeds would give the same results.
   return { next: randomInt(SEEDS / 2), seeds: 0, simulatedHours: 0 };
 }
 
-/** Also those that an interrupted search has left as they were. */
+/** Shrinks every saved run that is not shrunk yet, including those from an interrupted search. */
 async function shrinkKept(directory: SearchDirectory, output: Output): Promise<void> {
   for (const file of directory.runs()) {
     const { run, isShrunk } = readKeptRun(file);
@@ -107,7 +109,7 @@ async function shrinkKept(directory: SearchDirectory, output: Output): Promise<v
   }
 }
 
-/** Exit code 0 when it breaks nothing any more. */
+/** Replays a saved run. The exit code is 0 if it no longer violates an invariant. */
 export async function replayKept(file: string, everyLine: boolean, output: Output): Promise<ExitCode> {
   const result = await runSeed({ ...readKeptRun(file).run, trace: true });
   output.write(runText(result, everyLine));

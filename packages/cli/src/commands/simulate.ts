@@ -39,12 +39,12 @@ interface SimulateOptions {
 }
 
 const SECOND_US = 1_000_000;
-/** What coming back may take at least, in tokens, where the run is long enough. */
+/** The minimum time for the cluster to recover, in tokens, if the run is long enough. */
 const HEAL_TOKENS = 15;
 const SHRINK_FAILED_MAX = 3;
 const PROGRESS_EVERY_MS = 10_000;
 
-/** `quorate sim`: the cores in a simulated world, under faults, seed by seed. */
+/** `quorate sim`: runs the cores in a simulated cluster with injected faults, one run per seed. */
 export function addSimulate(program: Command, output: Output, end: (code: ExitCode) => void): void {
   const command = program
     .command("sim")
@@ -92,7 +92,7 @@ async function simulate(options: SimulateOptions, output: Output): Promise<ExitC
     );
   }
   const lengthUs = options.seconds * SECOND_US;
-  // The last quarter is for coming back; of a short run, up to half.
+  // The last quarter of a run has no faults, so that the cluster can recover. In a short run it is up to half.
   const healUs = Math.max(lengthUs / 4, Math.min(lengthUs / 2, HEAL_TOKENS * options.token * 1000));
   const run = {
     nodes: options.nodes,
@@ -119,7 +119,7 @@ async function simulate(options: SimulateOptions, output: Output): Promise<ExitC
   );
 }
 
-/** Replays one seed bit for bit, with its story. */
+/** Replays one seed deterministically and prints its trace. */
 async function traceSeed(run: RunOptions, options: SimulateOptions, output: Output): Promise<ExitCode> {
   const result = await runSeed({ ...run, trace: true });
   if (options.json !== true) output.write(runText(result, true));

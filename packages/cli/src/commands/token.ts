@@ -6,7 +6,7 @@ import type { Shown } from "../output.ts";
 import { tabular } from "../table.ts";
 import { propose } from "./change.ts";
 
-/** A token of the console, which is shown this once; the configuration gets its fingerprint. */
+/** Creates a console access token and shows it once. The configuration stores only its fingerprint. */
 export async function createToken(places: Places, name: string, role: ConsoleToken["role"]): Promise<Shown> {
   if (tokensOf(places).some((token) => token.name === name)) {
     const hint = `Choose another name, or revoke the old one: quorate token revoke ${name}`;

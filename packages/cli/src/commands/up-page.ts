@@ -8,11 +8,11 @@ export interface UpPage {
   cluster: Cluster | null;
   findings: readonly Finding[];
   steps: readonly Step[][];
-  /** The latest datagram or process of the probes, in milliseconds; null: nobody probed. */
+  /** The longest network or scheduling delay that the probes measured, in milliseconds. Null if no probe ran. */
   worstMs: number | null;
 }
 
-/** What was found and what will be done, on one screen. */
+/** Formats the findings and the planned steps as one screen. */
 export function upPage({ wish, hosts, cluster, findings, steps, worstMs }: UpPage): string {
   const rows = wish.hosts.map(({ name, isVoter }) => {
     const facts = hosts.get(name);

@@ -15,7 +15,9 @@ export interface UpOptions extends SessionOptions {
   package?: string[];
 }
 
-/** What was typed. Throws QuorateError USAGE, or what is wrong with a file that was named. */
+/**
+ * Builds the cluster spec from the arguments. Throws QuorateError USAGE, or the error of an invalid `--config` file.
+ */
 export function wishOf(names: readonly string[], options: UpOptions): Wish {
   const file = options.config === undefined ? null : givenFile(options.config);
   const typed = options.address ?? file?.config.clusterIps[0]?.address ?? "";

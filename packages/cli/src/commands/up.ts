@@ -38,7 +38,7 @@ const WORDS: StepWords<Step["kind"]> = {
   start: { begin: "Starting Quorate", done: "runs", failed: "start Quorate" },
 };
 
-/** Makes a cluster of hosts, or goes on where an earlier try was interrupted. */
+/** Creates a cluster from the hosts, or continues an interrupted attempt. */
 export async function bringUp(names: readonly string[], options: UpOptions, output: Output): Promise<Shown> {
   const wish = wishOf(names, options);
   return inSession(options, output, async ({ connections, say, tell, seconds, consent }) => {
@@ -74,7 +74,10 @@ export async function bringUp(names: readonly string[], options: UpOptions, outp
   });
 }
 
-/** New hosts try each other first: what a firewall holds back, and how late they are, is not guessed. */
+/**
+ * Plans the steps. New hosts first probe each other, to find blocked ports and to measure the delays that determine the
+ * token.
+ */
 async function planFor(wish: Wish, hosts: Hosts, set: HostSet, say: (text: string) => void) {
   const { cluster, findings } = judge(wish, hosts);
   if (cluster === null || cluster.hasBegun || wish.hosts.length === 1) {

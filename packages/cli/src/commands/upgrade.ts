@@ -1,4 +1,4 @@
-/** `quorate upgrade`: another version on all hosts of a running cluster, one after the other. */
+/** `quorate upgrade`: installs another version on all hosts of a running cluster, one host at a time. */
 import { findNode } from "@quorate/answers";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import {
@@ -34,11 +34,11 @@ import type { HostShell, ShellResult } from "../remote/ssh.ts";
 import { tabular } from "../table.ts";
 
 export interface UpgradeOptions extends SessionOptions {
-  /** To the version before. */
+  /** Whether to go back to the previous version. */
   back?: boolean;
-  /** Hosts of the cluster; this one when left out. */
+  /** Hosts through which the cluster is reached. Defaults to this host. */
   via?: string[];
-  /** Nodes that are away and are upgraded later. */
+  /** Nodes that are down and will be upgraded later. */
   without?: string[];
 }
 
@@ -61,7 +61,7 @@ const WORDS: StepWords<UpgradeStep["kind"]> = {
   },
 };
 
-/** A host renews its processes one by one, and gives up on a program that does not begin after half a minute. */
+/** A host restarts its processes one at a time, and waits half a minute for each to become healthy. */
 const WELL_LIMIT_MS = 120_000;
 const LOOK_EVERY_MS = 500;
 
@@ -121,7 +121,10 @@ export async function upgrade(
   });
 }
 
-/** A version that knows the common key alone would hear nobody, and nobody it. Throws QuorateError TOOL_FAILED. */
+/**
+ * Switches back to the common key, because a version without per-host keys could not talk to the other nodes. Throws
+ * QuorateError TOOL_FAILED.
+ */
 async function giveUpOwnKeys(
   { members, without }: { members: readonly Member[]; without: readonly NodeId[] },
   hosts: Hosts,
@@ -135,7 +138,10 @@ async function giveUpOwnKeys(
   if (said.code !== 0) throw failedOn(actor.host, "go back to the common key", said);
 }
 
-/** Null: the one before. Throws QuorateError USAGE unless exactly one version was asked for. */
+/**
+ * Returns the packages' version, or null for `--back`. Throws QuorateError USAGE unless exactly one version was
+ * requested.
+ */
 function namedVersion(files: readonly string[], isBack: boolean): string | null {
   if (isBack && files.length === 0) return null;
   const [version, ...others] = new Set(files.map((file) => readPackage(file).version));
@@ -168,17 +174,17 @@ interface Work {
   set: HostSet;
   packages: ReadonlyMap<string, PackageFile>;
   before: WellBefore;
-  /** As they were last seen. */
+  /** The hosts' facts from the latest inspection. */
   hosts: Hosts;
-  /** On which something was done since. */
+  /** The hosts that were changed since that inspection. */
   touched: Set<string>;
-  /** Those that were seen well with the new version. */
+  /** The hosts that were seen healthy with the new version. */
   proved: Set<string>;
 }
 
 /**
- * Nothing happens to the others meanwhile, and their nodes are not asked: that takes longer than most steps. How they are
- * is seen when a host has to be well.
+ * Inspects only the hosts that were changed, and does not query their nodes, because that takes longer than most steps.
+ * The nodes' status is refreshed when a host has to prove healthy.
  */
 async function lookAtTouched(work: Work): Promise<Hosts> {
   const names = [...work.touched];

@@ -19,7 +19,7 @@ export async function showWhy(places: Places, about: string | undefined, output:
   return shown(where.nodeId, await whyOf(where, about), output);
 }
 
-/** `quorate why --bundle FILE`: the same where there is no cluster, as one of its hosts saw it. */
+/** `quorate why --bundle FILE`: explains an incident from a bundle, without a cluster, as one of its hosts saw it. */
 export async function showWhyOfBundle(
   path: string,
   { about, node }: { about: string | undefined; node: string | undefined },

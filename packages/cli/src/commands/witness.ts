@@ -1,4 +1,4 @@
-/** A vote on a machine that is no host: both ends of its invitation, the process itself, and its end. */
+/** The witness commands: both sides of its invitation, running it, and removing it from the cluster. */
 import { execFileSync } from "node:child_process";
 import {
   closeSync,
@@ -45,7 +45,7 @@ export interface InviteWitnessOptions {
   port: number;
 }
 
-/** On a host: waits for the witness, and gives it its place. */
+/** Runs on a host: waits for the witness to connect, and adds it to the configuration. */
 export async function inviteWitness({ port }: InviteWitnessOptions, output: Output): Promise<Shown> {
   const { config, nodeId } = await takeSnapshot({});
   if (config === null)
@@ -90,7 +90,7 @@ export async function inviteWitness({ port }: InviteWitnessOptions, output: Outp
   }
 }
 
-/** Throws QuorateError where one would be of no use. */
+/** Throws QuorateError UNSAFE if the hosts still share a common key, or if one more vote would not help. */
 function refuseWitness({ nodes, witness }: ClusterConfig): void {
   if (!haveOwnKeys(nodes))
     throw new QuorateError(
@@ -129,11 +129,11 @@ async function untilItVotes(witness: WitnessConfig, before: ClusterConfig): Prom
 export interface JoinWitnessOptions {
   stateDir: string;
   port: number;
-  /** Where the hosts reach it, when that is not whence it speaks. */
+  /** The address at which the hosts reach the witness, if that is not the source address of its connection. */
   address?: string;
 }
 
-/** On the witness's machine. Needs no rights but to write its folder. */
+/** Runs on the witness's computer. It needs no privileges except write access to the state directory. */
 export async function joinAsWitness(
   text: string,
   options: JoinWitnessOptions,
@@ -181,8 +181,9 @@ async function acceptInvitation(
 }
 
 /**
- * Gives a cluster's directory to the owner of the state directory, and moves it into place. systemd changes the owner of what
- * is in a `StateDirectory` only while that directory itself has the wrong one, which is at the unit's first start.
+ * Transfers a cluster's directory to the owner of the state directory, and moves it into place. systemd changes the
+ * ownership of a `StateDirectory`'s contents only if that directory itself has the wrong owner, which is at the unit's
+ * first start.
  */
 function publish(staging: string, stateDir: string, name: string): void {
   if (process.getuid?.() === 0) {
@@ -199,7 +200,10 @@ function publish(staging: string, stateDir: string, name: string): void {
   }
 }
 
-/** Starts the package's unit. One that runs is not restarted: it finds the directory, and other clusters may need its vote. */
+/**
+ * Starts the package's systemd unit. A running witness is not restarted: it finds the new directory, and other clusters
+ * may need its vote.
+ */
 function startUnit(stateDir: string): void {
   const isService = process.getuid?.() === 0 && stateDir === WITNESS_DIR && existsSync("/run/systemd/system");
   if (!isService || !existsSync("/usr/lib/systemd/system/quorate-witness.service")) return;
@@ -212,7 +216,7 @@ export interface RunWitnessOptions {
   listen?: string;
 }
 
-/** Becomes the witness: a small program of its own, without what a command line needs. */
+/** Replaces this process with the witness, a small program that does not load the command line's code. */
 export function runWitness({ stateDir, port, listen }: RunWitnessOptions): never {
   const directory = serviceDirectory("membership");
   const built = join(directory, "dist", "witness.js");
@@ -222,7 +226,7 @@ export function runWitness({ stateDir, port, listen }: RunWitnessOptions): never
     "--disable-warning=ExperimentalWarning",
     "--max-semi-space-size=1",
     "--max-old-space-size=32",
-    // It has little to compute, and compiled code would take more memory than what it keeps.
+    // The witness computes little, and compiled code would take more memory than its data.
     "--lite-mode",
   ];
   const args = [process.execPath, ...flags, entry, "--state-dir", stateDir, "--port", String(port), ...where];
@@ -234,7 +238,7 @@ export function runWitness({ stateDir, port, listen }: RunWitnessOptions): never
   );
 }
 
-/** The vote goes at once; what the machine keeps can be deleted. */
+/** Removes the witness, whose vote ends at once. The state on its computer can then be deleted. */
 export async function removeWitness(): Promise<Shown> {
   const message = "The operator removed the witness.";
   return propose({}, { code: "operator_witness", message }, ({ document, text }) => {

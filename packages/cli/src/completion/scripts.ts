@@ -4,7 +4,10 @@ import type { Spot, Values } from "./spots.ts";
 export const SHELLS = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof SHELLS)[number];
 
-/** The script that a shell reads to complete `quorate`. It needs no node: all words stand in it. */
+/**
+ * Generates the completion script for a shell. It contains all commands and options, so it works without a running
+ * node.
+ */
 export function completionScript(shell: Shell, spots: readonly Spot[]): string {
   switch (shell) {
     case "bash":
@@ -22,14 +25,14 @@ const paths = (spots: readonly Spot[]) => spots.map(({ path }) => path).filter((
 
 const flagsOf = ({ options }: Spot) => options.flatMap(({ flags }) => flags);
 
-/** Commands or choices where there are some; else, where nothing else is wanted, the options. */
+/** Returns the subcommands or argument choices to offer. A command that takes no argument offers its options. */
 function wordsOf(spot: Spot): readonly string[] {
   if (spot.commands.length > 0) return spot.commands.map(({ name }) => name);
   if (typeof spot.values === "object") return spot.values;
   return spot.values === "none" ? flagsOf(spot) : [];
 }
 
-/** Each option that wants a value, with the place where it may stand: `/record:--out`. */
+/** Lists each option that takes a value, qualified by its command's path: `/record:--out`. */
 function valued(spots: readonly Spot[]): { at: string[]; values: Exclude<Values, "none"> }[] {
   return spots.flatMap((spot) =>
     spot.options.flatMap(({ flags, values }) =>
@@ -38,7 +41,7 @@ function valued(spots: readonly Spot[]): { at: string[]; values: Exclude<Values,
   );
 }
 
-/** The lines of a `case` that names where one is, for bash and zsh. */
+/** Generates the `case` branches that complete option values, for bash and zsh. */
 function cases(spots: readonly Spot[], answer: (values: Exclude<Values, "none">) => string): string {
   return valued(spots)
     .map(({ at, values }) => `    ${at.map((place) => `"${place}"`).join("|")}) ${answer(values)}; return ;;`)
@@ -127,7 +130,7 @@ if [[ "\${funcstack[1]}" == _quorate ]]; then _quorate "$@"; else compdef _quora
 `;
 }
 
-/** Between single quotes. */
+/** Wraps the text in single quotes, with fish's escapes. */
 function quoted(text: string): string {
   return `'${text.replaceAll("\\", "\\\\").replaceAll("'", "\\'")}'`;
 }

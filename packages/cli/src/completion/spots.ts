@@ -1,19 +1,19 @@
 import type { Command, Option } from "commander";
 
-/** A place on the command line, after the words of a command: what may come next there. */
+/** A position on the command line after the name of a command, and what may follow there. */
 export interface Spot {
   /** `/` for the program itself, `/node/prio` for a command. */
   path: string;
   commands: { name: string; description: string }[];
   options: { flags: string[]; description: string; values: Values }[];
-  /** What its arguments may be. */
+  /** What the command's arguments may be. */
   values: Values;
 }
 
-/** What follows: nothing, something that cannot be guessed, a file, or one of these. */
+/** The value to complete: none, free text, a file name, or one of a list. */
 export type Values = "none" | "any" | "file" | readonly string[];
 
-/** All places, the program first; from the one table of commands that the program itself is made of. */
+/** Lists the completion points of a command and all of its subcommands, from the program's own definitions. */
 export function spotsOf(command: Command, path = "/"): Spot[] {
   const visible = command.commands;
   const [argument] = command.registeredArguments;
@@ -37,7 +37,7 @@ function optionsOf(command: Command): Spot["options"] {
     }));
 }
 
-/** `dir` of `--run-dir <dir>`. */
+/** Returns the placeholder's name, such as `dir` for `--run-dir <dir>`. */
 function valueName({ flags }: Option): string {
   return /[<[]([^>\].]+)/.exec(flags)?.[1] ?? "";
 }

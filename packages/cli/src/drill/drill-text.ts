@@ -4,7 +4,7 @@ function time(ms: number): string {
   return ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(1)} s`;
 }
 
-/** One hand-over in one line. */
+/** Formats one handover as one line. */
 export function handOverLine({ from, to, isLoss, tookMs, away }: HandOver): string {
   const parts = away.map(({ address, addressMs, port, serviceMs }) => {
     if (addressMs === null) return `${address} does not answer this host, so nothing was measured`;

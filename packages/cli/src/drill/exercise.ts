@@ -4,18 +4,20 @@ import { type ClusterConfig, QuorateError } from "@quorate/contracts";
 import { ASK_EVERY_MS, Reach } from "./reach.ts";
 import type { Silence } from "./silence.ts";
 
-/** Where nothing is served there is no port to ask; a host refuses this one, and that is an answer as well. */
+/**
+ * The port to probe if no service is configured. The host refuses the connection, which shows that the address is up.
+ */
 const ANY_PORT = 9;
 const LOOK_MS = 20;
 const FIRST_ANSWERS_MS = 500;
-/** Beyond what the service may take by its own limit. */
+/** How long to wait for a response, in addition to the managed service's start timeout. */
 const ANSWER_LIMIT_MS = 10_000;
 
-/** Asks the cluster's addresses as a client does, while something happens to them. */
+/** Probes the cluster addresses like a client during a drill, and measures their downtime. */
 export class Exercise {
   readonly #reaches: readonly Reach[];
   readonly #config: ClusterConfig;
-  /** What answers before anything happens, and so has to come back. */
+  /** The addresses and services that responded before the drill, and so must respond again after it. */
   #expected: readonly Silence[] = [];
 
   constructor(config: ClusterConfig) {
@@ -25,12 +27,12 @@ export class Exercise {
     );
   }
 
-  /** What is measured can't be finer than this. */
+  /** The resolution of the measurements. */
   get finestMs(): number {
     return ASK_EVERY_MS + Math.max(0, ...this.#reaches.map(({ lateMs }) => lateMs));
   }
 
-  /** Throws QuorateError where an address does not answer. */
+  /** Records what responds before the drill. Throws QuorateError if an address does not respond. */
   async begin(): Promise<void> {
     await setTimeout(FIRST_ANSWERS_MS);
     const isHeard = (one: Silence) => one.hasAnsweredSince(0);
@@ -44,7 +46,7 @@ export class Exercise {
     this.#expected = this.#reaches.flatMap(({ address, service }) => [address, service]).filter(isHeard);
   }
 
-  /** `act` resolves when somebody else leads. */
+  /** Measures one failover. `act` causes it, and resolves when another node is master. */
   async measure(act: () => Promise<unknown>): Promise<Pick<HandOver, "tookMs" | "isBack" | "away">> {
     const fromMs = performance.now();
     await act();
@@ -64,7 +66,7 @@ export class Exercise {
     for (const reach of this.#reaches) reach.stop();
   }
 
-  /** Waits until all that is expected has answered since; false when that takes longer than the service may. */
+  /** Waits until everything expected has responded after `sinceMs`. Returns false on timeout. */
   async #isBackSince(sinceMs: number): Promise<boolean> {
     const service = this.#config.managedService;
     const limitMs = ANSWER_LIMIT_MS + (service.kind === "none" ? 0 : service.startTimeoutMs);

@@ -1,14 +1,14 @@
 import { connect } from "node:net";
 import { Silence } from "./silence.ts";
 
-/** Between two questions: a service must not notice the exercise. */
+/** The interval between probes. It is long enough not to load the service. */
 export const ASK_EVERY_MS = 20;
-/** By then the question is lost; the next ones are long on their way. */
+/** A probe without a response counts as lost after this time. Later probes do not wait for it. */
 const LOST_AFTER_MS = 500;
 
 /**
- * Asks a port of the cluster address again and again, as a client does. A refusal is an answer of the address, and
- * none of the service; so one question tells both.
+ * Connects to a port of the cluster address repeatedly, like a client. A refused connection shows that the address is
+ * up and the service is not, so one probe measures both.
  */
 export class Reach {
   readonly host: string;
@@ -16,7 +16,7 @@ export class Reach {
   readonly address = new Silence();
   readonly service = new Silence();
   readonly #timer: NodeJS.Timeout;
-  /** What is measured can't be finer than this: how late we were ourselves. */
+  /** The longest delay of this process's own timer, which limits the resolution of the measurements. */
   #latestMs = 0;
 
   constructor(host: string, port: number) {

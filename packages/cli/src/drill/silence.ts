@@ -1,4 +1,4 @@
-/** One that was asked again and again, and when it answered. */
+/** The times at which a probed address or service responded. */
 export class Silence {
   readonly #answersMs: number[] = [];
 
@@ -6,14 +6,13 @@ export class Silence {
     this.#answersMs.push(atMs);
   }
 
-  /** Whether it has answered since. */
   hasAnsweredSince(atMs: number): boolean {
     return (this.#answersMs.at(-1) ?? Number.NEGATIVE_INFINITY) > atMs;
   }
 
   /**
-   * The longest time between two answers, of those that end after `fromMs`; up to `toMs` when the last one is longer
-   * ago than that. Null when it never answered: then nothing was measured.
+   * Returns the longest gap between responses that ends after `fromMs`, including the gap from the last response to
+   * `toMs`. Returns null if there never was a response, because then nothing was measured.
    */
   longestMs(fromMs: number, toMs: number): number | null {
     const [first] = this.#answersMs;

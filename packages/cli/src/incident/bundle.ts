@@ -1,4 +1,4 @@
-/** An incident as a file, for somebody who helps and cannot reach the cluster: gzip of one JSON document. */
+/** An incident bundle: one gzipped JSON file, for a support engineer who has no access to the cluster. */
 import { readFileSync } from "node:fs";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { DecisionSchema, NodeIdSchema, QuorateError } from "@quorate/contracts";
@@ -6,37 +6,37 @@ import { QUORATE_VERSION, writeFileDurablySync } from "@quorate/runtime";
 import { z } from "zod";
 
 const FORMAT = 1;
-/** Fifty hosts' busiest half hour is a tenth of it; a file of somebody else's may be made to unfold without end. */
+/** This guards against a gzip bomb. The busiest half hour of fifty hosts takes a tenth of it. */
 const UNFOLDED_BYTES_MAXIMUM = 512 * 1024 * 1024;
 
 const HostSchema = z.object({
   node: NodeIdSchema,
-  /** Of Quorate, as it ran there; null: it did not say. */
+  /** The host's Quorate version. Null if it did not report one. */
   version: z.string().nullable(),
-  /** Why it could not be asked; null when it could. */
+  /** Why the host could not be queried. Null if it answered. */
   problem: z.string().nullable(),
-  /** Dated by the clock of the host that made the file. */
+  /** The timestamps are converted to the clock of the host that wrote the bundle. */
   decisions: z.array(DecisionSchema),
 });
 
 const BundleSchema = z.object({
   kind: z.literal("incident"),
   format: z.literal(FORMAT),
-  /** That wrote it. */
+  /** The Quorate version that wrote the bundle. */
   version: z.string(),
   cluster: z.string(),
   madeAtMs: z.int(),
   madeBy: NodeIdSchema,
-  /** Of the decision that it is about. */
+  /** The time of the decision that the bundle is about. */
   atMs: z.int(),
-  /** The text in force when it was made; it has no secrets. Null where none could be read. */
+  /** The configuration in force when the bundle was written. It contains no secrets. Null if it could not be read. */
   configuration: z.string().nullable(),
   hosts: z.array(HostSchema),
 });
 export type Bundle = z.infer<typeof BundleSchema>;
 
 export function writeBundle(path: string, content: Omit<Bundle, "kind" | "format" | "version">): number {
-  // A host's own decisions have more in its journal than what others send of theirs.
+  // Parsing strips the extra fields that the local journal's rows have and the peers' rows lack.
   const bundle = BundleSchema.parse({
     kind: "incident",
     format: FORMAT,
@@ -44,7 +44,7 @@ export function writeBundle(path: string, content: Omit<Bundle, "kind" | "format
     ...content,
   });
   const bytes = gzipSync(`${JSON.stringify(bundle)}\n`);
-  // Names and addresses of hosts and machines are in it.
+  // The file is private because it contains the names and addresses of hosts and VMs.
   writeFileDurablySync(path, bytes, { mode: 0o600 });
   return bytes.length;
 }

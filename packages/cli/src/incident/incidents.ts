@@ -1,4 +1,4 @@
-/** What happened lately, one entry for each story, whichever host noticed it. */
+/** Builds the list of recent incidents from the journals of all hosts. */
 import {
   accountOf,
   accountText,
@@ -14,19 +14,19 @@ import {
   toldByAll,
 } from "@quorate/answers";
 
-/** What a host notices later than this is another incident, unless it is the boot after its failure. */
+/** What a host records later than this belongs to another incident, except for its boot after a failure. */
 const SAME_INCIDENT_MS = 15 * 60_000;
 
 export interface Incident {
   atMs: number;
-  /** What and why. Where a lost host is back, its own account follows. */
+  /** What happened and why. If a lost host has returned, its own account follows. */
   sentence: string;
   cause: string | null;
-  /** What nobody served meanwhile, as far as the hosts can tell. */
+  /** The outages of the incident, as far as the journals show them. */
   away: Away[];
 }
 
-/** The newest so many, oldest first. */
+/** Returns the newest `limit` incidents, oldest first. */
 export function incidentsOf(own: Journal, others: readonly Journal[], limit: number): Incident[] {
   const journals = [own, ...others];
   const allRows = journals.map(({ rows }) => rows);
@@ -46,7 +46,10 @@ function isFirstStart(rows: Journal["rows"], { cause }: Explanation): boolean {
   return cause?.kind === "started" && cause.rows[0] === first;
 }
 
-/** From outside, a dead host and a cut cable look alike. The host itself knows which it was. */
+/**
+ * Adds each lost host's own account. To the other hosts a crash and a cut cable look alike; only that host knows which
+ * it was.
+ */
 function withAccounts(explanation: Explanation, journals: readonly Journal[]): string {
   const sinceMs = beganMs(explanation);
   const untilMs = explanation.decision.wallMs + SAME_INCIDENT_MS;

@@ -1,4 +1,4 @@
-/** One incident as a page: text, Markdown, or HTML that opens without a network. Pure. */
+/** Renders one incident as text, Markdown or self-contained HTML. This module does no I/O. */
 import { type Away, awayText, clock, day } from "@quorate/answers";
 import type { NodeId } from "@quorate/contracts";
 
@@ -6,12 +6,12 @@ export interface IncidentPage {
   cluster: string;
   atMs: number;
   sentence: string;
-  /** What the hosts say that it is about, and who cannot be asked. */
+  /** The accounts of the affected hosts, and notes on hosts that could not be queried. */
   accounts: readonly string[];
-  /** What nobody served meanwhile. */
+  /** The outages of the incident. */
   away: readonly Away[];
   advice: string | null;
-  /** Of all hosts that could be asked, oldest first, by one clock. */
+  /** The decisions of all hosts that answered, oldest first, converted to one clock. */
   timeline: readonly { atMs: number; node: NodeId; isImportant: boolean; message: string }[];
 }
 
@@ -92,7 +92,7 @@ const WIDTH = 900;
 const LANE = 34;
 const LEFT = 80;
 
-/** A lane for each host; a filled mark is what matters. */
+/** Draws the timeline as SVG, with one lane per host. Important decisions get a larger, red mark. */
 function picture({ timeline }: IncidentPage): string {
   const [first] = timeline;
   const last = timeline.at(-1);

@@ -1,4 +1,4 @@
-/** The cluster's side of an invitation: one new host is let in, which has the right secret. */
+/** The cluster's side of an invitation: a TLS listener that admits one new host that presents the right secret. */
 import { timingSafeEqual, X509Certificate } from "node:crypto";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { QuorateError } from "@quorate/contracts";
@@ -15,15 +15,18 @@ import {
 } from "./lines.ts";
 import { fingerprintOf, formatTicket, newSecret } from "./ticket.ts";
 
-/** Nobody guesses 128 bits; who tries is somebody else. */
+/**
+ * The invitation is withdrawn after this many wrong secrets. 128 bits cannot be guessed, but such attempts are not from
+ * the invited host.
+ */
 const FAILURES_MAX = 10;
-/** To say the secret: whoever is silent must not keep others out. */
+/** The time that a client has to send the secret, so that idle connections cannot keep others out. */
 const SILENT_MS = 10_000;
 
-/** The new host, and root there, for as long as `quorate join` runs. */
+/** The invited host. It provides a root shell for as long as `quorate join` runs there. */
 export class Guest implements HostShell {
   readonly name: string;
-  /** Null: it is to be a host. */
+  /** The details of a witness. Null if the invitee joins as a host. */
   readonly witness: WitnessSays | null;
   readonly #socket: TLSSocket;
   readonly #lines: AsyncGenerator<GuestLine, void>;
@@ -41,7 +44,10 @@ export class Guest implements HostShell {
     this.#lines = lines;
   }
 
-  /** One after the other. It reads nothing: Quorate is installed there already. */
+  /**
+   * Runs scripts one at a time. There is no input stream, because the invitee has Quorate installed and needs no
+   * package.
+   */
   async run(script: string): Promise<ShellResult> {
     const ended = this.#last.then(async () => await this.#run(script));
     this.#last = ended;
@@ -63,7 +69,10 @@ export class Guest implements HostShell {
     send(this.#socket, { say: text });
   }
 
-  /** Resolves when it has read that: a connection that is torn down with our process may take the last line with it. */
+  /**
+   * Sends the result and waits until the connection is closed. If this process exited earlier, the last line could be
+   * lost.
+   */
   async end(text: string, isWell: boolean): Promise<void> {
     send(this.#socket, { end: text, isWell });
     this.#socket.end().resume();
@@ -72,13 +81,16 @@ export class Guest implements HostShell {
 }
 
 export interface Door {
-  /** What `quorate join` is given. */
+  /** The argument for `quorate join`. */
   ticket: string;
-  /** Who came in. Rejects with a QuorateError when the time is over, or somebody tries secrets. */
+  /**
+   * The host that presented the secret. Rejects with a QuorateError if the invitation expires, or after too many wrong
+   * secrets.
+   */
   guest: Promise<Guest>;
 }
 
-/** Throws QuorateError PORT_TAKEN. */
+/** Starts listening for the invited host. Throws QuorateError PORT_TAKEN. */
 export async function openDoor(
   address: string,
   port: number,
@@ -140,10 +152,10 @@ async function firstGuest(
   });
 }
 
-/** Null: it has not said the secret. */
+/** Reads the client's first line. Returns null unless it contains the secret. */
 async function greet(socket: TLSSocket, secret: Buffer): Promise<Guest | null> {
   const name = socket.remoteAddress ?? "new host";
-  // What breaks off shows in the lines that end.
+  // A broken connection is noticed when the stream of lines ends.
   socket.on("error", () => undefined);
   const silence = setTimeout(() => socket.destroy(), SILENT_MS);
   const lines = linesFrom(socket, GuestLineSchema);

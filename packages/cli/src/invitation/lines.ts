@@ -1,10 +1,10 @@
-/** Messages on a connection: one JSON object a line. */
+/** The protocol of an invitation: one JSON object per line. */
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { ConfigRefSchema } from "@quorate/contracts";
 import { z } from "zod";
 
-/** Who wants to be no more than a witness: its key, and where it will listen. */
+/** What a joining witness sends: its public key, and where it will listen. */
 const WitnessSaysSchema = z.object({
   key: z.string().regex(/^A[\w-]{43}$/),
   port: z.int().min(1).max(65_535),
@@ -12,18 +12,18 @@ const WitnessSaysSchema = z.object({
 });
 export type WitnessSays = z.infer<typeof WitnessSaysSchema>;
 
-/** What a witness keeps of the cluster. */
+/** What a witness stores about the cluster. */
 const NoteSchema = z.object({ node: z.int(), ref: ConfigRefSchema, text: z.string() });
 export type ClusterNote = z.infer<typeof NoteSchema>;
 
-/** From the new host. The first line has the secret, each later one is how a script has ended. */
+/** A message from the invitee. The first has the secret, and each later one is the result of a script. */
 export const GuestLineSchema = z.union([
   z.object({ secret: z.string(), witness: WitnessSaysSchema.optional() }),
   z.object({ code: z.int(), stdout: z.string(), stderr: z.string() }),
 ]);
 export type GuestLine = z.infer<typeof GuestLineSchema>;
 
-/** To the new host: a script to run as root, something to show, or the end. */
+/** A message to the invitee: a script to run as root, a witness's configuration, text to print, or the final result. */
 export const HostLineSchema = z.union([
   z.object({ script: z.string() }),
   z.object({ note: NoteSchema }),
@@ -32,14 +32,14 @@ export const HostLineSchema = z.union([
 ]);
 export type HostLine = z.infer<typeof HostLineSchema>;
 
-/** Far more than a host says of itself. */
+/** This is far more than the output of any host inspection. */
 const LINE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** As with ssh: a host that lost its power says nothing, and TCP would wait for it for hours. */
+/** Keep-alives are needed as with ssh: a host that loses power sends nothing, and TCP would wait for hours. */
 const ALIVE_EVERY_MS = 5000;
 const ALIVE_MISSED_MAX = 3;
 
-/** Says now and then that we are there, by a line without content. Ends the connection when the other end no longer does. */
+/** Sends an empty line at intervals, and destroys the connection when the peer has stopped sending. */
 export function watch(socket: Socket, everyMs = ALIVE_EVERY_MS): void {
   let heard = socket.bytesRead;
   let missed = 0;
@@ -56,7 +56,7 @@ export function send(stream: Duplex, line: GuestLine | HostLine): void {
   stream.write(`${JSON.stringify(line)}\n`);
 }
 
-/** Ends when the connection does, however that was, and at a line that is none of these. */
+/** Yields the parsed messages. It ends when the connection closes or breaks, or at the first invalid line. */
 export async function* linesFrom<Schema extends z.ZodType>(
   stream: Duplex,
   schema: Schema,
@@ -78,7 +78,7 @@ async function* untilBroken(stream: AsyncIterable<string>): AsyncGenerator<strin
   try {
     yield* stream;
   } catch {
-    // What broke it says nothing that the end does not say.
+    // Callers treat a broken connection like a closed one.
   }
 }
 

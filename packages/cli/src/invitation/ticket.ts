@@ -1,13 +1,13 @@
 import { randomBytes } from "node:crypto";
 import { QuorateError } from "@quorate/contracts";
 
-/** What the line for the new host has in it. Worth nothing once it was used, or its time is over. */
+/** The contents of an invitation. It is useless once it has been used or has expired. */
 export interface Ticket {
   address: string;
   port: number;
-  /** Proves the new host to the cluster. */
+  /** The secret that authenticates the new host to the cluster. */
   secret: Buffer;
-  /** Of the certificate that the cluster's host shows, so that nobody else can take its place. */
+  /** The fingerprint of the inviting host's certificate, which prevents impersonation. */
   fingerprint: Buffer;
 }
 
@@ -18,7 +18,7 @@ export function newSecret(): Buffer {
   return randomBytes(SECRET_BYTES);
 }
 
-/** Of a digest of the certificate as much as nobody finds a second one for. */
+/** Truncates a certificate's digest to 128 bits, which is still too long to find a second certificate for. */
 export function fingerprintOf(digest: string): Buffer {
   return Buffer.from(digest.replaceAll(":", ""), "hex").subarray(0, FINGERPRINT_BYTES);
 }
@@ -28,7 +28,7 @@ export function formatTicket({ address, port, secret, fingerprint }: Ticket): st
   return `${host}:${port}/${Buffer.concat([secret, fingerprint]).toString("base64url")}`;
 }
 
-/** Throws QuorateError USAGE for what is none, or not whole. */
+/** Parses a ticket. Throws QuorateError USAGE if it is malformed or incomplete. */
 export function readTicket(text: string): Ticket {
   const [, six, four, port, code = ""] =
     /^(?:\[([\da-f:.]+)\]|([\d.]+)):(\d{1,5})\/([\w-]+)$/i.exec(text) ?? [];

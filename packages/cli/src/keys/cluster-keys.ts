@@ -9,7 +9,7 @@ import {
   writeFileDurablySync,
 } from "@quorate/runtime";
 
-/** corosync-keygen writes 256 bytes; corosync takes 128 to 4096. */
+/** corosync-keygen writes 256 bytes; corosync accepts 128 to 4096. */
 const AUTHKEY_BYTES = 256;
 const AUTHKEY_MINIMUM_BYTES = 128;
 const AUTHKEY_MAXIMUM_BYTES = 4096;
@@ -32,7 +32,8 @@ function newRoutePassword(): KeyFile {
 }
 
 function newCertificate(config: ClusterConfig): KeyFile[] {
-  // Nodes dial each other by address; a name may be anything, and nats-server refuses one that is not ASCII.
+  // The certificate lists only addresses, which nodes connect to. A name may not be ASCII, and nats-server refuses such
+  // names.
   const addresses = config.nodes.flatMap((node) => node.addresses);
   const certificate = createClusterCertificate(config.clusterName, addresses);
   return [
@@ -42,12 +43,12 @@ function newCertificate(config: ClusterConfig): KeyFile[] {
   ];
 }
 
-/** All that the nodes of a new cluster have in common, on no disk yet. */
+/** Generates the key files that all nodes of a new cluster share, without writing them to disk. */
 export function newClusterKeys(config: ClusterConfig): KeyFile[] {
   return [newAuthkey(), newRoutePassword(), ...newCertificate(config)];
 }
 
-/** Makes what is not there yet, touches nothing that is. Answers the names of the files it made. */
+/** Creates the missing key files and leaves existing ones alone. Returns the names of the new files. */
 export function createClusterKeys(keysDir: string, config: ClusterConfig): string[] {
   const made: string[] = [];
   mkdirSync(keysDir, { recursive: true, mode: 0o700 });
@@ -112,13 +113,16 @@ export function checkClusterKeys(keysDir: string): void {
   checkCertificate(keysDir);
 }
 
-/** Files of two clusters, or half a copy: the message server would not start with them, or find no other one. */
+/**
+ * Detects files from two clusters, or an incomplete set. With those nats-server would not start, or could not reach its
+ * peers.
+ */
 function checkCertificate(keysDir: string): void {
   const read = (name: string) => readFileSync(join(keysDir, name));
   let fits: boolean;
   try {
     const certificate = new X509Certificate(read(KEY_FILES.certificate));
-    // Several while the cluster's keys are changed.
+    // The file has several authorities during a key rotation.
     const authorities = read(KEY_FILES.ca).toString().match(PEM_CERTIFICATE) ?? [];
     fits =
       certificate.checkPrivateKey(createPrivateKey(read(KEY_FILES.key))) &&

@@ -2,10 +2,10 @@ import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import type { Program } from "./programs.ts";
 
-/** In the environment of each process that a supervisor starts: what it was made of then. */
+/** The environment variable in which the supervisor records the build digest of each process that it starts. */
 export const BUILD_VARIABLE = "QUORATE_BUILD";
 
-/** Of what the program would be started from now, as one word; empty while a part of it cannot be read. */
+/** Returns a digest of everything the program would be started from now, or "" if a part of it cannot be read. */
 export function buildOf({ command, args, environment, content }: Program): string {
   try {
     const { size, mtimeMs } = statSync(command);
@@ -17,13 +17,14 @@ export function buildOf({ command, args, environment, content }: Program): strin
   }
 }
 
-/** Whether a running process is another program than would be started now. */
+/** Whether the running process differs from what would be started now. */
 export function isOutdated(program: Program, pid: number): boolean {
   const build = buildOf(program);
   if (build === "") return false;
   const known = buildOfRunning(pid);
   if (known !== null) return known !== build;
-  // Of a version that did not say: our services were others then, and of a foreign program the file tells.
+  // An older supervisor set no digest. Its services are outdated for certain; for nats-server the executable is
+  // compared.
   return program.hasSuccessors || !isSameFile(`/proc/${pid}/exe`, program.command);
 }
 

@@ -5,14 +5,16 @@ import { stopLimitMs } from "./stop-limit.ts";
 
 const ASK_LIMIT_MS = 2000;
 const ASK_AGAIN_MS = 250;
-/** For so long an actuator that is being started again is waited for. */
+/** How long to wait for an actuator that does not answer, because it may be restarting. */
 const UNHEARD_LIMIT_MS = 10_000;
-/** What comes after the machines: handing over (5 s), the managed service (60 s), the rest (15 s). */
+/**
+ * The time reserved for the steps after the VMs: the handover (5 s), the managed service (60 s) and the rest (15 s).
+ */
 const AFTERWARDS_MS = 80_000;
 
 /**
- * Before a node leaves for good: its machines move to other hosts or are shut down. The actuator and the master decide;
- * here it is said, until none is left or systemd would end us.
+ * Has this node's VMs moved to other hosts or shut down before the node stops. The actuator and the master decide how.
+ * This function repeats the request and logs the progress until no VM is left, or systemd's stop timeout is near.
  */
 export async function evacuate(bus: Bus, options: NodeRunOptions, logger: Logger): Promise<void> {
   for (const signal of ["SIGTERM", "SIGINT"] as const)

@@ -3,7 +3,10 @@ import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import type { Shown } from "../output.ts";
 import { serviceEntry } from "./programs.ts";
 
-/** Has the actuator's program load the gates and end; answers with what it said and its exit code. Throws QuorateError NOT_ROOT. */
+/**
+ * Runs the actuator's program once to load the gates, and returns its output and exit code. Throws QuorateError
+ * NOT_ROOT.
+ */
 export function loadGates(options: { config: string; nodeId: number; stateDir: string }): Shown {
   if (process.getuid?.() !== 0) {
     throw new QuorateError(

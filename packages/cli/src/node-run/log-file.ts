@@ -15,14 +15,14 @@ import { join } from "node:path";
 export const LOG_LIMIT_BYTES = 10 * 1024 * 1024;
 export const LOG_KEPT = 3;
 
-/** Open for appending, so that what is written after a truncation lands at the new end. */
+/** Opens the log in append mode, so that writes after a truncation go to the new end. */
 export function openLog(path: string): number {
   return openSync(path, "a", 0o640);
 }
 
 /**
- * Keeps `path` below the limit: copies it to `path.1` (older ones move up, three are kept) and empties it. The
- * writer keeps its file. What it writes between copy and truncation is lost: a few lines in ten megabytes.
+ * Keeps `path` below the limit by copying it to `path.1` and truncating it; three old files are retained. The writer
+ * keeps its file descriptor. Lines written between the copy and the truncation are lost, a few per ten megabytes.
  */
 export function rotateLog(path: string, limitBytes: number = LOG_LIMIT_BYTES): boolean {
   try {
@@ -34,27 +34,33 @@ export function rotateLog(path: string, limitBytes: number = LOG_LIMIT_BYTES): b
     try {
       renameSync(`${path}.${index}`, `${path}.${index + 1}`);
     } catch {
-      // There is none of that age yet.
+      // There is no file with that number yet.
     }
   }
   try {
     copyFileSync(path, `${path}.1`);
   } catch {
-    // The disk is full: old lines are what can be given up. The supervisor must not end for them.
+    // The disk is full. The old lines are dropped, because the supervisor must not exit over them.
     rmSync(`${path}.1`, { force: true });
   }
   truncateSync(path);
   return true;
 }
 
-/** All logs of the folder: of our programs, and of the managed service, which the failover-actuator starts. */
+/**
+ * Rotates all logs in the directory: those of Quorate's processes, and that of the managed service, which the actuator
+ * starts.
+ */
 export function rotateLogs(directory: string, limitBytes: number = LOG_LIMIT_BYTES): void {
   for (const file of readdirSync(directory).sort()) {
     if (file.endsWith(".log")) rotateLog(join(directory, file), limitBytes);
   }
 }
 
-/** What a program that ended said last, or that its log takes nothing, as on a full disk; empty when it said nothing. */
+/**
+ * Returns the last message of a process that exited. If there is none, it returns "", or an explanation if the log is
+ * not writable.
+ */
 export function lastWordsOrWhyNone(path: string, fromByte: number): string {
   const words = lastWords(path, fromByte);
   if (words !== "") return words;
@@ -68,8 +74,8 @@ export function lastWordsOrWhyNone(path: string, fromByte: number): string {
 }
 
 /**
- * The last line that says something, as one sentence for people; empty when there is none from `fromByte` on: what
- * stands before is of an earlier life. A log that is shorter has been emptied since.
+ * Returns the last log message after `fromByte`, or "" if there is none. Earlier bytes are from a previous incarnation.
+ * A log that is shorter than `fromByte` has been rotated, and is read from its start.
  */
 export function lastWords(path: string, fromByte = 0): string {
   let text = "";

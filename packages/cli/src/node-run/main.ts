@@ -1,6 +1,6 @@
 /**
- * `quorate node run` alone, as a program of its own: a supervisor runs as long as its host, and the whole command line would
- * stay in memory with it.
+ * The entry point of `quorate node run`. It is a separate program because the supervisor runs as long as its host, and
+ * would otherwise keep the whole command line's code in memory.
  */
 import { PROCESS_OUTPUT } from "../output.ts";
 import { addNodeRun } from "../program/node-run.ts";
@@ -10,5 +10,5 @@ const args = process.argv.slice(2);
 const program = newProgram(PROCESS_OUTPUT, args);
 addNodeRun(program.command("node"));
 const exitCode = await runProgram(program, args, PROCESS_OUTPUT);
-// For a restart it ends while what it has started runs on: Node would wait for that.
+// The exit is explicit because on a restart the child processes keep running, and Node would wait for them.
 process.stdout.write("", () => process.exit(exitCode));

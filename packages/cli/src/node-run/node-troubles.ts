@@ -4,7 +4,7 @@ import { type Bus, LITTLE_ROOM_BYTES } from "@quorate/runtime";
 
 type Where = { nodeId: NodeId; clusterName: string; stateDir: string; runDir: string };
 
-/** What keeps this node from doing its part, as `quorate status` would find out; by a name for each. */
+/** Returns the problems that keep this node from working, by name. It uses the same data as `quorate status`. */
 export async function nodeTroubles(bus: Bus, where: Where): Promise<ReadonlyMap<string, string>> {
   return troublesOf(await ask(bus, where));
 }
@@ -27,7 +27,7 @@ export function troublesOf(snapshot: Snapshot): ReadonlyMap<string, string> {
   const isMaster = quorum.value?.role === "master";
   if (isMaster && report.value !== null && report.value.gate !== "open")
     found.set("gate", `this master's gate is ${report.value.gate}`);
-  // A running service may go on without room, where one that begins needs it.
+  // A running service may survive a full disk, but a starting one needs free space.
   const { stateRoomBytes, stateDir } = snapshot;
   if (stateRoomBytes !== null && stateRoomBytes < LITTLE_ROOM_BYTES)
     found.set("disk", `the file system of ${stateDir} is almost full`);

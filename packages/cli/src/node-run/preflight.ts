@@ -39,22 +39,22 @@ export interface NodeRunOptions {
   keysDir: string;
   busPort: number;
   healthBase: number;
-  /** At a stop, machines on this host's own disks run on, behind closed gates. */
+  /** When the node stops, VMs on this host's local disks keep running, behind closed gates. */
   keepLocalVms?: boolean;
 }
 
 export interface Preflight {
   config: ClusterConfig;
   programs: Program[];
-  /** By name: what runs already, from a supervisor that was killed. */
+  /** The processes that a previous supervisor left running, by program name. */
   running: Map<string, ProcessIdentity>;
-  /** What is wrong and did not keep the node from going on, because it runs already. */
+  /** Problems that were not fatal, for example because the node's processes are running already. */
   warnings: string[];
 }
 
 /**
- * Everything that can be known to be wrong before anything is started. When processes of this node run already
- * (their supervisor was killed), what concerns the start alone becomes a warning: what runs is not given up.
+ * Checks everything that can be checked before any process starts. If a previous supervisor left processes running,
+ * problems that only affect a start become warnings, so that those processes are not abandoned.
  */
 export async function preflight(options: NodeRunOptions): Promise<Preflight> {
   if (process.getuid?.() !== 0) {
@@ -79,7 +79,7 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
   };
   const runningConf = join(options.stateDir, "config", "running.conf");
   const document = readRunning(options);
-  // What a master has committed counts: a file that somebody was editing must not keep a rebooted host away.
+  // A committed configuration takes precedence: a half-edited file must not keep a rebooted host from rejoining.
   const isCommitted = (document.ref?.term ?? 0) > 0;
   await attempt(
     () => {
@@ -108,7 +108,7 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
     );
   }
   for (const service of SERVICES) {
-    // The journal has them all.
+    // The journal service listens on the health ports of all services.
     if (running.has(service) || running.has("journal") || options.healthBase === 0) continue;
     const port = HEALTH_PORTS[service] - DEFAULT_HEALTH_BASE + options.healthBase;
     await refuseTaken("127.0.0.1", port, `${service}'s health port`, "--health-base");
@@ -127,8 +127,8 @@ function refuseSecond(runDir: string): void {
 }
 
 /**
- * The pid file is what people read; this is what holds, whatever becomes of the file, and in a container, where the other
- * node's processes cannot be seen.
+ * Locks the run directory. The pid file is only informative; this lock still works if that file is deleted, and in a
+ * container, where the other supervisor's processes are invisible.
  */
 async function holdRunDirectory(runDir: string): Promise<void> {
   makeFolder(join(runDir, "pids"), 0o755);
@@ -196,14 +196,14 @@ async function refuseTaken(host: string, port: number, what: string, option: str
   });
 }
 
-/** One file of the run directory and what has to stand in it. */
+/** A file in the run directory, and the content that it must have. */
 interface RunFile {
   path: string;
   content: object;
   mode: number;
 }
 
-/** What services and tools read to find the bus. Passwords stay the same while they are known. */
+/** Returns the files from which services and tools find the bus. Existing passwords are reused. */
 export function runFiles(options: NodeRunOptions, config: ClusterConfig): RunFile[] {
   const node: NodeFile = {
     nodeId: options.nodeId,
@@ -225,7 +225,7 @@ export function runFiles(options: NodeRunOptions, config: ClusterConfig): RunFil
   return [{ path: join(options.runDir, "node.json"), content: node, mode: 0o644 }, ...credentials];
 }
 
-/** Compares and repairs: what is as it has to be is left alone. Throws QuorateError DISK_FULL. */
+/** Rewrites the files whose content differs, and leaves the others alone. Throws QuorateError DISK_FULL. */
 export function writeRunFiles(options: NodeRunOptions, files: readonly RunFile[]): void {
   makeFolder(join(options.stateDir, "log"), 0o750);
   for (const { path, content, mode } of files) writeRunFileSync(path, content, mode);
@@ -252,7 +252,7 @@ function knownPassword(path: string): string | undefined {
   }
 }
 
-/** From what the server was told: processes that run on know no other one. */
+/** Recovers a password from nats-server's configuration, because the processes that are still running know no other. */
 function servedPassword(runDir: string, user: string): string | undefined {
   try {
     const text = readFileSync(join(runDir, "nats-server.conf"), "utf8");

@@ -2,56 +2,57 @@ import { accessSync, constants, existsSync, readdirSync, readFileSync } from "no
 import { delimiter, dirname, join } from "node:path";
 import { type NodeId, QuorateError, SERVICES, type ServiceName } from "@quorate/contracts";
 
-/** One process of a node. `args` are exact: a process without pid file is known again by them. */
+/** One process of a node. A process without a pid file is recognised by its exact `args`. */
 export interface Program {
   name: string;
   command: string;
   args: string[];
   environment: Record<string, string>;
-  /** Leases and gates wait for it: before others when the cores are busy. */
+  /** Whether leases and gates depend on the process. It then gets priority when the CPUs are busy. */
   urgent: boolean;
-  /** The kernel may wake it so much later than it asked for; what comes in wakes it at once. */
+  /** How much the kernel may delay the process's timers. Incoming I/O still wakes it at once. */
   timerSlackUs?: number;
-  /** A service of ours: its successor loads while it still works. */
+  /** True for Quorate's own services, whose successor can load while the old process still works. */
   hasSuccessors: boolean;
-  /** Beside command, arguments and environment, what makes it another program than one that runs. */
+  /** Returns the data that identifies the program's build, in addition to its command, arguments and environment. */
   content(): readonly (string | Buffer)[];
 }
 
-/** Nobody's lease waits for a stored document or for the journal. */
+/** No lease depends on the config store or the journal. */
 const UNHURRIED: readonly ServiceName[] = ["config-distributor", "journal"];
 
-/** V8's flags for every service. ADR 45 has what they save and cost. */
+/** V8 flags for every service. ADR 45 lists what they save and cost. */
 const SMALL_NURSERY = [
-  // Little is kept alive: this saves 20 MB in every process.
+  // The services keep few objects alive, and this saves 20 MB per process.
   "--max-semi-space-size=1",
-  // For so small a heap, other threads and turns of its own cost the collector more than they save.
+  // For so small a heap, helper threads and scheduled tasks cost the garbage collector more than they save.
   "--single-threaded-gc",
   "--no-minor-gc-task",
 ];
 
 const UNHURRIED_FLAGS = [
-  // No machine code: 10 MB less, and a tenth more time. There is no WebAssembly then, and so no fetch().
+  // Without JIT compilation a process uses 10 MB less and is a tenth slower. It also has no WebAssembly, and so no
+  // fetch().
   "--lite-mode",
   "--memory-saver-mode",
   "--incremental-marking-soft-trigger=15",
 ];
 
 const URGENT_FLAGS = [
-  // What a failover needs was compiled in a rehearsal, and stays so.
+  // The code that a failover needs was compiled during the warm-up, and must stay compiled.
   "--no-flush-bytecode",
-  // Of V8's three compilers only the middle one.
+  // Only the middle one of V8's three compilers is used.
   "--no-sparkplug",
   "--max-opt=2",
-  // Or garbage piles up among the old objects until it is as much as what lives.
+  // Otherwise garbage accumulates in the old generation until it is as large as the live data.
   "--incremental-marking-soft-trigger=10",
 ];
 
-/** For malloc, in the environment of our processes. `deploy/setup/launch` says the same to the supervisor. */
+/** malloc settings for Quorate's processes. `deploy/setup/launch` sets the same ones for the supervisor. */
 export const SMALL_HEAPS = {
-  // Each of V8's threads would keep a heap of its own for what it has freed, 5 MB of a process.
+  // Otherwise each V8 thread would keep its own arena of freed memory, 5 MB per process.
   MALLOC_ARENA_MAX: "1",
-  // Pieces of this size go back to the kernel when they are freed: V8 takes such for what it compiles, 2 MB in all.
+  // Blocks of this size are returned to the kernel when freed. V8 allocates such blocks while compiling, 2 MB in all.
   MALLOC_MMAP_THRESHOLD_: "32768",
 };
 
@@ -61,7 +62,7 @@ export interface NodePaths {
   runDir: string;
 }
 
-/** Found like a shell finds it, and in the folders that a shell of root searches. */
+/** Finds an executable in PATH or in the sbin directories. Throws QuorateError TOOL_MISSING. */
 export function findTool(name: string): string {
   const directories = [
     ...(process.env["PATH"] ?? "").split(delimiter),
@@ -75,7 +76,7 @@ export function findTool(name: string): string {
       accessSync(path, constants.X_OK);
       return path;
     } catch {
-      // Not here.
+      // The tool is not in this directory.
     }
   }
   throw new QuorateError(
@@ -85,7 +86,9 @@ export function findTool(name: string): string {
   );
 }
 
-/** The bundle of a service, beside the one that runs now; its source in a checkout that is not built. */
+/**
+ * Returns a service's bundle from the same installation as this program, or its source in a checkout that is not built.
+ */
 export function serviceEntry(service: ServiceName, from: string = import.meta.dirname): string {
   const directory = serviceDirectory(service, from);
   const entries = [join(directory, "dist", "main.js"), join(directory, "src", "main.ts")];
@@ -116,13 +119,13 @@ export function nodePrograms(places: NodePaths): Program[] {
     name: "nats-server",
     command: findTool("nats-server"),
     args: ["-c", join(runDir, "nats-server.conf")],
-    // With its default, Go lets 4 MB of garbage pile up, and with this one 1 MB.
+    // By default Go lets 4 MB of garbage accumulate. With this GOGC it is 1 MB.
     environment: { GOMAXPROCS: "1", GOGC: "25", GOMEMLIMIT: "64MiB" },
     urgent: true,
-    // After each message Go's monitor thread looks around every 20 us: that was half of the server's wakes.
+    // After each message Go's monitor thread polls every 20 us, which caused half of the server's wake-ups.
     timerSlackUs: 5000,
     hasSuccessors: false,
-    // All else it takes over while it runs.
+    // The server reloads all other settings while it runs.
     content: () => [listenLines(join(runDir, "nats-server.conf"))],
   };
   const services = SERVICES.map((service): Program => {
@@ -144,7 +147,7 @@ export function nodePrograms(places: NodePaths): Program[] {
       ],
       environment: {
         NODE_COMPILE_CACHE: join(stateDir, "compile-cache"),
-        // A disk that hangs holds one thread for the log and one for a record.
+        // A hung disk blocks one thread for the log and one for a record, so a third is needed.
         UV_THREADPOOL_SIZE: "3",
         ...SMALL_HEAPS,
       },
@@ -156,7 +159,10 @@ export function nodePrograms(places: NodePaths): Program[] {
   return [nats, ...services];
 }
 
-/** With what it may load later, from beside it. As they are: a process that has died is not started before they are read. */
+/**
+ * Reads the entry file and the files beside it, which it may load later. They are not decoded, because the restart of a
+ * crashed process waits for this.
+ */
 function programFiles(entry: string): Buffer[] {
   const directory = dirname(entry);
   const files = readdirSync(directory).filter((name) => /\.[jt]s$/.test(name));

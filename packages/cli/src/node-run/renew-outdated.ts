@@ -10,12 +10,15 @@ import { renewAll } from "./renewal.ts";
 import { inTurn } from "./renewal-turn.ts";
 import type { SupervisedProcess } from "./supervised-process.ts";
 
-/** Longer than any service needs to begin, and than an election. */
+/** This is longer than any service needs to start, and longer than an election. */
 const WELL_LIMIT_MS = 30_000;
 
 const ROOM_LOOK_MS = 1000;
 
-/** The message server first, then who is missed least: a program that is broken shows itself where it costs nothing. */
+/**
+ * nats-server comes first, then the services from least to most critical, so that a broken build shows where it does no
+ * harm.
+ */
 const ORDER = [
   "nats-server",
   "journal",
@@ -30,16 +33,19 @@ export interface OutdatedOptions {
   clusterName: string;
   tokenMs: number;
   bus: Bus;
-  /** Those that an earlier supervisor has started. */
+  /** The processes that an earlier supervisor started. */
   adopted: readonly SupervisedProcess[];
-  /** Its end was ordered as a restart: everything of ours is renewed, whatever it was started from. */
+  /**
+   * The previous supervisor exited for a requested restart. All services are then replaced, even if their build is
+   * unchanged.
+   */
   isRestart: boolean;
   tell(reason: Reason): void;
 }
 
 /**
- * Renews what runs another program than would be started now, when it is this node's turn. `signal` breaks it off between
- * two processes.
+ * Does a rolling restart of the outdated processes, once no other node is doing one. `signal` aborts it between two
+ * processes.
  */
 export async function renewOutdated(options: OutdatedOptions, signal: AbortSignal): Promise<void> {
   const { node, adopted, isRestart } = options;
@@ -51,7 +57,7 @@ export async function renewOutdated(options: OutdatedOptions, signal: AbortSigna
   const mark = join(node.runDir, "renewing");
   rmSync(mark, { force: true });
   if (outdated.length === 0) return;
-  // For who waits until it is over: an upgrade of all hosts.
+  // `quorate upgrade` waits for this file to disappear.
   writeFileSync(mark, "");
   try {
     await renewWithRoom(outdated, options, signal);
@@ -66,7 +72,8 @@ async function renewWithRoom(
   signal: AbortSignal,
 ): Promise<void> {
   const { node, bus } = options;
-  // Said by `quorate status`. A running service goes on without room, where one that begins may need it.
+  // A starting service may need disk space that a running one does not. `quorate status` reports the shortage
+  // meanwhile.
   while (!signal.aborted && (roomInBytes(node.stateDir) ?? LITTLE_ROOM_BYTES) < LITTLE_ROOM_BYTES)
     await new Promise((resolve) => setTimeout(resolve, ROOM_LOOK_MS));
   await inTurn(bus, signal, () => renew(outdated, options, signal));

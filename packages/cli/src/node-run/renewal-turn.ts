@@ -2,7 +2,10 @@ import { type NodeId, RenewalMessageSchema, renewalSubject } from "@quorate/cont
 import type { Bus } from "@quorate/runtime";
 
 const SAY_EVERY_MS = 200;
-/** Who was not heard for so long waits no more and renews nothing; and so long everybody listens first. */
+/**
+ * A node that has been silent this long is neither waiting nor restarting. Each node also listens this long before it
+ * starts.
+ */
 const HEARD_MS = 1000;
 
 interface Other {
@@ -11,9 +14,9 @@ interface Other {
 }
 
 /**
- * Who renews next: nobody while another node does, else the lowest id of those that wait. Evaluators that begin at the same
- * time on all hosts have no witness of the mastership left, and would elect anew. A courtesy, not a lock: without it
- * the address may move, and nothing worse.
+ * Whether this node may start its rolling restart: no other node is doing one, and it has the lowest id of those that
+ * wait. If all evaluators restarted at once, none would remember the current master, and they would hold an election.
+ * This is advisory and not a lock: at worst the cluster address moves.
  */
 export function mayRenew(
   self: NodeId,
@@ -27,7 +30,7 @@ export function mayRenew(
   );
 }
 
-/** Does `work` when it is this node's turn; not at all when `signal` comes first. */
+/** Runs `work` once this node may restart, or not at all if `signal` aborts first. */
 export async function inTurn(bus: Bus, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
   const { clusterName, nodeId } = bus;
   const others = new Map<NodeId, Other>();

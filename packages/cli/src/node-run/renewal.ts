@@ -1,19 +1,21 @@
 import type { Successor, SupervisedProcess } from "./supervised-process.ts";
 
 export interface RenewalDeps {
-  /** What is wrong with this node at present: a sentence for each thing, by a name for it. */
+  /** Returns this node's current problems, as a map from name to message. */
   troubles(): Promise<ReadonlyMap<string, string>>;
-  /** So long nothing may be wrong before the next process is touched: a token, in which every lease is renewed. */
+  /**
+   * How long the node must be healthy before the next process is replaced: one token, in which every lease is renewed.
+   */
   readonly settledMs: number;
-  /** Who is not well by then is taken for broken. */
+  /** A node that is not healthy after this time counts as broken. */
   readonly wellLimitMs: number;
 }
 
 const LOOK_EVERY_MS = 250;
 
 /**
- * Renews these processes one after the other, each only while the node is as well as it was before the first. Answers with
- * what ended it early, as a sentence; null when all are renewed, or `signal` broke it off.
+ * Replaces these processes one at a time, as long as the node has no problem that it did not have at the start. Returns
+ * why it stopped early, or null if all were replaced or `signal` aborted it.
  */
 export async function renewAll(
   processes: readonly SupervisedProcess[],
@@ -26,7 +28,7 @@ export async function renewAll(
   try {
     return await renewLoaded(processes, doors, signal, ending.signal);
   } finally {
-    // Whoever was loaded and had no turn.
+    // This kills any successor that was loaded but not used.
     end();
     signal.removeEventListener("abort", end);
   }
@@ -39,7 +41,7 @@ async function renewLoaded(
   ending: AbortSignal,
 ): Promise<{ process: string; why: string } | null> {
   let loading = load(processes[0], ending);
-  // What is wrong already is no reason to keep old programs: they may be why.
+  // Existing problems do not block the restart, because the old programs may be their cause.
   const known = await settle(new Map(), doors, signal);
   for (const [index, one] of processes.entries()) {
     if (signal.aborted) return null;
@@ -51,8 +53,8 @@ async function renewLoaded(
       const why = error instanceof Error ? error.message : String(error);
       return { process, why: `Its new version does not start, so the old one runs on: ${why}` };
     }
-    // The next one loads its program while the node shows that it is well with this one. Not before, or it would take the
-    // processor from a process whose leases are running out.
+    // The next successor loads once the node is healthy again, during the settling time. Loading it earlier would take
+    // CPU from a process whose leases are running out.
     const wellAgain = () => {
       loading = load(processes[index + 1], ending);
     };
@@ -65,14 +67,14 @@ async function renewLoaded(
 
 function load(one: SupervisedProcess | undefined, ending: AbortSignal): Promise<Successor | null> {
   const loading = one === undefined ? Promise.resolve(null) : one.load(ending);
-  // Heard when it is its turn.
+  // A failure is handled when the promise is awaited.
   loading.catch(() => undefined);
   return loading;
 }
 
 /**
- * Waits until nothing but `known` has been wrong for long enough, or the time is up; answers with what is wrong then. Calls
- * `wellFirst` once, as soon as nothing else is.
+ * Waits until the node has had only `known` problems for `settledMs`, or until the timeout, and returns its problems
+ * then. Calls `onFirstHealthy` once, as soon as there are no others.
  */
 async function settle(
   known: ReadonlyMap<string, string>,

@@ -3,11 +3,11 @@ import { promisify } from "node:util";
 import { spanMs } from "@quorate/corosync-conf";
 import { ownUnit } from "./stop-wish.ts";
 
-/** Where nobody ends us: as long as the unit that we bring allows. */
+/** The limit if systemd's cannot be read, or does not apply. It equals that of the packaged unit. */
 const USUAL_LIMIT_MS = 15 * 60_000;
 const ASK_LIMIT_MS = 2000;
 
-/** In how long systemd ends this process when it stops its unit: TimeoutStopSec, as it is in force now. */
+/** Returns the unit's current TimeoutStopSec, after which systemd kills this process during a stop. */
 export async function stopLimitMs(): Promise<number> {
   const unit = ownUnit();
   if (unit === null) return USUAL_LIMIT_MS;

@@ -5,22 +5,24 @@ import { promisify } from "node:util";
 import type { Issuer } from "@quorate/contracts";
 import { issuerBehind, type Logger } from "@quorate/runtime";
 
-/** `restart`: everything but the supervisor runs on, and the next supervisor renews it. */
+/**
+ * With `restart`, only the supervisor exits. The other processes keep running until the next supervisor replaces them.
+ */
 export interface StopWish {
   kind: "stop" | "restart";
-  /** What ended us, for people. */
+  /** The signal or command that caused it, for messages. */
   by: string;
-  /** Whose doing that is, where it can be told. */
+  /** Who requested it, if that can be determined. */
   issuer: Issuer | null;
 }
 
-/** systemd that does not answer by then has not said that this is a restart. */
+/** If systemd does not answer in this time, the signal counts as a stop. */
 const ASK_LIMIT_MS = 2000;
 
 /**
- * What the first signal that ends us means. SIGTERM and SIGINT are a stop, except where systemd ends us in order to start
- * us again; SIGUSR2 is a restart under whatever else starts us. SIGHUP is neither: a closed terminal must not take a node
- * down.
+ * Waits for the first terminating signal and interprets it. SIGTERM and SIGINT mean stop, unless systemd is restarting
+ * the unit. SIGUSR2 means restart, for other process managers. SIGHUP is ignored, because closing a terminal must not
+ * stop a node.
  */
 export async function stopWish(logger: Logger): Promise<StopWish> {
   const signal = await new Promise<NodeJS.Signals>((resolve) => {
@@ -30,7 +32,7 @@ export async function stopWish(logger: Logger): Promise<StopWish> {
   if (signal === "SIGUSR2") return { kind: "restart", by: signal, issuer: null };
   const unit = ownUnit();
   if (signal !== "SIGTERM" || unit === null) return { kind: "stop", by: signal, issuer: null };
-  // It waits until systemd has done what it was told.
+  // The `systemctl` client is still running, because it waits for its job to finish.
   const client = processIds().find((pid) => isAskedFor(argumentsOf(pid), unit));
   const issuer = client === undefined ? null : issuerBehind(client, hostname());
   try {
@@ -62,7 +64,7 @@ function argumentsOf(pid: number): string[] {
   }
 }
 
-/** Whether these are the words of a `systemctl` that stops or restarts this unit. */
+/** Whether this is the command line of a `systemctl` that stops or restarts the unit. */
 export function isAskedFor([program = "", ...words]: readonly string[], unit: string): boolean {
   if (program.split("/").at(-1) !== "systemctl") return false;
   const [verb = "", ...units] = words.filter((word) => !word.startsWith("-"));
@@ -72,7 +74,7 @@ export function isAskedFor([program = "", ...words]: readonly string[], unit: st
   );
 }
 
-/** The unit as which systemd has started us; null when somebody else did. */
+/** Returns the systemd unit of this process, or null if systemd did not start it. */
 export function ownUnit(): string | null {
   if (process.env["INVOCATION_ID"] === undefined) return null;
   try {
@@ -82,14 +84,18 @@ export function ownUnit(): string | null {
   }
 }
 
-/** The service whose control group this is; null in a terminal, a container, or where systemd is not. */
+/**
+ * Returns the service that a control group belongs to. Returns null in a terminal, in a container, or without systemd.
+ */
 export function unitOf(cgroup: string): string | null {
-  // Version 2 has the line "0::", version 1 one that systemd named after itself; a host may have both, and use one.
+  // cgroup v2 has the line "0::", and v1 has one with "name=systemd". A host may have both and use only one.
   const paths = [...cgroup.matchAll(/^(?:0:|\d+:name=systemd):(.*)$/gm)].map(([, path = ""]) => path);
   return paths.flatMap((path) => path.split("/")).findLast((part) => part.endsWith(".service")) ?? null;
 }
 
-/** From what `systemctl list-jobs` prints: number, unit, type, state. A restart is one until we have ended. */
+/**
+ * Parses `systemctl list-jobs` (id, unit, type, state). The job keeps the type "restart" until this process has exited.
+ */
 export function isRestarting(jobs: string, unit: string): boolean {
   return jobs.split("\n").some((line) => {
     const [, name, type] = line.trim().split(/\s+/);

@@ -18,13 +18,13 @@ import { BUILD_VARIABLE, buildOf } from "./build.ts";
 import { lastWordsOrWhyNone, openLog } from "./log-file.ts";
 import type { Program } from "./programs.ts";
 
-/** Waits before the first, second … restart in a row; the first is at once. */
+/** The delays before consecutive restarts. The first restart is immediate. */
 export const RESTART_DELAYS_MS = [0, 100, 300, 1000, 3000] as const;
-/** Who lived so long starts again with the first wait. */
+/** A process that has run this long resets the restart back-off. */
 const SETTLED_MS = 10_000;
 /** A successor that has not loaded its program by then never will. */
 const LOAD_LIMIT_MS = 300_000;
-/** A predecessor that has not told what it has to tell by then is ended all the same. */
+/** A predecessor gets this long to flush its last messages, and is then killed. */
 const LAST_WORDS_LIMIT_MS = 500;
 const GONE_POLL_MS = 2;
 const LOADING_NICENESS = 0;
@@ -37,17 +37,17 @@ export interface ProcessObserver {
   ended(name: string, pid: number, how: string, restartInMs: number): void;
 }
 
-/** A process that has loaded its program and waits until another one is gone. */
+/** A process that has loaded its program and waits for its predecessor to exit. */
 export interface Successor {
   before: ProcessIdentity;
   child: ChildProcess;
-  /** From now on it is not ended with the rest of those that wait. */
+  /** Detaches the successor from the abort signal, so that it is not killed with the unused ones. */
   keep(): void;
 }
 
 /**
- * One process that has to run: adopted if it already does, else started; started again when it ends. It is in a
- * session of its own with its output in a file, so it outlives us; whoever comes next adopts it by its pid file.
+ * Keeps one process running: adopts or starts it, and restarts it when it exits. The process has its own session and
+ * logs to a file, so it outlives the supervisor. The next supervisor adopts it through its pid file.
  */
 export class SupervisedProcess {
   readonly program: Program;
@@ -59,12 +59,12 @@ export class SupervisedProcess {
   #standby: Successor | null = null;
   #previous: ProcessIdentity | null = null;
   #startedMs = 0;
-  /** Where the log began to be the running process's. */
+  /** The offset in the log at which the running process's output starts. */
   #logFrom = 0;
   #failures = 0;
   #timer: NodeJS.Timeout | undefined;
   #stopping = false;
-  /** The running process is being ended for another one: its end is no news. */
+  /** True while the running process is being replaced. Its exit is then expected. */
   #isChanging = false;
   #onEnd: (() => void) | undefined;
 
@@ -79,7 +79,7 @@ export class SupervisedProcess {
     return this.#current;
   }
 
-  /** True while its end can only be seen by looking (`poll`): it is nobody's child any more. */
+  /** True for an adopted process. It is not a child of this supervisor, so only `poll` can detect its exit. */
   get needsPolling(): boolean {
     return this.#current !== null && this.#child === null;
   }
@@ -96,15 +96,15 @@ export class SupervisedProcess {
     this.#observer.adopted(this.program.name, running);
   }
 
-  /** Looks whether an adopted process is still there. */
+  /** Checks whether an adopted process is still alive. */
   poll(): void {
     if (this.#isChanging || !this.needsPolling || this.#current === null) return;
     if (!isAlive(this.#current)) this.#ended("ended");
   }
 
   /**
-   * Starts who is to take the place of the running process: it loads its program and waits. `signal` ends it, as long as its
-   * turn has not come. Null: there is nobody to succeed, or the program has no successors. Throws when it does not load.
+   * Starts a successor, which loads its program and waits. `signal` kills it unless it has been promoted. Returns null
+   * if no process is running or the program does not support successors. Throws if the successor fails to load.
    */
   async load(signal: AbortSignal): Promise<Successor | null> {
     const before = this.#current;
@@ -133,13 +133,14 @@ export class SupervisedProcess {
   }
 
   /**
-   * Puts a new process in the place of the running one: `successor`, which begins when that is surely gone. No two act at any
-   * time.
+   * Replaces the running process with `successor`, or with a new process if that is null. The new one begins only after
+   * the old one has exited, so the two are never active together.
    */
   async renew(successor: Successor | null): Promise<void> {
     const before = this.#current;
     if (before === null) return;
-    // It may have ended by itself meanwhile, and was started again from the same program as the successor.
+    // The process may have exited meanwhile. It was then restarted from the same build as the successor, which is not
+    // needed.
     if (this.#stopping || (successor !== null && successor.before !== before)) {
       successor?.child.kill("SIGKILL");
       return;
@@ -178,7 +179,7 @@ export class SupervisedProcess {
   #load(signal: AbortSignal): Promise<ChildProcess> {
     const from = this.#logFrom;
     const child = this.#launch(true);
-    // Nobody waits for it yet, and the guests of a busy host have work to do.
+    // Loading is not urgent, and should not take CPU from the VMs of a busy host.
     if (child.pid !== undefined) setUrgency(child.pid, LOADING_NICENESS);
     const logFrom = this.#logFrom;
     this.#logFrom = from;
@@ -205,7 +206,8 @@ export class SupervisedProcess {
         clearTimeout(limit);
         signal.removeEventListener("abort", broken);
         child.off("error", failed).off("exit", exited).off("message", heard);
-        // Its end while it loads is told above; a later error of the channel means that it has ended.
+        // An exit during loading is reported above. A later error on the IPC channel only means that the child has
+        // exited.
         child.on("error", () => undefined);
       };
       child.once("error", failed).once("exit", exited).on("message", heard);
@@ -214,7 +216,7 @@ export class SupervisedProcess {
     });
   }
 
-  /** SIGTERM, after `limitMs` SIGKILL; resolves when it is gone. */
+  /** Sends SIGTERM, and SIGKILL after `limitMs`. Resolves when the process has exited. */
   async stop(limitMs: number): Promise<void> {
     this.#stopping = true;
     clearTimeout(this.#timer);
@@ -238,7 +240,7 @@ export class SupervisedProcess {
     try {
       process.kill(target.pid, signal);
     } catch {
-      // It ended in between.
+      // The process exited after the check.
     }
   }
 
@@ -250,7 +252,7 @@ export class SupervisedProcess {
     if (taken !== null) this.#observer.started(this.program.name, taken, previous?.pid ?? null);
   }
 
-  /** Starts the program; a successor waits when it is loaded, and is nobody yet. */
+  /** Spawns the program, without making it the current process. A successor waits once it has loaded. */
   #launch(isSuccessor: boolean): ChildProcess {
     const { command, args, environment } = this.program;
     const log = openLog(this.logFile);
@@ -269,7 +271,7 @@ export class SupervisedProcess {
     return child;
   }
 
-  /** From now on this is the process, and its end is noticed; null when there is none. */
+  /** Makes the child the current process and watches for its exit. Returns null if it could not be spawned. */
   #take(child: ChildProcess): ProcessIdentity | null {
     this.#startedMs = performance.now();
     const exited = (code: number | null, signal: string | null) => {
@@ -281,7 +283,7 @@ export class SupervisedProcess {
     });
     child.once("exit", exited);
     if (child.pid === undefined) return null;
-    // A successor may have ended while it waited.
+    // A successor may have exited while it waited.
     if (child.exitCode !== null || child.signalCode !== null)
       setImmediate(() => exited(child.exitCode, child.signalCode));
     const identity = identifyProcess(child.pid) ?? { pid: child.pid, startTime: "0" };
@@ -316,16 +318,19 @@ export class SupervisedProcess {
   }
 }
 
-/** Of the process with all of its threads: the kernel counts each for itself. */
+/** Sets the niceness of all threads of a process, because Linux keeps it per thread. */
 function setUrgency(pid: number, niceness: number): void {
   try {
     for (const thread of readdirSync(`/proc/${pid}/task`)) setPriority(Number(thread), niceness);
   } catch {
-    // A wish; refused in some containers.
+    // This is best effort: some containers refuse it.
   }
 }
 
-/** The first thread first: those that it starts from then on inherit it, and the others are listed by then. */
+/**
+ * Sets the main thread first. Threads that it starts later inherit the value, and earlier ones are in the list that is
+ * read next.
+ */
 function setTimerSlack(pid: number, slackUs: number): void {
   try {
     const set = (thread: number | string) =>
@@ -333,25 +338,25 @@ function setTimerSlack(pid: number, slackUs: number): void {
     set(pid);
     for (const thread of readdirSync(`/proc/${pid}/task`)) set(thread);
   } catch {
-    // A wish; refused in some containers.
+    // This is best effort: some containers refuse it.
   }
 }
 
 /**
- * The scheduler gives each session its own share (autogroup); this one is to be served before others when the
- * cores are busy. A wish: in a container it may be refused.
+ * Raises the CPU share of the process's session (its scheduler autogroup), so that it runs first when the CPUs are
+ * busy. This is best effort: a container may refuse it.
  */
 function prefer(pid: number): void {
   try {
     writeFileSync(`/proc/${pid}/autogroup`, "-10");
   } catch {
-    // No autogroups, or not allowed.
+    // The kernel has no autogroups, or the write is not permitted.
   }
 }
 
 /**
- * The processes of these programs that run already, by program name: those of the pid files, and those that are
- * known by their arguments because the supervisor was killed before it wrote the file.
+ * Finds the running processes of these programs, by program name. It uses the pid files, and falls back to matching
+ * arguments in case the supervisor was killed before it wrote a file.
  */
 export function findRunning(programs: readonly Program[], runDir: string): Map<string, ProcessIdentity> {
   const found = new Map<string, ProcessIdentity>();
@@ -373,7 +378,7 @@ export function findRunning(programs: readonly Program[], runDir: string): Map<s
       if (other === undefined || Number(running.startTime) < Number(other.startTime))
         found.set(name, running);
     } catch {
-      // It ended while we looked.
+      // The process exited during the scan.
     }
   }
   return found;

@@ -23,22 +23,23 @@ import { keepStandby } from "./standby.ts";
 import { stopWish } from "./stop-wish.ts";
 import { SupervisedProcess } from "./supervised-process.ts";
 
-/** How late the end of an adopted process may be noticed. Children of our own report it themselves. */
+/** How late the exit of an adopted process may be noticed. The exit of a child process is reported at once. */
 const ADOPTED_POLL_MS = 50;
 const LOG_CHECK_MS = 10_000;
-/** Handing over and leaving the view: a few round trips; more only when the others do not answer. */
+/** The handover and leaving the view take a few round trips, and longer only if the other nodes do not answer. */
 const DRAIN_LIMIT_MS = 5000;
 const STOP_LIMIT_MS = 5000;
 /** The actuator waits for the managed service to stop. */
 const ACTUATOR_STOP_LIMIT_MS = 60_000;
 
 /**
- * Runs a node in the foreground until a signal ends it; resolves when everything has ended, or, for a restart, when all
- * may be left to the next supervisor.
+ * Runs a node in the foreground until a signal arrives. After a stop it resolves when all processes have exited. After
+ * a restart it resolves as soon as they can be left to the next supervisor.
  */
 export async function runNode(asked: NodeRunOptions): Promise<void> {
   const logger = createLogger({ service: "supervisor", node: asked.nodeId });
-  // Before anything is started: who is stopped in that moment has to stop what he started.
+  // The signal handlers are installed first, so that a stop during start-up still stops the processes that were
+  // started.
   const wished = stopWish(logger);
   const { config, programs, running, warnings } = await preflight(asked);
   const options = running.has("nats-server") ? { ...asked, busPort: servedPort(asked, warnings) } : asked;
@@ -46,7 +47,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   const files = runFiles(options, config);
   writeRunFiles(options, files);
   const pidFile = pidFilePath(options.runDir, "supervisor");
-  // Who was not killed takes the file away.
+  // A supervisor that exits cleanly removes its pid file.
   const wasKilled = existsSync(pidFile);
   const self = identifyProcess(process.pid);
   if (self !== null) writePidFile(pidFile, self);
@@ -110,7 +111,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   });
   for (const one of supervised) one.start(running.get(one.program.name) ?? null);
 
-  // What was adopted is started anew when it ends, as a child of ours: then there is nothing left to look at.
+  // An adopted process that exits is restarted as a child, so polling ends when no adopted process is left.
   const poll = setInterval(() => {
     const adopted = supervised.filter((one) => one.needsPolling);
     for (const one of adopted) one.poll();
@@ -139,7 +140,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   clearInterval(rotation);
   const ended = wish.issuer === null ? ` (${wish.by})` : "";
   if (wish.kind === "restart") {
-    // Without it the next supervisor knows that this was ordered.
+    // The missing pid file tells the next supervisor that this was a requested restart and not a crash.
     rmSync(pidFile, { force: true });
     const message = `The supervisor of node ${node} is being restarted${ended}. All other processes run on.`;
     tell(issuedBy({ code: "restart_ordered", message }, wish.issuer));
@@ -168,13 +169,13 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   logger.info("everything has ended");
 }
 
-/** A message server that runs on keeps its port, and with it everybody who knows it by that. */
+/** Returns the port of the running nats-server. It stays in use, because the running processes are connected to it. */
 function servedPort({ runDir, busPort }: NodeRunOptions, warnings: string[]): number {
   let served = busPort;
   try {
     served = Number(new URL(readBusCredentials(runDir).url).port);
   } catch {
-    // Lost with the run directory: as asked.
+    // The credentials were lost with the run directory, so the requested port is used.
   }
   if (served !== busPort) {
     warnings.push(
@@ -202,7 +203,7 @@ function startReason(alive: number, wasKilled: boolean, node: number, cluster: s
     : { code: "node_start", message: `${started}.` };
 }
 
-/** Hand over, then leave the view. Best effort: nobody's safety depends on a clean stop. */
+/** Hands over the master role and leaves the view. This is best effort: safety does not depend on a clean stop. */
 async function leave(
   bus: Bus,
   options: NodeRunOptions,
@@ -222,7 +223,9 @@ async function leave(
   }
 }
 
-/** The actuator first, while grants still come; membership, which says goodbye, before the bus. */
+/**
+ * Stops the actuator first, while it still gets grants. Membership announces the departure, and stops before the bus.
+ */
 async function stopAll(supervised: SupervisedProcess[]): Promise<void> {
   const stop = async (names: readonly string[], limitMs: number) => {
     const chosen = supervised.filter((one) => names.includes(one.program.name));
@@ -234,7 +237,7 @@ async function stopAll(supervised: SupervisedProcess[]): Promise<void> {
   await stop(["nats-server"], STOP_LIMIT_MS);
 }
 
-/** What a process needs for its start may be what it ended for. */
+/** Restores the run files before a process is restarted, because their loss may be why it exited. */
 function repairRunFiles(
   options: NodeRunOptions,
   files: Parameters<typeof writeRunFiles>[1],
@@ -248,7 +251,7 @@ function repairRunFiles(
   }
 }
 
-/** The journal goes last: it has to hear how everybody else ended. */
+/** The journal stops last, so that it records how all other processes ended. */
 async function stopJournal(supervised: SupervisedProcess[]): Promise<void> {
   await supervised.find((one) => one.program.name === "journal")?.stop(STOP_LIMIT_MS);
 }
@@ -257,6 +260,6 @@ function preferSelf(): void {
   try {
     setPriority(0, -10);
   } catch {
-    // A wish; refused in some containers.
+    // This is best effort: some containers refuse it.
   }
 }

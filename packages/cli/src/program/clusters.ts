@@ -1,4 +1,4 @@
-/** What works on several hosts at once, over ssh. */
+/** Registers the commands that work on several hosts at once, mostly over ssh. */
 import { DEFAULT_KEYS_DIR } from "@quorate/runtime";
 import { type Command, Option } from "commander";
 import { nodeId, several, wholeNumber } from "../argument-types.ts";
@@ -32,7 +32,7 @@ export function addKeys(program: Command, output: Output, shows: Shows): void {
   const keys = located(program.command("keys"))
     .summary("show and change the hosts' keys")
     .description("show each host's key, its age, and when its certificate expires")
-    // Else it would take the options of its own command for its own.
+    // Otherwise `keys` would consume the options of its subcommands.
     .enablePositionalOptions();
   shows(keys, () => showKeys(keys.opts(), output));
   const rotate = located(keys.command("rotate"))
@@ -71,7 +71,7 @@ export function addRecover(program: Command, output: Output, shows: Shows): void
   shows(recovering, () => recover(recovering.opts(), output));
 }
 
-/** Both ends of a host that joins without ssh. */
+/** Adds `invite` and `join`, the two sides of adding a host without ssh. */
 export function addInvitation(program: Command, output: Output, shows: Shows): void {
   const inviting = program
     .command("invite")

@@ -1,4 +1,4 @@
-/** Looks back: what was decided, and why. */
+/** Registers the commands that show what was decided, and why. */
 import { type DecisionWeight, EVENT_DOMAINS, QuorateError, SERVICES } from "@quorate/contracts";
 import type { Command } from "commander";
 import { choiceOption, choicesOption, moment, several, wholeNumber } from "../argument-types.ts";

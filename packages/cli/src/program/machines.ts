@@ -18,7 +18,7 @@ import { renameVm } from "../commands/rename.ts";
 import type { Output } from "../output.ts";
 import { located, type Shows } from "./registration.ts";
 
-/** The VMs that Quorate manages. */
+/** Adds `quorate vm` and `quorate plan`. */
 export function addVms(program: Command, output: Output, shows: Shows): void {
   const vm = program.command("vm").description("manage virtual machines");
   shows(

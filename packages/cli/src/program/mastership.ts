@@ -1,4 +1,4 @@
-/** Who leads, and whether anybody may take over. */
+/** Registers the commands that move the master role, test a failover, and switch automatic failover off and on. */
 import { parseDuration } from "@quorate/answers";
 import type { Command } from "commander";
 import { arm, disarm, moveMaster } from "../commands/change.ts";

@@ -1,4 +1,4 @@
-/** `quorate node run`. What it loads stays in memory for as long as the node runs. */
+/** Registers `quorate node run`. Everything that this file imports stays in memory for as long as the node runs. */
 import { resolve } from "node:path";
 import { BUS_CLIENT_PORT } from "@quorate/contracts";
 import {
@@ -12,7 +12,7 @@ import type { Command } from "commander";
 import { nodeId, wholeNumber } from "../argument-types.ts";
 import { runNode } from "../node-run/supervisor.ts";
 
-/** Where a node has its files. */
+/** The options that identify the local node and its files. */
 export interface Own {
   config: string;
   nodeId: number;

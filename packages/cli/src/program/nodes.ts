@@ -48,7 +48,7 @@ export function addNodes(program: Command, output: Output, shows: Shows): void {
   addOwnNode(program, node, output, shows);
 }
 
-/** Which hosts are in the cluster, over ssh. */
+/** Adds the commands that add, remove and replace hosts over ssh. */
 function addChanges(node: Command, output: Output, shows: Shows): void {
   const changing = (command: Command) =>
     command

@@ -1,4 +1,4 @@
-/** What makes this host a node, and runs it. */
+/** Registers the commands that prepare this host as a node and run it. */
 import { resolve } from "node:path";
 import { DEFAULT_CONFIG_FILE, DEFAULT_STATE_DIR } from "@quorate/runtime";
 import type { Command } from "commander";
@@ -10,7 +10,7 @@ import type { Output } from "../output.ts";
 import { addNodeRun, type Own, own } from "./node-run.ts";
 import type { Shows } from "./registration.ts";
 
-/** `node`: under which the commands stand that belong to a node. */
+/** `node` is the `quorate node` command, which gets the subcommands. */
 export function addOwnNode(program: Command, node: Command, output: Output, shows: Shows): void {
   const init = own(program.command("init"))
     .summary("prepare this host as a node")

@@ -9,10 +9,10 @@ export interface Common {
   watch?: boolean;
 }
 
-/** Registers what a command shows. */
+/** Sets a command's action to a function whose result is printed as text or JSON. */
 export type Shows = (command: Command, look: (options: Common) => Promise<Shown>) => void;
 
-/** Where the node is; `--json`, and `--watch` where something is shown. */
+/** Adds the options that locate the node. The kind "act" also adds `--json`, and "show" adds `--json` and `--watch`. */
 export function located(command: Command, kind: "show" | "act" | "place" = "show"): Command {
   command
     .option("--run-dir <dir>", `the node's run folder (default ${DEFAULT_RUN_DIR})`)

@@ -9,7 +9,7 @@ export function addWitness(program: Command, output: Output, shows: Shows): void
     .command("witness")
     .summary("manage the witness, a third vote for two hosts")
     .description("manage the witness: a third vote for two hosts, on any small machine")
-    // Else it would take the options of its own commands for its own.
+    // Otherwise `witness` would consume the options of its subcommands.
     .enablePositionalOptions();
   const placed = (command: Command) =>
     command

@@ -14,9 +14,9 @@ import {
 } from "@quorate/runtime";
 import { z } from "zod";
 
-/*
- * gzip of JSON lines: a header; for each service that answered its lines as it wrote them (`service`, then `segment` and
- * `step`, then `end`); last a digest of all lines before it.
+/**
+ * A recording is gzipped JSON lines. It starts with a header. The lines of each service that answered follow unchanged
+ * (`service`, then `segment` and `step`, then `end`). The last line is a digest of all lines before it.
  */
 const MissingSchema = z.object({ node: z.int(), service: z.string(), why: z.string() });
 const HeaderSchema = z.object({
@@ -25,7 +25,7 @@ const HeaderSchema = z.object({
   version: z.string(),
   cluster: z.string(),
   recordedAt: z.string(),
-  /** Who did not answer, and why. */
+  /** The services that did not answer, with the reasons. */
   missing: z.array(MissingSchema),
 });
 export type Missing = z.infer<typeof MissingSchema>;
@@ -73,7 +73,7 @@ function invalid(path: string, what: string, hint: string): QuorateError {
 
 const AGAIN = "If it was copied, copy it again. Else make a new one: quorate record";
 
-/** The bytes of a file of these parts; each part is a service's dump, gzip too. Throws QuorateError for a bad part. */
+/** Builds a recording file from the services' gzipped dumps. Throws if a dump is damaged. */
 export function recordingBytes(origin: RecordingOrigin, parts: Uint8Array[]): Uint8Array {
   return sealRecording(
     origin,
@@ -86,8 +86,8 @@ export function writeRecording(path: string, bytes: Uint8Array): void {
 }
 
 /**
- * Reads and checks all of a recording; `force` takes one of another version of Quorate too.
- * Throws QuorateError RECORDING_INVALID with the place, or NODE_UNKNOWN's cousin for a file that is not there.
+ * Reads and validates a recording. `force` also accepts one from another version of Quorate. Throws QuorateError
+ * RECORDING_INVALID, with the line number where there is one.
  */
 export function readRecording(path: string, force: boolean): Recording {
   const lines = sealedLines(path, inflate(path));
@@ -144,7 +144,7 @@ function inflate(path: string): string {
   }
 }
 
-/** The lines before the seal, which is checked. */
+/** Verifies the digest on the last line, and returns the lines before it. */
 function sealedLines(path: string, text: string): string[] {
   const lines = text.split("\n");
   if (lines.pop() !== "") throw invalid(path, `line ${lines.length + 1} ends in the middle.`, AGAIN);

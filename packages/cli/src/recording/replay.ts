@@ -11,8 +11,8 @@ type Step = (state: never, input: never, nowUs: number) => Stepped<unknown, unkn
 type Given = { readonly input: never; readonly nowUs: number; readonly answers?: readonly ToolAnswer[] };
 
 /**
- * The same cores as in the services. What stands in a recording was written by them and is sealed by a digest, so its
- * form is not checked again.
+ * The same cores that the services run. They wrote the recorded inputs and states, which a digest protects, so those
+ * are not validated again.
  */
 const CORES: Record<RecordedService | VmCore, (given: Given) => Step> = {
   membership: () => stepMembership,
@@ -32,15 +32,15 @@ interface Replayed {
   decided: unknown;
 }
 
-/** Where replay and recording part for the first time. */
+/** The first point at which the replay differs from the recording. */
 export interface Difference {
-  /** From 1, over all segments. */
+  /** The number of the step, counted from 1 across all segments. */
   step: number;
-  /** `decision`, or `state` when the decisions are equal and what is remembered is not. */
+  /** `state` if the decisions are equal but the resulting state is not, and otherwise `decision`. */
   what: "decision" | "state";
-  /** The input of that step; null for a state. */
+  /** The input of that step. Null for a difference in state. */
   input: unknown;
-  /** The place within the decision or the state, as `effects.0.ballot.term`. */
+  /** The path within the decision or the state, such as `effects.0.ballot.term`. */
   place: string;
   expected: unknown;
   got: unknown;
@@ -48,20 +48,20 @@ export interface Difference {
 
 export interface ServiceReplay {
   service: RecordedService;
-  /** Where the service has more than one. */
+  /** The core, if the service has more than one. */
   core?: VmCore;
   node: number;
   build: string;
   steps: number;
   decisions: number;
-  /** Of the replayed decisions, up to the difference. */
+  /** The digest of the replayed decisions, up to the difference. */
   digest: string;
   difference: Difference | null;
-  /** What the last step threw when it was recorded, and throws again; null when it ended well. */
+  /** The error that the last step threw, both when recorded and when replayed. Null if it did not throw. */
   thrown: string | null;
 }
 
-/** Gives the inputs to the core again and compares every decision, and the state at the end of each segment. */
+/** Feeds the recorded inputs to the core, and compares every decision and the state at the end of each segment. */
 export function replayService({ head, segments, end }: ServiceRecording): ServiceReplay {
   const digest = createHash("sha256");
   const core = CORES[head.core ?? head.service];

@@ -3,30 +3,36 @@ import { CHANGED_MEANWHILE, type Hosts } from "@quorate/setup";
 import { failedOn } from "./host-set.ts";
 import type { ShellResult } from "./ssh.ts";
 
-/** What is done at the same time, on one host or on several. */
+/** Steps that run concurrently, on one host or on several. */
 export interface Part<Step> {
   steps: readonly Step[];
   act(step: Step): Promise<ShellResult>;
 }
 
-/** How people are told of a kind of steps. */
+/** The progress and error texts for each kind of step. */
 export type StepWords<Kind extends string> = Readonly<
   Record<Kind, { begin: string; done: string; failed: string }>
 >;
 
 export interface Work<Step, Kind extends string> {
-  /** What is left to do first, by what was seen; null: nothing. Throws QuorateError when it cannot go on. */
+  /**
+   * Returns the next batch for the inspected state, or null if nothing is left. Throws QuorateError if the plan cannot
+   * continue.
+   */
   next(hosts: Hosts): Part<Step> | null;
   look(): Promise<Hosts>;
   words: StepWords<Kind>;
   tell(text: string): void;
-  /** More than the plan has: who needs more is at work against somebody. */
+  /** A limit above what the plan needs. Reaching it means that someone else is changing the hosts at the same time. */
   partsMax?: number;
 }
 
 const PARTS_MAX = 16;
 
-/** Part by part, and looks again after each: what was seen counts, not what was ordered. Answers what was seen last. */
+/**
+ * Runs a plan batch by batch. The hosts are inspected after each batch, so that the next one depends on their real
+ * state and not on what was requested. Returns the last inspection.
+ */
 export async function carryOut<Kind extends string, Step extends { kind: Kind; host: string }>(
   seen: Hosts,
   { next, look, words, tell, partsMax = PARTS_MAX }: Work<Step, Kind>,
@@ -44,7 +50,7 @@ export async function carryOut<Kind extends string, Step extends { kind: Kind; h
         if (result.code === CHANGED_MEANWHILE) return;
         if (result.code !== 0) {
           const failure = failedOn(step.host, words[step.kind].failed, result);
-          // An installation elsewhere may take minutes yet.
+          // The failure is reported now, because an installation on another host may take minutes more.
           if (underWay > 0) tell(`${failure.message} The other hosts finish their current step…`);
           throw failure;
         }
@@ -62,7 +68,7 @@ export async function carryOut<Kind extends string, Step extends { kind: Kind; h
   );
 }
 
-/** One error for all hosts that failed. */
+/** Combines the failures of all hosts into one error. */
 function together(failures: readonly unknown[]): unknown {
   const [first] = failures;
   const expected = failures.filter((failure) => failure instanceof QuorateError);

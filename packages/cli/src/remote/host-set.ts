@@ -1,4 +1,4 @@
-/** Hosts together: looked at, and acted on, side by side. */
+/** A set of hosts that are inspected and probed concurrently. */
 import { randomUUID } from "node:crypto";
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
 import {
@@ -38,13 +38,13 @@ export class HostSet {
     return shell;
   }
 
-  /** Some of them anew; of the others what was seen before counts. */
+  /** Inspects the named hosts again, and reuses the earlier facts for the others. */
   async lookAgain(names: readonly string[], before: Hosts, { isQuick = false } = {}): Promise<Hosts> {
     const chosen = this.#shells.filter(({ name }) => names.includes(name));
     return new Map([...before, ...(await this.#lookOnce(chosen, isQuick ? this.#quick : this.#look))]);
   }
 
-  /** At what is on their disks: the nodes themselves are not asked, nor who has the cluster address. */
+  /** Inspects only what is on the hosts' disks. It neither queries the nodes nor checks who has the cluster address. */
   async lookQuickly(): Promise<Hosts> {
     return await this.#lookOnce(this.#shells, this.#quick);
   }
@@ -53,7 +53,9 @@ export class HostSet {
     return { ...this.#look, address: null, isQuick: true };
   }
 
-  /** A second time when they were just being started, so that all that was seen is of one moment. */
+  /**
+   * Inspects all hosts. If they were just starting it does so again, so that the facts are consistent with each other.
+   */
   async look(): Promise<Hosts> {
     const seen = await this.#lookOnce();
     return isBeingStarted(seen) ? await this.#lookOnce() : seen;
@@ -66,7 +68,7 @@ export class HostSet {
     return new Map(seen);
   }
 
-  /** A host that is to join with the nodes that run, in both directions at the same time. */
+  /** Probes the ports between a joining host and the running nodes, in both directions at once. */
   async probeJoin(
     newcomer: Place,
     nodes: readonly Place[],
@@ -96,7 +98,7 @@ export class HostSet {
     );
   }
 
-  /** All at the same time, each with all others. */
+  /** Probes the ports between all pairs of hosts at once. */
   async probe({ members, config }: Cluster, hosts: Hosts): Promise<Probed[]> {
     const mark = randomUUID();
     return await Promise.all(
@@ -119,7 +121,7 @@ interface Place {
   address: string;
 }
 
-/** Throws QuorateError TOOL_FAILED, or HOST_UNREACHABLE where the connection broke. */
+/** Collects a host's facts. Throws QuorateError TOOL_FAILED, or HOST_UNREACHABLE if the connection broke. */
 export async function lookAt(shell: HostShell, options: LookOptions): Promise<HostFacts> {
   const mark = randomUUID();
   const said = await shell.run(lookScript(mark, options));
@@ -135,7 +137,7 @@ function interfaceOf(hosts: Hosts, host: string, address: string): HostInterface
   return found;
 }
 
-/** What a script on a host ended with, for people. */
+/** Converts the result of a failed script into an error for the user. */
 export function failedOn(host: string, what: string, { code, stderr }: ShellResult): QuorateError {
   const own = stderr.split("\n").find((line) => line.startsWith(FAILURE_MARK));
   const said = own?.slice(FAILURE_MARK.length) ?? stderr.trim().split("\n").at(-1) ?? "";

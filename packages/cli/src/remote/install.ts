@@ -1,4 +1,4 @@
-/** Quorate's Debian package for hosts that want it. */
+/** Chooses and sends Quorate's Debian package to the hosts that need it. */
 import { createReadStream, globSync } from "node:fs";
 import { QuorateError } from "@quorate/contracts";
 import type { HostFacts } from "@quorate/setup";
@@ -6,8 +6,8 @@ import { type PackageFile, readPackage } from "./package-file.ts";
 import type { HostShell, ShellResult } from "./ssh.ts";
 
 /**
- * The package for each architecture; a folder stands for those in it. Throws QuorateError USAGE where one is missing: before
- * anything is done.
+ * Returns the package for each architecture. A directory in `files` stands for the packages in it. Throws QuorateError
+ * USAGE if one is missing, so that the command fails before it changes anything.
  */
 export function choosePackages(
   files: readonly string[],
@@ -29,7 +29,7 @@ export function choosePackages(
   );
 }
 
-/** Lets a script that reads a package have the right one. */
+/** Runs a script with the package for the host's architecture as its standard input. */
 export async function sendPackage(
   shell: HostShell,
   script: string,

@@ -1,4 +1,4 @@
-/** The hosts of a cluster that runs: found from those that were named, or from this one. */
+/** Discovers the hosts of a running cluster, starting from the named hosts or from this one. */
 import { type NodeConfig, QuorateError } from "@quorate/contracts";
 import {
   clusterOf,
@@ -17,9 +17,9 @@ import type { Connections, HostShell } from "./ssh.ts";
 
 export interface Members {
   cluster: RunningCluster;
-  /** All nodes of the list, each as it was found. */
+  /** All nodes of the node list, each with the result of its inspection. */
   members: Member[];
-  /** Of those that could be looked at, by host. */
+  /** The shells of the hosts that could be inspected, by host name. */
   shells: ReadonlyMap<string, HostShell>;
   hosts: Hosts;
   look: LookOptions;
@@ -28,10 +28,9 @@ export interface Members {
 const HERE = "localhost";
 
 /**
- * `isAlone`: of the others only what this host knows of them.
- *
- * Connects to the hosts that were named, learns from them who else is in the cluster, and connects to those as
- * `chooseSshNames` says. Throws QuorateError when none of the named ones is a node.
+ * Connects to the named hosts, reads the node list from them, and connects to the other nodes by the names that
+ * `chooseSshNames` picks. With `isAlone` only this host is contacted. Throws QuorateError if none of the named hosts is
+ * a node.
  */
 export async function findMembers(
   connections: Connections,
@@ -43,7 +42,7 @@ export async function findMembers(
   const [problem] = known.problems.values();
   if (known.hosts.size === 0 && problem !== undefined) throw problem;
   const listed = clusterIn(known.hosts);
-  // As whoever is known to be let in.
+  // The other hosts are reached as the same user as the first, whose login is known to work.
   const [, user = ""] = /^([^@]+@)/.exec(named[0] ?? "") ?? [];
   const { nodes, clusterIps, managedService } = listed.config;
   const namedAs = (id: number) => [...known.hosts].find(([, facts]) => facts.nodeEnv === id)?.[0];
@@ -70,7 +69,7 @@ export async function findMembers(
   return { cluster, members, shells: found.shells, hosts: found.hosts, look };
 }
 
-/** The name by which this host reaches one node, without connecting to the others. */
+/** Returns the ssh name by which this host reaches one node, without connecting to the other nodes. */
 export async function sshNameOf(connections: Connections, node: NodeConfig): Promise<string> {
   const { hosts } = await Found.look(connections, [HERE], { address: null, service: null, isQuick: true });
   const chosen = await chooseSshNames(connections, [node], sshNamesOf(hosts), "");
@@ -83,7 +82,7 @@ function clusterIn(hosts: Hosts): RunningCluster {
   return cluster;
 }
 
-/** Hosts as far as they could be reached and looked at, and why others could not. */
+/** The hosts that could be reached and inspected, and the errors of those that could not. */
 class Found {
   readonly shells = new Map<string, HostShell>();
   readonly hosts = new Map<string, HostFacts>();

@@ -1,4 +1,7 @@
-/** Hosts that the user's ssh has not met yet: their keys are shown, and are then trusted exactly as shown. */
+/**
+ * Handles hosts that are not in the user's known_hosts yet. Their keys are shown, and exactly those keys are then
+ * trusted.
+ */
 import { spawn } from "node:child_process";
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
@@ -15,7 +18,7 @@ interface NewKey {
   /** Lines for known_hosts. */
   lines: string;
   fingerprint: string;
-  /** A file of this session that has these lines, and then the user's own files. */
+  /** A temporary file that contains these lines, followed by the user's own known_hosts files. */
   files: string[];
 }
 
@@ -44,7 +47,10 @@ export async function connectToNewHosts(
   return await connections.connect(names, process.stdin.isTTY);
 }
 
-/** Null where the key has changed, where the user's configuration forbids new keys, or where the host does not answer. */
+/**
+ * Fetches a new host's key. Returns null if the key has changed, the user's configuration forbids new keys, or the host
+ * does not answer.
+ */
 async function fetchKey(connections: Connections, name: string): Promise<NewKey | null> {
   const settings = await sshSettings(name);
   if (settings.get("stricthostkeychecking") === "true") return null;

@@ -1,4 +1,4 @@
-/** What a Debian package says of itself, read where there may be no dpkg: a laptop. */
+/** Reads a Debian package's control fields without dpkg, which an administrator's laptop may not have. */
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { QuorateError } from "@quorate/contracts";
@@ -7,7 +7,7 @@ export interface PackageFile {
   file: string;
   version: string;
   architecture: string;
-  /** Its hosts can have keys of their own. */
+  /** Whether this version supports per-host keys. */
   knowsHostKeys: boolean;
   features: string[];
 }
@@ -15,7 +15,7 @@ export interface PackageFile {
 const MAKE =
   "Name Quorate's package. In a checkout `npm run package` creates it: dist/quorate_VERSION_ARCH.deb";
 
-/** Throws QuorateError USAGE for a file that is missing, or none of ours. */
+/** Throws QuorateError USAGE if the file is missing or is not a Quorate package. */
 export function readPackage(file: string): PackageFile {
   let bytes: Buffer;
   try {
@@ -38,7 +38,10 @@ export function readPackage(file: string): PackageFile {
   };
 }
 
-/** An `ar` archive with a tar of the control files in it, whose headers have 60 and 512 bytes. */
+/**
+ * Extracts the control file. A package is an `ar` archive (60-byte headers) that contains a tar (512-byte headers) with
+ * that file.
+ */
 function controlOf(archive: Buffer): string | null {
   if (archive.subarray(0, 8).toString("latin1") !== "!<arch>\n") return null;
   for (let at = 8; at + 60 <= archive.length; ) {

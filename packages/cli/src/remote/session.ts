@@ -1,4 +1,6 @@
-/** The frame of every command that works on several hosts: connections, progress, the question, an interruption. */
+/**
+ * What all commands that work on several hosts share: connections, progress output, confirmation and Ctrl-C handling.
+ */
 import { QuorateError } from "@quorate/contracts";
 import { askOnTerminal } from "../commands/confirm-off.ts";
 import type { Output } from "../output.ts";
@@ -12,20 +14,20 @@ export interface SessionOptions {
 
 export interface Session {
   connections: Connections;
-  /** For people: says nothing with --json. */
+  /** Prints text for the user. It does nothing with --json. */
   say(text: string): void;
-  /** The same with the seconds since `consent`. */
+  /** Like `print`, but as a line that starts with the seconds since `confirm`. */
   tell(text: string): void;
-  /** Since `consent`. */
+  /** Returns the seconds since `confirm`. */
   seconds(): number;
-  /** Asks once, unless there is nothing to ask. Throws QuorateError USAGE for every answer but yes. */
+  /** Asks for confirmation if `isNeeded`, unless --yes was given. Throws QuorateError USAGE for any answer but yes. */
   consent(isNeeded: boolean): Promise<void>;
 }
 
-/** As a shell says of a program that ended by Ctrl-C. */
+/** The exit code that shells use for a program ended by Ctrl-C. */
 const INTERRUPTED = 130;
 
-/** `afterInterruption`: what holds when the user breaks it off, and what to do. */
+/** `afterInterruption` is printed after Ctrl-C. It tells the user what state the hosts are in, and what to do. */
 export async function inSession<Result>(
   options: SessionOptions,
   output: Output,

@@ -5,8 +5,9 @@ import { failedOn, type HostSet } from "./host-set.ts";
 import type { Connections } from "./ssh.ts";
 
 /**
- * For each node the first name that leads to it: the one that `up` or `node add` was given, its address, or its name in the
- * node list. Where none does, the name whose failure is worth reporting. `user` is empty or ends with `@`.
+ * Picks for each node the first ssh name that reaches it: the name given to `up` or `node add`, its address, or its
+ * name in the node list. If none works, it picks the name whose failure is worth reporting. `user` is empty or ends
+ * with `@`.
  */
 export async function chooseSshNames(
   connections: Connections,
@@ -24,7 +25,7 @@ export async function chooseSshNames(
     const attempt = async (candidate: string) => {
       const [end] = await connections.reach([candidate], false);
       if (end instanceof QuorateError) return /resolve hostname/i.test(end.message) ? "elsewhere" : "failed";
-      // On this machine the name may mean another host, which must not be changed in the node's place.
+      // On this computer the name may resolve to another host, which must not be changed by mistake.
       if (candidate === byAddress || (await end?.run(hasAddressScript(address)))?.code === 0)
         return "reached";
       return "elsewhere";
@@ -37,7 +38,10 @@ export async function chooseSshNames(
   return new Map(await Promise.all(nodes.map(choose)));
 }
 
-/** Stores on these hosts the names that were typed, beside those that any of them has. A failure is reported, and costs nothing else. */
+/**
+ * Stores the typed ssh names on these hosts, merged with the names that any of them has. A failure is reported but is
+ * not fatal.
+ */
 export async function storeSshNames(
   set: HostSet,
   hosts: Hosts,

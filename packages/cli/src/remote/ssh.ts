@@ -1,6 +1,6 @@
 /**
- * Hosts over the ssh that the user has: his configuration, agent, known hosts and passwords. One connection for each,
- * which all commands share.
+ * Runs scripts on hosts through the user's own ssh, with their configuration, agent, known hosts and passwords. All
+ * commands to a host share one connection.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { lookup } from "node:dns/promises";
@@ -20,7 +20,7 @@ export interface ShellResult {
   stderr: string;
 }
 
-/** One host, and root there. */
+/** A root shell on one host. */
 export interface HostShell {
   readonly name: string;
   /** Runs a shell script as root. It reads `input`, if there is one, as its standard input. */
@@ -29,26 +29,32 @@ export interface HostShell {
 
 const CONNECT_LIMIT_S = 10;
 /**
- * A host that lost its power says nothing, and ssh would wait for it for ever. It gives up at the question after the last one
- * that may be missed: after 15 s. The host's sshd answers, however long a command there is silent.
+ * A host that loses power sends nothing, and ssh would wait forever. With these keep-alives it gives up after 15 s, one
+ * interval after the last probe that may be missed. sshd answers them even while a command produces no output.
  */
 const ALIVE_EVERY_S = 3;
 const ALIVE_MISSED_MAX = 4;
-/** A connection that nobody ended, for we were killed, ends by itself. */
+/** A shared connection closes after this idle time, in case this process is killed before it can close it. */
 const IDLE_LIMIT_S = 60;
 /** With its defaults, a jump host's sshd drops some connections once ten have not authenticated yet (`MaxStartups`). */
 const OPENING_MAX = 8;
 const RETRY_PAUSES_MS = [300, 1000, 2000];
 const DROPPED = /kex_exchange_identification|Exceeded MaxStartups/;
-/** A jump host that cannot reach the target closes the connection too, and trying again would only take as long again. */
+/** A jump host that cannot reach the target also closes the connection. A retry would only fail as slowly again. */
 const UNANSWERED =
   /open failed|timed out|No route to host|resolve hostname|verification failed|Permission denied/i;
 const KEY_REFUSED = /verification failed/i;
 const KEY_CHANGED = /IDENTIFICATION HAS CHANGED|REVOKED HOST KEY/;
 const QUIET = ["-o", "BatchMode=yes"];
-/** These are for the user's own logins. With the first ssh refuses our commands, and a terminal would alter keys and packages. */
+/**
+ * These override settings meant for interactive logins. With `RemoteCommand` ssh refuses a command, and a terminal
+ * would corrupt keys and packages.
+ */
 const NO_SESSION_SETTINGS = ["-o", "RemoteCommand=none", "-o", "RequestTTY=no"];
-/** Of every command: the first one opens the connection, and so does the next after it has broken, or was idle for long. */
+/**
+ * Every command gets these options, because any of them may have to open the connection: at first, after a break, or
+ * after idling.
+ */
 const SHARED = Object.entries({
   ControlMaster: "auto",
   ControlPersist: IDLE_LIMIT_S,
@@ -59,16 +65,16 @@ const SHARED = Object.entries({
   .flatMap(([key, value]) => ["-o", `${key}=${value}`])
   .concat(NO_SESSION_SETTINGS);
 
-/** Its exit code when ssh itself fails, and not the command. */
+/** The exit code when ssh itself fails, as opposed to the remote command. */
 export const SSH_FAILED = 255;
 
 const WHO = "echo uid=$(id -u); sudo -n true 2>/dev/null && echo sudo=yes";
 
 interface HostPlace {
   name: string;
-  /** Of the shared connection; null: it is this host. */
+  /** The control socket of the shared connection. Null for the local host. */
   socket: string | null;
-  /** For every ssh to this host. */
+  /** Extra options for every ssh call to this host. */
   options: readonly string[];
 }
 
@@ -77,11 +83,11 @@ interface Greeting {
   said: ShellResult;
 }
 
-/** Connections to some hosts, until `close`. */
+/** A pool of ssh connections, which stay open until `close`. */
 export class Connections {
   readonly #directory = mkdtempSync(join(tmpdir(), "quorate-"));
   readonly #places: HostPlace[] = [];
-  /** By the name under which they were reached: nobody is asked for a password twice. */
+  /** The open shells by ssh name. They are reused so that the user is not asked for a password twice. */
   readonly #shells = new Map<string, HostShell>();
   readonly #greetings = new Map<string, Promise<Greeting>>();
   readonly #options = new Map<string, readonly string[]>();
@@ -89,12 +95,12 @@ export class Connections {
   #opening = 0;
   #files = 0;
 
-  /** A host that has come by itself, and not over ssh. */
+  /** Adds the shell of a host that connected by invitation and not over ssh. */
   adopt(shell: HostShell): void {
     this.#shells.set(shell.name, shell);
   }
 
-  /** As `reach`. Throws QuorateError HOST_UNREACHABLE or NOT_ROOT, for all hosts that fail. */
+  /** Like `reach`, but throws one QuorateError (HOST_UNREACHABLE or NOT_ROOT) that covers all hosts that failed. */
   async connect(names: readonly string[], mayAsk: boolean): Promise<HostShell[]> {
     const ends = await this.reach(names, mayAsk);
     const failures = ends.filter((end) => end instanceof QuorateError);
@@ -105,8 +111,8 @@ export class Connections {
   }
 
   /**
-   * All at once, as far as keys suffice; then, where somebody can answer, one after the other with ssh's own questions.
-   * Answers for each host its shell, or why there is none.
+   * Connects to all hosts concurrently without prompts. If `mayAsk`, it then retries the hosts that need input one at a
+   * time, with ssh's own prompts. Returns a shell or an error for each host.
    */
   async reach(names: readonly string[], mayAsk: boolean): Promise<(HostShell | QuorateError)[]> {
     const quiet = await Promise.all(
@@ -135,13 +141,16 @@ export class Connections {
     await this.#open(() => ssh(place, [...QUIET, ...NO_SESSION_SETTINGS, ...anonymous], "true"));
   }
 
-  /** From now on the host is reached with these options, by which ssh knows its key. */
+  /** Uses these options, which tell ssh the host's key, for all later connections to the host. */
   trust(name: string, options: readonly string[]): void {
     this.#options.set(name, options);
     this.#greetings.delete(name);
   }
 
-  /** A path that is gone after `close`. It is short: a socket's has 104 characters at most, and a Mac's temporary directory half of them. */
+  /**
+   * Returns a path that is deleted by `close`. It is short because a socket path has at most 104 characters, of which
+   * the temporary directory of macOS takes half.
+   */
   temporaryFile(): string {
     this.#files += 1;
     return join(this.#directory, String(this.#files));
@@ -152,7 +161,7 @@ export class Connections {
     return shellOf(place, await greet(place, []));
   }
 
-  /** Tried once for each name, because a dead host takes the whole timeout each time. */
+  /** Tries a login without prompts. The result is cached, because a dead host takes the whole timeout each time. */
   #greetQuietly(name: string): Promise<Greeting> {
     const greeting = this.#greetings.get(name) ?? this.#greetAnew(name);
     this.#greetings.set(name, greeting);
@@ -182,7 +191,7 @@ export class Connections {
     return said;
   }
 
-  /** At once: the connections end by themselves when nobody has used them for a while. */
+  /** Cleans up without waiting. The connections close themselves after their idle time. */
   abandon(): void {
     rmSync(this.#directory, { recursive: true, force: true });
   }
@@ -208,7 +217,10 @@ async function greet(place: HostPlace, options: readonly string[]): Promise<Shel
   return await ssh(place, [...SHARED, ...options], `sh -c '${WHO}'`);
 }
 
-/** What a person can answer: a password, a passphrase, whether the host is the right one. */
+/**
+ * Whether ssh failed for lack of something that the user can supply: a password, a passphrase, or trust in a new host
+ * key.
+ */
 function isQuestion(stderr: string): boolean {
   return /Permission denied|verification failed/i.test(stderr) && !KEY_CHANGED.test(stderr);
 }
@@ -229,7 +241,10 @@ function shellOf(place: HostPlace, said: ShellResult): HostShell | QuorateError 
   return { name, run: (script, input) => runAs(root, place, script, input) };
 }
 
-/** The script comes first on standard input, exactly so long; what it reads itself comes after it. */
+/**
+ * Runs a script as root. The script is sent first on standard input and read by its exact length, so that `input` can
+ * follow it.
+ */
 function runAs(root: string[], place: HostPlace, script: string, input?: Readable): Promise<ShellResult> {
   const bytes = Buffer.from(
     `export ${ISSUER_VARIABLE}=${quotedForShell(JSON.stringify(issuer()))}\n${script}`,
@@ -249,7 +264,7 @@ function runAs(root: string[], place: HostPlace, script: string, input?: Readabl
           [...root, "sh", "-c", `'${read}'`].join(" "),
         ];
   const child = spawn(file, args);
-  // It may end before it has read all.
+  // The script may exit before it has read all of its input.
   child.stdin.on("error", () => undefined);
   child.stdin.write(bytes);
   if (input === undefined) child.stdin.end();
@@ -276,13 +291,13 @@ function unreachable(name: string, { code, stderr }: ShellResult): QuorateError 
   );
 }
 
-/** What the user's ssh configuration says for this host, by keyword in lower case. */
+/** Returns the user's effective ssh configuration for this host, by keyword in lower case. */
 export async function sshSettings(name: string): Promise<Map<string, string>> {
   const { stdout } = await outputOf(spawn("ssh", ["-G", "--", name]));
   return new Map([...stdout.matchAll(/^(\S+) (.*)$/gm)].map(([, key = "", value = ""]) => [key, value]));
 }
 
-/** Whoever types it on one of the hosts need not have a key to himself. */
+/** Whether the name refers to the local host, where scripts run without ssh so that the user needs no key for it. */
 async function isThisHost(name: string): Promise<boolean> {
   const settings = await sshSettings(name);
   const value = (key: string) => settings.get(key);
@@ -293,7 +308,7 @@ async function isThisHost(name: string): Promise<boolean> {
   return found.some(({ address }) => own.includes(address) || /^127\.|^::1$/.test(address));
 }
 
-/** Resolves when it has ended, whatever its exit code: a shared connection stays behind, and may hold the pipes. */
+/** Collects a child's output and exit code. It never rejects: a child that cannot be spawned gets the code 127. */
 export async function outputOf(child: ChildProcess): Promise<ShellResult> {
   const result = { code: 127, stdout: "", stderr: "" };
   for (const name of ["stdout", "stderr"] as const) {

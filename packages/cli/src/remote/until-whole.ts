@@ -2,11 +2,14 @@ import { QuorateError } from "@quorate/contracts";
 import type { Hosts } from "@quorate/setup";
 import type { HostSet } from "./host-set.ts";
 
-/** An address that nobody has taken by then will not come by itself. */
+/** If no host has taken the address by then, none will without intervention. */
 const WHOLE_LIMIT_MS = 90_000;
 const LOOK_EVERY_MS = 500;
 
-/** Until one of these hosts holds the address, all of them are joined, and another one hears it answer; who that is. */
+/**
+ * Waits until one of these hosts holds the cluster address, all have joined, and another host gets a response from the
+ * address. Returns the master's host.
+ */
 export async function untilWhole(names: readonly string[], set: HostSet): Promise<string> {
   const endsAt = Date.now() + WHOLE_LIMIT_MS;
   for (;;) {

@@ -1,6 +1,6 @@
 /**
- * What a search for faults (`quorate sim --minutes`) keeps in a folder: how far it has come, and each run that broke an
- * invariant as a file that can be run again.
+ * The directory of a search for bugs (`quorate sim --minutes`). It stores the search's progress, and a replayable file
+ * for each run that violated an invariant.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,14 +10,16 @@ import type { RunOptions, RunResult } from "@quorate/sim";
 import { z } from "zod";
 
 const ProgressSchema = z.object({
-  /** Every seed below it is done. */
+  /** All seeds below this one are done. */
   next: z.int().min(0),
   seeds: z.int().min(0),
   simulatedHours: z.number().min(0),
 });
 export type SearchProgress = z.infer<typeof ProgressSchema>;
 
-/** The schedule is the simulator's own word; what is no action of this version fails when it is run. */
+/**
+ * The schedule is not validated here. An action that this version of the simulator does not know fails when it is run.
+ */
 const KeptRunSchema = z.object({
   run: z.looseObject({ seed: z.int().min(0) }),
   isShrunk: z.boolean(),
@@ -36,7 +38,7 @@ export class SearchDirectory {
     mkdirSync(path, { recursive: true });
   }
 
-  /** Null when no search has been here yet. */
+  /** Returns null if no search has used this directory yet. */
   progress(): SearchProgress | null {
     const file = join(this.path, PROGRESS_FILE);
     return existsSync(file) ? parse(ProgressSchema, file) : null;
@@ -46,7 +48,10 @@ export class SearchDirectory {
     writeFileDurablySync(join(this.path, PROGRESS_FILE), `${JSON.stringify(progress)}\n`);
   }
 
-  /** `result` is what the run came to: its cluster and schedule say all that a seed alone might not in a later version. */
+  /**
+   * Saves a failed run with its cluster and schedule, because a later version might generate different ones from the
+   * same seed.
+   */
   keep(run: RunOptions, result: RunResult, isShrunk: boolean): string {
     const file = join(this.path, `seed-${run.seed}.json`);
     const { cluster, schedule } = result;
@@ -56,7 +61,7 @@ export class SearchDirectory {
     return file;
   }
 
-  /** The files of all runs that are kept here. */
+  /** Returns the paths of all saved runs. */
   runs(): string[] {
     const names = readdirSync(this.path).filter((name) => RUN_FILE.test(name));
     return names.sort().map((name) => join(this.path, name));

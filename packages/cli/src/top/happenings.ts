@@ -6,10 +6,10 @@ export interface Happening {
   message: string;
 }
 
-/** The same words within this are one thing that several nodes, or several processes of one, tell. */
+/** Identical messages within this time are one event, reported by several nodes or by several processes of one node. */
 const SAME_MS = 5000;
 
-/** One line each, in the order in which they came. */
+/** Formats one line per event, in order of arrival, and merges duplicates. */
 export function happeningLines(all: readonly Happening[]): string[] {
   const told: { first: Happening; nodes: Set<number> }[] = [];
   const last = new Map<string, (typeof told)[number]>();

@@ -6,9 +6,9 @@ import { type Happening, happeningLines } from "./happenings.ts";
 
 export interface Picture {
   status: Status;
-  /** Null where no VM is under care, or nobody says. */
+  /** Null if VM management is off, or the failover-actuator did not answer. */
   machines: VmList | null;
-  /** Of all nodes, newest last. */
+  /** The events of all nodes, newest last. */
   events: readonly Happening[];
 }
 
@@ -17,7 +17,7 @@ interface Size {
   rows: number;
 }
 
-/** Of these sections each keeps some lines, however small the screen. */
+/** Line limits that leave every section some lines, however small the screen is. */
 const SUMMARY_MAX = 3;
 const DEGRADED_MAX = 4;
 const HOSTS_MIN = 4;
@@ -25,11 +25,11 @@ const EVENTS_MIN = 3;
 
 interface Row {
   cells: string[];
-  /** Needs somebody. */
+  /** Whether the row needs an operator's attention. */
   isBad: boolean;
 }
 
-/** What fits on one screen: the sentence, the votes, the hosts and the VMs with those in trouble first, and what happens. */
+/** Renders one screen: the summary, the votes, the hosts and VMs with their problems first, and the latest events. */
 export function topText({ status, machines, events }: Picture, size: Size, paint: Paint): string {
   const isGood = status.degraded.length === 0;
   const head = [
@@ -61,7 +61,7 @@ function votesOf({ votes, endurance }: Status): string[] {
 
 const HOST_TITLES = ["HOST", "ADDRESS", "STATE", "ROLE", "LINK", "VMS", "MEMORY"];
 
-/** Those that need somebody first, where there is no room for all. */
+/** Returns a row per host. If not all fit, those that need attention come first. */
 function hostRows(status: Status, machines: VmList | null, room: number): Row[] {
   const rows = status.nodes.map((node) => {
     const here = (machines?.machines ?? []).filter(
@@ -83,7 +83,7 @@ function hostRows(status: Status, machines: VmList | null, room: number): Row[] 
   return rows.length < room ? rows : rows.toSorted((one, other) => Number(other.isBad) - Number(one.isBad));
 }
 
-/** How this node and that one hear each other. */
+/** Describes the links between this node and the given one. */
 function linkText({ id, isLocal }: NodeLine, { peers }: Status): string {
   const links = peers.find((peer) => peer.id === id)?.links ?? [];
   if (isLocal || links.length === 0) return "";
@@ -116,14 +116,14 @@ function stateOf({ state, movingTo }: VmLine): string {
   return movingTo === null ? state : `moves to ${movingTo}`;
 }
 
-/** What needs somebody comes first, then what is under way. */
+/** The sort key of a VM: those that need attention come first, then those that are starting or moving. */
 function rankOf({ wanted, state, blocked, troubles, movingTo }: VmLine): number {
   if (blocked !== null || troubles.length > 0) return 0;
   if (movingTo !== null || state === "starting" || state === "migrating") return 1;
   return wanted === "running" && state !== "running" ? 0 : 2;
 }
 
-/** Nothing where there is none. */
+/** Formats a table with its titles, or nothing if it has no rows. */
 function section(titles: string[], rows: readonly Row[], size: Size, paint: Paint): string[] {
   if (rows.length === 0) return [];
   const [title = "", ...lines] = tabular([titles, ...rows.map(({ cells }) => cells.map(printable))])
@@ -139,7 +139,7 @@ function plain(text: string): string {
   return text;
 }
 
-/** At blanks; what does not fit on the last line is cut. */
+/** Wraps the text at spaces into at most `limit` lines, and truncates the last. */
 function wrapped(text: string, size: Size, limit: number): string[] {
   const lines: string[] = [];
   let rest = printable(text);

@@ -7,22 +7,22 @@ import { topText } from "./picture.ts";
 
 const LOOK_EVERY_MS = 1000;
 const EVENTS_KEPT = 200;
-/** Where the size is not known: as wide as most, and long enough for all. */
+/** The size used without a terminal: wide enough for most lines, and long enough for all rows. */
 const PAPER = { columns: 200, rows: 1000 };
 
-/** Ctrl-C comes as a key. */
+/** In raw mode Ctrl-C arrives as a key and not as a signal. */
 const QUIT = ["q", "Q", "\u0003"];
 
 const ENTER = "\u001b[?1049h\u001b[?25l";
 const LEAVE = "\u001b[?25h\u001b[?1049l";
 
-/** The whole cluster on one screen until `q`; without a terminal once. */
+/** Shows the whole cluster on one screen until `q` is pressed. Without a terminal it prints the screen once. */
 export async function showTop(places: Places, output: Output): Promise<void> {
   const where = locateNode(places);
   const journal = await lookIntoJournal(where, { limit: EVENTS_KEPT }).catch(() => ({ rows: [] }));
   const events: Happening[] = journal.rows.filter(({ weight }) => weight !== "detail");
   let bus: Bus | null = null;
-  /** Its server may be away for a while; the node's files say something all the same. */
+  /** Returns null while nats-server is down. The screen is then drawn from the node's files. */
   const connected = async (): Promise<Bus | null> => {
     if (bus !== null) return bus.connected ? bus : null;
     bus = await openBus(where).catch(() => null);
@@ -49,10 +49,10 @@ export async function showTop(places: Places, output: Output): Promise<void> {
   output.write(ENTER);
   try {
     for (let isOver = false; !isOver; ) {
-      // A terminal over a serial line may say 0.
+      // A serial terminal may report a size of 0.
       const columns = Math.max(process.stdout.columns, 40);
       const rows = Math.max(process.stdout.rows, 12);
-      // Each line is cleared behind its end: no flicker, and nothing of the last picture stays.
+      // Clearing only the rest of each line avoids flicker, and leaves nothing of the previous frame.
       const text = (await draw({ columns, rows })).replaceAll("\n", "\u001b[K\n");
       output.write(`\u001b[H${text}\u001b[K\u001b[J`);
       isOver = await Promise.race([end, later()]);
@@ -66,7 +66,7 @@ function later(): Promise<boolean> {
   return new Promise((resolve) => setTimeout(() => resolve(false), LOOK_EVERY_MS));
 }
 
-/** `q`, Ctrl-C, or a signal. */
+/** Resolves on `q`, Ctrl-C or a signal. */
 function untilQuit(): Promise<boolean> {
   return new Promise((resolve) => {
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => resolve(true));

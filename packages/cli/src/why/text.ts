@@ -5,7 +5,7 @@ import type { Paint } from "../status-text.ts";
 const WIDTH = 110;
 const INDENT = 11;
 
-/** For a tired human at 3 a.m.: the answer first, then what it rests on. */
+/** Formats the output of `quorate why`: the conclusion first, then the evidence. */
 export function explanationText(
   { explanation, accounts, away, advice, wrongNow, notes }: WhyAnswer,
   paint: Paint,
@@ -68,7 +68,7 @@ function field(name: string, text: string): string[] {
   return [`${name.padEnd(INDENT)}${first}`, ...rest.map((line) => `${" ".repeat(INDENT)}${line}`)];
 }
 
-/** Lines of at most 110 columns with `indent` blanks before them. */
+/** Wraps the text so that each line fits into 110 columns after an indent of `indent`. */
 function wrap(text: string, indent: number): string[] {
   const lines: string[] = [];
   let line = "";
