@@ -44,12 +44,14 @@ import { serveDecisions } from "./serve-decisions.ts";
 import { serveRecords } from "./serve-records.ts";
 
 const SERVICE = "config-distributor";
-/** The bus's routes, and the operator's file should its watch have failed, are compared at least so often. */
+/** How often the bus routes are checked, and the operator's file too, in case its watcher has failed. */
 const COMPARE_MS = 5000;
-/** So many comparisons for one look at the document on the disk: it changes only when something is broken. */
+/**
+ * The revision on disk is verified only at every Nth periodic check, because it changes only when something is broken.
+ */
 const REPAIR_EVERY = 5;
 
-/** Wires the register to the disk, the bus, the operator's file and the local nats-server. */
+/** Connects the config store to the disk, the bus, the operator's file and the local nats-server. */
 export async function startDistributor(context: ServiceContext, lifecycle: Lifecycle): Promise<void> {
   const { logger, nodeId } = context;
   const tools = createDocumentTools();
@@ -91,7 +93,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   const onOutcome = (what: "fetch" | "proposal" | "store", outcome: string) =>
     outcomes.inc({ what, outcome });
   const clock = new LoopClock();
-  // With its few steps that is more than a minute.
+  // The config store takes few steps, so this limit holds more than a minute of recording.
   const limits = { bytes: 250_000 };
   const recorder = new InputRecorder<ConfigStoreState, ConfigStoreGiven>(
     { service: SERVICE, node: nodeId },
@@ -129,9 +131,12 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   lifecycle.onStop("inventory", () => inventory.close());
 
   let rings: RouteRings = new Map();
-  /** Keys of nodes that have another node list than this one. */
+  /** The keys that peers announce in their heartbeats while their node list differs from this node's. */
   let told: ReadonlyMap<NodeId, string> = new Map();
-  /** The bus goes the way of the heartbeats. A server that still holds the old connection would refuse the new one. */
+  /**
+   * Routes the bus over the same ring as the heartbeats. The old connection is broken first, because a nats-server that
+   * still holds it would refuse the new one.
+   */
   async function followHeartbeats({ peers }: PeersMessage): Promise<void> {
     const before = rings;
     rings = chooseRings(before, peers, monotonicUs());
@@ -182,7 +187,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   }
 
   let seen = "";
-  /** What follows from a new document or a new commit is done at once, not by the clock. */
+  /** Reacts to a new revision or a new commit at once, instead of at the next periodic check. */
   function afterStep(): void {
     withRecords.follow(loop.state);
     const { stored, quorum } = loop.state;
@@ -211,7 +216,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     if (connected) loop.announce();
   });
 
-  // A predecessor may have written the routes and died before it said so.
+  // A previous incarnation may have written the routes and died before it signalled the nats-server.
   reloadNatsServer(context.runDir);
   file.watch(() => operatorFile.check());
   let comparisons = 0;

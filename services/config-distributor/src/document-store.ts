@@ -26,10 +26,10 @@ import {
 } from "@quorate/runtime";
 import { z } from "zod";
 
-/** How many documents are kept. */
+/** The number of revisions that the history retains. */
 export const HISTORY_LIMIT = 200;
 
-/** `running.json`: the ref, and what else we know of the document. */
+/** The schema of `running.json`: the running revision's ref and its metadata. */
 const RunningSchema = ConfigRefSchema.extend({
   from: NodeIdSchema.nullable().default(null),
   reason: ReasonSchema.default({ code: "INIT", message: "Written by `quorate init`." }),
@@ -52,16 +52,16 @@ interface Place {
 }
 
 /**
- * The documents of this node on its disk. An entry of the history is the commit point of a write: it holds
- * text and ref in one file, so that a crash never leaves the one without the other; `running.conf` and
- * `running.json` follow from the newest entry and are put right when this opens.
+ * Stores this node's config revisions on disk. The history entry is the commit point of a write: it holds text and ref
+ * in one file, so a crash never leaves one without the other. `running.conf` and `running.json` are derived from the
+ * newest entry, and are repaired when the store is opened.
  */
 export class DocumentStore {
   readonly #where: Omit<DocumentPaths, "encodeText">;
   readonly #place: Place;
   readonly #logger: Logger;
   #isWriting = false;
-  /** Oldest first. */
+  /** The history, oldest first. */
   #entries: HistoryEntry[];
   readonly #digests = new Set<string>();
 
@@ -79,9 +79,9 @@ export class DocumentStore {
   }
 
   /**
-   * Reads what is there and repairs what a crash left half done, or a disk has damaged.
-   * Throws QuorateError STATE_MISSING (never initialised), STATE_CORRUPT (nothing can be trusted), or CONFIG_SYNTAX and
-   * CONFIG_INVALID (a document that nobody vouches for cannot be used either).
+   * Opens the store, and repairs interrupted writes and damaged files.
+   * Throws QuorateError STATE_MISSING (never initialised), STATE_CORRUPT (no file can be trusted), or CONFIG_SYNTAX or
+   * CONFIG_INVALID (the only revision has no recorded ref and is invalid).
    */
   static async open(
     where: Omit<DocumentPaths, "encodeText">,
@@ -112,19 +112,19 @@ export class DocumentStore {
     return { store, document };
   }
 
-  /** Newest first. */
+  /** Returns up to `limit` entries, newest first. */
   history(limit: number): HistoryEntry[] {
     return this.#entries.slice(-limit).reverse();
   }
 
-  /** Whether some document of the history has this digest. */
+  /** Whether any revision in the history has this digest. */
   hasDigest(digest: string): boolean {
     return this.#digests.has(digest);
   }
 
   /**
-   * Compares what runs with what lies on the disk, and writes it anew when somebody or something changed it: a service
-   * that starts reads it there. Answers whether it had to. Throws QuorateError DISK_FULL.
+   * Rewrites the running revision if its files were changed or damaged, because starting services read them. Returns
+   * whether it had to. Throws QuorateError DISK_FULL.
    */
   async repair(document: StoredDocument): Promise<boolean> {
     if (this.#isWriting || this.#isWhole(document)) return false;
@@ -147,7 +147,10 @@ export class DocumentStore {
     }
   }
 
-  /** Makes a document durable. Never throws; after `surelyAbsent` no restart will find it. */
+  /**
+   * Stores a revision durably, and returns a failure instead of throwing it. `surelyAbsent` guarantees that no restart
+   * will find the revision.
+   */
   async write(document: StoredDocument): Promise<StoreResult> {
     this.#isWriting = true;
     try {
@@ -176,7 +179,10 @@ export class DocumentStore {
     this.#prune();
   }
 
-  /** Drops stamps between the first and the newest of one content, then the oldest documents. */
+  /**
+   * Of consecutive entries with the same content, retains the first and the last. Then drops the oldest beyond the
+   * limit.
+   */
   #prune(): void {
     const kept: HistoryEntry[] = [];
     const dropped: HistoryEntry[] = [];
@@ -216,7 +222,7 @@ function isSurelyAbsent(path: string): boolean {
   }
 }
 
-/** What was refused is about to be written over: a copy stays for whoever wants to know why. */
+/** Sets a rejected file aside for diagnosis, because it is about to be overwritten. */
 function keepRefused(place: Place, running: RunningDocument, logger: Logger): void {
   const { refused, witness } = running;
   if (refused === null) return;
@@ -230,7 +236,7 @@ function keepRefused(place: Place, running: RunningDocument, logger: Logger): vo
   }
 }
 
-/** The document with all that is known of it, by the word of its witness. */
+/** Builds the stored revision, with as much metadata as the source that vouches for it provides. */
 function asDocument(
   running: RunningDocument,
   place: Place,
@@ -260,8 +266,8 @@ function asDocument(
     message: `Recovered from the files that were left on the disk (${running.witness}).`,
   };
   if (running.ref !== null) return { ...known, ref: running.ref, reason };
-  // `quorate init` of an earlier version, and whoever replaces a lost disk, leaves the document alone. Term 0 is
-  // older than anything that the evaluator has promised: the register is repaired before it counts for anything.
+  // `running.conf` has no ref after an earlier version's `quorate init`, or after an operator replaced a lost disk.
+  // Term 0 is older than anything the evaluator has promised, so the config store catches up before it is relied on.
   const verdict = tools.read(text, place.runningConf);
   if (!verdict.ok) {
     throw new QuorateError(
@@ -279,7 +285,7 @@ function newerOf(entry: StoredDocument | null, running: StoredDocument): StoredD
   return entry !== null && compareConfigRefs(entry.ref, running.ref) >= 0 ? entry : running;
 }
 
-/** Everything readable in the history, oldest first, and the newest whole document. */
+/** Returns all readable history entries, oldest first, and the newest intact revision. */
 function readHistory(
   stateDir: string,
   logger: Logger,

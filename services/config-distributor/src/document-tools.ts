@@ -12,7 +12,7 @@ import {
   swapPrioWithHighest,
 } from "@quorate/corosync-conf";
 
-/** Verdicts that are asked for again and again: the stored document, the operator's file. */
+/** The size of the verdict cache. The stored revision and the operator's file are validated again and again. */
 const REMEMBERED_VERDICTS = 8;
 
 function edited(text: string, edit: (document: ConfDocument) => ConfDocument): EditedText {
@@ -29,7 +29,7 @@ function edited(text: string, edit: (document: ConfDocument) => ConfDocument): E
   }
 }
 
-/** The core's view of the grammar. Names in `ring0_addr` are looked up in `hostsFile`, never in DNS. */
+/** Gives the core its parser and editor. Names in `ring0_addr` are resolved through `hostsFile`, never through DNS. */
 export function createDocumentTools(hostsFile = HOSTS_FILE): DocumentTools {
   const verdicts = new Map<string, DocumentVerdict>();
 
@@ -47,7 +47,7 @@ export function createDocumentTools(hostsFile = HOSTS_FILE): DocumentTools {
       const known = verdicts.get(key);
       if (known !== undefined) return known;
       const verdict = read(text, fileName);
-      // A refusal may be about a name that /etc/hosts does not have yet.
+      // A rejection is not cached, because it may be due to a name that /etc/hosts does not have yet.
       if (verdict.ok) verdicts.set(key, verdict);
       for (const oldest of verdicts.keys()) {
         if (verdicts.size <= REMEMBERED_VERDICTS) break;

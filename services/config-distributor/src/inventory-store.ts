@@ -16,9 +16,9 @@ interface Seen {
 }
 
 /**
- * This node's replica of every node's inventory: what the dead had, for whoever becomes master. Each node is the only
- * writer of its own records; here they are only copied. A record may be lost that was changed within the last moment
- * before its writer died and had not come here yet: the machine then starts as it was defined before.
+ * This node's replica of every node's VM records, from which a new master learns what failed hosts were running. Each
+ * node is the only writer of its own records; this store only copies them. A change is lost if its writer dies before
+ * it is replicated, and the VM then starts with its previous definition.
  */
 export class InventoryStore {
   readonly #database: DatabaseSync;
@@ -29,8 +29,8 @@ export class InventoryStore {
   }
 
   /**
-   * Opens the replica, or begins one. A file that SQLite cannot use is set aside as `<path>.corrupt` and `setAside`
-   * says why: what it had comes again with the next report of each living node.
+   * Opens or creates the replica. A file that SQLite cannot use is renamed to `<path>.corrupt`, and `setAside` gives
+   * the reason. The next report of each live node restores that node's records.
    */
   static open(path: string): { store: InventoryStore; setAside: string | null } {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
@@ -60,7 +60,10 @@ export class InventoryStore {
     return new InventoryStore(database);
   }
 
-  /** Copies what a node says of itself; says whether anything changed. Older reports than the newest known are dropped. */
+  /**
+   * Stores the records of a node's report, and returns whether they changed. Reports that arrive out of order are
+   * ignored.
+   */
   take(report: VmReport): boolean {
     const { node, incarnation, sequence } = report;
     const known = this.#seen.get(node);
@@ -71,7 +74,7 @@ export class InventoryStore {
     }
     const records = JSON.stringify([report.records, report.recordsLost === true]);
     const changed = records !== known?.records;
-    // Of a host whose disk has lost them the others are the memory.
+    // When a host has lost its records, the replicas are the only remaining source, so earlier records are retained.
     if (changed) this.#replace(node, report.recordsLost === true ? this.#kept(report) : report.records);
     this.#seen.set(node, { incarnation, sequence, records });
     return changed;
@@ -96,7 +99,10 @@ export class InventoryStore {
     }
   }
 
-  /** Every node's records, sorted. One that an earlier version wrote otherwise is left out: its node says it anew. */
+  /**
+   * Returns every node's records, sorted. A record in an earlier version's format is skipped until its node reports it
+   * again.
+   */
   records(): { node: NodeId; record: VmRecord }[] {
     const rows = this.#database.prepare("SELECT node, body FROM record ORDER BY node, vm").all() as {
       node: NodeId;
@@ -119,14 +125,14 @@ export class InventoryStore {
     return row?.xml ?? null;
   }
 
-  /** Keeps a definition; false when it is not the one that the digest names. */
+  /** Stores a definition. Returns false if the text does not match the digest. */
   addDefinition(digest: string, xml: string): boolean {
     if (createHash("sha256").update(xml).digest("hex") !== digest) return false;
     this.#database.prepare("INSERT OR IGNORE INTO definition (digest, xml) VALUES (?, ?)").run(digest, xml);
     return true;
   }
 
-  /** Drops definitions that no record names any more. */
+  /** Deletes the definitions that no record refers to. */
   sweep(): void {
     const named = new Set(
       this.records().flatMap(({ record }) => [record.definition, record.started?.definition ?? []].flat()),

@@ -13,7 +13,9 @@ import { InventoryStore } from "./inventory-store.ts";
 const ASK_LIMIT_MS = 2000;
 const SWEEP_MS = 3600_000;
 
-/** Keeps the replica of all inventories while this node is told to (`replication: on`) and machines are configured. */
+/**
+ * Maintains the replica of all nodes' VM records while this node has `replication: on` and VM management is configured.
+ */
 export class Inventory {
   readonly #bus: Bus;
   readonly #stateDir: string;
@@ -21,7 +23,7 @@ export class Inventory {
   #store: InventoryStore | null = null;
   #subscription: BusSubscription | null = null;
   readonly #asking = new Set<string>();
-  /** Lists of records that are stored with all their definitions. A repeated report brings the same list. */
+  /** The record lists that are stored with all their definitions. A repeated report carries the same list object. */
   #complete = new WeakSet<VmReport["records"]>();
   readonly #sweeper: NodeJS.Timeout;
 
@@ -45,7 +47,7 @@ export class Inventory {
     });
   }
 
-  /** Follows the configuration: begins to keep the replica, or ends. The file stays. */
+  /** Starts or stops replicating, as the configuration requires. Stopping leaves the file on disk. */
   configure({ machines, nodes, clusterName }: ClusterConfig): void {
     const isKept =
       machines !== undefined && nodes.some(({ id, replication }) => id === this.#bus.nodeId && replication);
@@ -89,7 +91,7 @@ export class Inventory {
     try {
       store.take(report);
     } catch (error) {
-      // A full disk, say: the next report brings it again.
+      // The disk may be full, for example. The next report causes another attempt.
       this.#logger.error({ error: String(error), node: report.node }, "an inventory could not be copied");
       return;
     }
@@ -112,7 +114,7 @@ export class Inventory {
       if ("xml" in answer) this.#store?.addDefinition(digest, answer.xml);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      // It is asked for again with the next report.
+      // The next report causes another attempt.
     } finally {
       this.#asking.delete(digest);
     }

@@ -11,7 +11,7 @@ import { type Logger, monotonicUs } from "@quorate/runtime";
 import type { DocumentStore } from "./document-store.ts";
 import type { OperatorFile } from "./operator-file.ts";
 
-/** After a failed write back, the next attempt. */
+/** The delay before a failed write of the file is retried. */
 const WRITE_RETRY_US = 10_000_000;
 
 export interface OperatorFileLoopOptions {
@@ -23,7 +23,7 @@ export interface OperatorFileLoopOptions {
   onNote: (note: Reason | null) => void;
 }
 
-/** Keeps the operator's file equal to what is committed, unless the operator has edited it. */
+/** Keeps the operator's file equal to the committed revision, unless the operator has edited it. */
 export class OperatorFileLoop {
   readonly #options: OperatorFileLoopOptions;
   #note: Reason | null = null;
@@ -35,12 +35,12 @@ export class OperatorFileLoop {
     this.#options = options;
   }
 
-  /** What `status` says about the file; null when all is well. */
+  /** The problem with the file that `status` shows, or null if there is none. */
   get note(): Reason | null {
     return this.#note ?? this.#writeProblem;
   }
 
-  /** Compares and repairs; call it as often as you like. */
+  /** Compares the file with the stored revision and updates it if needed. It is safe to call at any time. */
   check(): void {
     if (this.#isWriting) return;
     const { file, store, tools, onNote } = this.#options;
@@ -70,11 +70,13 @@ export class OperatorFileLoop {
     void this.#write(content, text, ref.version);
   }
 
-  /** Keys are no part of what an operator writes: a file without them says the same. */
+  /**
+   * Adds the host keys before the comparison. Operators do not write keys, so a file that only lacks them is unchanged.
+   */
   #withKeys(content: OperatorFileContent): OperatorFileContent {
     if (content.kind !== "text" || content.text === this.#options.state().stored.text) return content;
     const { store, tools } = this.#options;
-    // An earlier version as it was, with the keys of its time: not edited.
+    // An unedited earlier revision must keep the keys that it had, or its digest would not be recognised.
     if (store.hasDigest(tools.digest(content.text))) return content;
     const parsed = parseDocument(content.text, "file");
     if (!parsed.ok) return content;
@@ -82,7 +84,7 @@ export class OperatorFileLoop {
       const text = printDocument(withHostKeysOf(parsed.document, this.#options.state().config.nodes));
       return { kind: "text", text };
     } catch (error) {
-      // Broken otherwise, as whoever judges it will say.
+      // The file has another error, which `evaluateOperatorFile` will report.
       if (error instanceof QuorateError) return content;
       throw error;
     }

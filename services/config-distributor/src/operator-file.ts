@@ -4,12 +4,12 @@ import { basename, dirname, join } from "node:path";
 import type { OperatorFileContent } from "@quorate/core-config";
 import { decodeText, encodeText } from "@quorate/corosync-conf";
 
-/** Larger is no configuration. */
+/** A larger file cannot be a configuration, and is not read. */
 const FILE_LIMIT_BYTES = 1024 * 1024;
 
 /**
- * The operator's own copy of the configuration: read when it changed, replaced with its mode and owner kept.
- * A symbolic link is followed, and what it leads to is replaced.
+ * The configuration file that the operator edits. It is read only when it has changed, and replacing it preserves its
+ * mode and owner. If it is a symbolic link, the link's target is replaced.
  */
 export class OperatorFile {
   readonly path: string;
@@ -21,19 +21,19 @@ export class OperatorFile {
     this.path = path;
   }
 
-  /** Wakes `onChange` up early; looking by the clock is what finds every change. */
+  /** Calls `onChange` soon after a change, on a best-effort basis. Only periodic polling finds every change. */
   watch(onChange: () => void): void {
     if (this.#watcher !== null) return;
     try {
       const name = basename(this.path);
-      // The folder, because editors replace the file.
+      // The directory is watched, because editors replace the file.
       const watcher = watch(dirname(this.path), (_event, changed) => {
         if (changed === null || changed === name) onChange();
       });
       this.#watcher = watcher;
       watcher.on("error", () => this.close());
     } catch {
-      // The folder is not there (yet): the clock will do.
+      // The directory does not exist (yet). Polling still finds changes.
     }
   }
 
@@ -42,7 +42,7 @@ export class OperatorFile {
     this.#watcher = null;
   }
 
-  /** What is in the file now. Costs one stat while it stays the same. */
+  /** Returns the file's current content. This costs a single stat while the file is unchanged. */
   look(): OperatorFileContent {
     let identity: string;
     try {
@@ -57,7 +57,7 @@ export class OperatorFile {
     }
     if (identity === this.#identity) return this.#content;
     this.#content = readContent(this.path);
-    // Remembered only if it held still meanwhile.
+    // The content is cached only if the file did not change during the read.
     try {
       this.#identity = identityOf(statSync(this.path, { bigint: true })) === identity ? identity : "";
     } catch {
@@ -67,8 +67,8 @@ export class OperatorFile {
   }
 
   /**
-   * Puts `text` in the place of `expected`, which is what was judged. False: the file was changed meanwhile
-   * and is left alone. Throws what the file system says.
+   * Replaces the file with `text` if it still has the content `expected`. Returns false, and leaves the file alone, if
+   * it has changed since. Throws file system errors.
    */
   async replace(expected: OperatorFileContent, text: string): Promise<boolean> {
     const target = expected.kind === "missing" ? this.path : realpathSync(this.path);

@@ -7,7 +7,7 @@ import {
 } from "@quorate/core-config";
 import type { EventPublisher } from "@quorate/runtime";
 
-/** Turns what the register tells into the registered events. */
+/** Publishes the config store's events as the public events that `@quorate/contracts` defines. */
 export class ConfigStoreEvents {
   readonly #publisher: EventPublisher;
   readonly #tools: DocumentTools;
@@ -87,7 +87,7 @@ export class ConfigStoreEvents {
     }
   }
 
-  /** The operator's file differs in another way than it did. */
+  /** Publishes `file_differs` when the operator's file has a new or different problem. */
   fileNote(note: Reason | null): void {
     const text = note === null ? "" : `${note.code} ${note.message}`;
     if (text === this.#fileNote) return;
@@ -102,7 +102,10 @@ export class ConfigStoreEvents {
     }
   }
 
-  /** What a committed change means is told by the master that made it, once in the cluster. */
+  /**
+   * Publishes the consequences of a committed change. Only the master that made it does so, so they appear once per
+   * cluster.
+   */
   #committed(document: StoredDocument, causeId: string): void {
     const verdict = this.#tools.read(document.text, "running.conf");
     if (!verdict.ok) return;

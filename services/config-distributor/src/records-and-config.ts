@@ -1,6 +1,6 @@
 /**
- * How the cluster's records rest on the configuration. No host stores a configuration before it has the records of the
- * host from which that came, and only a host with the committed configuration can be elected (ADR 51).
+ * Ties the cluster's VM records to the configuration. A host stores a config revision only after it has the records of
+ * the host that sent it, and only a host with the committed revision can be elected (ADR 51).
  */
 import { type ConfigRef, type NodeId, QuorateError, quorumOf } from "@quorate/contracts";
 import {
@@ -19,7 +19,7 @@ const ASK_LIMIT_MS = 1000;
 export class RecordsAndConfig {
   readonly #bus: Bus;
   readonly #records: Records;
-  /** The newest configuration that was seen committed under the stamp that it has here. */
+  /** The newest revision that was seen committed with exactly the ref under which this host stores it. */
   #committed: ConfigRef | null = null;
   #needsBarriers = false;
 
@@ -28,7 +28,7 @@ export class RecordsAndConfig {
     this.#records = records;
   }
 
-  /** After every step of the configuration. */
+  /** Passes the cluster's state on to the records. It is called after every step of the config store. */
   follow({ config, quorum, stored, self }: ConfigStoreState): void {
     this.#needsBarriers =
       config.witness !== undefined || config.nodes.filter(({ votes }) => votes > 0).length === 2;
@@ -41,7 +41,7 @@ export class RecordsAndConfig {
       isMaster: isUsed && quorum.role === "master" && quorum.leader === self,
       isAmnesic: quorum.amnesic,
       hosts: config.nodes.map(({ id, votes }) => ({ id, votes })),
-      // With `two_node` the configuration calls one vote a quorum, but two such quorums share no host.
+      // With `two_node` the configuration accepts one vote as a quorum, but two such quorums need not share a host.
       quorumVotes: quorumOf(config.totalVotes),
       hasWitness: config.witness !== undefined,
       members: quorum.view.members.map(({ node }) => node),
@@ -50,7 +50,7 @@ export class RecordsAndConfig {
     this.#records.follow(cluster);
   }
 
-  /** Asks for a document, and gets the records of that host before it answers. Throws QuorateError. */
+  /** Fetches a revision from a host, and catches up with that host's records before it returns. Throws QuorateError. */
   async fetch(from: NodeId, asked: { term: number; ref: ConfigRef }, limitMs: number) {
     const answer = await this.#bus.request("config-distributor", "get", from, asked, limitMs);
     if (await this.#records.catchUp(from, answer.records ?? null)) return answer;
@@ -62,8 +62,9 @@ export class RecordsAndConfig {
   }
 
   /**
-   * A master's text that this host has already is stored without a fetch. But this host's copy may be from a barrier that
-   * was never committed, and the master's from a later one with other records. Throws QuorateError.
+   * Catches up with the master's records before a restamped revision is stored. This host has the text already, so the
+   * core does not fetch it. But the local text may come from a barrier that was never committed, and the master's from
+   * a later barrier with other records. Throws QuorateError.
    */
   async beforeStoring({ ref, from, reason }: StoredDocument): Promise<void> {
     if (!this.#needsBarriers || this.#records.ref === null || reason.code !== "RESTAMPED") return;
@@ -73,7 +74,7 @@ export class RecordsAndConfig {
   }
 }
 
-/** Commits the configuration unchanged as a new version. Answers with the term of that commit, or null. */
+/** Commits the unchanged configuration as a new version. Returns the term of the commit, or null if it failed. */
 export function commitBarrier(loop: ConfigStoreLoop): Promise<number | null> {
   const { ref: base, text } = loop.state.stored;
   const reason = {
@@ -81,7 +82,7 @@ export function commitBarrier(loop: ConfigStoreLoop): Promise<number | null> {
     message:
       "Only the version number changed, so that no host without the latest VM command can become master.",
   };
-  // As forwarded, it is never passed on to another master.
+  // The request is marked as forwarded so that it is never passed on to another master.
   const request = { base, text, reason, forwarded: true, renews: true };
   return new Promise((resolve) =>
     loop.propose(request, (result) => resolve(result.ok ? result.ref.term : null)),

@@ -20,12 +20,14 @@ function digestOf(text: string): string {
   return createHash("sha256").update(text).digest("hex");
 }
 
-/** The cluster's records on this host's disk. The file is created by the first write. */
+/** Stores the cluster's VM records on this host's disk. The first write creates the file. */
 export class RecordsFile implements RecordsDisk {
   readonly #path: string;
   readonly #logger: Logger;
   #database: DatabaseSync | null = null;
-  /** Documents that were added since the last sweep. The entries that name them may still be on their way. */
+  /**
+   * The digests of the texts added since the last sweep. The entries that refer to them may not have been written yet.
+   */
   #recent = new Set<string>();
 
   constructor(path: string, logger: Logger) {
@@ -33,7 +35,7 @@ export class RecordsFile implements RecordsDisk {
     this.#logger = logger;
   }
 
-  /** A file that cannot be read counts as none, and the master sends its content again. A damaged one is set aside. */
+  /** An unreadable file counts as empty, and the master sends the records again. A damaged file is also set aside. */
   load(): StoredRecords {
     if (!existsSync(this.#path)) return NOTHING;
     try {
@@ -87,7 +89,9 @@ export class RecordsFile implements RecordsDisk {
     });
   }
 
-  /** They become durable with the next `write`, which syncs the same log. False: they were not stored. */
+  /**
+   * Returns false if the texts were not stored. They become durable with the next `write`, which syncs the same log.
+   */
   addDocuments(texts: readonly string[]): boolean {
     if (texts.length === 0) return true;
     return this.#transact("NORMAL", (database) => {
@@ -100,7 +104,7 @@ export class RecordsFile implements RecordsDisk {
     });
   }
 
-  /** Null: it is not here, or it is damaged. */
+  /** Returns the text with this digest, or null if it is missing or damaged. */
   document(digest: string): string | null {
     let text: unknown;
     try {
@@ -111,7 +115,7 @@ export class RecordsFile implements RecordsDisk {
     return typeof text === "string" && digestOf(text) === digest ? text : null;
   }
 
-  /** Drops the documents that are neither named nor new. */
+  /** Deletes the texts that are not in `named`, except those added since the last sweep. */
   sweep(named: ReadonlySet<string>): void {
     if (this.#database === null) return;
     this.#transact("NORMAL", (database) => {

@@ -32,10 +32,10 @@ const NOTICE_MS = 10_000;
 const SWEEP_MS = 3600_000;
 const WAKE_LIMIT_US = 3600_000_000;
 
-/** Commits an unchanged configuration as a new version. Answers with the term of the commit, or null if there was none. */
+/** Commits the unchanged configuration as a new version. Returns the term of the commit, or null if it failed. */
 export type Barrier = () => Promise<number | null>;
 
-/** Connects the core of the cluster's records to the disk and the bus. */
+/** The shell that connects the core of the cluster's VM records to the disk and the bus. */
 export class Records {
   readonly #bus: Bus;
   readonly #file: RecordsFile;
@@ -62,7 +62,7 @@ export class Records {
     return this.#state;
   }
 
-  /** Of what is stored here. Null: nothing is. */
+  /** The ref of the records stored on this host, or null if there are none. */
   get ref(): RecordsRef | null {
     return this.#state.stored.table?.ref ?? null;
   }
@@ -71,17 +71,20 @@ export class Records {
     if (!isSameJson(cluster, this.#state.cluster)) this.#input({ kind: "cluster", cluster });
   }
 
-  /** Resolves when the condition holds after a step, or when the time is over. */
+  /** Resolves when the condition holds after a step, or after `limitMs`. */
   async until(condition: () => boolean, limitMs: number): Promise<void> {
     const signal = AbortSignal.timeout(limitMs);
     while (!condition() && !signal.aborted)
       await once(this.#steps, "step", { signal }).catch(() => undefined);
   }
 
-  /** Fetches that host's records if this one lacks `ref`. Says whether it has `ref`, or a newer state, afterwards. */
+  /**
+   * Fetches the records of host `from` if this host lacks `ref`. Returns whether it has `ref` or a newer state
+   * afterwards.
+   */
   async catchUp(from: NodeId, ref: RecordsRef | null): Promise<boolean> {
     const has = () => compareRecordsRefs(this.ref, ref) >= 0;
-    // A fetch that is in progress may have asked before `ref` was written.
+    // A fetch in progress may have been sent before `ref` was written, so a second one may be needed.
     if (!has()) await this.#fetching.get(from);
     if (!has()) await this.#fetch(from);
     return has();

@@ -26,11 +26,11 @@ export interface ConfigStoreWorldOptions {
   recorder: InputRecorder<ConfigStoreState, ConfigStoreGiven>;
   tell: ConfigStoreWorld["tell"];
   stepped: ConfigStoreWorld["stepped"];
-  /** Counts of fetches, proposals and writes by outcome. */
+  /** Counts a fetch, proposal or write by its outcome. */
   onOutcome: (what: "fetch" | "proposal" | "store", outcome: string) => void;
 }
 
-/** The register's world: this node's disk and bus. */
+/** Implements the dependencies of the config store's loop with this node's disk and bus. */
 export function configStoreWorld(options: ConfigStoreWorldOptions): ConfigStoreWorld {
   const { bus, store, withRecords, tools, logger, clock, recorder, tell, stepped, onOutcome } = options;
 

@@ -3,12 +3,16 @@ import { type Decision, JOURNAL_FILE } from "@quorate/contracts";
 import { readJournal } from "@quorate/journal-file";
 import type { Bus } from "@quorate/runtime";
 
-/** The newest so many: a busy host notes some hundred late turns in the quarter of an hour that is asked for. */
+/**
+ * The most rows in one response. A busy host records a few hundred late timers in the 15 minutes that are requested.
+ */
 const DECISIONS_LIMIT = 3000;
-/** Half of what the message server takes. */
+/** Half of the largest message that the nats-server accepts. */
 const ANSWER_LIMIT_BYTES = 4_000_000;
 
-/** Answers other hosts' `quorate why` from this node's journal. No lease waits for this process. */
+/**
+ * Serves this node's journal to `quorate why` on other hosts. It runs here because no lease depends on this process.
+ */
 export function serveDecisions(bus: Bus, stateDir: string): void {
   bus.serve("config-distributor", "decisions", ({ fromMs, untilMs }) => {
     const rows = readJournal(join(stateDir, JOURNAL_FILE), { fromMs, untilMs, limit: DECISIONS_LIMIT });

@@ -5,12 +5,14 @@ import type { RecordsFile } from "./records-file.ts";
 import type { Records } from "./records.ts";
 
 const SERVICE = "config-distributor";
-/** A new master needs a moment to read the other hosts. */
+/** How long a read waits for a new master to collect the records from the other hosts. */
 const READ_WAIT_MS = 1500;
-/** In characters, well below the limit of one message. */
+/** The size, in characters, at which a response is cut off. It is well below the limit of one message. */
 const DOCUMENTS_LIMIT = 1_000_000;
 
-/** What other hosts and the failover-actuators ask of the cluster's records. `leader`: whom this host follows. */
+/**
+ * Serves the cluster's VM records to other hosts and to the failover-actuators. `leader` returns this host's master.
+ */
 export function serveRecords(
   bus: Bus,
   records: Records,

@@ -33,17 +33,17 @@ export interface ActuatorOptions {
   kernelPauseUs(): number;
   closed: GrantName | null;
   persistClosed(closed: GrantName): void;
-  /** As the executor's door. */
+  /** See `ExecutorDeps.relocate`. */
   relocate(term: number): Promise<void>;
-  /** Each decision of the core. */
+  /** Receives the reason for each decision of the core. */
   onReason?(reason: Reason): void;
-  /** The timer fired that was due then. */
+  /** Called when the loop's timer fires, with the time at which it was due. */
   woke?(dueUs: number): void;
   publishReport(report: ReportMessage): void;
   publishEvent(event: FailoverEvent): void;
 }
 
-/** The loop with its drivers: everything of this service but the bus. */
+/** The failover loop with its drivers. This is the whole service for the cluster address, without the bus. */
 export class Actuator {
   readonly loop: FailoverLoop;
   readonly #options: ActuatorOptions;
@@ -52,7 +52,7 @@ export class Actuator {
   #stopService: () => void = () => {};
   readonly #listening: Array<() => void> = [];
   readonly #clock: LoopClock;
-  /** What the core was given and decided, as far back as it is kept. */
+  /** The core's recent inputs and decisions, for `quorate record`. */
   readonly recorder: InputRecorder<FailoverState, Given<FailoverInput>>;
   readonly #afterwards = new Afterwards();
   readonly #underWay = new Set<Promise<void>>();
@@ -99,7 +99,7 @@ export class Actuator {
     });
   }
 
-  /** Looks at what is there and begins to act. Tools that are missing are named in the report. */
+  /** Inspects the host and starts the loop. Missing tools do not make it fail; the report names them. */
   start(): void {
     const { drivers, logger } = this.#options;
     this.#listening.push(
@@ -115,14 +115,14 @@ export class Actuator {
       .start()
       .then(() => this.loop.input({ kind: "changed", what: "everything" }))
       .catch(complain("changes of addresses and links are not told by the kernel"));
-    // Started before it is needed: its start would delay taking the address.
+    // The announcer is started in advance, because starting it during a failover would delay taking the address.
     drivers.announcer.watch([]).catch(complain("the announcer did not start"));
     this.loop.input({ kind: "tick" });
   }
 
   /**
-   * Shuts the gate and takes down what is held, the service last; resolves when all is gone or the time is up.
-   * The bus should still be there: whoever waits for us reads it in the report.
+   * Closes the gate and releases all resources, the managed service last. Resolves when that is done, or after
+   * `limitMs`. The bus should stay connected meanwhile, because the next master learns of the progress from the report.
    */
   async takeDown(limitMs: number): Promise<void> {
     const { nowUs, logger } = this.#options;
@@ -137,7 +137,7 @@ export class Actuator {
     }
   }
 
-  /** Leaves address, gate and service as they are: a successor adopts them, or the lease runs out. */
+  /** Stops without touching the address, the gate or the service. A successor adopts them, or the lease expires. */
   async close(): Promise<void> {
     const { drivers } = this.#options;
     for (const end of this.#listening.splice(0)) end();
@@ -151,7 +151,7 @@ export class Actuator {
     await Promise.allSettled([...closing.map((driver) => driver.close()), this.#places.service?.close()]);
   }
 
-  /** Runs on another document from now on. */
+  /** Switches to a new config revision. */
   async configure(config: ClusterConfig): Promise<void> {
     const before = this.#config;
     this.#config = config;
@@ -172,7 +172,10 @@ export class Actuator {
     return failoverConfigOf(this.#config, this.#options.nodeId, disarmed);
   }
 
-  /** What ran or lay under the old configuration goes; the core then finds the new places empty. */
+  /**
+   * Stops the service and removes the files that the new configuration replaces. The core then recreates them as
+   * needed.
+   */
   async #replacePlaces(before: ClusterConfig): Promise<void> {
     const { drivers, logger } = this.#options;
     const old = this.#places;
@@ -204,7 +207,7 @@ export class Actuator {
   #onLinkEvent(event: LinkEvent): void {
     switch (event.kind) {
       case "address":
-        // By device, not by address: its spelling may differ.
+        // Events are matched by device, because the kernel may spell the address differently.
         for (const ip of this.#config.clusterIps) {
           if (ip.device !== event.device) continue;
           this.loop.input({ kind: "changed", what: "address", address: ip.address, change: event.change });

@@ -25,11 +25,11 @@ import { VmsPart } from "./machines/machines-part.ts";
 import { eventMeter, exportMetrics, exportStorages } from "./metrics.ts";
 import { createRealDrivers } from "./real-drivers.ts";
 
-/** A clean stop ends the managed service, which may take its time. */
+/** A clean stop includes stopping the managed service, which can be slow. */
 export const STOP_LIMIT_MS = 58_000;
 const TAKE_DOWN_LIMIT_MS = STOP_LIMIT_MS - 2_000;
 
-/** Wires the failover core to the bus, to the kernel and to the run directory. */
+/** Connects the failover core to the bus, the kernel and the run directory. */
 export async function runFailoverActuator(
   context: ServiceContext,
   lifecycle: Lifecycle,
@@ -38,7 +38,7 @@ export async function runFailoverActuator(
   await startFailoverActuator(context, lifecycle, drivers);
 }
 
-/** The same on given drivers. */
+/** Like `runFailoverActuator`, but returns the running actuator. */
 export async function startFailoverActuator(
   context: ServiceContext,
   lifecycle: Lifecycle,
@@ -107,7 +107,7 @@ export async function startFailoverActuator(
     config,
     drivers.bridgeFilter,
   );
-  // As long as the gates stay open a successor has time to begin: most of it right after they were renewed.
+  // A successor must take over before the gates close, and it has the most time right after a renewal.
   lifecycle.onSuccession(() => untilRenewed(actuator, machines));
   const unlisten = drivers.linkMonitor.listen((event) => {
     machines.room?.parts.offers.own.linksChanged();
@@ -158,7 +158,8 @@ export async function startFailoverActuator(
     lifecycle,
     warmUpTakeOvers((event) => void events.warmUp("failover", event.name, formOf(event))),
   );
-  // Starts a process: not while a gate waits for its renewal. What fails fails again, and is told, when it matters.
+  // This spawns a process, so it must not run while a gate waits for its renewal. A failure is ignored here, because it
+  // recurs and is reported when the address is needed.
   await Promise.allSettled(config.clusterIps.map((ip) => drivers.address.prepare(ip)));
   const health = await tellHealth(context, {
     metrics,
@@ -170,7 +171,7 @@ export async function startFailoverActuator(
 
 const FIRST_LOOK_LIMIT_MS = 2000;
 
-/** Until the first grant has been acted upon (a master has renewed its gate), or the time is up. */
+/** Waits until the first grant has been acted on (on a master, until the gate is renewed), or until the timeout. */
 async function firstLook(actuator: Actuator): Promise<void> {
   const endMs = performance.now() + FIRST_LOOK_LIMIT_MS;
   const settled = () => {
@@ -181,7 +182,7 @@ async function firstLook(actuator: Actuator): Promise<void> {
   while (!settled() && performance.now() < endMs) await new Promise((resolve) => setTimeout(resolve, 20));
 }
 
-/** Until what is open has been renewed; at once where nothing is. A new grant is what renews all gates. */
+/** Waits for the next renewal of the open gates, which the next grant triggers. Returns at once if none is open. */
 async function untilRenewed({ loop }: Actuator, { room }: VmsPart): Promise<void> {
   const vms = Object.values(room?.machines.host.vms ?? {});
   const isForVms = vms.some(({ open }) => open.storage || open.network);
@@ -194,7 +195,9 @@ async function untilRenewed({ loop }: Actuator, { room }: VmsPart): Promise<void
   while (renewals() === before || isUnderWay()) await new Promise((resolve) => setTimeout(resolve, 5));
 }
 
-/** A kernel that cannot be acted upon is unreadiness; having no role, no carrier or no quorum is not. */
+/**
+ * The service is unready if it cannot control the kernel. Having no role, carrier or quorum does not make it unready.
+ */
 function readiness(bus: Bus, actuator: Actuator): HealthAnswer {
   const { report } = actuator.loop;
   if (!bus.connected) return { ok: false, message: "the local bus is away" };
@@ -209,7 +212,9 @@ function readiness(bus: Bus, actuator: Actuator): HealthAnswer {
   return { ok: !cannot, message: report.able.message, facts };
 }
 
-/** That name, old and new belong together is lost in a union; each event passes its schema in the core's tests. */
+/**
+ * The union type loses the link between `name`, `old` and `new`. The core's tests check each event against its schema.
+ */
 function formOf({ old, new: now, reason }: FailoverEvent) {
   return { old, new: now, reason, facts: {} };
 }

@@ -14,13 +14,13 @@ interface Claim {
 }
 
 export interface KnownMacs {
-  /** Of each host; null: it cannot be asked. */
+  /** The interfaces of each host, or null for a host that did not answer. */
   hosts: ReadonlyMap<NodeId, readonly Interface[] | null>;
-  /** Whom this host has talked to lately. */
+  /** The entries of this host's ARP table. */
   neighbours: readonly Claim[];
 }
 
-/** For who does not answer in this time its neighbours know it. */
+/** A host that does not answer within this time is looked up in the ARP table instead. */
 const ASK_LIMIT_MS = 800;
 const INTERFACES_MAX = 256;
 
@@ -31,7 +31,9 @@ export function ownInterfaces(): Interface[] {
     .slice(0, INTERFACES_MAX);
 }
 
-/** Whose machine it is that has the cluster address: one of our own hosts, on whichever interface, or a stranger's. */
+/**
+ * Identifies the computer that claims the cluster address: a host of this cluster, on any interface, or a foreign one.
+ */
 export function claimantOf({ address, mac }: Claim, nodes: ClusterConfig["nodes"], known: KnownMacs): Reason {
   const told = (message: string, facts: Reason["facts"]): Reason => ({
     code: "CLAIMANT_KNOWN",
@@ -60,7 +62,7 @@ export function claimantOf({ address, mac }: Claim, nodes: ClusterConfig["nodes"
   });
 }
 
-/** Asks all hosts for their interfaces, and the kernel for its neighbours. */
+/** Identifies the claimant from the interfaces of all hosts and from the kernel's ARP table. */
 export async function findClaimant(claim: Claim, { nodes }: ClusterConfig, bus: Bus): Promise<Reason> {
   const hosts = await Promise.all(
     nodes.map(async ({ id }) => {

@@ -5,7 +5,10 @@ import { type Logger, takeStateFile, writeStateFileSync } from "@quorate/runtime
 
 const ClosedSchema = ReportMessageSchema.shape.shutConfirmed.unwrap();
 
-/** The newest close, kept over a restart of this process. In the run directory: a boot ends every mastership. */
+/**
+ * Persists the newest closed grant across restarts of this process. The file is in the run directory, because a reboot
+ * ends every mastership.
+ */
 export class ClosedFile {
   readonly path: string;
 
@@ -14,9 +17,9 @@ export class ClosedFile {
   }
 
   /**
-   * A file that cannot be trusted is reported and counts as none, which opens nothing: every grant built before our
-   * start is void by its stamp, one built later comes from an evaluator that has persisted whatever it closed (or that
-   * lost its own state and grants nothing), and a close that we had not carried out yet is said to us again.
+   * A damaged file is logged and treated as missing. That cannot open a gate, for three reasons. A grant issued before
+   * this process started is void because of its timestamp. A later grant comes from an evaluator that has persisted
+   * what it closed (or that lost its state and grants nothing). A close that was not carried out yet is sent again.
    */
   read(logger: Logger): GrantName | null {
     const { state, refused } = takeStateFile(this.path, ClosedSchema);
@@ -25,8 +28,8 @@ export class ClosedFile {
   }
 
   /**
-   * Durable when it returns. Throws QuorateError DISK_FULL. At once, as a hand-over waits for it: the run directory is
-   * memory, and each step through libuv's threads would cost more than all of them.
+   * The write is durable on return. It is synchronous because a handover waits for it: the run directory is in memory,
+   * so one trip through libuv's thread pool would cost more than the whole write. Throws QuorateError DISK_FULL.
    */
   write(closed: GrantName): void {
     writeStateFileSync(this.path, closed);

@@ -3,21 +3,21 @@ import { documentDigest, HOSTS_FILE, readSentDocument } from "@quorate/corosync-
 import type { Logger } from "@quorate/runtime";
 
 export interface ConfigIntakeOptions {
-  /** What is run on already. */
+  /** The text of the revision that the service started with. */
   text: string;
-  /** Stands in messages. */
+  /** The file name to show in messages. */
   fileName: string;
-  /** Names are looked up here. */
+  /** The file through which host names are resolved. */
   hostsFile?: string;
   logger: Logger;
   configure(config: ClusterConfig): Promise<void>;
 }
 
-/** Takes each new document once; the same one comes every second. */
+/** Applies each new config revision once. The config-distributor repeats the current one every second. */
 export class ConfigIntake {
   readonly #options: ConfigIntakeOptions;
   #digest: string;
-  /** One after the other: a service that is being replaced takes its time. Never rejects. */
+  /** Serialises the changes, because replacing the managed service can be slow. It never rejects. */
   #last: Promise<void> = Promise.resolve();
 
   constructor(options: ConfigIntakeOptions) {
@@ -25,7 +25,7 @@ export class ConfigIntake {
     this.#digest = documentDigest(options.text);
   }
 
-  /** Resolves when everything taken so far is run on. A document that failed costs no later one. */
+  /** Resolves when all revisions received so far have been applied. A revision that fails does not block later ones. */
   take(message: ConfigMessage): Promise<void> {
     if (message.ref.digest === this.#digest) return this.#last;
     const { fileName, hostsFile, logger, configure } = this.#options;

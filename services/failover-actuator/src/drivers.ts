@@ -23,7 +23,7 @@ import type {
 } from "@quorate/host";
 import type { FirmwareDisk } from "@quorate/host/resources";
 
-/** Made only where machines are under care. */
+/** Factories for the VM drivers, which are created only on hosts with VM management. */
 export interface VmDrivers {
   hypervisor(config: VmsConfig): Hypervisor;
   gate(): VmGate;
@@ -33,15 +33,15 @@ export interface VmDrivers {
   watchdog(config: WatchdogConfig): Watchdog;
 }
 
-/** What follows from the configuration and may change with it while we run. */
+/** The drivers for the managed service and its files. They are replaced when the configuration changes. */
 export interface Places {
   lock: LockFile;
   marker: LockFile;
-  /** Null: nothing is managed here. */
+  /** Null if no managed service is configured. */
   service: ManagedService | null;
 }
 
-/** The outside, as far as this service acts on it. */
+/** All the system tools that this service uses. */
 export interface Drivers {
   gate: Gate;
   address: Address;
@@ -54,7 +54,7 @@ export interface Drivers {
   placesOf(config: ClusterConfig): Places;
 }
 
-/** Whether the managed service or the files' paths differ: then other drivers are needed. */
+/** Whether both configurations name the same managed service and files, so that the drivers can be reused. */
 export function samePlaces(left: ClusterConfig, right: ClusterConfig): boolean {
   return (
     left.lockFile === right.lockFile &&

@@ -5,22 +5,24 @@ import type { Drivers, Places } from "./drivers.ts";
 
 export interface ExecutorDeps {
   drivers: Drivers;
-  /** Those of the configuration that runs now. */
+  /** Returns the drivers for the current configuration. */
   places(): Places;
   persistClosed(closed: GrantName): void;
-  /** Throws QuorateError where the host has none. */
+  /** Throws QuorateError if that node has no power device. */
   powerDevice(node: NodeId): PowerDevice;
-  /** An agent may take half a minute: a process that ends does not wait for it. */
+  /** Aborted at shutdown, so that the process does not wait for a fence agent, which can take half a minute. */
   stopping: AbortSignal;
-  /** Resolves when the machines of failed nodes were ordered to start elsewhere in this term, or need not be waited for. */
+  /**
+   * Resolves when the VMs of failed nodes have been ordered to start elsewhere in this term, or need not be waited for.
+   */
   relocate(term: number): Promise<void>;
-  /** A failure nobody expected: the step counts as failed, and this tells where to look. */
+  /** Logs an unexpected exception for diagnosis. The step counts as failed. */
   unexpected(step: Step, error: unknown): void;
 }
 
 const done: StepOutcome = { kind: "done" };
 
-/** Carries one step out. Never throws: what failed is an outcome, and the core decides what follows. */
+/** Executes one step. It never throws: a failure is an outcome, and the core decides what follows. */
 export async function carryOut(step: Step, doors: ExecutorDeps): Promise<StepOutcome> {
   try {
     return await act(step, doors);
@@ -160,7 +162,7 @@ function fileOf(file: FileName, places: Places): LockFile {
 function fileState(state: LockFileState): FileState {
   switch (state.kind) {
     case "absent":
-    // Anybody can make a file in /tmp: it says nothing, and ours replaces it.
+    // Any user can create a file in /tmp, so an untrusted file counts as absent and is replaced.
     case "untrusted":
       return { kind: "absent" };
     case "foreign":

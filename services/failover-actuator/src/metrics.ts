@@ -8,7 +8,7 @@ import {
 import type { Gate } from "@quorate/host";
 import { type Metrics, monotonicUs } from "@quorate/runtime";
 
-/** What Prometheus reads of this service; collected when it asks. */
+/** Registers this service's Prometheus metrics. Their values are computed at each scrape. */
 export function exportMetrics(
   metrics: Metrics,
   loop: FailoverLoop,

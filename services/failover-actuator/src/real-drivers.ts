@@ -31,7 +31,9 @@ export interface RealDriversOptions {
   stateDir: string;
 }
 
-/** This host's kernel, files and service manager. `vmGate`: the first one, made ready before. */
+/**
+ * Creates the drivers for this host's kernel, files and service manager. `vmGate` is a warmed-up VM gate to use first.
+ */
 export function createRealDrivers(options: RealDriversOptions, vmGate?: VmGate): Drivers {
   const context: HostContext = { nowUs: monotonicUs };
   const ipTool = createIpTool(context);
@@ -65,8 +67,8 @@ export function createRealDrivers(options: RealDriversOptions, vmGate?: VmGate):
 }
 
 /**
- * The same for a successor, with every tool started that its first moments need. On a busy host starting them takes longer than
- * what is open stays open without us.
+ * Creates the drivers for a successor, and starts every tool that it needs at first. On a busy host, starting them
+ * after the takeover would take longer than the gates stay open.
  */
 export async function createReadyDrivers(
   options: RealDriversOptions,
@@ -74,7 +76,7 @@ export async function createReadyDrivers(
 ): Promise<Drivers> {
   const vmGate = config.machines === undefined ? undefined : createRealVmGate({ nowUs: monotonicUs });
   const drivers = createRealDrivers(options, vmGate);
-  // What fails here fails again, and is told, when it matters.
+  // A failure is ignored here, because it recurs and is reported when the tool is needed.
   await Promise.allSettled([
     drivers.gate.warmUp(),
     vmGate?.warmUp(),

@@ -8,14 +8,14 @@ import type { Drivers } from "./drivers.ts";
 import { RecordStore } from "./machines/record-store.ts";
 import { createReadyDrivers } from "./real-drivers.ts";
 
-/** So many show all the code that reads them. */
+/** Parsing this many definitions is enough to run all of the parser's code. */
 const DEFINITIONS = 3;
-/** With the usual token the next grant comes twice as soon. */
+/** How long to wait for a grant. With the default token, grants arrive twice as often. */
 const HEARD_WITHIN_MS = 1000;
 
 /**
- * Reads what a start reads, and starts its tools: the gates of VMs that run here are open for less than a token after the
- * predecessor's end, and reading the first definition takes a tenth of that.
+ * Warms up a successor: it reads what a start reads, and starts the tools. The gates of running VMs stay open for less
+ * than a token after the predecessor exits, and parsing the first definition cold takes a tenth of that.
  */
 export async function warmUpStart(context: ServiceContext): Promise<Drivers> {
   const config = hostConfig(decodeText(readRunningConf(context, encodeText)), context.runningConfFile);
@@ -25,7 +25,7 @@ export async function warmUpStart(context: ServiceContext): Promise<Drivers> {
     try {
       if (xml !== null) readDefinition(xml, "a definition");
     } catch {
-      // Whoever needs it says what is wrong with it.
+      // A broken definition is reported when it is needed.
     }
   }
   await warmUpHearing(context, config);
@@ -35,12 +35,12 @@ export async function warmUpStart(context: ServiceContext): Promise<Drivers> {
   return createReadyDrivers(context, config);
 }
 
-/** Connects, hears one grant as every first one is heard, and leaves. */
+/** Warms up the bus client: it connects, receives one grant and disconnects. */
 async function warmUpHearing(
   { credentials, nodeId, logger }: ServiceContext,
   { clusterName }: ClusterConfig,
 ): Promise<void> {
-  // The log is the running process's too, where a new connection would look like a restart.
+  // The running process shares this log, and a logged connection would look like a restart.
   const quiet = logger.child({}, { level: "warn" });
   const name = "successor of failover-actuator";
   const bus = new Bus({ credentials, clusterName, nodeId, name, logger: quiet });
@@ -51,11 +51,13 @@ async function warmUpHearing(
   await bus.close();
 }
 
-/** Tools keep the priority that they are started with, and a successor loads its program at a low one. */
+/**
+ * Restores the parent's priority. A successor loads at a low priority, and the tools that it starts would inherit that.
+ */
 function takePriority(): void {
   try {
     setPriority(getPriority(process.ppid));
   } catch {
-    // A wish; refused in some containers.
+    // This is best effort, because some containers do not permit it.
   }
 }

@@ -1,4 +1,7 @@
-/** A host of an older version rejects a whole report, or its whole file of records, for one VM name with blanks. */
+/**
+ * Keeps VM names with blanks away from hosts of an older version. Such a host rejects a whole report, or its whole file
+ * of records, because of one such name.
+ */
 import {
   type FeatureInUse,
   hasBlanks,
@@ -26,7 +29,9 @@ function managedWithBlanks(inventory: Records): string[] {
     .flatMap(({ record }) => (hasBlanks(record.vm) && !isGivenUp(record) ? record.vm : []));
 }
 
-/** Throws QuorateError unless all hosts accept that name. One managed VM with such a name proves that they do. */
+/**
+ * Throws QuorateError unless all hosts accept the name. An existing managed VM with blanks proves that silent hosts do.
+ */
 export function refuseBlanksTooEarly(vm: string, cluster: Cluster, inventory: Records): void {
   const older = hasBlanks(vm) ? olderHosts(cluster) : [];
   const isProven = () =>
@@ -39,13 +44,13 @@ export function refuseBlanksTooEarly(vm: string, cluster: Cluster, inventory: Re
   );
 }
 
-/** While there are older hosts, unmanaged domains and forgotten VMs with such names are left out of this host's report. */
+/** While there are older hosts, removes unmanaged domains and forgotten VMs with blanks from this host's report. */
 export function reportForAllHosts(report: VmReport, cluster: Cluster, inventory: Records): VmReport {
   const lists = [report.copies, report.records, report.failures];
   if (!lists.some((list) => list.some(({ vm }) => hasBlanks(vm))) || olderHosts(cluster).length === 0)
     return report;
   const managed = new Set(managedWithBlanks(inventory));
-  // A host that is merely not heard yet must learn that a VM was forgotten.
+  // A host that has merely not reported yet may be up to date, and must still learn that a VM was forgotten.
   const isOlderHeard = olderHosts(cluster).some((node) => cluster.reports[node] !== undefined);
   const isReported = ({ vm }: { vm: string }) => !hasBlanks(vm) || managed.has(vm);
   return {
@@ -56,7 +61,7 @@ export function reportForAllHosts(report: VmReport, cluster: Cluster, inventory:
   };
 }
 
-/** The master's table keeps a forgotten VM. With blanks in its name, an older host's commands would reject the whole table. */
+/** Removes forgotten VMs with blanks from the master's table, or an older host's CLI would reject the whole table. */
 export function tableForAllHosts<Entry extends { vm: string; owner: NodeId | null }>(
   table: Entry[],
   inventory: Records,
@@ -67,7 +72,7 @@ export function tableForAllHosts<Entry extends { vm: string; owner: NodeId | nul
   return table.filter((entry) => !isSuspect(entry) || managed.has(entry.vm));
 }
 
-/** Such a record stays for ever, and must not keep a host from going back to an older version. */
+/** A forgotten VM's record is never deleted, so it is stored separately, where it does not prevent a downgrade. */
 export function isForgottenWithBlanks(record: VmRecord): boolean {
   return hasBlanks(record.vm) && isGivenUp(record);
 }

@@ -2,7 +2,7 @@ import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmId } fro
 import { masterTerm } from "./confirm-off.ts";
 import type { VmParts } from "./machine-parts.ts";
 
-/** At the master: cancels a VM's live migration, or a request for one that still waits. */
+/** Cancels a VM's live migration, or a pending request for one. This runs on the master. */
 export function cancelMove(
   parts: VmParts,
   { vm, by }: { vm: VmId; by?: Issuer | undefined },

@@ -21,23 +21,26 @@ export interface VmDeps {
   readonly pauses: OwnPauses;
   readonly migrations: Pick<Migrations, "send" | "checkArrival" | "cancel">;
   firmware(): Pick<FirmwareSync, "install" | "captureLast" | "expectArrival">;
-  /** Nodes that may have what a record names, the likeliest first. */
+  /** The nodes that may have a record's definition, the most likely first. */
   likelyHolders(): readonly NodeId[];
-  /** A machine's record, wherever it is known from. */
+  /** A VM's record, from any source that this host knows. */
   recordOf(vm: string): VmRecord | null;
-  /** Whether a machine may be on this host, by what was seen here or written down. */
+  /** Whether a VM may be running on this host, according to the observed instances or the stored records. */
   mayHaveVms(): boolean;
-  /** False while a host has an earlier version, to which a VM that boots from its own copies could not migrate. */
+  /**
+   * False while a host runs an earlier version, which cannot receive a VM that boots from private copies of its boot
+   * files.
+   */
   allCopyBootFiles(): boolean;
   /** Logs a failure that does not fail the step. */
   complain(error: unknown, what: string): void;
-  /** A step failed in a way that nobody expected. */
+  /** Logs an unexpected exception in a step. */
   unexpected(step: VmStep, error: unknown): void;
 }
 
 const DONE: VmOutcome = { kind: "done" };
 
-/** One step, answered once, whatever happens. */
+/** Executes one step. It never throws: a failure is returned as an outcome. */
 export async function carryOutVmStep(step: VmStep, doors: VmDeps): Promise<VmOutcome> {
   try {
     return await perform(step, doors);
@@ -60,8 +63,9 @@ async function perform(step: VmStep, doors: VmDeps): Promise<VmOutcome> {
   const { hypervisor, gate, holder, store } = doors;
   switch (step.kind) {
     case "inspect-copies": {
-      // A host that never answers holds up every start in the cluster, and is never taken back. One that had a machine waits
-      // for libvirt's own word: a container may merely lack the folder.
+      // A host that never reports blocks every start in the cluster and is never readmitted, so a host without libvirt
+      // reports no instances. A host that may have a VM waits for libvirt itself, because a container may merely lack
+      // libvirt's directory.
       const hasNone = !doors.mayHaveVms() && (await hypervisor.isAbsent());
       // A domain whose name no managed VM can have would make this host's whole report invalid.
       const seen = (hasNone ? [] : await hypervisor.inspect()).filter(
@@ -91,7 +95,7 @@ async function perform(step: VmStep, doors: VmDeps): Promise<VmOutcome> {
       holder.takeFound();
       const shut = await gate.shut(step.vms);
       if (shut.outcome === "confirmed") return DONE;
-      // Whoever took the tables away has opened everything: they are made anew, shut.
+      // If the tables were deleted, all traffic passes. They are therefore recreated, with all gates closed.
       holder.invalidate();
       await holder.load();
       return failed(
@@ -101,7 +105,7 @@ async function perform(step: VmStep, doors: VmDeps): Promise<VmOutcome> {
       );
     }
     case "reset-storage": {
-      // The first step of a start: the gate may not have heard of the machine yet.
+      // This is the first step of a start, so the VM may not be in the ruleset yet.
       const record = doors.recordOf(step.vm);
       if (record !== null && !isGivenUp(record)) await hold(record, doors);
       // An unmanaged domain has no user of its own, and so no connections that could be reset.
@@ -120,13 +124,14 @@ async function perform(step: VmStep, doors: VmDeps): Promise<VmOutcome> {
       try {
         doors.pauses.add(step.vm);
       } catch (error) {
-        // Its record says whose pause it is, unless that could not be written either.
+        // The VM is paused regardless. Its record also shows that Quorate paused it, unless that write failed too.
         doors.unexpected(step, error);
       }
       await hypervisor.pause(step.vm);
       return DONE;
     case "resume-copy":
-      // The guest's memory is here alone, so it runs on. Its record then says that no gate holds it.
+      // The guest's memory exists only here, so it resumes even if hooking fails. Its record then marks it as not
+      // gated.
       await holder.hookPorts(step.vm).catch((error: unknown) => doors.complain(error, "a port is not gated"));
       await resume(step.vm, doors);
       return DONE;
@@ -171,7 +176,7 @@ async function renew(step: VmStep & { kind: "renew-gates" }, doors: VmDeps): Pro
   const { gate, holder } = doors;
   const { leaseEndUs, permitUs } = step;
   const complain = (error: unknown) => doors.complain(error, "the packet filter for VMs is not up to date");
-  // A VM whose definition is missing stays cut off, and the others are renewed without it.
+  // A VM whose definition is missing stays cut off, and the other gates are renewed without it.
   const held = step.open.filter(({ vm }) => holder.has(vm));
   if (held.length === 0 || !held.every(({ vm }) => holder.isLoaded(vm))) {
     await holder.load().catch((error: unknown) => {
@@ -183,7 +188,7 @@ async function renew(step: VmStep & { kind: "renew-gates" }, doors: VmDeps): Pro
   holder.takeFound();
   const renewal = await gate.renew({ open, leaseEndUs, permitUs });
   if (renewal.outcome === "open") {
-    // Other changes are loaded afterwards, because a load may be slow or fail for the sake of another VM.
+    // Other changes are loaded after the renewal, because a load may be slow, or fail because of another VM.
     void holder.load().catch(complain);
     return { kind: "renewed", leaseEndUs: renewal.leaseEndUs };
   }
@@ -196,7 +201,8 @@ async function start(
   step: VmStep & { kind: "start-copy" | "receive-copy" },
   doors: VmDeps,
 ): Promise<VmOutcome> {
-  // A live move brings the target into being by itself; it is only to be known to the gate before.
+  // The VM must be in the gate's tables before its instance exists. A live migration creates the target instance
+  // itself.
   await hold(step.record, doors);
   await doors.holder.load();
   const { resources } = doors.hypervisor;
@@ -217,7 +223,7 @@ async function start(
   const number = vmNumber(meaning.uuid);
   const prepared = prepareDefinition(xml, { number });
   const own = doors.allCopyBootFiles() ? await doors.hypervisor.copyBootFiles(step.vm, prepared) : prepared;
-  // The tap of an Open vSwitch port can be gated only once it exists, so the guest waits for that.
+  // The tap of an Open vSwitch port can be gated only once it exists, so the guest starts paused.
   const paused = hasGatedPorts(meaning);
   if (paused) doors.pauses.add(step.vm);
   else doors.pauses.delete(step.vm);

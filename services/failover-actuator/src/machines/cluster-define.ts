@@ -25,18 +25,18 @@ import { refuseCommon, refuseOthers, refuseUnmanaged } from "./refuse-clash.ts";
 import { diskOfBoth } from "./same-disk.ts";
 
 export interface DefinitionCommand {
-  /** As the operator gave it. */
+  /** The XML as the operator supplied it. */
   readonly xml: string;
   readonly prio: number | null;
   readonly wanted: VmRecord["wanted"] | null;
   readonly node?: NodeId | undefined;
-  /** The master chooses the host for the first start. */
+  /** If true, the master chooses the host for the first start. */
   readonly anywhere?: boolean | undefined;
   readonly restored?: Pick<VmRecord, "move" | "relocateAfterMs"> | undefined;
   readonly by?: Issuer | undefined;
 }
 
-/** The entry for a definition that is given on any host, for a new VM or a known one. Throws QuorateError. */
+/** Computes the cluster record for a `vm define` of a new or existing VM, issued on any host. Throws QuorateError. */
 export async function decideDefinition(
   room: VmParts,
   asked: DefinitionCommand,
@@ -69,7 +69,7 @@ export async function decideDefinition(
   return { desired: { ...entry, replaces: [...new Set([...(entry.replaces ?? []), ...replaces])] }, xml };
 }
 
-/** Has a quorum store the record that this host has just written for a running VM. Throws QuorateError. */
+/** Commits to a quorum the record that this host has just written for an adopted, running VM. Throws QuorateError. */
 export async function recordAdopted(room: VmParts, vm: VmId): Promise<void> {
   try {
     await recordCommand(room, "definition", async () => {
@@ -91,8 +91,8 @@ export async function recordAdopted(room: VmParts, vm: VmId): Promise<void> {
 }
 
 /**
- * Refuses a new VM whose name, UUID, MAC address or disk is taken. Answers with the forgotten VMs that it replaces.
- * `renamed`: the VM that it is until now.
+ * Refuses a new VM whose name, UUID, MAC address or disk is in use. Returns the forgotten VMs that it replaces. For a
+ * rename, `renamed` is the VM's old name.
  */
 export async function refuseTaken(
   room: VmParts,
@@ -121,12 +121,15 @@ export async function refuseTaken(
   return await refuseResources(room, meaning, node, replica, renamed);
 }
 
-/** Its host is there, and will say when it has ended. */
+/** Whether the VM's host is in the view and has not yet reported that the VM has ended. */
 export function isShuttingDown(room: VmParts, { node, record }: KeptRecord): boolean {
   return record.released?.to !== null && isInView(room, node);
 }
 
-/** A forgotten VM on a host that is away gives up its UUID and disks: the master keeps the two from running together. */
+/**
+ * Refuses a clash with another VM, and returns the VMs to replace. A forgotten VM on an unreachable host gives up its
+ * UUID and disks, because the master prevents the old and the new VM from running at the same time.
+ */
 async function refuseResources(
   room: VmParts,
   meaning: VmDefinition,
@@ -153,7 +156,7 @@ async function refuseResources(
   for (const other of others.filter(isAbandoned)) {
     const asManaged = { ...other, record: { ...other.record, wanted: "stopped" as const } };
     const clashes = await refuseCommon(room, { node, meaning }, asManaged).then(
-      // Without its definition nothing shows that it has other disks.
+      // If its definition is unavailable, nothing proves that its disks differ, so it counts as a clash.
       () => room.definitions.peek(other.record.definition) === undefined,
       (error: unknown) => {
         if (error instanceof QuorateError) return true;
@@ -165,7 +168,10 @@ async function refuseResources(
   return replaces;
 }
 
-/** On a host other than its own, only a file with the VM's UUID or one of its disks counts as meant for that VM. */
+/**
+ * Guards against a name collision. On a host other than the owner, a definition changes an existing VM only if it has
+ * that VM's UUID or one of its disks.
+ */
 async function refuseAnotherVm(
   room: VmParts,
   given: string,

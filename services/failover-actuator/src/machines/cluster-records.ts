@@ -16,13 +16,16 @@ import type { Bus, BusSubscription } from "@quorate/runtime";
 
 const SERVICE = "config-distributor";
 const READ_LIMIT_MS = 3000;
-/** Longer than the master takes to answer, whether it commits or not. */
+/** Longer than the master takes to respond, whether or not the commit succeeds. */
 const COMMIT_LIMIT_MS = 6500;
-/** A new master starts no VM before it has read the records. */
+/** A master retries quickly, because it starts no VM until it has read the records. */
 const MASTER_RETRY_MS = 100;
 const RETRY_MS = 2000;
 const PREFIX = "vm/";
-/** Every new definition writes this key too, so that two which were not compared with each other are never both committed. */
+/**
+ * Every new definition also writes this key, so two definitions that were not checked against each other cannot both
+ * commit.
+ */
 const DEFINITIONS_KEY = "vm-definitions";
 
 /** A new entry, with the text of its definition if the cluster's records do not have that yet. */
@@ -31,23 +34,23 @@ export interface DesiredWrite {
   readonly xml: string | null;
 }
 
-/** The records as they were at one moment. A commit on it fails if what it touches has changed since. */
+/** A snapshot of the records' versions. A commit based on it fails if any key that it writes has changed since. */
 export type RecordsBasis = ReadonlyMap<string, Omit<RecordEntry, "value">>;
 
 export interface ClusterRecordsOptions {
   readonly bus: Bus;
   readonly machines: Pick<VmsLoop, "relocator" | "host" | "toMaster">;
-  /** `news`: entries with a command that came while this process was following the records. */
+  /** Called after each update. `news` holds the entries with a new command, and is empty for the first read. */
   changed(news: readonly DesiredVm[]): void;
   complain(error: unknown, what: string): void;
 }
 
-/** This process's copy of the committed cluster records, and its way to change them (ADR 51). */
+/** Caches the committed cluster records in this process, and commits changes to them (ADR 51). */
 export class ClusterRecords {
   readonly #options: ClusterRecordsOptions;
   #entries: RecordsBasis = new Map();
   #ref: RecordsRef | null = null;
-  /** This host's config-distributor has records, although no master has given them to this process. */
+  /** True if the local config-distributor is known to have records, even if no master has sent them to this process. */
   #isStoredHere = false;
   #quorum: { leader: NodeId | null; term: number } = { leader: null, term: 0 };
   #reading: Promise<unknown> = Promise.resolve();
@@ -70,7 +73,10 @@ export class ClusterRecords {
     return this.#quorum.leader;
   }
 
-  /** As far as is known without asking. Hosts of an earlier version take commands only for their own VMs. */
+  /**
+   * Whether commands go through the records, judged from the cache. They do not while a host runs an earlier version,
+   * because such a host accepts commands only for its own VMs.
+   */
   get isInUse(): boolean {
     return (this.#ref !== null || this.#isStoredHere) && !this.#hasOldHosts;
   }
@@ -83,7 +89,10 @@ export class ClusterRecords {
     });
   }
 
-  /** From now on a master's VMs wait until it has read the records. Call it before the first judgement. */
+  /**
+   * Makes a master's core wait for the records before it places VMs. Call it before the core gets its first quorum
+   * status.
+   */
   hold(): void {
     this.#options.machines.toMaster({ kind: "desired", changed: [], isComplete: true, term: 0 });
   }
@@ -105,7 +114,7 @@ export class ClusterRecords {
   }
 
   /**
-   * Brings the copy up to date for a command, and says whether commands go through the records. Throws QuorateError if
+   * Refreshes the cache before a command, and returns whether commands go through the records. Throws QuorateError if
    * they do and no master answers.
    */
   async prepare(): Promise<boolean> {
@@ -129,12 +138,12 @@ export class ClusterRecords {
     }
   }
 
-  /** Whether the entry's present definition is stored with it. */
+  /** Whether the text of this definition is stored with the VM's entry. */
   hasDefinition(vm: VmId, digest: string): boolean {
     return this.#entries.get(PREFIX + vm)?.documents.includes(digest) === true;
   }
 
-  /** Answers with false if another write came first, and nothing was changed. Throws QuorateError. */
+  /** Returns false, and changes nothing, if a conflicting write came first. Throws QuorateError. */
   async commit(
     basis: RecordsBasis,
     changes: readonly DesiredWrite[],
@@ -156,12 +165,12 @@ export class ClusterRecords {
     const body = { writes, texts: changes.flatMap(({ xml }) => xml ?? []), isOptional: kind === "upkeep" };
     const master = this.#quorum.leader ?? bus.nodeId;
     const { isConflict } = await bus.request(SERVICE, "records-commit", master, body, COMMIT_LIMIT_MS);
-    // The outcome stands even if the master is lost before this process has read it back.
+    // The outcome is valid even if the master fails before this process has read the records back.
     await this.#follow();
     return !isConflict;
   }
 
-  /** The text of a definition from the records of this host or of the master. Null: neither has it. */
+  /** Returns a definition's text from the records of this host or of the master, or null if neither has it. */
   async definition(digest: string): Promise<string | null> {
     const { bus } = this.#options;
     if (this.#ref === null) return null;
@@ -189,22 +198,22 @@ export class ClusterRecords {
   }
 
   /**
-   * The quorum-evaluator repeats its state only once per token. A command can come sooner than that after this process
-   * has started, or after VM management was switched on.
+   * Asks the quorum-evaluator for the master, because it publishes its state only once per token. A command can arrive
+   * sooner than that after this process has started, or after VM management was enabled.
    */
   async #askForMaster(): Promise<void> {
     const { bus } = this.#options;
     const before = this.#quorum;
     try {
       const { quorum } = await bus.request("quorum-evaluator", "status", bus.nodeId, {}, READ_LIMIT_MS);
-      // A state that was published meanwhile may be newer than the answer.
+      // A state that was published during the request may be newer than the response.
       if (this.#quorum === before) this.#onQuorum(quorum);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
     }
   }
 
-  /** Whether anything shows that the cluster has records, even if no config-distributor answers. */
+  /** Whether there is any evidence that the cluster has records, even if no config-distributor answers. */
   get #mayExist(): boolean {
     if (this.#ref !== null || this.#isStoredHere) return true;
     const reports = Object.values(this.#options.machines.relocator.reports);
@@ -220,7 +229,8 @@ export class ClusterRecords {
       if (!(error instanceof QuorateError)) throw error;
       const { leader, term } = this.#quorum;
       if (leader === null || this.#isClosed) return;
-      // Hosts of an earlier version cannot be read, and an upgrade back is refused while the owners lack a command.
+      // With hosts of an earlier version the records cannot be read, so the master proceeds without them. That loses
+      // nothing, because a downgrade is refused while an owner lacks a command.
       const isNeeded = this.#mayExist && !this.#hasOldHosts;
       const isUrgent = leader === bus.nodeId && isNeeded;
       if (leader === bus.nodeId && !isNeeded)
@@ -230,7 +240,10 @@ export class ClusterRecords {
     }
   }
 
-  /** One read at a time, because each adds to the state that it asked with. A change of master does not wait for the old one. */
+  /**
+   * Serialises the reads, because each returns a delta on the cached ref. A read from a new master does not wait for
+   * the old one.
+   */
   #read(): Promise<void> {
     const asked = this.#quorum;
     const before = this.#readingFor === asked ? this.#reading : Promise.resolve();
@@ -248,12 +261,12 @@ export class ClusterRecords {
     const since = this.#ref;
     try {
       const { term, delta } = await bus.request(SERVICE, "records-read", node, { since }, READ_LIMIT_MS);
-      // A read of another master has come between.
+      // A read from another master has changed the cache meanwhile, so the delta no longer applies.
       if (this.#ref !== since) return await this.#readFrom(this.#quorum);
       if (delta !== null || leader !== null) this.#take(delta, term);
     } catch (error) {
       const isRefused = error instanceof QuorateError && ["NOT_MASTER", "NOT_QUORATE"].includes(error.code);
-      // A config-distributor refuses only if it has records or has seen some.
+      // A config-distributor refuses a read only if it has records or has seen some.
       if (isRefused && node === bus.nodeId) this.#isStoredHere = true;
       throw error;
     }

@@ -1,6 +1,6 @@
 import { type DesiredVm, issuedBy, type Reason } from "@quorate/contracts";
 
-/** The entry's last command, for the journal. */
+/** Describes the entry's last command for the journal. */
 export function commandReason({
   record: { vm, wanted },
   serial,

@@ -1,14 +1,17 @@
 import { QuorateError, type WatchdogConfig } from "@quorate/contracts";
 import type { Watchdog } from "@quorate/host";
 
-/** What was armed and not taken down, across lives of the process. */
+/** Persists which watchdog is armed, so that the next incarnation of the process can adopt it. */
 export interface WatchdogMemory {
   read(): WatchdogConfig | null;
-  /** Durable when it resolves. */
+  /** The write is durable when it resolves. */
   write(config: WatchdogConfig | null): Promise<void>;
 }
 
-/** The watchdog that the configuration names whenever it is armed; until it is let go of, that one. */
+/**
+ * Arms the watchdog that is configured at that moment, and uses it until it is disarmed, even if the configuration
+ * changes.
+ */
 export class ConfiguredWatchdog {
   readonly #config: () => WatchdogConfig | undefined;
   readonly #make: (config: WatchdogConfig) => Watchdog;
@@ -25,18 +28,24 @@ export class ConfiguredWatchdog {
     this.#memory = memory;
   }
 
-  /** As configured; null: none is. */
+  /** The configured timeout, or null if no watchdog is configured. */
   get timeoutMs(): number | null {
     return this.#config()?.timeoutMs ?? null;
   }
 
-  /** What speaks against arming it, before anything needs it; null: nothing, it is held, or none is configured. */
+  /**
+   * Returns why arming would fail, before a VM needs it. Null if it would not, if it is armed, or if none is
+   * configured.
+   */
   problem(): QuorateError | null {
     const config = this.#config();
     return config === undefined || this.#current !== null ? null : this.#make(config).problem();
   }
 
-  /** The one that an earlier life left armed, whatever the configuration says by now. As Watchdog's. */
+  /**
+   * Adopts the watchdog that an earlier incarnation left armed, even if the configuration has changed. See
+   * `Watchdog.adopt`.
+   */
   async adopt(): Promise<number | null> {
     this.close();
     const config = this.#memory.read() ?? this.#config();
@@ -47,7 +56,7 @@ export class ConfiguredWatchdog {
     return timeoutMs;
   }
 
-  /** As Watchdog's. */
+  /** See `Watchdog.arm`. */
   async arm(timeoutMs: number): Promise<number> {
     this.close();
     const config = this.#config();
@@ -56,7 +65,8 @@ export class ConfiguredWatchdog {
         "VMs that were started under a watchdog still need it: add fencing { watchdog { } } again.";
       throw new QuorateError("WATCHDOG_MISSING", "No watchdog is configured.", hint);
     }
-    // Before it runs: a life that does not know of it would let it bite.
+    // This is persisted before arming, because an incarnation that did not know of the watchdog would let it reset the
+    // host.
     await this.#memory.write(config);
     const watchdog = this.#make(config);
     const armedMs = await watchdog.arm(timeoutMs);
@@ -74,14 +84,14 @@ export class ConfiguredWatchdog {
     this.#current.feed();
   }
 
-  /** As Watchdog's. */
+  /** See `Watchdog.disarm`. */
   async disarm(): Promise<void> {
     this.#current?.disarm();
     this.#current = null;
     await this.#memory.write(null);
   }
 
-  /** As the end of the process: what is armed stays armed. */
+  /** Has the same effect as an exit of the process: an armed watchdog stays armed. */
   close(): void {
     this.#current?.close();
     this.#current = null;

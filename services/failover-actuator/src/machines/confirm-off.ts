@@ -3,7 +3,7 @@ import { whyNotOff } from "@quorate/core-failover";
 import { type Bus, monotonicUs } from "@quorate/runtime";
 import type { VmParts } from "./machine-parts.ts";
 
-/** Others are asked whether they hear it: who does not answer in this time is not waited for. */
+/** How long to wait for each other host to say whether it still receives the node's heartbeats. */
 const ASK_LIMIT_MS = 800;
 
 export function masterTerm(room: VmParts): number {
@@ -12,7 +12,10 @@ export function masterTerm(room: VmParts): number {
   throw new QuorateError("NOT_MASTER", "This node is not the master.", "Ask the master: quorate nodes");
 }
 
-/** Takes an operator's word that a host is off, unless anybody knows better, and says what becomes of the machines. */
+/**
+ * Accepts an operator's confirmation that a host is off, unless there is evidence that it is on. Returns which of its
+ * VMs were placed elsewhere and which are still blocked.
+ */
 export async function confirmOff(
   bus: Bus,
   room: VmParts,
@@ -21,7 +24,7 @@ export async function confirmOff(
   const term = masterTerm(room);
   refuseUnlessOff(room, node);
   await refuseIfHeard(bus, room, node);
-  // While the others were asked, the master may have lost his role, and the host may have been heard.
+  // During those requests this node may have lost the mastership, or received a heartbeat from the host.
   if (masterTerm(room) !== term) throw mayBeOn(node, "Another node became master meanwhile.");
   refuseUnlessOff(room, node);
   const waited = Object.entries(room.machines.relocator.blocked).filter(([, reason]) =>
@@ -50,8 +53,8 @@ function refuseUnlessOff(room: VmParts, node: NodeId): void {
 }
 
 /**
- * The node itself, and whoever else can be reached: a host that is cut off from the master alone is on. Silence proves
- * nothing; the operator's word is what counts.
+ * Refuses if the node answers, or if any other host receives its heartbeats: it may be cut off from the master only.
+ * Silence proves nothing, so in that case the operator's confirmation decides.
  */
 async function refuseIfHeard(bus: Bus, room: VmParts, node: NodeId): Promise<void> {
   await Promise.all(

@@ -21,20 +21,20 @@ interface Asked extends DefinitionCommand {
   readonly firmware?: readonly FirmwareContent[] | undefined;
 }
 
-/** What is asked of others for a definition, before its turn. */
+/** The data that a definition needs from libvirt and from other hosts. It is fetched before the serialised section. */
 interface Heard {
   readonly autostarting: readonly string[];
   readonly replica: readonly KeptRecord[];
 }
 
 interface Staged extends StagedDefinition {
-  /** The definition that the VM had when this one got its UUID and snapshots from it. */
+  /** The digest of the VM's definition from which this one took its UUID and snapshots. */
   readonly completedBy: string | undefined;
 }
 
 /**
- * Takes machines under care. Only the comparison with the others, and what follows from it, is done one by one: what each
- * waits for by itself (the disk, libvirt, another process) many wait for at once.
+ * Handles `vm define`. Only the check for clashes and the resulting write are serialised. The waits for the disk,
+ * libvirt and other processes overlap, so that many commands can run at once.
  */
 export class Definer {
   readonly #room: VmParts;
@@ -54,8 +54,10 @@ export class Definer {
   }
 
   /**
-   * Resolves when a quorum has it, or, without the cluster's records, when it is on this host's disk and the others have
-   * heard of it. Throws QuorateError; nothing has changed then: no file is left, the packet filter holds what it held, and libvirt's autostart is as it was.
+   * Resolves when a quorum has stored the definition. Without the cluster's records, it resolves when the definition is
+   * on this host's disk and has been reported to the others.
+   * Throws QuorateError, and nothing has changed then: no file is left, and the packet filter and libvirt's autostart
+   * are as before.
    */
   async define(asked: Asked) {
     const room = this.#room;
@@ -75,7 +77,7 @@ export class Definer {
       if (isShared && asked.running !== true) return await this.#record(asked, heard, first, stage);
       const hasAutostart = heard.autostarting.includes(vm);
       const { digest, xml, meaning, isNew } = await this.#taking(async () => {
-        // It has been defined, or has got a snapshot, since this one was completed by what was known.
+        // The VM may have been redefined or snapshotted since this definition was completed, which makes it stale.
         const isOld = room.machines.host.vms[vm]?.record?.definition !== vms[vm]?.record?.definition;
         const known = isOld ? await stage() : first;
         return { ...known, isNew: await takeIn(room, asked, known, heard) };
@@ -83,7 +85,7 @@ export class Definer {
       if (isNew) await restoringAutostart(room, vm, hasAutostart, () => refuseRival(room, vm, digest));
       staged.pop()?.settle(true);
       await holdAccepted(room, vm, meaning);
-      // A VM that runs already gets its host's record first, or the master would take it for a stray instance.
+      // A running VM gets its host's record before the cluster's, or the master would take it for a stray instance.
       if (isShared) await recordAdopted(room, vm);
       return await answerFor({ xml, meaning });
     } finally {
@@ -91,7 +93,9 @@ export class Definer {
     }
   }
 
-  /** Has a quorum store the definition. The VM's host takes it from there, even if that is this one. */
+  /**
+   * Commits the definition to a quorum. The VM's host applies it from the cluster's records, even if that is this host.
+   */
   async #record(asked: Asked, { autostarting, replica }: Heard, first: Staged, stage: () => Promise<Staged>) {
     const room = this.#room;
     const { name: vm } = first.meaning;
@@ -109,10 +113,12 @@ export class Definer {
       room.holder.check(vm, known.meaning);
       // A host whose packet filter does not work accepts no VM.
       await room.holder.load();
-      // Before the record, or a crash in between would leave a managed VM that libvirt starts at boot.
+      // Autostart is turned off before the record is written, or a crash could leave a managed VM that libvirt starts
+      // at boot.
       isAutostartOff ||= hasAutostart;
       if (hasAutostart) await room.hypervisor.setAutostart(vm, false);
-      // After all that may refuse, but before the record, because the VM may be started on another host at once.
+      // The firmware state is stored after all checks but before the record, because the VM may start on another host
+      // at once.
       if (asked.restored !== undefined) await room.firmware.restore(known.xml, asked.firmware ?? []);
       else if (isNew && write.desired.node === room.machines.host.config.node)
         await room.firmware.adopt(known.xml);
@@ -127,12 +133,12 @@ export class Definer {
     return { ...(await answerFor(known)), recorded };
   }
 
-  /** Completed, and on disk. */
+  /** Completes the definition and writes it to disk. */
   async #stage(asked: string, isRunning: boolean): Promise<Staged> {
     const { definitions } = this.#room;
     const before = this.#room.records.desired;
     const { xml, meaning } = await this.#reading(async () => {
-      // Every reading takes this process's time, and leases are kept by it.
+      // Parsing blocks the event loop, which also renews the leases, so it yields before each definition.
       await nextTurn();
       const resolved = await resolveDefinition(asked, "the definition", this.#room.hypervisor.resources);
       const marked = await withGatedPorts(resolved, this.#room, isRunning);
@@ -146,7 +152,7 @@ export class Definer {
       const xml = definitions.fit(followed);
       return { xml, meaning: definitions.read(xml, "the definition") };
     });
-    // A record that changed while this was completed counts as unknown, so that it is completed again.
+    // If the record changed during the completion, the empty digest forces another completion.
     const isSame = desiredOf(before, meaning.name) === desiredOf(this.#room.records.desired, meaning.name);
     const completedBy = isSame ? knownRecord(this.#room, meaning.name)?.definition : "";
     return { ...(await definitions.stage(xml, meaning)), completedBy };
@@ -161,7 +167,9 @@ async function answerFor({ xml, meaning }: Pick<KnownDefinition, "xml" | "meanin
   };
 }
 
-/** As `Promise.all`, but it waits for both, so that nothing is written after the command has failed. */
+/**
+ * Like `Promise.all`, but waits for both even if one rejects, so that nothing is written after the command has failed.
+ */
 async function bothSettled<First, Second>(first: Promise<First>, second: Promise<Second>) {
   await Promise.allSettled([first, second]);
   return await Promise.all([first, second]);
@@ -182,7 +190,10 @@ async function untilEndedIsGone({ machines }: VmParts, vm: string): Promise<void
   while (hasJustEnded() && performance.now() < endMs) await delay(ENDED_POLL_MS);
 }
 
-/** The record stands by now, so a failure refuses nothing: the VM's start loads the filter again, and reports it. */
+/**
+ * The record is written by now, so a failure is only logged. The VM's start loads the filter again and reports any
+ * error.
+ */
 async function holdAccepted({ holder, complain }: VmParts, vm: string, meaning: VmDefinition) {
   try {
     holder.hold(vm, meaning);
@@ -212,7 +223,10 @@ async function restoringAutostart<Result>(
   }
 }
 
-/** Says whether the machine is new, so that others' records are to be compared with it. */
+/**
+ * Defines the VM in this host's own records. Returns whether it is new, and so must be checked against other hosts'
+ * records.
+ */
 async function takeIn(
   room: VmParts,
   { prio, wanted, running: isRunning, anywhere, by }: Asked,
@@ -222,7 +236,7 @@ async function takeIn(
   const { name: vm, uuid } = meaning;
   const after = await refuseClash(room, meaning, replica);
   const { record = null, copy = null } = room.machines.host.vms[vm] ?? {};
-  // What was given up and is defined again begins anew.
+  // A forgotten VM that is defined again counts as new.
   const known = record?.wanted === "undefined" ? null : record;
   if (known !== null && copy !== null) await refuseAnotherUser(room, known, uuid);
   const isTaken = isRunning === true && record === null && after === null && copy?.state === "running";
@@ -234,9 +248,10 @@ async function takeIn(
   const running = isTaken ? await startedOutside(room, vm, { digest, xml }) : undefined;
   const hasAutostart = autostarting.includes(vm);
   await restoringAutostart(room, vm, hasAutostart, async () => {
-    // Before the record, or a crash in between would leave a managed VM that libvirt starts at boot.
+    // Autostart is turned off before the record is written, or a crash could leave a managed VM that libvirt starts at
+    // boot.
     if (hasAutostart) await room.hypervisor.setAutostart(vm, false);
-    // From here to the record there is no pause in which another's could arrive.
+    // There is no await between this check and the record, so another host's record cannot arrive in between.
     if (known === null && after === null) refuseLateName(room, vm);
     room.machines.toHost({
       kind: "define",
@@ -280,7 +295,7 @@ function knownRecord(room: VmParts, vm: string): VmRecord | null {
   return record ?? null;
 }
 
-/** What its record says of what runs: until it is moved live, or restarted, no gate holds that. */
+/** Describes an adopted instance for its record. It is not gated until it is live-migrated or restarted. */
 async function startedOutside(
   { hypervisor }: VmParts,
   vm: string,
@@ -296,7 +311,7 @@ async function startedOutside(
   return { definition: digest, gated: false, given: [...givenDevices(live.xml, xml).names] };
 }
 
-/** A machine that is defined anew without a UUID keeps the one that it has. */
+/** Returns the UUID for a definition that has none: the VM's current UUID, or a random one for a new VM. */
 async function uuidOf(room: VmParts, vm: string): Promise<string> {
   const record = knownRecord(room, vm);
   if (record === null || record.wanted === "undefined") return randomUUID();
@@ -307,9 +322,10 @@ async function uuidOf(room: VmParts, vm: string): Promise<string> {
 }
 
 /**
- * The file that is defined anew may be older than the snapshot that the machine runs on, or was stopped on. The known
- * definition says so, wherever that lies: a record names but snapshots of this host, and none at all once a master of the
- * released version has ordered by it. Null: it has none, and stays as it is.
+ * Carries the VM's snapshot overlays over to a new definition, whose file may predate them. Returns null if there are
+ * none.
+ * The current definition is the source, not the record: a record names only snapshots that are local to this host, and
+ * none at all once a master of the released version has issued an order from it.
  */
 async function withSnapshots(room: VmParts, vm: string, xml: string): Promise<string | null> {
   const record = knownRecord(room, vm);
@@ -318,17 +334,20 @@ async function withSnapshots(room: VmParts, vm: string, xml: string): Promise<st
     const known = await room.definitions.find(record.definition, room.otherNodes());
     return keepSnapshots(xml, known.xml);
   } catch (error) {
-    // One that nobody has any more is made up for by this one, unless something is known to lie on top.
+    // A definition that no host has any more is replaced by the new one, unless the record shows a snapshot overlay.
     const isLost = error instanceof QuorateError && error.code === "DEFINITION_MISSING";
     if (!isLost || (record.snapshot ?? null) !== null) throw error;
     return null;
   }
 }
 
-/** By its UUID the kernel tells a running machine's connections: with another one they would be shut off. */
+/**
+ * Refuses to change a running VM's UUID. The UUID determines the user by which the kernel recognises the VM's
+ * connections, so a change would cut them off.
+ */
 async function refuseAnotherUser(room: VmParts, { vm, definition, started }: VmRecord, uuid: string) {
   const { meaning } = await room.definitions.find(started?.definition ?? definition, room.otherNodes());
-  // From one that cannot be read nothing was started.
+  // No instance can have been started from an unreadable definition.
   if (meaning === null || meaning.uuid === uuid) return;
   throw new QuorateError(
     "MACHINE_BUSY",
@@ -337,7 +356,10 @@ async function refuseAnotherUser(room: VmParts, { vm, definition, started }: VmR
   );
 }
 
-/** Two at once would not see each other: each is compared with what was there before it. */
+/**
+ * Returns a function that runs actions one at a time. Two concurrent definitions would not be checked against each
+ * other.
+ */
 function oneByOne() {
   let last: Promise<unknown> = Promise.resolve();
   return <Answer>(act: () => Promise<Answer>): Promise<Answer> => {
@@ -347,7 +369,9 @@ function oneByOne() {
   };
 }
 
-/** Who asks while somebody is being answered waits for the next answer, with all who ask until then. */
+/**
+ * Coalesces calls: all calls made while a request is running share the next request, so no caller gets a stale result.
+ */
 function together<Answer>(ask: () => Promise<Answer>): () => Promise<Answer> {
   let running: Promise<unknown> = Promise.resolve();
   let next: Promise<Answer> | null = null;

@@ -14,7 +14,10 @@ import {
 } from "@quorate/host";
 import { definitionDigest, type RecordStore } from "./record-store.ts";
 
-/** Asks somebody else for a definition; null when he has none, or cannot be reached. */
+/**
+ * Fetches a definition from a node or, if `node` is null, from the replicated stores. Returns null if it is
+ * unavailable.
+ */
 export type AskForDefinition = (digest: string, node: NodeId | null) => Promise<string | null>;
 
 export interface KnownDefinition {
@@ -23,7 +26,9 @@ export interface KnownDefinition {
   readonly meaning: VmDefinition;
 }
 
-/** What a running machine was led to and nothing can be started from: libvirt can do more than the gates hold. */
+/**
+ * The definition of a running VM that was changed in a way that the gates do not support. No VM can be started from it.
+ */
 export interface UnreadableDefinition {
   readonly digest: string;
   readonly xml: string;
@@ -33,26 +38,26 @@ export interface UnreadableDefinition {
 
 /** A definition that is on disk for a command which may still be refused. */
 export interface StagedDefinition extends KnownDefinition {
-  /** Call it once. A definition that no command has used is deleted again, unless it was there before. */
+  /** Must be called once. A definition that no command has used is deleted, unless it was stored before. */
   settle(isUsed: boolean): void;
 }
 
-/** The machines' definitions by digest: on this host's disk, else from whoever has them. */
+/** Looks up VM definitions by digest: in memory, then on this host's disk, then on other hosts. */
 export class Definitions {
   readonly #store: RecordStore;
   readonly #ask: AskForDefinition;
   readonly #known = new Map<string, KnownDefinition>();
   readonly #unreadable = new Map<string, UnreadableDefinition>();
-  /** How many commands wait with each staged definition, and whether it stays when they are all refused. */
+  /** For each staged definition, the number of pending commands, and whether it is retained if they are all refused. */
   readonly #staged = new Map<string, { commands: number; stays: boolean }>();
   #sharedMounts: readonly string[] = [];
   #networks: readonly StorageNetwork[] = [];
-  /** Definitions that have what is configured. */
+  /** The digests of the definitions that are known to name the configured storage networks. */
   readonly #fit = new Set<string>();
 
   readonly #allConfine: () => boolean;
 
-  /** `allConfine` is false while a host of an earlier version is heard. */
+  /** `allConfine` returns false while a host of an earlier version is reporting. */
   constructor(store: RecordStore, ask: AskForDefinition, allConfine = () => true) {
     this.#allConfine = allConfine;
     this.#store = store;
@@ -60,8 +65,8 @@ export class Definitions {
   }
 
   /**
-   * What lies below these folders is on every host. Only what names a folder that was not there before, or is not any
-   * more, is read anew: a thousand definitions take a second, in which no lease is kept.
+   * `sharedMounts` are the directories that every host has. Only definitions that mention an added or removed mount are
+   * parsed again: a thousand definitions take a second, during which no lease is renewed.
    */
   configure(sharedMounts: readonly string[], networks: readonly StorageNetwork[] = []): void {
     if (JSON.stringify(networks) !== JSON.stringify(this.#networks)) this.#fit.clear();
@@ -70,7 +75,8 @@ export class Definitions {
     const changed = [...before.symmetricDifference(after)].map((mount) => `${posix.basename(mount)}/`);
     this.#sharedMounts = sharedMounts;
     if (changed.length === 0) return;
-    // By the last part alone, since a path can be spelt in many ways; in XML some characters can, too.
+    // Only the last path component is matched, since a path has many spellings. A name that XML may escape matches
+    // everything.
     const isNamed = (xml: string) => changed.some((name) => /[&<>"']/.test(name) || xml.includes(name));
     for (const { digest, xml } of [...this.#known.values()]) if (isNamed(xml)) this.#remember(digest, xml);
   }
@@ -79,14 +85,14 @@ export class Definitions {
     return this.#sharedMounts;
   }
 
-  /** What is known already, without waiting. */
+  /** Returns the definition if it is in memory, without any I/O. */
   peek(digest: string): KnownDefinition | undefined {
     return this.#known.get(digest);
   }
 
   /**
-   * Throws QuorateError DEFINITION_MISSING when nobody who can be reached has it, DEFINITION_BROKEN when it cannot be
-   * read. `askFirst`: nodes that probably have it.
+   * Throws QuorateError DEFINITION_MISSING if no reachable node has the definition, or DEFINITION_BROKEN if it cannot
+   * be parsed. `askFirst` lists the nodes that probably have it.
    */
   async get(digest: string, askFirst: readonly NodeId[]): Promise<KnownDefinition> {
     const found = await this.find(digest, askFirst);
@@ -94,7 +100,7 @@ export class Definitions {
     return found;
   }
 
-  /** As `get`, whether it can be read or not. */
+  /** Like `get`, but returns an unreadable definition instead of throwing. */
   async find(digest: string, askFirst: readonly NodeId[]): Promise<KnownDefinition | UnreadableDefinition> {
     const known = this.#known.get(digest) ?? this.#unreadable.get(digest);
     if (known !== undefined) return known;
@@ -106,7 +112,7 @@ export class Definitions {
     }
   }
 
-  /** The text alone, which is neither parsed nor stored here. Null: nobody who can be reached has it. */
+  /** Returns only the text, without parsing or storing it, or null if no reachable node has it. */
   async text(digest: string, askFirst: readonly NodeId[]): Promise<string | null> {
     const own = this.#known.get(digest)?.xml ?? (await this.#store.readDefinition(digest));
     if (own !== null) return own;
@@ -117,17 +123,17 @@ export class Definitions {
     return null;
   }
 
-  /** With the networks of its storage, as they are configured now. Throws QuorateError DEFINITION_BROKEN. */
+  /** Returns the XML with the currently configured storage networks. Throws QuorateError DEFINITION_BROKEN. */
   fit(xml: string): string {
     return withStorageNetworks(xml, this.#networks);
   }
 
-  /** Whether a known one has them already, as far as it can be told without reading it. */
+  /** Whether the definition is known, without parsing, to name the configured storage networks or to need none. */
   isFit({ digest, xml }: KnownDefinition): boolean {
     return this.#fit.has(digest) || !/\brbd\b/.test(xml);
   }
 
-  /** A known one with them, to start the machine by the next time; null: it has them. */
+  /** Returns the XML with updated storage networks, for the VM's next start, or null if they are up to date. */
   refit({ digest, xml }: KnownDefinition): string | null {
     const fitted = this.fit(xml);
     if (fitted !== xml) return fitted;
@@ -135,17 +141,19 @@ export class Definitions {
     return null;
   }
 
-  /** What such a definition means here. Throws QuorateError DEFINITION_BROKEN. */
+  /** Parses a definition with this host's shared mounts. Throws QuorateError DEFINITION_BROKEN. */
   read(xml: string, name: string): VmDefinition {
     return readDefinition(xml, name, this.#sharedMounts);
   }
 
-  /** As `completeDefinition`, in a form that every host can start. */
+  /** Calls `completeDefinition` so that every host, including one of an earlier version, can start the result. */
   complete(xml: string, fileName: string, uuidOf: (name: string) => Promise<string>): Promise<string> {
     return completeDefinition(xml, fileName, uuidOf, !this.#allConfine());
   }
 
-  /** Takes in what a running machine was led to, readable or not; from one that is not, nothing is started. */
+  /**
+   * Stores the changed definition of a running VM, even if it is unreadable. No VM is started from an unreadable one.
+   */
   async follow(xml: string): Promise<KnownDefinition | UnreadableDefinition> {
     try {
       return await this.add(await this.complete(xml, "the running VM", () => Promise.resolve("")));
@@ -155,12 +163,12 @@ export class Definitions {
     }
   }
 
-  /** Takes a new one in, durably. Throws QuorateError DEFINITION_BROKEN or DISK_FULL. */
+  /** Stores a new definition durably. Throws QuorateError DEFINITION_BROKEN or DISK_FULL. */
   async add(xml: string, meaning = this.read(xml, "the definition")): Promise<KnownDefinition> {
     return this.#keep({ digest: await this.#store.writeDefinition(xml), xml, meaning });
   }
 
-  /** As `add`, for a command that may still be refused. */
+  /** Like `add`, but revocable, for a command that may still be refused. */
   async stage(xml: string, meaning: VmDefinition): Promise<StagedDefinition> {
     const digest = definitionDigest(xml);
     const entry = this.#staged.get(digest) ?? { commands: 0, stays: this.#store.hasDefinition(digest) };
@@ -203,7 +211,7 @@ export class Definitions {
     for (const node of [null, ...askFirst]) {
       const xml = await this.#ask(digest, node);
       if (xml === null) continue;
-      // Whoever sent it, its digest vouches for it.
+      // The digest verifies the text, so the sender need not be trusted.
       if ((await this.#store.writeDefinition(xml)) === digest) return xml;
     }
     throw new QuorateError(
@@ -219,9 +227,10 @@ function isBroken(error: unknown): error is QuorateError {
 }
 
 /**
- * Has the gate hold what was started by this record, and what would be started next. Where one of the two is missing or
- * cannot be read, the other is held alone: a running VM must not lose its gates for it. To its networks a process is kept from its start:
- * one that runs already may have connections elsewhere.
+ * Adds a record's running definition and its next definition to the ruleset. If one is missing or unreadable, only the
+ * other is added, because a running VM must not lose its gates for that.
+ * Confinement follows the running definition, because an existing process may have connections outside the new one's
+ * networks.
  */
 export async function holdRecord(
   { vm, definition, started }: VmRecord,
@@ -247,7 +256,10 @@ export async function holdRecord(
   if (!isHeld) throw problem;
 }
 
-/** The records whose VMs the gate holds from the start. Those that may run come first, so they keep a number that two have. */
+/**
+ * The records whose VMs are gated from startup. VMs that may be running come first, so they win if two have the same
+ * number.
+ */
 export function recordsToHold(records: readonly VmRecord[]): VmRecord[] {
   const managed = records.filter((record) => !isGivenUp(record));
   return [
@@ -260,7 +272,10 @@ export function gatedVm(vm: string, { uuid, nics }: VmDefinition): GatedVm {
   return { vm, number: vmNumber(uuid), nicCount: nics.filter(({ gated }) => gated).length };
 }
 
-/** What a machine's record says of its disks and of what holds it, for whoever has to place it. */
+/**
+ * The fields of a record that tell the master whether the VM can be relocated: its kind of storage, gating and
+ * snapshot.
+ */
 export function relocatabilityOf({ disks, obstacles }: VmDefinition) {
   return {
     storage: disks.some(isOfThisHost) ? ("local" as const) : ("shared" as const),
@@ -269,7 +284,7 @@ export function relocatabilityOf({ disks, obstacles }: VmDefinition) {
   };
 }
 
-/** The fields of a record that follow from its definition. */
+/** The fields of a record that are derived from its definition. */
 export function settingsOfDefinition({ digest, meaning }: KnownDefinition) {
   const { memoryMib, vcpus } = meaning;
   return {
@@ -285,12 +300,12 @@ export function endpointsOf({ disks }: VmDefinition): StorageEndpoint[] {
   return disks.flatMap(({ endpoints }) => endpoints);
 }
 
-/** Those that its process is kept to. */
+/** The storage networks to which the VM's process is confined. */
 export function networksOf({ disks }: VmDefinition): StorageNetwork[] {
   return disks.flatMap(({ images }) => images.flatMap(({ networks = [] }) => networks));
 }
 
-/** The storages that a machine's disks need, by name, sorted. */
+/** The sorted names of the storages that a VM's disks need. */
 export function storagesOf(meaning: VmDefinition): string[] {
   const names = meaning.disks.flatMap(({ endpoints, kind, source }) => [
     ...endpoints.map(({ address, port }) => `${address}:${port}`),

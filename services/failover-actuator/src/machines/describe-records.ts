@@ -14,8 +14,9 @@ export function recordedVms({ records, inventory }: VmParts) {
 }
 
 /**
- * An earlier version reads only the hosts' own records, so it would lose the commands that those do not have yet.
- * A command that is done but not confirmed would be applied again after the next upgrade, over what was changed meanwhile.
+ * Lists what prevents a downgrade. An earlier version reads only the hosts' own records, so it would lose the commands
+ * that they lack. A command that is applied but unconfirmed would be applied again after the next upgrade, and
+ * overwrite later changes.
  */
 export function recordsInUse({ records, inventory, machines }: VmParts): FeatureInUse[] {
   const all = inventory.ofHosts("saved");

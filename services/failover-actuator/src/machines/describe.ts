@@ -9,7 +9,7 @@ import { NEWEST_STATE } from "./offer-watch.ts";
 import { gatedPortsInUse } from "./port-marks.ts";
 import { webServersInUse } from "./web-servers.ts";
 
-/** What is asked for most: machines, who has them, and what is wrong with them here. */
+/** Answers the `machines` request: the VMs, their owners, and their problems as this host sees them. */
 export function describe(room: VmParts) {
   const { host, relocator } = room.machines;
   const own = relocator.reports[host.config.node] ?? null;
@@ -19,7 +19,7 @@ export function describe(room: VmParts) {
   return {
     silent: silentHosts(relocator, hasLease, nowUs),
     down: vmsDownWithHost(relocator, nowUs),
-    // A VM whose newest firmware state is on an older host is started all the same, and shown as unknown.
+    // A VM whose newest firmware state is on a host of an older version is still started, and is shown as unknown.
     noOtherHost: vmsWithoutOtherHost(relocator, nowUs, ({ what }) => what !== NEWEST_STATE),
     forgotten: forgottenVms(room.records.desired, room.inventory.ofHosts("saved"), relocator.config.nodes),
     report: host.instancesSeenAtUs === null ? null : own,
@@ -32,7 +32,7 @@ export function describe(room: VmParts) {
         owner,
         placement,
         ...(ends === undefined ? {} : { ends }),
-        // Shut down with its host, it goes wherever there is room.
+        // A VM that is shut down with its host has no target yet, because it goes to any host with capacity.
         movingTo: moving?.to ?? (leavingFor === owner ? null : leavingFor),
         ...(moveFailure === null ? {} : { moveFailure: { ...moveFailure, agoMs: agoMs(moveFailure.atUs) } }),
       }),
@@ -81,12 +81,12 @@ export function describe(room: VmParts) {
   };
 }
 
-/** What the newest definition of each VM means for a failover, whichever host has the VM. */
+/** The failover obstacles and notes of each VM's newest definition, for the VMs of all hosts. */
 function definitionNotes({ inventory, definitions, offers }: VmParts) {
   return inventory.all().flatMap(({ record: { vm, definition, wanted, gated, storage } }) => {
     const notes = definitions.peek(definition)?.meaning ?? offers.notesOf(definition);
     if (notes === undefined || wanted === "undefined") return [];
-    // The master acts by the record, which a host of an older version may have written.
+    // The master acts on the record, which a host of an older version may have written, so the record takes precedence.
     return { vm, obstacles: gated && storage !== "local" ? [] : notes.obstacles, elsewhere: notes.elsewhere };
   });
 }
@@ -107,7 +107,7 @@ function watchdogOf({ machines: { host }, watchdog }: VmParts) {
 
 function watchdogProblems({ watchdog, machines: { host } }: VmParts): Reason[] {
   const problem = watchdog.problem();
-  // What was tried, and why it failed, is said by the attempt.
+  // If arming was attempted, the failed operation already reports the problem.
   const isTried = Object.keys(host.troubles).some((name) => name.startsWith("watchdog/"));
   if (problem === null || isTried) return [];
   return [
@@ -115,14 +115,14 @@ function watchdogProblems({ watchdog, machines: { host } }: VmParts): Reason[] {
   ];
 }
 
-/** Until it is mended, a snapshot that somebody makes is not known, and the machine could go back in time. */
+/** While this problem lasts, a new snapshot goes unnoticed, and a restart could roll the VM's disk back. */
 function runningProblems({ running: { problem } }: VmParts): Reason[] {
   if (problem === null || problem.code === "HYPERVISOR_DOWN") return [];
   const message = `It is not known which VMs run here: ${problem.message} ${problem.hint}`;
   return [{ code: problem.code, message, facts: { subject: "running" } }];
 }
 
-/** What does not succeed at present, in the order of the steps' names. */
+/** The operations that are currently failing, sorted by key. */
 function problemsOf(room: VmParts): Reason[] {
   return Object.entries(room.machines.host.troubles)
     .sort(([left], [right]) => (left < right ? -1 : 1))
@@ -133,13 +133,13 @@ function problemsOf(room: VmParts): Reason[] {
     }));
 }
 
-/** The machine that a step was about, to be put before what it came to. */
+/** Returns the name of the VM in an operation's key as a message prefix, or an empty string. */
 function vmOf(subject: string): string {
   const vm = /^(?:copy|storage|cancel):([^/]+)\//.exec(subject)?.[1];
   return vm === undefined ? "" : `${vm}: `;
 }
 
-/** Of this host, as if it led: said before a host has to be switched off. */
+/** The power devices that this host could not use as master. They are reported before a host has to be fenced. */
 function deviceProblems(room: VmParts): Reason[] {
   return room.devices.configured.flatMap((device) => {
     const error = room.devices.problemOf(device);

@@ -16,7 +16,7 @@ import type { GateHolder } from "./gate-holder.ts";
 import type { Inventory } from "./inventory.ts";
 import { KeptNames } from "./kept-names.ts";
 
-/** So many definitions fit into one message at their largest. */
+/** This many definitions of the maximum size fit into one message. */
 const WRITES_AT_ONCE = 24;
 const RETRY_MS = 2000;
 
@@ -32,12 +32,12 @@ interface Parts {
 }
 
 /**
- * Keeps this host's records and the cluster's in step: the host takes over the commands, and the master stores what the
- * owners have confirmed or have changed by themselves. It runs when a report or the cluster's records have changed.
+ * Reconciles this host's records with the cluster's. Each host applies the commands for its VMs, and the master commits
+ * what the owners have confirmed or changed themselves. It runs whenever a report or the cluster's records change.
  */
 export class DesiredUpkeep {
   readonly #parts: Parts;
-  /** A repeated report brings the same list. */
+  /** The record lists that were processed already. A repeated report carries the same list object. */
   readonly #seen = new WeakSet<VmReport["records"]>();
   readonly #complaints = new Map<VmId, string>();
   readonly #names: KeptNames;
@@ -64,12 +64,12 @@ export class DesiredUpkeep {
     this.#cluster.close();
   }
 
-  /** Says whether everything was done. */
+  /** Applies the pending commands to this host's records. Returns false if a retry is needed. */
   async #applyAll(): Promise<boolean> {
     const { inventory, records, machines, complain } = this.#parts;
-    // Until it has looked, this host does not know whether a VM of that name runs here.
+    // Before its first inspection, this host does not know whether a VM of that name runs here.
     if (machines.host.instancesSeenAtUs === null) return false;
-    // First, so that a rename is confirmed only when the VM can start here.
+    // Domains are renamed first, so that a rename is confirmed only when the VM can start here.
     let isAllDone = await this.#names.follow(records.desired);
     const kept = inventory.ofHosts("record");
     for (const [vm, desired] of Object.entries(records.desired)) {
@@ -91,7 +91,7 @@ export class DesiredUpkeep {
   #changeFor(desired: DesiredVm, kept = this.#parts.inventory.ofVm(desired.record.vm, "record")) {
     const { config, reports, judgement } = this.#parts.machines.relocator;
     const { node, nodes } = config;
-    // A confirmed entry is newer than all records only if a disk lost them, or if the owner has not been heard yet.
+    // A confirmed entry is newer than all host records only if a disk lost them, or if the owner has not reported yet.
     const isOwn = kept?.node === node;
     if (desired.isConfirmed && !isOwn && nodes.some((each) => reports[each] === undefined)) return null;
     return recordChange(kept, desired, { node, nodes, isMaster: judgement?.master === true });
@@ -105,7 +105,7 @@ export class DesiredUpkeep {
     const isDefined = isNewHere || "definition" in settingsAfter(own.applied ?? 0, desired);
     let known = null;
     if (isDefined && wanted !== "undefined") {
-      // The host on which a definition was given has turned the autostart off already.
+      // The host on which `vm define` was issued has turned the autostart off already.
       const isFromElsewhere = definitions.peek(definition) === undefined;
       await nextTurn();
       known = await definitions.get(definition, otherNodes());
@@ -117,7 +117,7 @@ export class DesiredUpkeep {
           complain(error, `the autostart of ${vm} is unknown`),
         );
     }
-    // Either side may have changed while the definition was fetched.
+    // Either record may have changed while the definition was fetched.
     const now = machines.host.vms[vm]?.record ?? null;
     if (desiredOf(records.desired, vm) !== desired || now?.definition !== own?.definition) return false;
     const change = this.#changeFor(desired);
@@ -147,13 +147,14 @@ export class DesiredUpkeep {
       if (next === null) continue;
       if (changes.length === WRITES_AT_ONCE) break;
       const xml = await missingText(this.#parts, next);
-      // An entry without its text would be taken for complete. A command is confirmed all the same.
+      // An entry without its text would be mistaken for complete, so it waits. The confirmation of a command does not
+      // wait.
       if (xml === undefined && desiredOf(desired, vm)?.isConfirmed !== false) isAllDone = false;
       else changes.push({ desired: next, xml: xml ?? null });
     }
     if (changes.length === 0) return isAllDone;
     try {
-      // A commit changes the records, which runs this again for the rest.
+      // A commit changes the records, which triggers another pass for the remaining entries.
       return (await records.commit(basis, changes, "upkeep")) && isAllDone;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
@@ -166,7 +167,7 @@ async function turnAutostartOff(hypervisor: Parts["hypervisor"], vm: VmId): Prom
   if ((await hypervisor.autostarting()).includes(vm)) await hypervisor.setAutostart(vm, false);
 }
 
-/** The text that has to be committed with the entry. Null: none has to. Undefined: no host that answers has it. */
+/** Returns the text to commit with the entry: null if none is needed, undefined if no reachable host has it. */
 export async function missingText(
   { records, definitions }: Pick<Parts, "records" | "definitions">,
   { record: { vm, definition, wanted }, node }: DesiredVm,
@@ -175,7 +176,10 @@ export async function missingText(
   return (await definitions.text(definition, [node])) ?? undefined;
 }
 
-/** Runs one pass at a time, again if asked meanwhile, and later again if a pass left something undone. */
+/**
+ * Runs one pass at a time. It runs again at once if triggered during a pass, and after a delay if a pass left work
+ * undone.
+ */
 class Task {
   readonly #pass: () => Promise<boolean>;
   #isRunning = false;

@@ -2,27 +2,27 @@ import { type NodeId, type PowerDeviceConfig, QuorateError } from "@quorate/cont
 import { fenceAgentProblem, type PowerDevice } from "@quorate/host";
 
 const LOOK_EVERY_MS = 30_000;
-/** By all hosts together: boards of servers are slow, and some bear few sessions. */
+/** The interval at which all hosts together query one device. BMCs are slow, and some allow only a few sessions. */
 const ASKED_EVERY_MS = 300_000;
 const FAILING_EVERY_MS = 30_000;
 
 export interface DeviceWatchOptions {
-  /** Of the other hosts; this one is switched off by them. */
+  /** The power devices of the other hosts. This host's own device is used only by them. */
   devices(): readonly PowerDeviceConfig[];
   driver(device: PowerDeviceConfig): PowerDevice;
   nowMs(): number;
 }
 
 interface Answer {
-  /** What was asked. */
+  /** The configuration of the queried device, as JSON. */
   readonly config: string;
   readonly atMs: number;
   readonly problem: QuorateError | null;
 }
 
 /**
- * Asks power devices now and then whether their hosts are off, so that a missing tool, a wrong password or an unplugged board
- * is known before a host has to be switched off: most agents start a program that their package does not bring.
+ * Queries the power devices periodically, so that a missing tool, a wrong password or an unplugged BMC is found before
+ * a host has to be fenced. Most fence agents run a program that their package does not install.
  */
 export class DeviceWatch {
   readonly #options: DeviceWatchOptions;
@@ -41,14 +41,14 @@ export class DeviceWatch {
     clearInterval(this.#timer);
   }
 
-  /** What speaks against this device; null: nothing, or it has not been asked yet. */
+  /** Returns the device's problem, or null if it has none or has not been queried yet. */
   problemOf(device: PowerDeviceConfig): QuorateError | null {
     const answer = this.#answers.get(device.node);
     const isOfThis = answer?.config === JSON.stringify(device);
     return fenceAgentProblem(device) ?? (isOfThis ? answer.problem : null);
   }
 
-  /** Asks the one that waits longest, if it is its time. */
+  /** Queries the most overdue device, if any is due. */
   async look(signal: AbortSignal): Promise<void> {
     const devices = this.#options.devices();
     const due = devices
@@ -57,7 +57,7 @@ export class DeviceWatch {
     if (due === undefined || due.atMs > this.#options.nowMs()) return;
     const { device } = due;
     const config = JSON.stringify(device);
-    // Asked from now on: the next look takes another, however long this one takes.
+    // The device is marked as queried now, so the next poll picks another one however long this query takes.
     const before = this.#answers.get(device.node)?.problem ?? null;
     this.#answers.set(device.node, { config, atMs: this.#options.nowMs(), problem: before });
     const problem = await this.#ask(device, signal);
@@ -71,7 +71,7 @@ export class DeviceWatch {
   }
 
   async #ask(device: PowerDeviceConfig, signal: AbortSignal): Promise<QuorateError | null> {
-    // Said already, without asking.
+    // `problemOf` reports this problem without a query.
     if (fenceAgentProblem(device) !== null) return null;
     try {
       await this.#options.driver(device).isOff(signal);

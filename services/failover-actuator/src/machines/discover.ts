@@ -11,7 +11,7 @@ import { type LibvirtObjects, resolveDefinition } from "@quorate/host/resources"
 import { storagesOf } from "./definitions.ts";
 import type { VmParts } from "./machine-parts.ts";
 
-/** What this host's libvirt knows and nobody has taken under care, by name. Throws QuorateError HYPERVISOR_DOWN. */
+/** Lists the unmanaged domains of this host's libvirt, sorted by name. Throws QuorateError HYPERVISOR_DOWN. */
 export async function discover(room: VmParts) {
   const [known, seen, replica] = await Promise.all([
     room.hypervisor.definitions(),
@@ -44,7 +44,7 @@ export async function discover(room: VmParts) {
   return { domains, processor: (await hostProcessor()).name };
 }
 
-/** Reads a domain's XML as `vm define` would, and asks libvirt for each network and pool once. */
+/** Resolves a domain's XML as `vm define` would, and queries libvirt only once for each network and pool. */
 function resolver(resources: LibvirtObjects): (xml: string, name: string) => Promise<string> {
   const once = (ask: (name: string) => Promise<string | null>) => {
     const answers = new Map<string, Promise<string | null>>();
@@ -65,14 +65,14 @@ function resolver(resources: LibvirtObjects): (xml: string, name: string) => Pro
         Promise.resolve(""),
       );
     } catch (error) {
-      // Whatever is wrong with one domain's XML is reported for that domain, when it is read.
+      // An error in one domain's XML is reported for that domain alone, when it is parsed.
       if (error instanceof QuorateError && error.code === "DEFINITION_BROKEN") return xml;
       throw error;
     }
   };
 }
 
-/** What it takes to move it live from here, by what it runs with. */
+/** Derives from a domain's live XML what a live migration away from this host requires, and what prevents it. */
 async function leavingOf(room: VmParts, name: string, live: string) {
   try {
     const meaning = room.definitions.read(live, name);

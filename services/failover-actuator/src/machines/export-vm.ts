@@ -5,7 +5,7 @@ import { exportFirmware } from "./firmware/commands.ts";
 import type { VmParts } from "./machine-parts.ts";
 import { replicaIfNeeded } from "./record-command.ts";
 
-/** A VM's newest record and the text of its definition, whichever host keeps them, and even if that host is dead. */
+/** Returns a VM's newest record and the text of its definition, from any owner, even one that has failed. */
 export async function exportVm(room: VmParts, vm: VmId, withFirmware?: "newest" | "stored") {
   const replica = await replicaIfNeeded(room);
   const kept = room.inventory.all(replica).find(({ record }) => record.vm === vm);
@@ -32,7 +32,7 @@ function partsOf({ uuid, disks }: VmDefinition) {
     { name: `the UUID ${uuid}`, keys: [uuid] },
     ...written.map(({ source, images }) => ({
       name: `the disk ${source}`,
-      // An image's name means something only on its server.
+      // An image's name is unique only on its server, so the key includes the server.
       keys: images.flatMap((image) =>
         image.endpoints.length === 0
           ? image.source

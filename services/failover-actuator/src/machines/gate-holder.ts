@@ -16,42 +16,47 @@ import { endpointsOf, gatedVm, type KnownDefinition, networksOf } from "./defini
 type OpenGates = VmGateInspection["open"];
 
 /**
- * What the gate holds: every VM that this process has heard of, and every storage and network that one of them or the
- * configuration names. Each VM is validated before it is added, so that no VM can make the load fail for the others.
- * A storage is never dropped while the process lives, because it would then be open to what is left of an old instance.
+ * The desired content of the VM gate's nftables tables: every VM that this process knows of, and every storage and
+ * network that a VM or the configuration names. Each VM is validated before it is added, so that it cannot make the
+ * load fail for the others. A storage is never removed while the process runs, because a leftover instance could then
+ * reach it.
  */
 export class GateHolder {
   readonly #gate: VmGate;
   readonly #isInUse: (vm: string) => boolean;
   readonly #machines = new Map<string, GatedVm>();
   readonly #namesByNumber = new Map<number, string>();
-  /** By address and port. */
+  /** The storage endpoints, keyed by address and port. */
   readonly #storage = new Map<string, StorageEndpoint>();
   readonly #networks = new Map<string, StorageNetwork>();
-  /** Machines that reach nothing but what is held, by their numbers. */
+  /** The numbers of the confined VMs, which can reach only the storages and networks in the ruleset. */
   readonly #confined = new Set<number>();
-  /** The numbers of VMs whose running process has a NIC that no gate holds; all others send only under the lease. */
+  /**
+   * The numbers of the VMs whose instance has an ungated NIC. All other VMs' processes can send only under the lease.
+   */
   readonly #exempt = new Set<number>();
-  /** The NICs that are, or have been, Open vSwitch ports, by the VM's number. None is dropped, because it may still run. */
+  /**
+   * The NICs that are or were Open vSwitch ports, by VM number. None is removed, because an instance may still use it.
+   */
   readonly #hooked = new Map<number, number[]>();
   #configured: readonly StorageEndpoint[] = [];
   #loaded = "";
-  /** The VMs with such ports at the last attempt to hook them; empty when another attempt is due. */
+  /** The VMs with such ports at the last attempt to hook them, as JSON. It is empty when another attempt is due. */
   #hookedLast = "";
   #unhooked: ReadonlyMap<string, QuorateError> = new Map();
   #hooking: Promise<void> = Promise.resolve();
-  /** The VMs of the last successful load; null when the tables may be gone. */
+  /** The VMs of the last successful load, or null if the tables may have been deleted. */
   #inKernel: ReadonlyMap<string, GatedVm> | null = null;
   #found: { readonly open: OpenGates; readonly atMs: number } | null = null;
   #loading: Promise<void> = Promise.resolve();
 
-  /** A VM for which `isInUse` is false gives up its number to another VM that needs it: a renamed one, for example. */
+  /** A VM for which `isInUse` is false gives up its number to another VM that needs it, for example after a rename. */
   constructor(gate: VmGate, isInUse: (vm: string) => boolean) {
     this.#gate = gate;
     this.#isInUse = isInUse;
   }
 
-  /** Throws QuorateError where `hold` would, and changes nothing. */
+  /** Throws QuorateError if `addVm` would, but changes nothing. */
   check(vm: string, meaning: VmDefinition): void {
     const machine = gatedVm(vm, meaning);
     checkVms({ machines: [machine], storage: endpointsOf(meaning), networks: networksOf(meaning) });
@@ -64,7 +69,7 @@ export class GateHolder {
     );
   }
 
-  /** Throws QuorateError if this VM cannot be held; nothing has changed then. */
+  /** Throws QuorateError, and changes nothing, if this VM cannot be gated. */
   hold(vm: string, meaning: VmDefinition): void {
     this.check(vm, meaning);
     const { number, nicCount } = gatedVm(vm, meaning);
@@ -82,13 +87,13 @@ export class GateHolder {
     return this.#machines.has(vm);
   }
 
-  /** Whether the kernel holds this VM as it is known now, so that its gate can be renewed without a load. */
+  /** Whether the kernel's tables have this VM in its current form, so that its gate can be renewed without a load. */
   isLoaded(vm: string): boolean {
     const [wanted, loaded] = [this.#machines.get(vm), this.#inKernel?.get(vm)];
     return wanted !== undefined && wanted.number === loaded?.number && wanted.nicCount === loaded.nicCount;
   }
 
-  /** The storages of a definition by which something runs that is defined otherwise by now. Throws as `hold`. */
+  /** Adds only the storages of a definition, for a running VM whose disks have changed. Throws like `addVm`. */
   holdStorage(meaning: VmDefinition): void {
     const [storage, networks] = [endpointsOf(meaning), networksOf(meaning)];
     checkVms({ machines: [], storage, networks });
@@ -96,11 +101,12 @@ export class GateHolder {
     this.#holdNetworks(networks);
   }
 
-  /** Says by which definition the VM's process runs, or is about to be started. */
+  /** Sets the definition from which the VM's instance was started, or is about to be. */
   runsBy({ xml, meaning }: KnownDefinition): void {
     const number = vmNumber(meaning.uuid);
     const networks = networksOf(meaning);
-    // An iSCSI portal or a web server may be anywhere. The lease covers those connections too.
+    // A VM with an iSCSI portal or a web server is not confined, since those may be anywhere. The lease still covers
+    // them.
     if (networks.length > 0 && !hasUnnamedServers(xml)) this.#confined.add(number);
     else this.#confined.delete(number);
     this.#holdNetworks(networks);
@@ -109,7 +115,7 @@ export class GateHolder {
       .flatMap((nic, index) => (nic.hooked === true ? index : []));
     if (hooked.length > 0)
       this.#hooked.set(number, [...new Set([...(this.#hooked.get(number) ?? []), ...hooked])]);
-    // With user-mode networking the guest's own connections are those of the process, and would lose data when closed.
+    // With user-mode networking, the guest's connections belong to the QEMU process, and closing them would lose data.
     if (meaning.nics.every(({ gated }) => gated)) this.#exempt.delete(number);
     else this.#exempt.add(number);
   }
@@ -123,12 +129,15 @@ export class GateHolder {
     for (const each of networks) this.#networks.set(`${each.network} ${each.ports}`, each);
   }
 
-  /** An unmanaged VM may have ended, so the next load checks again whether its user is still let through. */
+  /**
+   * Call this when an unmanaged VM may have ended. The next load then checks whether its user must still be let
+   * through.
+   */
   reviewOutsiders(): void {
     if (this.#gate.hasOutsiders) this.#loaded = "";
   }
 
-  /** A tap may have been created. An Open vSwitch port gets its hooks after the next load, which this makes sure of. */
+  /** Call this when a tap may have been created. Open vSwitch ports are then hooked again after the next load. */
   reviewPorts(): void {
     this.#hookedLast = "";
   }
@@ -141,7 +150,7 @@ export class GateHolder {
     if (problem !== undefined) throw problem;
   }
 
-  /** The VMs with an Open vSwitch port that is not behind the gate. Tries again where that failed before. */
+  /** Returns the VMs with an Open vSwitch port that is not behind the gate, after retrying earlier failures. */
   async unhookedPorts(): Promise<ReadonlyMap<string, QuorateError>> {
     if (this.#unhooked.size > 0) this.reviewPorts();
     await this.#hook();
@@ -166,7 +175,7 @@ export class GateHolder {
     this.#unhooked = new Map(failures.map(([vm, error]) => [vm, unhookedError(vm, error)]));
   }
 
-  /** The tables may not be there any more. */
+  /** Forces the next load, because the tables may have been deleted. */
   invalidate(): void {
     this.#loaded = "";
     this.#inKernel = null;
@@ -174,8 +183,8 @@ export class GateHolder {
   }
 
   /**
-   * What the last load found open, once: after a restart that saves a reading, and leases are running out. Null when nobody
-   * knows it any more; whoever changes what is open takes it away.
+   * Returns, once, the gates that the last load found open, or null. After a restart that saves an inspection while the
+   * leases are running out. Code that opens or closes a gate must call this first, to discard the stale result.
    */
   takeFound(): OpenGates | null {
     const found = this.#found;
@@ -188,8 +197,8 @@ export class GateHolder {
   }
 
   /**
-   * Makes the kernel hold all that is known; costs nothing when it does already. Throws QuorateError. Open vSwitch ports
-   * are hooked afterwards, so that no renewal or start waits for the port of another VM.
+   * Loads the ruleset into the kernel, unless it is unchanged. Throws QuorateError. Open vSwitch ports are hooked
+   * afterwards, so that no renewal or start waits for the port of another VM.
    */
   load(): Promise<void> {
     const turn = this.#loading.then(() => this.#loadNow());
@@ -213,7 +222,7 @@ export class GateHolder {
     const endpoints = [...storage.keys()]
       .sort()
       .flatMap((key) => storage.get(key) ?? [])
-      // Held with its network, which is not the machines' alone.
+      // An endpoint inside a storage network is covered by that network's rule, which allows for users other than VMs.
       .filter((endpoint) => !isWithin(endpoint, networks));
     const wanted = JSON.stringify([machines, endpoints, networks]);
     if (wanted === this.#loaded) return;

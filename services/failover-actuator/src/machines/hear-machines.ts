@@ -2,7 +2,7 @@ import { vmSubject, type NodeId, VmReportSchema, VmAssignmentSchema } from "@quo
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import type { VmParts } from "./machine-parts.ts";
 
-/** What the parts hear of libvirt, of the other hosts and of the master, from now on. */
+/** Subscribes the components to libvirt's events, to the other hosts' reports and to the master's assignments. */
 export function hearVms(
   bus: Bus,
   { node, clusterName }: { node: NodeId; clusterName: string },

@@ -6,7 +6,7 @@ export interface KeptRecord {
   readonly record: VmRecord;
 }
 
-/** What is known of the cluster's machines: this host's own records as they are now, and what others say of theirs. */
+/** A view of all VMs in the cluster, from this host's current records and the other hosts' reports. */
 export class Inventory {
   readonly #machines: Pick<VmsLoop, "host" | "relocator">;
 
@@ -20,8 +20,8 @@ export class Inventory {
   }
 
   /**
-   * The newest record of each VM, stopped ones too, with the commands that it lacks applied, and the node that keeps it.
-   * `replica`: what is known of nodes that this process has not heard.
+   * Returns the newest record of each VM, running or not, with pending commands applied, and the node that stores it.
+   * `replica` supplies the records of nodes that have not reported to this process.
    */
   all(replica: readonly KeptRecord[] = []): KeptRecord[] {
     const newest = this.ofHosts("record", replica);
@@ -30,12 +30,15 @@ export class Inventory {
     return [...newest.values()];
   }
 
-  /** The hosts' newest record of each VM, as they wrote it. `own`: this host's as they are now, or as they are on disk. */
+  /**
+   * Returns the newest record of each VM without pending commands. `own` selects this host's records in memory or on
+   * disk.
+   */
   ofHosts(own: "record" | "saved", replica: readonly KeptRecord[] = []): Map<string, KeptRecord> {
     return this.#newest(own, replica, null);
   }
 
-  /** The same for one VM. */
+  /** Like `ofHosts`, for one VM. */
   ofVm(vm: string, own: "record" | "saved", replica: readonly KeptRecord[] = []): KeptRecord | undefined {
     return this.#newest(own, replica, vm).get(vm);
   }
@@ -60,7 +63,7 @@ export class Inventory {
     return newest;
   }
 
-  /** What is known of a machine that is not, or not yet, in this host's own inventory too. */
+  /** Returns a VM's record. An order's record comes first, because an arriving VM is not in this host's records yet. */
   recordOf(vm: string): VmRecord | null {
     const order = this.#machines.host.orders[vm]?.order;
     if (order?.kind === "run" || order?.kind === "incoming") return order.record;

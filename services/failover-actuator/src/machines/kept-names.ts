@@ -16,14 +16,14 @@ interface Parts {
  */
 export class KeptNames {
   readonly #parts: Parts;
-  /** For each new name that this process has dealt with, the name before. */
+  /** The renames that this process has handled, from the new name to the old one. */
   readonly #done = new Map<VmId, VmId>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
   }
 
-  /** Says whether nothing is left to try again. */
+  /** Renames the domains of all renamed VMs. Returns false if a retry is needed. */
   async follow(desired: DesiredVms): Promise<boolean> {
     const { definitions, hypervisor, otherNodes, complain } = this.#parts;
     let isAllDone = true;

@@ -1,10 +1,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Hypervisor } from "@quorate/host";
 
-/** How often a hypervisor that does not say what the host has is asked again. */
+/** The interval between attempts while the hypervisor does not answer. */
 const RETRY_MS = 2000;
 
-/** Asks what this host has for machines until the hypervisor says it. So long it has room for none. */
+/** Queries the host's memory and CPUs until the hypervisor answers. Until then the host has no capacity for VMs. */
 export async function learnCapacity(
   hypervisor: Hypervisor,
   found: (capacity: { memoryMib: number; vcpus: number }) => void,

@@ -18,16 +18,17 @@ const PATIENCE_MS = 10_000;
 
 export interface LoadGatesOptions {
   readonly stateDir: string;
-  /** The operator's file; what runs is in the state folder. */
+  /** The path of the operator's file. The running configuration is read from the state directory. */
   readonly configFile: string;
   readonly gate: VmGate;
   readonly logger: Logger;
 }
 
 /**
- * Makes the machines' gates stand, shut, before libvirt starts: for every machine this host has a record of, and every
- * storage that one of them or the configuration names. What stands already is left as it is, open gates too: they are
- * a running node's. Answers with a sentence. Throws QuorateError: as for a service's start, and as the gate's `load`.
+ * Installs the VM gates, closed, before libvirt starts. They cover every VM that this host has a record of, and every
+ * storage that a VM or the configuration names. Existing gates are left as they are, even open ones, which belong to a
+ * running node.
+ * Returns a summary for the operator. Throws the QuorateErrors of a service's start and of the gate's `load`.
  */
 export async function loadGates({ stateDir, configFile, gate, logger }: LoadGatesOptions): Promise<string> {
   const text = decodeText(readRunningConf({ stateDir, configFile, logger }, encodeText));
@@ -45,7 +46,7 @@ export async function loadGates({ stateDir, configFile, gate, logger }: LoadGate
       held += 1;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      // Its tap is held all the same, as every one of ours that nobody has opened.
+      // The VM's tap is still blocked, like every Quorate tap whose gate has not been opened.
       logger.warn({ code: error.code, vm: record.vm }, error.message);
     }
   }
@@ -63,7 +64,10 @@ export async function loadGates({ stateDir, configFile, gate, logger }: LoadGate
     : `${what}; ${open.map(({ vm }) => vm).join(", ")} ${open.length === 1 ? "is" : "are"} connected, because a node runs here.`;
 }
 
-/** `load-gates --node-id N [--state-dir DIR] [--config FILE]`: once, without a bus, before anything of a node runs. */
+/**
+ * Runs `load-gates --node-id N [--state-dir DIR] [--config FILE]`, once at boot and without a bus, before the node
+ * starts.
+ */
 export async function runLoadGates(argv: readonly string[]): Promise<void> {
   const { values } = parseArgs({
     args: [...argv],
@@ -73,7 +77,7 @@ export async function runLoadGates(argv: readonly string[]): Promise<void> {
       config: { type: "string", default: DEFAULT_CONFIG_FILE },
     },
   });
-  // No lease waits for it, and a host that boots is busy.
+  // The timeout is long because no lease depends on it, and a booting host is busy.
   const gate = createRealVmGate({ nowUs: monotonicUs }, { answerTimeoutMs: PATIENCE_MS });
   try {
     const logger = createLogger({ service: "load-gates", node: Number(values["node-id"]) });

@@ -50,9 +50,9 @@ export interface VmRoomOptions {
   readonly drivers: VmDrivers;
   readonly logger: Logger;
   reportChanged(): void;
-  /** It is logged and kept in the journal too. */
+  /** Publishes an event, which is also logged and stored in the journal. */
   publishEvent(event: FailoverEvent): void;
-  /** In a test, in the place of the kernel's clocks. */
+  /** Replaces the kernel's clocks in tests. */
   kernelPauseUs?(): number;
 }
 
@@ -64,10 +64,10 @@ interface VmStart {
   readonly firmwareUnsavedUntil: PlacementName;
 }
 
-/** What a node has for its machines. */
+/** The components that manage VMs on one node. */
 export type VmParts = ReturnType<typeof assembleParts>;
 
-/** Puts together what cares for machines on this node; nothing of it has begun. `config`: the newest. */
+/** Creates and connects the components, but does not start them. `config` returns the newest configuration. */
 export function assembleParts(
   options: VmRoomOptions,
   config: () => ClusterConfig,
@@ -161,7 +161,7 @@ export function assembleParts(
     carryOut: (step) => carryOutVmStep(step, doors),
     publishReport: (whole) => {
       const report = reportForAllHosts(whole, machines.relocator, inventory);
-      // `sequence` stays last: receivers then read a repeated report only once.
+      // `sequence` must stay the last key, so that receivers can recognise a repeated report and parse it only once.
       const said = {
         ...migrations.reported(report),
         ...(lost ? { recordsLost: true } : {}),
@@ -185,7 +185,7 @@ export function assembleParts(
     reportChanged: () => options.reportChanged(),
   });
 
-  /** One that cannot be armed is none, to whoever looks for a host for a machine that needs it. */
+  /** A watchdog that cannot be armed is reported as absent, so that no VM that needs one is placed here. */
   const withWatchdog = (next: VmsSettings): VmsSettings =>
     watchdog.problem() === null ? next : { ...next, watchdog: null };
   const holdConfigured = ({ machines: { storage, storageNetworks, sharedMounts } }: VmsSettings) => {
@@ -193,7 +193,7 @@ export function assembleParts(
     definitions.configure(sharedMounts, storageNetworks);
   };
 
-  // CLOCK_MONOTONIC begins with the kernel.
+  // CLOCK_MONOTONIC starts at boot, so the boot time is 0.
   const start = { settings: withWatchdog(settings), inventory: stored, incarnation, bootedAtUs: 0 };
   const machines = new VmsLoop(start, world.doors);
   const inventory = new Inventory(machines);
@@ -291,7 +291,7 @@ export function assembleParts(
   };
 }
 
-/** Those of all machines, whosever: a host must know what it reaches before it is given one. */
+/** The storages of all VMs in the cluster, because a host must know what it can reach before it is given a VM. */
 function storageNames({ machines }: ClusterConfig, inventory: Inventory): string[] {
   const configured = machines?.storage ?? [];
   const needed = inventory

@@ -10,7 +10,9 @@ import { settingsOf } from "./settings.ts";
 
 const KEPT_LIMIT_MS = 1000;
 
-/** The life of what cares for machines on this node (`assembleParts`). There while `machines` is configured. */
+/**
+ * Starts and stops the components that manage VMs on this node. It exists while the section `machines` is configured.
+ */
 export class VmRoom {
   readonly parts: VmParts;
   readonly #stopping = new AbortController();
@@ -24,8 +26,8 @@ export class VmRoom {
   }
 
   /**
-   * Takes up what the disk says, shuts what it does not know, and begins. `tell` says what was heard of leases meanwhile, as
-   * soon as it can be acted upon.
+   * Loads the stored records, closes the gates of unknown VMs, and starts. `replayLeases` is called as soon as the loop
+   * can act, to pass it the grant and quorum state that arrived meanwhile.
    */
   static async open(
     options: VmRoomOptions,
@@ -39,7 +41,7 @@ export class VmRoom {
     const { written, ...life } = store.beginLife(logger);
     const start = { settings, gate: options.drivers.gate(), store, ...life };
     const room = new VmRoom(config, (newest) => assembleParts(options, newest, start));
-    // The gates are loaded while the disk writes: a predecessor's leases are running out.
+    // The gates are loaded during the disk write, because the predecessor's leases are running out.
     const held = room.parts.upkeep.holdKnown();
     try {
       await written;
@@ -62,7 +64,7 @@ export class VmRoom {
     machines.start();
     await held;
     inForce.follow(this.#config);
-    // The gates are looked at while the rest begins.
+    // The leases come first, so that the gates are inspected while the rest starts.
     tell(machines);
     const here = { node: context.nodeId, clusterName: this.#config.clusterName };
     this.#subscriptions = [...hearVms(bus, here, this.parts), ...serveVms(bus, this.parts)];
@@ -71,8 +73,8 @@ export class VmRoom {
   }
 
   /**
-   * Until the gates that a predecessor left open are renewed, as the first look at the copies shows: no process that begins
-   * meanwhile may hold that up.
+   * Waits until the gates that a predecessor left open are renewed, which the first inspection of the instances shows.
+   * Spawning other processes before then could delay the renewal.
    */
   async #untilKept(): Promise<void> {
     const endMs = performance.now() + KEPT_LIMIT_MS;
@@ -80,7 +82,7 @@ export class VmRoom {
       await new Promise((resolve) => setTimeout(resolve, 10));
   }
 
-  /** What can wait a moment. */
+  /** Starts the background tasks, which are less urgent than the gates. */
   #attend(): void {
     if (this.#stopping.signal.aborted) return;
     const { machines, storages, running, devices, hypervisor, complain } = this.parts;
@@ -98,7 +100,7 @@ export class VmRoom {
     );
   }
 
-  /** Resolves when leases of a predecessor wait for nothing here any more. */
+  /** Resolves when the gates inherited from a predecessor are renewed, or after a timeout. */
   get kept(): Promise<void> {
     return this.#kept;
   }
@@ -107,12 +109,12 @@ export class VmRoom {
     return this.parts.machines;
   }
 
-  /** What the cores for machines were given and decided, as far back as it is kept. */
+  /** The recent inputs and decisions of the VM cores, for `quorate record`. */
   get recorders(): { dump(): Promise<Uint8Array> }[] {
     return [...Object.values(this.parts.world.recorders), this.parts.storages.recorder];
   }
 
-  /** Runs on another document from now on; it has the section `machines` too. */
+  /** Switches to a new config revision, which must also have the section `machines`. */
   configure(config: ClusterConfig): void {
     this.#config = config;
     this.parts.inForce.follow(config);
@@ -123,7 +125,7 @@ export class VmRoom {
     await this.parts.world.end();
   }
 
-  /** What runs, runs on; its gates run out, or a successor renews them. */
+  /** Stops without touching the VMs. Their gates close when the lease ends, unless a successor renews them. */
   async close(): Promise<void> {
     const { inForce, devices, served, tunnels, storages, running, watchdog, hypervisor, gate } = this.parts;
     this.#stopping.abort();
@@ -143,9 +145,12 @@ export class VmRoom {
     await Promise.allSettled([hypervisor.close(), gate.close()]);
   }
 
-  /** The section was deleted: machines are nobody's business here any more, and nothing of ours is in their way. */
+  /**
+   * Ends VM management after the section `machines` was deleted. The watchdog and the gates are removed, and the VMs
+   * run on.
+   */
   async giveUp(): Promise<void> {
-    // Nothing arms it, or loads a gate, any more.
+    // The loop is stopped first, so that it cannot arm the watchdog or load a gate again.
     await this.#stopVms();
     await this.parts.watchdog.disarm();
     await this.parts.gate.unload();

@@ -12,27 +12,31 @@ import { BridgeFilterWatch } from "./bridge-filter-watch.ts";
 import type { VmRoomOptions } from "./machine-parts.ts";
 import { VmRoom } from "./machine-room.ts";
 
-/** How long after a failure the room is tried again: a full disk, say. */
+/** The delay before opening or removing the subsystem is retried, for example after a full disk. */
 const RETRY_MS = 2000;
 
-/** A node that neither answers nor is fenced by then is waited for by its machines alone. */
+/**
+ * How many tokens the managed service waits for a node that is silent but not fenced. Only that node's VMs wait longer.
+ */
 const RELOCATE_TOKENS = 2;
 
-/** Machines while the configuration asks for them; opens, follows and closes the room with it. */
+/** Opens, reconfigures and removes the VM subsystem as the section `machines` appears, changes and disappears. */
 export class VmsPart {
   readonly #options: VmRoomOptions;
   readonly #filterWatch: BridgeFilterWatch;
   #config: ClusterConfig;
   #room: VmRoom | null = null;
-  /** Given up, and not out of the way yet. */
+  /** A subsystem that was disabled, and whose gates and watchdog have not been removed yet. */
   #leaving: VmRoom | null = null;
-  /** The newest of each: a room that opens after a restart has no time to wait for the next. */
+  /**
+   * The newest grant and quorum state. A subsystem that opens after a restart has no time to wait for the next ones.
+   */
   #grant: GrantMessage | null = null;
   #quorum: QuorumMessage | null = null;
   #subscriptions: BusSubscription[] = [];
   #retry: NodeJS.Timeout | undefined;
   #closed = false;
-  /** One after the other. */
+  /** Serialises the configuration changes. */
   #last: Promise<void> = Promise.resolve();
 
   constructor(options: VmRoomOptions, config: ClusterConfig, filter: BridgeFilter) {
@@ -65,14 +69,14 @@ export class VmsPart {
     return this.#room;
   }
 
-  /** Resolves when the room is as the newest configuration says, or could not be opened and is tried again later. */
+  /** Resolves when the subsystem matches the newest configuration, or when that failed and a retry is scheduled. */
   configure(config: ClusterConfig): Promise<void> {
     this.#config = config;
     this.#last = this.#last.then(() => this.#follow());
     return this.#last;
   }
 
-  /** At once where no machines are under care. */
+  /** Asks this host to move its VMs away before it stops. Without VM management, it may stop at once. */
   leave({ leftMs, keepsLocal = false }: { leftMs: number; keepsLocal?: boolean | undefined }): Departure {
     if (this.#room !== null) return this.#room.machines.leave(leftMs * 1000, this.#config, keepsLocal);
     if (this.#config.machines === undefined) return { left: [], waits: null, mayGo: true };
@@ -80,7 +84,9 @@ export class VmsPart {
     throw new QuorateError("REQUEST_TIMEOUT", message, "Ask again in a moment.");
   }
 
-  /** What the actuator says of this host; a host that has not looked at its machines yet is not clean. */
+  /**
+   * Adds the VMs' state to the actuator's report. A host that has not inspected its VMs yet is not reported as clean.
+   */
   withVms(report: ReportMessage): ReportMessage {
     if (this.#room !== null) {
       const problems = [...report.problems, ...this.#filterWatch.problems];
@@ -90,8 +96,8 @@ export class VmsPart {
   }
 
   /**
-   * Resolves when this mastership has ordered the machines of failed nodes to start elsewhere; at once without machines.
-   * The managed service waits for it, so it takes two tokens at most: the relocation itself goes on as long as it must.
+   * Resolves when this master has ordered the VMs of failed nodes to start elsewhere, or at once without VM management.
+   * The managed service waits for it, so it resolves after two tokens at most. The relocation itself continues.
    */
   relocated(term: number): Promise<void> {
     const machines = this.#room?.machines;

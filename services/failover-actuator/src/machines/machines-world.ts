@@ -20,7 +20,7 @@ export interface VmsWorldOptions
   logReason(reason: Reason): void;
 }
 
-/** The world of the machines' loop: timers, what is under way, and what is told a little later. */
+/** The shell of the VM loop. It provides the timers and recorders, tracks operations in flight, and defers logging. */
 export class RealVmsWorld {
   readonly doors: VmsWorld;
   readonly recorders: {
@@ -46,7 +46,7 @@ export class RealVmsWorld {
     };
   }
 
-  /** Resolves when the steps under way are done. */
+  /** Stops the timers, and resolves when the operations in flight have completed. */
   async end(): Promise<void> {
     this.#clocks.host.stop();
     this.#clocks.master.stop();

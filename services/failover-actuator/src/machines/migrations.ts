@@ -21,16 +21,20 @@ export interface MigrationsOptions {
   readonly hypervisor: Hypervisor;
   readonly definitions: Pick<Definitions, "peek" | "find">;
   readonly tunnels: Pick<MoveTunnels, "open" | "callOff">;
-  /** Where the QEMU of another node receives migrations, and its libvirtd if that node has an older version. */
+  /**
+   * The address at which another node receives migrations, and the port of its libvirtd if it runs an older version.
+   */
   targetOf(node: NodeId): { address: string; port: number } | null;
   reportOf(node: NodeId): VmReport | undefined;
-  /** `machines.migration_bandwidth` */
+  /** The value of `machines.migration_bandwidth`. */
   bandwidthMibPerS(): number | undefined;
   progressed(vm: VmId, progress: MigrationProgress): void;
 }
 
 const POLL_MS = 1000;
-/** A host of a released version names its processor only together with all of libvirt's definitions. */
+/**
+ * A host of a released version reports its processor only together with all of libvirt's definitions, which is slow.
+ */
 const DISCOVER_TIMEOUT_MS = 15_000;
 
 /** Carries out this host's part of live migrations, and makes sure that the guest can run on the other host's processor. */
@@ -46,7 +50,7 @@ export class Migrations {
     void this.#processor.then((processor) => (this.#known = processor));
   }
 
-  /** What a master needs to choose a target with a like processor. */
+  /** The report fields that a master needs to choose a target with a compatible processor. */
   reported({ records }: Pick<VmReport, "records">): Pick<VmReport, "processor" | "hostCpuVms"> {
     if (this.#known === undefined) return {};
     const hostCpuVms = records.flatMap((record) => {
@@ -57,7 +61,7 @@ export class Migrations {
     return { processor: this.#known, ...(hostCpuVms.length === 0 ? {} : { hostCpuVms }) };
   }
 
-  /** The processors are compared here too, by what really runs: an older master does not compare them. */
+  /** Migrates a VM away. It compares the processors too, based on the live XML, because an older master does not. */
   async send({ vm, to, bandwidthMibPerS }: VmStep & { kind: "migrate-copy" }): Promise<void> {
     const { hypervisor, tunnels } = this.#options;
     const target = this.#options.targetOf(to);
@@ -84,7 +88,7 @@ export class Migrations {
     }
   }
 
-  /** A source of a released version compares no processors, so its target does. */
+  /** Checks an incoming migration. A source of a released version does not compare processors, so the target does. */
   async checkArrival(record: VmRecord, from: NodeId): Promise<void> {
     if (this.#options.reportOf(from)?.processor !== undefined) return;
     if (!this.#needsHostCpu(await this.#options.definitions.find(runsWith(record), [from]))) return;
@@ -101,7 +105,9 @@ export class Migrations {
     await this.#options.hypervisor.cancelMigration(vm);
   }
 
-  /** A failed poll is no sample. The core gives up a migration of which it gets none. */
+  /**
+   * Reports progress to the core. A failed poll is skipped, and the core cancels a migration that yields no samples.
+   */
   async #poll(vm: VmId, signal: AbortSignal): Promise<void> {
     while (await delay(POLL_MS, true, { signal }).catch(() => false)) {
       const progress = await this.#options.hypervisor.migrationProgress(vm).catch(() => null);

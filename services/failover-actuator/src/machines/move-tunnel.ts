@@ -6,15 +6,18 @@ import { join } from "node:path";
 import { vmSubject, type NodeId, QuorateError, type VmTunnel, VmTunnelSchema } from "@quorate/contracts";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 
-/** Libvirt's own doors on a host, for root alone: that of all daemons in one, and that of QEMU's. */
+/** libvirt's root-only sockets: that of the monolithic libvirtd, and that of virtqemud. */
 const LIBVIRT_SOCKETS = ["/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock"];
 const ASK_LIMIT_MS = 5000;
-/** A lost piece shows by the next one's number, so there always is a next one. */
+/**
+ * The keepalive interval. A lost chunk is detected by the next one's sequence number, so there must always be a next
+ * one.
+ */
 const EMPTY_PIECE_MS = 2000;
-/** For so long the two libvirts may still talk about a move that is called off. */
+/** How long the tunnel stays open after a cancellation, so that the two libvirts can clean up. */
 const CALLED_OFF_MS = 3000;
 
-/** A way to another host's libvirt, as a socket of this one. */
+/** A local Unix socket that leads to another host's libvirt. */
 export interface Tunnel {
   readonly path: string;
   close(): Promise<void>;
@@ -29,8 +32,9 @@ interface Channel {
 }
 
 /**
- * Two libvirts agree on a live move over the bus, which knows its members: no port of libvirt's has to be open, behind
- * which everybody would be root. It carries some kilobytes; the guest's memory goes from QEMU to QEMU.
+ * Tunnels libvirt's control connection for a live migration over the authenticated bus. That avoids opening a libvirt
+ * port, which would give root access to any client. A tunnel carries a few kilobytes; the guest's memory goes from QEMU
+ * to QEMU.
  */
 export class MoveTunnels {
   readonly #bus: Bus;
@@ -38,13 +42,13 @@ export class MoveTunnels {
   readonly #expects: (vm: string, from: NodeId) => boolean;
   readonly #libvirtSockets: readonly string[];
   readonly #channels = new Map<string, Channel>();
-  /** Those that lead from here, by their machines. */
+  /** The ids of the outgoing tunnels, by VM. */
   readonly #leaving = new Map<string, string>();
   readonly #subscriptions: readonly BusSubscription[];
 
   /**
-   * `folder`: where this host's libvirt finds a socket of ours; /tmp may be a container's own. `expects`: a master has told
-   * this host that this machine comes from there.
+   * `directory` holds the sockets and must be visible to this host's libvirt, which a container's /tmp may not be.
+   * `expects` returns whether a master has ordered this host to receive that VM from that node.
    */
   constructor(
     bus: Bus,
@@ -64,7 +68,7 @@ export class MoveTunnels {
     ];
   }
 
-  /** Null: the node's version knows no tunnel. Throws QuorateError when it does not let us in. */
+  /** Returns null if the node's version does not support tunnels. Throws QuorateError if the node refuses. */
   async open(vm: string, to: NodeId): Promise<Tunnel | null> {
     const id = randomUUID();
     try {
@@ -77,7 +81,7 @@ export class MoveTunnels {
     const directory = await mkdtemp(join(this.#directory, "move-"));
     const path = join(directory, "libvirt");
     const server = createServer((socket) => {
-      // The other side has opened one connection, for one.
+      // The target has opened a single connection to its libvirt, so only one client is accepted.
       server.close();
       this.#join(id, socket, to);
     });
@@ -95,7 +99,10 @@ export class MoveTunnels {
     };
   }
 
-  /** Its move is called off. A libvirt that waits for the other one's answer heeds nothing but the end of the way. */
+  /**
+   * Closes the tunnel of a cancelled migration. A libvirt that waits for its peer reacts only to the end of the
+   * connection.
+   */
   callOff(vm: string): void {
     const id = this.#leaving.get(vm);
     if (id !== undefined) setTimeout(() => this.#end(id), CALLED_OFF_MS).unref();
@@ -130,23 +137,23 @@ export class MoveTunnels {
       channel.sent += 1;
       if (!this.#send(peer, message)) this.#end(id);
     };
-    // Not before the source has begun: until then it has no channel.
+    // No keepalive is sent before the source has sent data, because until then the source has no channel.
     const timer = setInterval(() => channel.sent + channel.received > 0 && pass(""), EMPTY_PIECE_MS);
     const channel: Channel = { socket, peer, timer, sent: 0, received: 0 };
     this.#channels.set(id, channel);
     socket.on("data", (data) => pass(data.toString("base64")));
-    // What went wrong, libvirt says better.
+    // The error is not reported, because libvirt's own message is more useful.
     socket.on("error", () => this.#end(id));
     socket.on("close", () => this.#end(id));
   }
 
   #take({ id, from, number, data }: VmTunnel): void {
     const channel = this.#channels.get(id);
-    // Its end did not arrive there, or this process is a new one.
+    // A keepalive for an unknown channel means that the peer missed the close, or that this process has restarted.
     if (channel === undefined && data === "")
       this.#send(from, { id, from: this.#bus.nodeId, number: 0, data: null });
     if (channel === undefined || channel.peer !== from) return;
-    // The bus promises no delivery: a stream with a hole in it is none.
+    // The bus does not guarantee delivery, and a stream with a gap is useless, so the channel is closed.
     if (data === null || number !== channel.received) return this.#end(id);
     channel.received += 1;
     channel.socket.write(Buffer.from(data, "base64"));
@@ -157,7 +164,7 @@ export class MoveTunnels {
     if (channel === undefined) return;
     this.#channels.delete(id);
     clearInterval(channel.timer);
-    // What has been taken is still handed on.
+    // Data that was already received is still flushed to the socket.
     channel.socket.end(() => channel.socket.destroy());
     this.#send(channel.peer, { id, from: this.#bus.nodeId, number: channel.sent, data: null });
   }

@@ -16,23 +16,23 @@ export interface NetworksOptions {
   config(): ClusterConfig;
   /** The bridge that a libvirt network uses on a host, if that is known. */
   bridgeOf?(network: string, node: NodeId): string | undefined;
-  /** Has membership find out who reaches whom on these bridges too, and on no others. */
+  /** Has the membership service measure reachability between the hosts on exactly these additional bridges. */
   watch(devices: readonly string[]): void;
 }
 
-/** Which networks this host has lost, with which machines on them; and over which a guest's memory passes to others. */
+/** Tracks which networks this host has lost and which VMs that affects, and chooses the ring for live migrations. */
 export class Networks {
   readonly #options: NetworksOptions;
-  /** What the host's core was told of them last. */
+  /** The input that was last sent to the host's core, as JSON. */
   #told = "[[],{},null,[]]";
-  /** The lowest that carries both ways, of each host. */
+  /** For each host, the lowest ring that works in both directions. */
   readonly #rings = new Map<NodeId, number>();
 
   constructor(options: NetworksOptions) {
     this.#options = options;
   }
 
-  /** Tells the host's core on a change alone: these come every token. */
+  /** Handles a `peers` message. These arrive every token, so the host's core is notified only of changes. */
   take({ peers, networks }: PeersMessage): void {
     for (const { node, links } of peers) {
       const ring = links.find(({ hears, heard }) => hears && heard)?.ring;
@@ -42,7 +42,7 @@ export class Networks {
     const lost = (networks ?? []).filter((each) => betterPlaced(each, machines.host.config.node) !== null);
     const gone = lost.map(({ device }) => device);
     const { cutOff, cutOffAs, used } = this.#bridges(lost);
-    // Membership of an earlier version knows none.
+    // The membership service of an earlier version does not report networks.
     if (networks !== undefined) this.#watch(networks, used);
     const told = JSON.stringify([gone, cutOff, cutOffAs, used]);
     if (told === this.#told) return;
@@ -51,8 +51,8 @@ export class Networks {
   }
 
   /**
-   * A host is reached where the others listen too: each watches the bridges that any host's machines are on. Said again until
-   * membership does it, whose process may be new.
+   * Watches the bridges of all hosts' VMs, because a probe is answered only where the other hosts listen too. The
+   * request is repeated until the membership service complies, since that process may have restarted.
    */
   #watch(networks: NonNullable<PeersMessage["networks"]>, used: readonly string[]): void {
     const reports = Object.values(this.#options.machines.relocator.reports);
@@ -63,7 +63,7 @@ export class Networks {
     if (wanted.join() !== watched.join()) this.#options.watch(wanted);
   }
 
-  /** Where the QEMU of another node takes live moves; null: it is not in the node list. */
+  /** The address at which another node receives live migrations, or null if it is not in the node list. */
   migrationTarget(node: NodeId): { address: string; port: number } | null {
     const { nodes, machines } = this.#options.config();
     const addresses = nodes.find(({ id }) => id === node)?.addresses ?? [];
@@ -72,8 +72,10 @@ export class Networks {
   }
 
   /**
-   * What the loss of these devices means for a VM on that host. `used`: its bridges there. `cutOff`: those on which it counts
-   * as unreachable. `cutOffAs`: what stands for them on hosts that map its libvirt networks to other bridges.
+   * Computes how the loss of these devices affects a VM on `node`.
+   * - `used`: the VM's bridges on that host.
+   * - `cutOff`: the bridges on which it counts as unreachable.
+   * - `cutOffAs`: the equivalent bridges on hosts that map its libvirt networks differently.
    */
   lossFor(nics: VmDefinition["nics"], node: NodeId, lost: readonly Network[]) {
     const bridgeAt = ({ source, network }: VmDefinition["nics"][number], at: NodeId) =>

@@ -1,28 +1,28 @@
 /** Compares what VMs need with what hosts offer. The cost grows with VMs plus hosts times distinct requirements. */
 import type { HostLack, HostOffer, NodeId, OfferSummary, VmId } from "@quorate/contracts";
 
-/** An offer, for lookups by key. */
+/** An offer, indexed for lookups by key. */
 export interface IndexedOffer {
   readonly digest: string;
   readonly has: ReadonlySet<string>;
   readonly lacks: ReadonlyMap<string, HostOffer["lacks"][number]>;
-  /** By libvirt network. */
+  /** The bridge of each libvirt network. */
   readonly bridges: ReadonlyMap<string, string>;
 }
 
 export interface VmNeeds {
   readonly vm: VmId;
-  /** The keys of its requirements; null while its definition is not here. */
+  /** The keys of the VM's requirements, or null until this host has its definition. */
   readonly keys: readonly string[] | null;
-  /** The only host that can start it, because its disk is there; null: any. */
+  /** The only host that can start the VM, because its disk is there, or null if any host can. */
   readonly home: NodeId | null;
-  /** The host that runs it, whose hugepages it uses itself. */
+  /** The host that runs the VM. A lack of hugepages there is ignored, because the VM itself uses them. */
   readonly runsOn: NodeId | null;
-  /** Its UEFI variables or TPM state are not on a majority of the hosts. */
+  /** True if the VM's UEFI variables or TPM state are not on a majority of the hosts. */
   readonly isUnsaved?: boolean;
 }
 
-/** A host without an offer has not sent one. */
+/** The offer of each host, or undefined if it has not sent one. */
 export type Offers = ReadonlyMap<NodeId, IndexedOffer | undefined>;
 
 export function indexOffer({ digest, has, lacks, bridges = [] }: HostOffer): IndexedOffer {

@@ -26,10 +26,12 @@ export interface OfferWatchOptions {
   readonly inventory: Pick<Inventory, "all">;
   readonly resources: HostResources;
   readonly firmware: Pick<FirmwareSync, "isSaved" | "hostsWithoutState">;
-  /** A definition's text, without keeping it in memory; null if nobody has it. `keeper` probably does. */
+  /**
+   * Returns a definition's text without caching it, or null if no host has it. `recordHolder` is the likeliest source.
+   */
   definition(digest: string, keeper: NodeId): Promise<string | null>;
   readonly definitions: Pick<Definitions, "read" | "sharedMounts">;
-  /** Another host's offer, after it has checked what `xml` needs. Throws QuorateError. */
+  /** Requests another host's offer, after it has checked the requirements of `xml`. Throws QuorateError. */
   ask(node: NodeId, xml?: string): Promise<HostOffer>;
   complain(error: unknown): void;
 }
@@ -40,14 +42,14 @@ type Lack = { what: string; nodes: NodeId[]; only?: "start" | "live" };
 export const NEWEST_STATE =
   "the newest UEFI variables and TPM state, which are not copied to or from an older version of Quorate";
 const POLL_MS = 1000;
-/** A definition or an offer that could not be fetched is asked for again after this time. */
+/** The delay before a failed fetch of a definition or an offer is retried. */
 const FETCH_AGAIN_MS = 5000;
-/** So long the requirements of a definition that is being defined or adopted are checked without a record. */
+/** How long the requirements of a VM that is being defined or adopted are checked although it has no record yet. */
 const ASKED_FOR_MS = 120_000;
 
 /**
- * Checks what this host has for every managed VM, fetches what the other hosts have, and tells the master's core what
- * they lack. See docs/adr/0050-hosts-report-what-they-offer.md.
+ * Checks this host against the requirements of every managed VM, fetches the other hosts' offers, and sends the
+ * master's core what each host lacks. See docs/adr/0050-hosts-report-what-they-offer.md.
  */
 export class OfferWatch {
   readonly own: OwnOffer;
@@ -56,18 +58,18 @@ export class OfferWatch {
   readonly #options: OfferWatchOptions;
   /** The keys of each definition's requirements, by its digest. */
   readonly #keys = new Map<string, readonly string[]>();
-  /** What each definition means for a failover, by its digest. That depends on the shared mounts. */
+  /** The failover obstacles and notes of each definition, by digest. They depend on the shared mounts. */
   readonly #notes = new Map<string, Notes & { sharedMounts: string }>();
-  /** When definitions, by digest, may be fetched again. */
+  /** The time at which each missing definition may be fetched again, by digest. */
   readonly #missing = new Map<string, number>();
-  /** Until when keys are kept that no record needs. */
+  /** The expiry time of each requirement key that was requested without a record. */
   readonly #asked = new Map<string, number>();
   readonly #offers = new Map<NodeId, IndexedOffer>();
   /** When each host's offer may be fetched again. */
   readonly #fetchAtMs = new Map<NodeId, number>();
   #timer: NodeJS.Timeout | undefined;
   #isPolling = false;
-  /** What the core's input was last computed from, and that input. */
+  /** The data from which the core's input was last computed, and that input. */
   #basis = "";
   #sent = "{}";
   #summary: { basis: string; value: OfferSummary } | undefined;
@@ -94,7 +96,7 @@ export class OfferWatch {
     if (performance.now() >= (this.#fetchAtMs.get(node) ?? 0)) void this.#fetch(node);
   }
 
-  /** Undefined until the definition has been read with the present configuration. */
+  /** Returns undefined until the definition has been parsed with the current configuration. */
   notesOf(digest: string): Notes | undefined {
     const notes = this.#notes.get(digest);
     return notes?.sharedMounts === this.#sharedMounts ? notes : undefined;
@@ -105,7 +107,7 @@ export class OfferWatch {
     return node === this.#node ? this.own.bridgeOf(network) : this.#offers.get(node)?.bridges.get(network);
   }
 
-  /** This host's offer, once it includes what `xml` needs. Throws QuorateError DEFINITION_BROKEN. */
+  /** Returns this host's offer, after checking the requirements of `xml`. Throws QuorateError DEFINITION_BROKEN. */
   async offerFor(xml: string | undefined): Promise<HostOffer> {
     if (xml !== undefined && this.#takesVms) await this.own.refresh(this.#watchForAWhile(xml));
     return this.own.offer;
@@ -129,7 +131,7 @@ export class OfferWatch {
       isUnsaved: !this.#options.firmware.isSaved(kept),
     }));
     const offers = this.#hostOffers();
-    // The console and monitoring ask every few seconds, and mostly nothing has changed.
+    // The summary is cached, because the console and monitoring ask every few seconds and it rarely changes.
     const basis = basisOf(offers, needs);
     if (this.#summary?.basis !== basis) this.#summary = { basis, value: summariseOffers(needs, offers) };
     return this.#summary.value;
@@ -185,7 +187,7 @@ export class OfferWatch {
       this.#offers.set(node, indexOffer(await this.#options.ask(node, xml)));
       this.#fetchAtMs.delete(node);
     } catch (error) {
-      // What it said before may be outdated, so it is unknown until it answers.
+      // The host's previous offer may be outdated, so it counts as unknown until the host answers.
       if (xml === undefined) this.#offers.delete(node);
       if (!(error instanceof QuorateError)) this.#options.complain(error);
     }
@@ -193,7 +195,8 @@ export class OfferWatch {
 
   #tick(): void {
     const managed = this.#managed();
-    // A check may wait for libvirt for a minute, and the master must hear of other hosts meanwhile.
+    // This comes first because a check may wait a minute for libvirt, and the master needs the other hosts' offers
+    // meanwhile.
     this.#informMaster(managed);
     if (this.#isPolling) return;
     this.#isPolling = true;
@@ -226,7 +229,7 @@ export class OfferWatch {
   async #read(digest: string, keeper: NodeId): Promise<void> {
     try {
       const xml = await this.#options.definition(digest, keeper);
-      // This process renews the gates, so definitions are parsed one at a time.
+      // This process also renews the gates, so it yields to the event loop before each definition.
       await nextTurn();
       if (xml !== null) {
         const requirements = requirementsOf(xml);
@@ -235,7 +238,7 @@ export class OfferWatch {
         this.own.add(requirements);
         this.#keys.set(digest, [...requirements.keys()]);
         const sharedMounts = this.#sharedMounts;
-        // A definition that cannot be started has no notes, and is not read again for them.
+        // If parsing throws, these empty notes remain and prevent the definition from being parsed again.
         this.#notes.set(digest, { obstacles: [], elsewhere: [], sharedMounts });
         const { obstacles, elsewhere } = this.#options.definitions.read(xml, "the definition");
         this.#notes.set(digest, { obstacles, elsewhere, sharedMounts });
@@ -246,7 +249,7 @@ export class OfferWatch {
     if (this.notesOf(digest) === undefined) this.#missing.set(digest, performance.now() + FETCH_AGAIN_MS);
   }
 
-  /** Every host's core is informed, so that a new master knows at once. */
+  /** Sends the core what each host lacks. This runs on every host, so that a new master has the data at once. */
   #informMaster(managed: readonly KeptRecord[]): void {
     if (this.#timer === undefined) return;
     const offers = this.#hostOffers();
@@ -255,7 +258,7 @@ export class OfferWatch {
     for (const kept of isLacking ? managed : []) {
       const { definition, started } = kept.record;
       const runsBy = started?.definition ?? definition;
-      // A VM that was defined again while it runs migrates by its old definition, and starts by the new one.
+      // A VM that was redefined while running migrates with its old definition, and starts with the new one.
       needs[runsBy === definition ? "both" : "start"].push(this.#needsOf(kept, definition));
       if (runsBy !== definition) needs.live.push(this.#needsOf(kept, runsBy));
     }
@@ -283,7 +286,7 @@ export class OfferWatch {
   }
 }
 
-/** Equal for equal inputs of `summariseOffers`. */
+/** A cache key that is equal for equal inputs of `summariseOffers`. */
 function basisOf(offers: Offers, needs: object): string {
   return JSON.stringify([[...offers].map(([node, offer]) => [node, offer?.digest]), needs]);
 }

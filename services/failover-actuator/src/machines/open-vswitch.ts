@@ -1,4 +1,4 @@
-/** Decides for which VMs the gate holds Open vSwitch ports, and keeps such a VM from running where it would not. */
+/** Prevents a VM with gated Open vSwitch ports from running on a host where they would bypass the gate. */
 import { QuorateError, quotedForShell } from "@quorate/contracts";
 import type { Hypervisor, VmDefinition } from "@quorate/host";
 import { localBridge } from "@quorate/host/resources";

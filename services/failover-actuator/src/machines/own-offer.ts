@@ -2,9 +2,9 @@ import { createHash } from "node:crypto";
 import type { HostOffer } from "@quorate/contracts";
 import type { HostResources, Requirement, Verdict } from "@quorate/host/resources";
 
-/** Facts that cost a virsh. A change of libvirt's objects is noticed sooner, by `HostResources.mark`. */
+/** The interval for checks that run virsh. `HostResources.mark` detects a change of libvirt's objects sooner. */
 const LIBVIRT_EVERY_MS = 60_000;
-/** Other facts, and whatever is missing or unknown: somebody may be working on that. */
+/** The interval for all other checks, and for unmet or unknown requirements, which an operator may be fixing. */
 const OTHERS_EVERY_MS = 15_000;
 const OBJECT_KINDS: ReadonlySet<Requirement["kind"]> = new Set(["network", "pool", "secret", "nwfilter"]);
 const LINK_KINDS: ReadonlySet<Requirement["kind"]> = new Set(["bridge", "interface", "address", "network"]);
@@ -12,9 +12,9 @@ const LINK_KINDS: ReadonlySet<Requirement["kind"]> = new Set(["bridge", "interfa
 interface Checked {
   readonly requirement: Requirement;
   verdict: Verdict | undefined;
-  /** A libvirt network's bridge when it last had one. */
+  /** The last known bridge of a libvirt network. */
   bridge?: string | undefined;
-  /** When its last check began; negative infinity if it is due at once. */
+  /** When the last check began, or negative infinity if a check is due at once. */
   atMs: number;
 }
 
@@ -34,7 +34,10 @@ export class OwnOffer {
     return this.#offer;
   }
 
-  /** The bridge that a libvirt network uses on this host, or last used: its VMs are cut off if that was deleted. */
+  /**
+   * The bridge that a libvirt network uses on this host, or last used. A deleted bridge matters, because its VMs are
+   * cut off.
+   */
   bridgeOf(network: string): string | undefined {
     let last: string | undefined;
     for (const { requirement, verdict, bridge } of this.#checked.values()) {
@@ -60,7 +63,7 @@ export class OwnOffer {
     this.#expire(LINK_KINDS);
   }
 
-  /** Checks what is due, and those of `urgent` that this host is not known to meet. One check runs at a time. */
+  /** Checks the requirements that are due, and those in `urgent` that are not known to be met. Checks never overlap. */
   refresh(urgent: Iterable<string> = []): Promise<void> {
     for (const key of urgent) {
       const checked = this.#checked.get(key);
@@ -82,7 +85,7 @@ export class OwnOffer {
     if (mark !== this.#mark) this.#expire(OBJECT_KINDS);
     this.#mark = mark;
     const nowMs = performance.now();
-    // Periods are counted from a common origin, so that requirements of one period share their processes.
+    // Intervals are counted from a common origin, so that requirements with the same interval share their subprocesses.
     const isDue = ({ requirement, verdict, atMs }: Checked) => {
       const costsVirsh = "platform" in requirement || OBJECT_KINDS.has(requirement.kind);
       const everyMs = costsVirsh && verdict?.has === true ? LIBVIRT_EVERY_MS : OTHERS_EVERY_MS;

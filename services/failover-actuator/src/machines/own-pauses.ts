@@ -2,8 +2,9 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 /**
- * Which guests were paused by us, for the next life of this process: a record says so too, but a full disk takes no record,
- * and the guest must be paused all the same. In the run directory, which is memory, as the paused guest is: a boot ends both.
+ * Remembers for the next incarnation which guests Quorate paused. The VM's record shows that too, but it cannot be
+ * written on a full disk, and the guest must be paused regardless. The markers are in the run directory, which is in
+ * memory, so a reboot ends them together with the paused guest.
  */
 export class OwnPauses {
   readonly #directory: string;
@@ -16,7 +17,7 @@ export class OwnPauses {
     return existsSync(join(this.#directory, vm));
   }
 
-  /** Throws what the file system says. */
+  /** Throws file system errors. */
   add(vm: string): void {
     mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
     writeFileSync(join(this.#directory, vm), "");

@@ -1,4 +1,4 @@
-/** Decides, when a VM is defined, which of its Open vSwitch ports the gate holds. */
+/** Decides, when a VM is defined, which of its Open vSwitch ports are gated. */
 import { type FeatureInUse, hostsWithout } from "@quorate/contracts";
 import { markOpenVswitchPorts } from "@quorate/host";
 import type { VmParts } from "./machine-parts.ts";
@@ -7,8 +7,9 @@ import { hasGatedPorts } from "./open-vswitch.ts";
 const FEATURE = "open-vswitch-gate";
 
 /**
- * An older host would start the VM without a gate while its record says that it has one, so all hosts must know the mark. A
- * VM that is adopted while it runs keeps the name of its tap, so the gate could not find it.
+ * Marks the ports as gated only if all hosts support the mark: an older host would start the VM ungated although its
+ * record claims a gate. A VM that is adopted while running is not marked, because the gate could not find its tap by
+ * name.
  */
 export function withGatedPorts(
   xml: string,

@@ -21,7 +21,10 @@ export interface PortalWatchOptions {
 }
 
 const POLL_MS = 5000;
-/** `quorate upgrade` stops when something new is degraded, so these portals count only once it must be over. */
+/**
+ * `quorate upgrade` aborts on any new degradation, so portals count as problems only this long after the last older
+ * host.
+ */
 const UPGRADE_OVER_MS = 30_000;
 
 /**
@@ -62,23 +65,23 @@ export class PortalWatch {
     }
   }
 
-  /** A VM on a host of an earlier version must not pass for confined until the next poll. */
+  /** Rechecks at once, so that a VM on a host of an earlier version is not shown as confined until the next poll. */
   onReport({ features }: VmReport): void {
     if (features?.includes("confinement") === true && this.#unconfined.length === 0) return;
     void this.#findUnconfined().then((found) => (this.#unconfined = found));
   }
 
-  /** What this host's report says of them. */
+  /** The fields for this host's report. */
   get reported(): { portals?: UnnamedPortal[] } {
     return this.#portals.length === 0 ? {} : { portals: [...this.#portals] };
   }
 
-  /** Of the whole cluster. */
+  /** The fencing notes for the whole cluster. */
   get notes(): FencingNote[] {
     return [...this.#unconfined.map(unconfinedNote), ...this.#portalNotes()];
   }
 
-  /** What makes the cluster degraded. */
+  /** The problems that make the cluster degraded. */
   problems(nowMs = performance.now()): Reason[] {
     if (nowMs < this.#upgradedSinceMs + UPGRADE_OVER_MS) return [];
     return this.#portalNotes().map(({ vm, message, remedy }) => ({
@@ -91,7 +94,7 @@ export class PortalWatch {
   #portalNotes(): FencingNote[] {
     const { inventory, machines } = this.#options;
     const members = machines.relocator.judgement?.members;
-    // The last report of a dead host would name its portals for ever.
+    // Only members count, or the last report of a failed host would name its portals forever.
     const current = inventory.reports.filter(({ node }) => members?.includes(node) !== false);
     return current.flatMap(({ portals = [] }) => portals.map(portalNote));
   }
@@ -105,7 +108,7 @@ export class PortalWatch {
     if (candidates.length === 0) return [];
     const peers = await gate.unheldPeers();
     return candidates.flatMap(({ vm, xml }) => {
-      // The stream of a live migration is a connection of the same process.
+      // A migrating VM keeps its previous result, because the migration stream would be mistaken for a portal.
       if (machines.host.vms[vm]?.copy?.state !== "running")
         return this.#portals.filter((each) => each.vm === vm);
       const found = (peers.get(vm) ?? []).filter(({ port }) => couldBePortal(xml, port));

@@ -5,13 +5,13 @@ import { switchOff } from "./switch-off.ts";
 
 export interface PowerDevicesOptions {
   readonly own: NodeId;
-  /** What the configuration has to switch hosts off. */
+  /** The power devices in the current configuration. */
   configured(): readonly PowerDeviceConfig[];
   driver(device: PowerDeviceConfig): PowerDevice;
   nowMs(): number;
 }
 
-/** What can switch hosts off: looked after while nothing is wrong, and used when a master's core asks for it. */
+/** Monitors the power devices, and switches a host off when the master's core requests it. */
 export class PowerDevices {
   readonly #options: PowerDevicesOptions;
   readonly #watch: DeviceWatch;
@@ -32,12 +32,12 @@ export class PowerDevices {
     this.#watch.start(this.#stopping.signal);
   }
 
-  /** What speaks against this device; null: nothing, or it has not been asked yet. */
+  /** Returns the device's problem, or null if it has none or has not been queried yet. */
   problemOf(device: PowerDeviceConfig): QuorateError | null {
     return this.#watch.problemOf(device);
   }
 
-  /** Resolves with null when the host is off, else with what went wrong. */
+  /** Resolves with null when the host is off, and otherwise with an error message. */
   async switchOff(node: NodeId, isWanted: () => boolean): Promise<string | null> {
     const config = this.configured.find((device) => device.node === node);
     if (config === undefined) return "Its power device was removed from the configuration.";
@@ -52,7 +52,9 @@ export class PowerDevices {
     }
   }
 
-  /** An agent may take half a minute; who leads next begins with asking whether the host is off. */
+  /**
+   * Aborts running fence agents, which can take half a minute. The next master first checks whether the host is off.
+   */
   close(): void {
     this.#stopping.abort();
     this.#watch.close();

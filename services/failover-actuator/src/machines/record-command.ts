@@ -6,18 +6,18 @@ import { commandReason } from "./command-reason.ts";
 import type { KeptRecord } from "./inventory.ts";
 import type { VmParts } from "./machine-parts.ts";
 
-/** How long a command is decided again because other commands came first. */
+/** How long a command is retried after conflicts with other commands. */
 const CONFLICT_LIMIT_MS = 5000;
 /** How long a command waits for the VM's host to confirm it. */
 const CONFIRM_LIMIT_MS = 3000;
 const CONFIRM_POLL_MS = 20;
 
-/** What is known of one name when a command is decided. */
+/** What is known about a VM name when a command is evaluated. */
 export interface VmBasis {
   /** The newest record on a host's disk. */
   readonly kept: KeptRecord | undefined;
   readonly desired: DesiredVm | undefined;
-  /** Both combined. */
+  /** The host's record with the desired state applied. */
   readonly current: KeptRecord | undefined;
 }
 
@@ -27,13 +27,13 @@ export function basisOf({ inventory, records }: VmParts, vm: VmId, replica: read
   return { kept, desired, current: desired === undefined ? kept : withDesired(kept, desired) };
 }
 
-/** The replica is worth its size only for the records of hosts that this process has not heard. */
+/** Fetches the replica, which is large, only if some host has not reported to this process. */
 export async function replicaIfNeeded({ machines, replicas }: VmParts): Promise<readonly KeptRecord[]> {
   const { config, reports } = machines.relocator;
   return config.nodes.every((node) => reports[node] !== undefined) ? [] : ((await replicas.records()) ?? []);
 }
 
-/** For what only the cluster's records make possible. Throws QuorateError. */
+/** Throws QuorateError unless the cluster's records are in use, for commands that cannot work without them. */
 export function requireRecords(isInUse: boolean): void {
   if (isInUse) return;
   throw new QuorateError(
@@ -48,8 +48,8 @@ export function isInView({ machines }: VmParts, node: NodeId): boolean {
 }
 
 /**
- * Commits what `decide` makes of the present records, and has it decide again if another command came first. When this
- * resolves, a quorum has the entries. Throws QuorateError.
+ * Commits the entries that `decide` computes from the current records, and calls it again after a conflict. When this
+ * resolves, a quorum has stored the entries. Throws QuorateError.
  */
 export async function recordCommand(
   room: VmParts,
@@ -63,7 +63,7 @@ export async function recordCommand(
     if (await room.records.commit(basis, changes, kind)) {
       const [first, ...others] = changes;
       const entries = [first.desired, ...others.map(({ desired }) => desired)] as const;
-      // Otherwise the VM's host logs it, when it reads the entry.
+      // A host that is in the view logs the command itself, when it reads the entry.
       for (const each of entries) if (!isInView(room, each.node)) room.tell(commandReason(each));
       return entries;
     }
@@ -76,7 +76,9 @@ export async function recordCommand(
   );
 }
 
-/** Waits until the VM's host has the command on its disk, as long as that host is there. */
+/**
+ * Waits until the VM's host has stored the command. It gives up after a timeout, or if that host is not in the view.
+ */
 export async function confirmation(
   room: VmParts,
   desired: DesiredVm,

@@ -29,7 +29,7 @@ export function definitionDigest(xml: string): string {
   return createHash("sha256").update(xml).digest("hex");
 }
 
-/** This host's inventory on its disk: one file of records, replaced as a whole, and the definitions by digest. */
+/** Stores this host's VMs on disk: one file of records, which is replaced as a whole, and the definitions by digest. */
 export class RecordStore {
   readonly #directory: string;
   readonly #definitions: string;
@@ -41,8 +41,9 @@ export class RecordStore {
   }
 
   /**
-   * Begins a life: a number higher than that of every earlier one. Nothing is done under it before it is `written`, which
-   * throws QuorateError DISK_FULL. A lost file is made up for by the clock, as for a heartbeat's incarnation.
+   * Starts an incarnation with a higher number than any earlier one. The number must not be used before `written`
+   * resolves, which may throw QuorateError DISK_FULL. If the file is lost, the wall clock supplies the number, as it
+   * does for heartbeats.
    */
   beginLife(logger: Logger): {
     readonly incarnation: number;
@@ -64,7 +65,7 @@ export class RecordStore {
     return { ...life, written: writeStateFile(path, life) };
   }
 
-  /** A file that cannot be trusted counts as none (`lost`): what runs here is then a copy that nobody ordered. */
+  /** A damaged file counts as empty and sets `lost`. Any instance that runs here then has no placement. */
   readRecords(logger: Logger): { inventory: VmInventory; lost: boolean } {
     const { state, refused } = takeStateFile(join(this.#directory, "records.state"), VmInventoryFileSchema);
     if (refused !== null) logger.error({ code: refused.code, hint: refused.hint }, refused.message);
@@ -75,7 +76,7 @@ export class RecordStore {
     };
   }
 
-  /** The same for who only looks: nothing is moved, for the owner may be writing. */
+  /** Reads the records without setting a damaged file aside, because the running service may be writing it. */
   peekRecords(logger: Logger): VmRecord[] {
     try {
       return readStateFile(join(this.#directory, "records.state"), VmInventoryFileSchema)?.records ?? [];
@@ -86,7 +87,7 @@ export class RecordStore {
     }
   }
 
-  /** Durable when it resolves. Throws QuorateError DISK_FULL. */
+  /** The write is durable when it resolves. Throws QuorateError DISK_FULL. */
   async writeRecords({ records, marks }: VmInventory): Promise<void> {
     const forgotten = records.filter(isForgottenWithBlanks);
     await writeStateFile(join(this.#directory, "records.state"), {
@@ -96,7 +97,10 @@ export class RecordStore {
     });
   }
 
-  /** The watchdog that was armed last and not taken down, by this life or an earlier one; null: none, or nobody knows. */
+  /**
+   * Returns the watchdog that this or an earlier incarnation left armed, or null if there is none or the file is
+   * damaged.
+   */
   readArmedWatchdog(logger: Logger): WatchdogConfig | null {
     const { state, refused } = takeStateFile(
       join(this.#directory, "watchdog.state"),
@@ -106,12 +110,12 @@ export class RecordStore {
     return state?.watchdog ?? null;
   }
 
-  /** Durable when it resolves. Throws QuorateError DISK_FULL. */
+  /** The write is durable when it resolves. Throws QuorateError DISK_FULL. */
   async writeArmedWatchdog(watchdog: WatchdogConfig | null): Promise<void> {
     await writeStateFile(join(this.#directory, "watchdog.state"), { watchdog });
   }
 
-  /** The definition of that digest; null when it is not here, or not whole any more. */
+  /** Returns the definition with this digest, or null if it is missing or damaged. */
   async readDefinition(digest: string): Promise<string | null> {
     if (!DIGEST.test(digest)) return null;
     try {
@@ -125,7 +129,7 @@ export class RecordStore {
     }
   }
 
-  /** Keeps a definition, durably; answers with its digest. Throws QuorateError DISK_FULL. */
+  /** Stores a definition durably and returns its digest. Throws QuorateError DISK_FULL. */
   async writeDefinition(xml: string): Promise<string> {
     const digest = definitionDigest(xml);
     if ((await this.readDefinition(digest)) === null) {
@@ -138,7 +142,7 @@ export class RecordStore {
     return existsSync(this.#pathOf(digest));
   }
 
-  /** Synchronous, so that it cannot overtake a later write of the same definition. */
+  /** This is synchronous, so that it cannot delete the result of a later write of the same definition. */
   removeDefinition(digest: string): void {
     rmSync(this.#pathOf(digest), { force: true });
   }

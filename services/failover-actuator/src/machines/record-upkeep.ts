@@ -27,17 +27,22 @@ export function isActive({ vms, orders }: Readonly<VmHostState>, vm: string): bo
   return copy !== null || record?.released === null || kind === "run" || kind === "incoming";
 }
 
-/** Gates and definitions follow the records of this host, and records follow what the definitions mean by now. */
+/**
+ * Keeps the gate's ruleset in line with this host's records, and the records in line with the current configuration.
+ */
 export class RecordUpkeep {
   readonly #options: RecordUpkeepOptions;
-  /** Not before; never while it is under way. */
+  /** The earliest time for the next update of storage networks. It is infinite while an update is running. */
   #refitAtMs = 0;
 
   constructor(options: RecordUpkeepOptions) {
     this.#options = options;
   }
 
-  /** At the start, when nobody else can be asked yet: shut from the first moment on, whoever wants what. */
+  /**
+   * Gates all recorded VMs at startup, whatever their desired state. It uses only local definitions, as no peer can be
+   * asked yet.
+   */
   async holdKnown(): Promise<void> {
     const { machines, definitions, holder, complain } = this.#options;
     for (const record of recordsToHold(Object.values(machines.host.vms).flatMap((vm) => vm.record ?? []))) {
@@ -50,13 +55,15 @@ export class RecordUpkeep {
     await holder.load().catch((error: unknown) => complain(error, "the packet filter for VMs is not loaded"));
   }
 
-  /** What an order needs is fetched while it is still being considered. */
+  /**
+   * Prefetches the definitions that the orders need, and adds them to the ruleset before the core acts on the orders.
+   */
   fetchFor({ orders }: VmAssignment): void {
     const { machines, definitions, holder, likelyHolders, complain } = this.#options;
     for (const order of orders) {
       if (order.kind !== "run" && order.kind !== "incoming") continue;
       const { vm, definition } = order.record;
-      // A VM that is about to start may have been defined anew on another host since it was held here.
+      // A VM that is about to start may have been redefined on another host since it was added to the ruleset.
       const runsHere = (machines.host.vms[vm]?.copy ?? null) !== null;
       if (runsHere && holder.has(vm) && definitions.peek(definition) !== undefined) continue;
       const find = (digest: string) => definitions.find(digest, likelyHolders());
@@ -66,7 +73,7 @@ export class RecordUpkeep {
     }
   }
 
-  /** What a machine's disks are to a failover depends on the configuration too: its record says so by the newest one. */
+  /** Updates the records, because whether a VM's disks allow a failover also depends on the configuration. */
   review(): void {
     for (const { record, known } of this.#own()) {
       const { storage, gated } = record;
@@ -77,8 +84,8 @@ export class RecordUpkeep {
   }
 
   /**
-   * Has definitions name the networks of their storage as they are configured now; what runs is as it was until its next
-   * start. One by one: every reading takes this process's time, and leases are kept by it.
+   * Rewrites definitions to name the currently configured storage networks, with effect from each VM's next start. It
+   * yields before each one, because parsing blocks the event loop, which also renews the leases.
    */
   async #refit(): Promise<void> {
     const { definitions, complain } = this.#options;
@@ -103,13 +110,13 @@ export class RecordUpkeep {
     this.#refitAtMs = hasFailed ? performance.now() + REFIT_AGAIN_MS : 0;
   }
 
-  /** The records that are this host's to write, with what they mean. */
+  /** The records that this host may write, with their parsed definitions. */
   #own(): { readonly record: VmRecord; readonly known: KnownDefinition }[] {
     const { machines, definitions } = this.#options;
     return Object.values(machines.host.vms).flatMap(({ record }) => {
       const known = record === null ? undefined : definitions.peek(record.definition);
       if (record === null || known === undefined) return [];
-      // Another host's by now, or nobody's.
+      // The VM was forgotten, or handed over to another host.
       const isOver = record.wanted === "undefined" || (record.released?.to ?? null) !== null;
       return isOver ? [] : [{ record, known }];
     });

@@ -1,7 +1,7 @@
 import type { NodeId } from "@quorate/contracts";
 import { InputRecorder, type VmCore } from "@quorate/runtime";
 
-/** Less than a service's first core may keep: a host with machines has three more. */
+/** These limits are below the default, because a host with VM management records three additional cores. */
 const LIMITS = { steps: 256, bytes: 400_000 };
 
 export function recorderFor<State, Input>(node: NodeId, core: VmCore): InputRecorder<State, Input> {

@@ -7,17 +7,20 @@ import type { VmParts } from "./machine-parts.ts";
 import type { KeptRecord } from "./inventory.ts";
 import { diskOfBoth } from "./same-disk.ts";
 
-/** For the record to be on disk: two tokens. */
+/** How many times to poll for the record to reach the disk. That takes two tokens at most. */
 const LOOKS_FOR_DISK = 40;
-/** Who asked waits too, and the bus is no slower where a token is long. */
+/**
+ * Caps the poll interval, because the operator is waiting and a long token does not make the disk or the bus slower.
+ */
 const LOOK_LIMIT_MS = 100;
 const HEAR_LIMIT_MS = 2000;
 const ASKED_AT_ONCE = 8;
 const HINT = "Give it its own name and UUID, or remove the other VM: quorate vm list";
 
 /**
- * Throws MACHINE_EXISTS when the name, the UUID, a MAC address or a disk is another machine's, stopped or running. Answers with what
- * another node, which gave it up, says of it last. `replica`: what is known of nodes that this process has not heard.
+ * Throws MACHINE_EXISTS if another VM, stopped or running, has the name, the UUID, a MAC address or a disk. Returns the
+ * last record of a forgotten VM of this name on another node, or null. `replica` supplies the records of nodes that
+ * have not reported to this process.
  */
 export async function refuseClash(
   room: VmParts,
@@ -35,7 +38,7 @@ export async function refuseClash(
   return after;
 }
 
-/** A definition, and the host whose files its local disks are. */
+/** A definition, and the host on which its local disks are. */
 interface Candidate {
   readonly node: NodeId;
   readonly meaning: VmDefinition;
@@ -54,7 +57,7 @@ export function refuseUnmanaged(room: VmParts, vm: string): void {
 
 /** Throws QuorateError if one of these VMs has the UUID, a MAC address or a disk of the definition. */
 export async function refuseOthers(room: VmParts, candidate: Candidate, others: readonly KeptRecord[]) {
-  // Of those that are not known here yet a few at a time: each takes this process's time, and leases are kept by it.
+  // Definitions are fetched a few at a time, because parsing blocks the event loop, which also renews the leases.
   for (let at = 0; at < others.length; at += ASKED_AT_ONCE) {
     await Promise.all(
       others.slice(at, at + ASKED_AT_ONCE).map((other) => refuseCommon(room, candidate, other)),
@@ -62,7 +65,7 @@ export async function refuseOthers(room: VmParts, candidate: Candidate, others: 
   }
 }
 
-/** What the other machine is started from next, and what it runs with: a definition that nobody has says nothing. */
+/** Checks against the other VM's next definition and its running one. An unavailable definition is skipped. */
 export async function refuseCommon(room: VmParts, candidate: Candidate, other: KeptRecord) {
   const { meaning } = candidate;
   const { node, record } = other;
@@ -78,14 +81,14 @@ export async function refuseCommon(room: VmParts, candidate: Candidate, other: K
   }
 }
 
-/** Two UUIDs of one number would share the user by which the kernel tells the machines' connections. */
+/** Two UUIDs that map to the same number would share the user by which the kernel recognises a VM's connections. */
 function refuseNumber({ uuid }: VmDefinition, { node, record }: KeptRecord, other: VmDefinition) {
   if (vmNumber(other.uuid) !== vmNumber(uuid)) return;
   const which = other.uuid === uuid ? `the UUID ${uuid}` : `a UUID that counts as the same as ${uuid}`;
   throw new QuorateError("MACHINE_EXISTS", `${record.vm} of node ${node} has ${which}.`, HINT);
 }
 
-/** Two NICs of one address on one bridge: each takes the other's frames away. */
+/** Two NICs with the same MAC address on one bridge would steal each other's frames. */
 function refuseMac(meaning: VmDefinition, { node, record }: KeptRecord, other: VmDefinition) {
   const both = meaning.nics.find(({ source, mac }) =>
     other.nics.some((their) => their.source === source && their.mac === mac),
@@ -98,10 +101,10 @@ function refuseMac(meaning: VmDefinition, { node, record }: KeptRecord, other: V
   );
 }
 
-/** Most clones begin as a copy of the XML, with the original's disk in it. */
+/** Most clones start as a copy of the XML, which still names the original's disk. */
 function refuseDisk(room: VmParts, candidate: Candidate, { node, record }: KeptRecord, other: VmDefinition) {
   const clash = diskOfBoth(candidate, { node, meaning: other });
-  // Whoever has lost a host with the file on top begins anew from the disk below.
+  // If the host with the overlay file is lost, the operator may define a new VM on the base image.
   if (clash === null || (clash.above === "other" && isOut(room, node))) return;
   const { source, target, above } = clash;
   const [name, whose] = [`${record.vm} of node ${node}`, `${candidate.meaning.name}'s ${target}`];
@@ -132,7 +135,10 @@ function isOut({ machines }: VmParts, node: NodeId): boolean {
   return members !== undefined && !members.includes(node);
 }
 
-/** Throws unless the other node has given the machine up, and has nothing left of it. */
+/**
+ * Returns the record if the other node has forgotten the VM and its instance has ended. Otherwise it throws
+ * QuorateError.
+ */
 function succeeded({ node, record }: KeptRecord): VmRecord {
   const { vm } = record;
   if (isGivenUp(record)) return record;
@@ -150,16 +156,16 @@ function succeeded({ node, record }: KeptRecord): VmRecord {
   );
 }
 
-/** Throws MACHINE_EXISTS when a new machine's name became another node's while this one was being taken in. */
+/** Throws MACHINE_EXISTS if another node took the new VM's name while this definition was being processed. */
 export function refuseLateName(room: VmParts, vm: string): void {
   const same = room.inventory.all().find(({ record }) => record.vm === vm);
   if (same !== undefined && same.node !== room.machines.host.config.node) succeeded(same);
 }
 
 /**
- * Two nodes can take in machines of one name before they have heard of each other. After this one's record is on disk
- * and reports had half a token to arrive, both see both: the newer record counts, of two new ones the lower node's, as
- * for the master. Whoever is not that takes his back and throws MACHINE_EXISTS.
+ * Resolves the race in which two nodes define the same name before either has the other's report. Once this record is
+ * on disk and reports have had half a token to arrive, both nodes see both records. As on the master, the newer record
+ * wins, and a tie goes to the lower node id. The loser withdraws its record and throws MACHINE_EXISTS.
  */
 export async function refuseRival(room: VmParts, vm: string, definition: string): Promise<void> {
   if (room.otherNodes().length === 0) return;

@@ -4,7 +4,7 @@ import type { KeptRecord } from "./inventory.ts";
 
 const ASK_LIMIT_MS = 2000;
 
-/** What nodes keep of each other's machines, for when one is gone. */
+/** Queries the replicas of the nodes' VM records, which remain available when a node has failed. */
 export class Replicas {
   readonly #bus: Bus;
   readonly #config: () => ClusterConfig;
@@ -16,11 +16,11 @@ export class Replicas {
     this.#complain = complain;
   }
 
-  /** Every node's records; null when no replica can be reached. */
+  /** Returns every node's records, or null if no replica is reachable. */
   async records(): Promise<KeptRecord[] | null> {
     const own = this.#bus.nodeId;
     const keepers = this.#config().nodes.flatMap(({ id, replication }) => (replication ? [id] : []));
-    // Its own first: it is a round trip nearer.
+    // The local replica is tried first, which saves a network round trip.
     for (const node of keepers.toSorted((left, right) => Number(right === own) - Number(left === own))) {
       try {
         const answer = await this.#bus.request("config-distributor", "inventory", node, {}, ASK_LIMIT_MS);
@@ -33,7 +33,10 @@ export class Replicas {
     return null;
   }
 
-  /** Of that node's machines; `null`: of this host's replica. Answers with null where it is not, or cannot be asked for. */
+  /**
+   * Fetches a definition from a node or, if `node` is null, from this host's replica. Returns null if it is
+   * unavailable.
+   */
   async definition(digest: string, node: NodeId | null): Promise<string | null> {
     const service = node === null ? "config-distributor" : "failover-actuator";
     const asked = node ?? this.#bus.nodeId;

@@ -17,19 +17,19 @@ export interface RunningWatchOptions {
   complain(error: unknown): void;
 }
 
-/** Changes are told; this is the fallback. */
+/** The interval of the fallback poll. Normally libvirt's events trigger a poll. */
 const LOOK_MS = 5000;
 
 interface Looked {
-  /** Of libvirt's and of ours, what it was compared by. */
+  /** What the last comparison saw: libvirt's change mark, the live XML, and the record's digests. */
   readonly mark: string | null;
   readonly xml: string;
   readonly basis: string;
 }
 
 /**
- * Compares the machines of this host as they run with their records. At rest that is one look at a file's date for each;
- * libvirt is asked for those that it has touched since.
+ * Compares this host's running VMs with their records. While nothing changes, a poll costs one stat per VM. libvirt is
+ * queried only for the VMs whose state file has changed.
  */
 export class RunningWatch {
   readonly #options: RunningWatchOptions;
@@ -37,11 +37,11 @@ export class RunningWatch {
   #timer: NodeJS.Timeout | undefined;
   #turn: Promise<void> | null = null;
   #again = false;
-  /** Why what runs cannot be compared at present; null: it can. */
+  /** Why the running VMs cannot be compared at present, or null if they can. */
   #problem: QuorateError | null = null;
-  /** Of single machines: the others are followed all the same. */
+  /** The problems of individual VMs, which do not affect the others. */
   readonly #problems = new Map<string, QuorateError>();
-  /** Whose NICs were looked at since a bridge of this host may have been made anew. */
+  /** The VMs whose NICs have been checked since the last link change, which may have recreated a bridge. */
   #plugged = new Set<string>();
   /** The running VMs with an Open vSwitch port that is not behind the gate. */
   #unhooked: ReadonlyMap<string, QuorateError> = new Map();
@@ -68,7 +68,7 @@ export class RunningWatch {
     }));
   }
 
-  /** Something may have changed. One look at a time; what changes during one gets another. */
+  /** Requests a poll. Polls never overlap, and a request during one causes another. */
   look(): void {
     this.#nameResets();
     this.#again = true;
@@ -78,7 +78,7 @@ export class RunningWatch {
     });
   }
 
-  /** The kernel has told of a change of this host's links. */
+  /** Called when the kernel reports a change of this host's links. */
   lookAtLinks(): void {
     this.#plugged = new Set();
     this.#options.holder.reviewPorts();
@@ -91,7 +91,9 @@ export class RunningWatch {
     await this.#turn;
   }
 
-  /** Such a guest keeps its process and runs again at once, so no poll of its state would notice. */
+  /**
+   * Logs guests that were reset after a panic. They keep their process and run again at once, so no poll would notice.
+   */
   #nameResets(): void {
     const { hypervisor, host, tell } = this.#options;
     const names = hypervisor.takeResets();
@@ -109,7 +111,7 @@ export class RunningWatch {
         await this.#replug();
         this.#problem = null;
       } catch (error) {
-        // Not known to be as it was: the next look compares it again.
+        // The VMs are not marked as compared, so the next poll tries again.
         const problem = error instanceof QuorateError ? error : null;
         const isKnown = problem !== null && problem.message === this.#problem?.message;
         this.#problem = problem;
@@ -141,7 +143,7 @@ export class RunningWatch {
       const basis = basisOf(record);
       if (known?.xml !== xml || known.basis !== basis) {
         const isCompared = await this.#compareOne(record, xml);
-        // Reading XML takes this process's time, and leases are kept by it.
+        // Parsing XML blocks the event loop, which also renews the leases.
         await nextTurn();
         if (!isCompared) continue;
       }
@@ -160,7 +162,7 @@ export class RunningWatch {
     for (const vm of names) plugged.add(vm);
   }
 
-  /** Says whether it could be; else the next look compares it again. */
+  /** Returns whether the comparison succeeded. If not, the next poll repeats it. */
   async #compareOne(record: VmRecord, live: string): Promise<boolean> {
     const { vm } = record;
     let problem: QuorateError | null = null;
@@ -184,12 +186,12 @@ export class RunningWatch {
     return isCompared;
   }
 
-  /** Answers with why nothing can be started from what runs; null: it can. */
+  /** Returns the reason why the VM could not be restarted from its current state, or null if it could. */
   async #compare(record: VmRecord, live: string): Promise<QuorateError | null> {
     const { definitions, holder, likelyHolders, found } = this.#options;
     const ran = await definitions.find(record.started?.definition ?? record.definition, likelyHolders());
     const next = await definitions.find(record.definition, likelyHolders());
-    // What cannot be read is no operator's word, but what ran: it follows on.
+    // An unreadable next definition came from the running VM, not from an operator, so it keeps following the VM.
     const before = next.meaning === null ? next.xml : ran.xml;
     const [runs, starts] = [runningDisks(ran.xml, live), followDisks(next.xml, live, before)];
     const given = givenDevices(live, next.xml, ran.xml);
@@ -204,16 +206,16 @@ export class RunningWatch {
       runs === null ? ran : await definitions.follow(runs),
       starts === null ? next : await definitions.follow(starts),
     ];
-    // The gates hold it by what could be read last.
+    // The gates use the last readable definition.
     const held = running.meaning === null ? ran : running;
     const problem = following.meaning === null ? following.problem : null;
-    // The same in other words: a storage that is called by its name there, say.
+    // XML that differs only in spelling, such as a storage given by name, completes to the same digest.
     const isSame = held.digest === ran.digest && following.digest === next.digest;
     const isBypassed = given.passesBy || this.#unhooked.has(record.vm);
     const gated = running.meaning !== null && relocatabilityOf(running.meaning).gated && !isBypassed;
     const isGatedAsBefore = !hasPorts || gated === (record.started?.gated ?? record.gated);
     if (isGiven && isSame && isGatedAsBefore && (running.meaning !== null || isBound)) return problem;
-    // The next renewal of a lease loads them.
+    // The next lease renewal loads these storages into the kernel.
     for (const { meaning } of [running, following]) if (meaning !== null) holder.holdStorage(meaning);
     const { meaning } = following;
     const fit =
@@ -235,7 +237,7 @@ export class RunningWatch {
   }
 }
 
-/** Of what runs here under the placement that its record names. */
+/** The records of the VMs that run on this host under the placement that their record names. */
 function runningRecords({ vms }: Readonly<VmHostState>): Map<string, VmRecord> {
   const found = new Map<string, VmRecord>();
   for (const { vm, record, copy } of Object.values(vms)) {

@@ -2,25 +2,28 @@ import { posix } from "node:path";
 import type { NodeId } from "@quorate/contracts";
 import type { DiskImage, VmDefinition, VmDisk } from "@quorate/host";
 
-/** Where a machine is, or would be, with what it writes on. */
+/** A VM's definition, and the host on which it runs or would run. */
 export interface Writer {
   readonly node: NodeId;
   readonly meaning: VmDefinition;
 }
 
-/** Two disks that do not go together, as messages have them. */
+/** A conflict between two VMs' disks, with the details for an error message. */
 export interface DiskClash {
-  /** The image that both have. */
+  /** The image that both VMs use. */
   readonly source: string;
-  /** That of the one machine, by its name in the guest. */
+  /** The target name of the first VM's disk, such as `vda`. */
   readonly target: string;
-  /** Who only stands on it, with a snapshot's file or another of its own on top: that is destroyed all the same. */
+  /**
+   * Which VM uses the image only as a backing file, or null if both write to it. Writing to a backing file corrupts the
+   * overlay.
+   */
   readonly above: "one" | "other" | null;
 }
 
 /**
- * The first image that both have, where that destroys what is on it or above it; null: none. What cannot be recognised is
- * no reason: one device by two names, one server by two addresses, an image that only a file's header names.
+ * Returns the first shared image whose use by both VMs would corrupt data, or null. It cannot detect one device under
+ * two names, one server under two addresses, or a backing file that only an image's header names.
  */
 export function diskOfBoth(one: Writer, other: Writer): DiskClash | null {
   const oneHost = one.node === other.node;
@@ -46,7 +49,8 @@ function writtenBy({ meaning }: Writer): readonly VmDisk[] {
 function isSame(left: DiskImage, right: DiskImage, oneHost: boolean): boolean {
   if (left.kind === "network" || right.kind === "network") {
     if (left.kind !== right.kind || left.source !== right.source) return false;
-    // Two lists of one cluster's monitors need not be equal. Without any, both mean what the host has configured.
+    // Two monitor lists of one Ceph cluster need only overlap. If both are empty, both mean the host's configured
+    // cluster.
     if (left.endpoints.length === 0 || right.endpoints.length === 0)
       return left.endpoints.length === right.endpoints.length;
     const names = new Set(left.endpoints.map(({ address, port }) => `${address} ${port}`));

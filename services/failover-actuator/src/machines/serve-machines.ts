@@ -13,7 +13,7 @@ import { renameVm } from "./rename.ts";
 import { wish } from "./wish.ts";
 import { cancelMove } from "./cancel-move.ts";
 
-/** What operators and other nodes can ask of a node's machines. */
+/** Serves the VM requests of operators and of other nodes. */
 export function serveVms(bus: Bus, room: VmParts): BusSubscription[] {
   const service = "failover-actuator";
   const definer = new Definer(room);

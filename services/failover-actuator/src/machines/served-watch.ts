@@ -11,8 +11,9 @@ export interface ServedWatchOptions {
 const LOOK_EVERY_MS = 1000;
 
 /**
- * Which machines here a storage that is gone does not serve. That it takes no new connections says nothing of theirs: a storage
- * that is full, or closed for maintenance, goes on with those that it has.
+ * Finds the VMs on this host that an unreachable storage no longer serves. A failed probe says nothing about their
+ * existing connections: a storage that is full, or closed for maintenance, refuses new connections but keeps serving
+ * old ones.
  */
 export class ServedWatch {
   readonly #options: ServedWatchOptions;
@@ -25,7 +26,7 @@ export class ServedWatch {
     this.#options = options;
   }
 
-  /** From now on these are gone. */
+  /** Sets the storages that are currently unreachable. */
   follow(gone: readonly string[]): void {
     this.#gone = gone;
     void this.#look();
@@ -40,7 +41,7 @@ export class ServedWatch {
     clearTimeout(this.#timer);
     const gone = this.#gone;
     const vms = gone.length === 0 ? [] : await this.#unserved(gone);
-    // Another look has begun meanwhile, or nobody wants to know.
+    // The result is obsolete if the watcher was closed or a newer poll has begun.
     if (this.#closed || gone !== this.#gone) return;
     if (vms.join() !== this.#told) {
       this.#told = vms.join();
@@ -60,7 +61,7 @@ export class ServedWatch {
       const served = await gate.served(gone.flatMap((name) => endpointOf(name) ?? []));
       return needing.filter((vm) => !served.includes(vm)).sort();
     } catch (error) {
-      // Not known is not unserved.
+      // A VM whose state is unknown is not reported as unserved.
       complain(error);
       return [];
     }

@@ -1,10 +1,10 @@
 import { type ClusterConfig, drainLeftMs, type NodeId } from "@quorate/contracts";
 import type { VmsSettings } from "@quorate/core-failover";
 
-/** A wall clock that is set anew is noticed within this time. */
+/** A step of the wall clock is noticed within this time. */
 const LOOK_AGAIN_MS = 60_000;
 
-/** What the newest configuration says by now: a maintenance ends by itself, and no document comes then. */
+/** Applies the VM settings, and recomputes them over time, because a drain expires without a new config revision. */
 export class SettingsInForce {
   readonly #node: NodeId;
   readonly #apply: (settings: VmsSettings) => void;
@@ -16,10 +16,11 @@ export class SettingsInForce {
     this.#apply = apply;
   }
 
-  /** From now on; it has the section `machines`. */
+  /** Switches to this configuration, which must have the section `machines`. */
   follow(config: ClusterConfig): void {
     clearTimeout(this.#timer);
-    // One reading for both: a maintenance that ends between two would never end for the settings.
+    // Settings and timer share one clock reading. A drain that expired between two readings would never end in the
+    // settings.
     const wallMs = Date.now();
     const settings = settingsOf(config, this.#node, wallMs);
     if (settings === null || this.#closed) return;
@@ -34,7 +35,7 @@ export class SettingsInForce {
   }
 }
 
-/** What the cluster's configuration says at this moment; null without the section `machines`. */
+/** Returns the VM settings at the time `wallMs`, or null without the section `machines`. */
 export function settingsOf(config: ClusterConfig, node: NodeId, wallMs: number): VmsSettings | null {
   const { machines, nodes, tokenMs } = config;
   if (machines === undefined) return null;
@@ -50,7 +51,10 @@ export function settingsOf(config: ClusterConfig, node: NodeId, wallMs: number):
   };
 }
 
-/** In how long a maintenance may be over, or a watchdog's driver loaded; null when neither can be. */
+/**
+ * Returns the delay after which a drain may have expired or a watchdog's driver been loaded, or null if neither can
+ * happen.
+ */
 function lookAgainMs({ nodes, watchdog }: ClusterConfig, wallMs: number): number | null {
   const left = nodes.map((node) => drainLeftMs(node, wallMs)).filter((endsMs) => endsMs > 0);
   return left.length === 0 && watchdog === undefined ? null : Math.min(LOOK_AGAIN_MS, ...left);

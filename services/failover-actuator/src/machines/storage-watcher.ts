@@ -16,17 +16,19 @@ import { recorderFor } from "./recorder-for.ts";
 export interface StorageWatcherOptions {
   readonly node: NodeId;
   readonly probe: StorageProbe;
-  /** What machines need, by name; asked anew at every turn. */
+  /** The names of the storages that VMs need. It is called at every tick. */
   names(): readonly string[];
   nowUs(): number;
   goneChanged(gone: readonly string[]): void;
   tell(reasons: readonly Reason[]): void;
 }
 
-/** New machines' storages are noticed within this time. */
+/** The storages of new VMs are noticed within this time. */
 const REFRESH_MS = 1000;
 
-/** Turns the core that knows which storages answer this host; only what has an address can be asked. */
+/**
+ * The shell of the core that tracks which storages this host can reach. Only storages with an IP address are probed.
+ */
 export class StorageWatcher {
   readonly recorder: InputRecorder<StorageWatchState, Given<StorageWatchInput>>;
   readonly #options: StorageWatcherOptions;
@@ -51,7 +53,7 @@ export class StorageWatcher {
     return Object.entries(this.#state.storages).map(([storage, { gone }]) => [storage, !gone]);
   }
 
-  /** What is wrong with the storages, or with looking at them; by name. */
+  /** The failures of storages or of their probes, sorted by storage name. */
   get problems(): Reason[] {
     return Object.entries(this.#state.storages)
       .sort(([left], [right]) => (left < right ? -1 : 1))
@@ -111,7 +113,10 @@ export class StorageWatcher {
   }
 }
 
-/** `10.0.9.1:10809`, as records name their storages; null for what is no address (a path, a Ceph pool). */
+/**
+ * Parses a storage name such as `10.0.9.1:10809`. Returns null for a name that is no address, such as a path or a Ceph
+ * pool.
+ */
 export function endpointOf(name: string): StorageEndpoint | null {
   const [, address = "", port] = /^(.+):(\d+)$/.exec(name) ?? [];
   return isIP(address) === 0 ? null : { address, port: Number(port) };

@@ -5,14 +5,14 @@ import type { PowerDevice } from "@quorate/host";
 const LOOK_AGAIN_MS = 1000;
 
 export interface SwitchOffOptions {
-  /** How long `off` may take to show. */
+  /** How long the device may take to report the host as off. */
   readonly limitMs: number;
   readonly signal: AbortSignal;
-  /** Asked right before anything is switched off: the host may be back, or another the master. */
+  /** Checked just before the power is cut, because the host may have returned or the master may have changed. */
   isWanted(): boolean;
 }
 
-/** Has a host switched off, unless it is. Resolves when its device says that it is off; throws QuorateError else. */
+/** Switches a host off unless it is off already. Resolves when its device reports it as off, or throws QuorateError. */
 export async function switchOff(
   device: PowerDevice,
   { limitMs, signal, isWanted }: SwitchOffOptions,

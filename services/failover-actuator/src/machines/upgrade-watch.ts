@@ -14,8 +14,8 @@ export function olderMembers({
 }
 
 /**
- * Says in this host's report that an upgrade is under way. The host that is upgraded last never hears an older one, so it
- * learns that from the others, which go on saying it until `quorate upgrade` must have ended.
+ * Flags in this host's report that an upgrade is in progress. The host that is upgraded last never sees an older one,
+ * so it learns of the upgrade from the others, which keep the flag until `quorate upgrade` must have ended.
  */
 export class UpgradeWatch {
   #olderHeardMs = Number.NEGATIVE_INFINITY;

@@ -12,7 +12,10 @@ interface Wishes {
   readonly by?: Issuer | undefined;
 }
 
-/** Starts, stops or forgets a VM, or sets its policies. Without the cluster's records only the VM's own host can. */
+/**
+ * Starts, stops or forgets a VM, or sets its policies. Without the cluster's records, this works only on the VM's own
+ * host.
+ */
 export async function wish(room: VmParts, vm: VmId, wishes: Wishes) {
   const { wanted, prio, move, relocateAfterMs, by = null } = wishes;
   const settings = {

@@ -1,4 +1,4 @@
-/** What requests and operators' commands need of the firmware state. */
+/** Serves the firmware state (UEFI variables and TPM state) to other hosts and to operators' commands. */
 import { type FeatureInUse, type FirmwareContent, quotedForShell } from "@quorate/contracts";
 import type { Bus, BusSubscription } from "@quorate/runtime";
 import type { Inventory } from "../inventory.ts";
@@ -22,7 +22,7 @@ export function serveFirmware(bus: Bus, firmware: FirmwareSync): BusSubscription
   ];
 }
 
-/** The files of a VM, for a backup. Undefined: it has none. Throws QuorateError. */
+/** Returns a VM's firmware files for a backup, or undefined if it has none. Throws QuorateError. */
 export async function exportFirmware(
   firmware: FirmwareSync,
   xml: string,
@@ -44,7 +44,10 @@ export async function canMoveVariables(firmware: FirmwareSync, xml: string): Pro
   return state === null ? isCertain : contentFor(nvram, state.files)?.slot === nvram.slot;
 }
 
-/** Any other VM has its files where an older version expects them, on the host where it ran last. */
+/**
+ * Lists the renamed or restored VMs that prevent a downgrade. Any other VM has its files where an older version expects
+ * them, on the host where it last ran.
+ */
 export function firmwareInUse(firmware: FirmwareSync, inventory: Pick<Inventory, "all">): FeatureInUse[] {
   const vms = inventory.all().flatMap(({ record: { vm, definition, wanted } }) => {
     const uuid = wanted === "undefined" ? undefined : firmware.ofDigest(definition)?.uuid;

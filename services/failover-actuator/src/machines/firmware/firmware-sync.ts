@@ -33,7 +33,9 @@ import { FirmwareStore } from "./store.ts";
 export const FIRMWARE_FEATURE = "firmware-state";
 const POLL_MS = 1000;
 const NOTICE_DELAY_MS = 20;
-/** Firmware writes its variables for seconds on end while it boots, which is no problem to report. */
+/**
+ * How long files may keep changing before that is reported. Firmware writes its variables for several seconds at boot.
+ */
 const BUSY_LIMIT_MS = 60_000;
 /** How long a host that is being stopped waits for another to fetch a VM's last writes. */
 const HANDOVER_LIMIT_MS = 3000;
@@ -46,7 +48,7 @@ export interface FirmwareSyncOptions {
   /** Up to this placement, the host ran a version that did not save firmware state. */
   readonly unsavedUntil: PlacementName;
   config(): ClusterConfig;
-  /** The files of each managed definition that has some, by its digest. */
+  /** The firmware files of each managed definition that has any, by digest. */
   definitions(): ReadonlyMap<string, VmFirmware>;
   complain(error: unknown): void;
 }
@@ -68,12 +70,12 @@ export class FirmwareSync {
   readonly #peers: FirmwarePeers;
   readonly #files: LocalFiles;
   readonly #turns = new Map<string, Promise<unknown>>();
-  /** How often in a row each VM's files were read with the same stamps, placement and stored version. */
+  /** For each VM, how many times in a row its files were read with the same stamps, placement and stored version. */
   readonly #read = new Map<string, { basis: string; times: number }>();
   readonly #failing = new Map<string, { vm: string; error: QuorateError; reportAtMs: number }>();
-  /** The failing VMs whose files are being tried again. */
+  /** The failing VMs whose files are being retried. */
   readonly #retrying = new Set<string>();
-  /** The stamps with which each VM's leftovers were noted last. */
+  /** The file stamps at which each VM's leftover files were last recorded. */
   #noted = new Map<string, string>();
   #fetchProblem: QuorateError | null = null;
   #changes = 0;
@@ -107,7 +109,7 @@ export class FirmwareSync {
     this.#run(this.#note);
   }
 
-  /** For this host's report. Undefined: its index is empty. */
+  /** The revision of this host's index, for its report. It is undefined while the index is empty. */
   get revision(): string | undefined {
     return this.#changes === 0 ? undefined : `${this.#options.machines.host.incarnation}.${this.#changes}`;
   }
@@ -138,17 +140,19 @@ export class FirmwareSync {
     if (node !== this.#options.bus.nodeId) this.#peers.hear(node, revision);
   }
 
-  /** The files of this definition that have to be copied between hosts. Throws QuorateError DEFINITION_BROKEN. */
+  /**
+   * Returns the definition's firmware files that must be copied between hosts. Throws QuorateError DEFINITION_BROKEN.
+   */
   of(xml: string): VmFirmware | null {
     return this.#unshared(firmwareOf(xml));
   }
 
-  /** The same for a managed definition, by its digest. Null also while it has not been read. */
+  /** Like `of`, for the digest of a managed definition. It also returns null until the definition has been parsed. */
   ofDigest(digest: string): VmFirmware | null {
     return this.#unshared(this.#options.definitions().get(digest) ?? null);
   }
 
-  /** False while a failover could lose the VM's present state. */
+  /** Returns false while a failover could lose the VM's current firmware state. */
   isSaved({ node, record }: KeptRecord): boolean {
     const uuid = this.ofDigest(record.started?.definition ?? record.definition)?.uuid;
     if (uuid === undefined) return true;
@@ -164,24 +168,24 @@ export class FirmwareSync {
     if (uuid === undefined) return [];
     const [older, stored] = [this.#olderHosts(), this.store.header(uuid)?.version];
     const isUnsaved = stored === undefined || comparePlacements(stored.placement, record.placement) < 0;
-    // An older host sends nothing, so what the VM has written there is there alone.
+    // A host of an older version sends no state, so what the VM wrote on it exists only there.
     if (isUnsaved && older.includes(node)) return this.#hosts().filter((host) => host !== node);
     return stored === undefined ? [] : older;
   }
 
-  /** This host's state of a VM, including its last writes here, if that is newer than `after`. */
+  /** Returns this host's state of a VM, including its latest writes here, if that is newer than `after`. */
   async stateAfter(uuid: string, after: FirmwareVersion | null): Promise<FirmwareState | null> {
     await this.#capture(uuid);
     return isNewer(this.store.header(uuid)?.version, after ?? undefined) ? this.store.read(uuid) : null;
   }
 
   /**
-   * Fetches the newest state from all members. `isCertain`: no host can have files that it lacks. Throws QuorateError if too
-   * few answer, because a VM that starts with an empty TPM would replace the good state everywhere.
+   * Fetches the newest state from all members. `isCertain` means that no host can have newer files. Throws QuorateError
+   * if too few answer, because a VM that starts with an empty TPM would overwrite the good state everywhere.
    */
   async collect({ uuid, vm }: VmFirmware): Promise<{ state: FirmwareState | null; isCertain: boolean }> {
     await this.#capture(uuid);
-    // A damaged copy must be found now, or the others would be asked only for newer ones.
+    // This read detects a damaged local file. Otherwise the other hosts would be asked only for newer versions.
     this.store.read(uuid);
     const asked = this.#members();
     const answered = await Promise.all(asked.map((node) => this.#peers.fetch(node, uuid)));
@@ -199,7 +203,7 @@ export class FirmwareSync {
     return { state: this.store.read(uuid), isCertain: count === this.#hosts().length && !isFailing };
   }
 
-  /** Before a start. Throws QuorateError. */
+  /** Installs the newest state before a VM starts. Throws QuorateError. */
   async install(xml: string, placement: PlacementName): Promise<void> {
     const firmware = this.of(xml);
     if (firmware === null) return;
@@ -210,25 +214,25 @@ export class FirmwareSync {
     await this.#inTurn(firmware.uuid, () => this.#files.install(firmware, placement, isActive));
   }
 
-  /** After a VM has ended: reads its files before the record says that it may start elsewhere, or be forgotten. */
+  /** Saves the files of a VM that has ended, before its record allows it to start elsewhere or to be forgotten. */
   async captureLast(vm: string): Promise<void> {
     const record = this.#options.machines.host.vms[vm]?.record ?? null;
     const firmware = record === null ? null : this.ofDigest(record.started?.definition ?? record.definition);
     if (firmware === null) return;
     await this.#capture(firmware.uuid);
-    // Nobody can ask a host for the state once it has left.
+    // A stopping host waits for another host to fetch the state, because it cannot be asked once it is down.
     const endMs = performance.now() + HANDOVER_LIMIT_MS;
     const isAwaited = () => this.#options.machines.host.leaving !== null && this.#isOnlyHere(firmware.uuid);
     while (isAwaited() && performance.now() < endMs) await delay(NOTICE_DELAY_MS);
   }
 
-  /** Before an incoming live migration. Throws QuorateError. */
+  /** Prepares for an incoming live migration. Throws QuorateError. */
   async expectArrival(xml: string): Promise<void> {
     const firmware = this.of(xml);
     if (firmware !== null) await this.#inTurn(firmware.uuid, () => this.#files.expectArrival(firmware));
   }
 
-  /** For a VM that is being defined anew: takes over its files on this host. Throws QuorateError. */
+  /** Stores the local files of a newly defined VM as its state. Throws QuorateError. */
   async adopt(xml: string, { isRunning = false } = {}): Promise<void> {
     const firmware = this.of(xml);
     if (firmware === null) return;
@@ -286,7 +290,7 @@ export class FirmwareSync {
       const [claim, stored] = [this.store.claim(defined.uuid), this.store.header(defined.uuid)?.version];
       const role = roleOfFiles({ record, copy, claimed: claim?.placement ?? null, stored, unsavedUntil });
       if (role === null) return [];
-      // The definition of a stopped VM may name other files by now.
+      // A stopped VM may have been redefined with other files, so the claim names those that it ran with.
       const ran = role === "stopped" && samePlacement(claim?.placement, placement) ? claim : undefined;
       return [{ firmware: ran ?? defined, placement, role }];
     });
@@ -300,10 +304,10 @@ export class FirmwareSync {
       this.#read.delete(uuid);
       if (this.#failing.delete(uuid)) this.#changed();
     }
-    // A file that hangs must not delay the saving of the other VMs.
+    // Failing VMs are retried separately, so that a file that hangs does not delay saving the other VMs.
     for (const uuid of this.#failing.keys()) this.#run(() => this.#retry(uuid));
     const healthy = sources.filter(({ firmware }) => !this.#failing.has(firmware.uuid));
-    // If one begins to hang, each VM is tried by itself.
+    // If the batch fails because a file has started to hang, each VM is tried separately.
     const stamps = await this.#options.disk
       .stamps(healthy.flatMap(({ firmware }) => firmware.files))
       .catch(() => null);
@@ -320,7 +324,7 @@ export class FirmwareSync {
     await this.#capture(uuid).finally(() => this.#retrying.delete(uuid));
   }
 
-  /** The claims to files of managed VMs that have run elsewhere since. */
+  /** The claims to files of managed VMs that have since run on another host. */
   #supersededClaims(): FirmwareClaim[] {
     const uuids = new Set([...this.#options.definitions().values()].map(({ uuid }) => uuid));
     for (const { firmware } of this.#sources()) uuids.delete(firmware.uuid);
@@ -329,7 +333,10 @@ export class FirmwareSync {
       .filter((claim) => isSuperseded(claim, this.store.header(claim.uuid)?.version));
   }
 
-  /** A failed migration or a power cut leaves files that no claim describes. They would pass for an operator's own. */
+  /**
+   * Records the files that a failed migration or a power cut left behind, so they are not mistaken for an operator's
+   * own.
+   */
   async #noteLeftovers(): Promise<void> {
     await this.store.load();
     const claims = this.#supersededClaims();
@@ -358,7 +365,9 @@ export class FirmwareSync {
     return read?.basis === this.#basisOf(source, stamps) && read.times > 1;
   }
 
-  /** A failure is reported as a problem, and never stops the VM or its host. */
+  /**
+   * Saves a VM's files if they have changed. A failure is reported as a problem, and never stops the VM or its host.
+   */
   #capture(uuid: string): Promise<void> {
     const find = () => this.#sources().find(({ firmware }) => firmware.uuid === uuid);
     return this.#inTurn(uuid, async () => {
@@ -388,7 +397,7 @@ export class FirmwareSync {
     });
   }
 
-  /** Only managed VMs are fetched, so that the state of a forgotten one can be deleted. */
+  /** Only the state of managed VMs is fetched, so that the state of a forgotten VM can be deleted. */
   async #fetchNewer(): Promise<void> {
     await this.store.load();
     const members = this.#members();
@@ -414,7 +423,7 @@ export class FirmwareSync {
   #changed(): void {
     this.#changes += 1;
     const changes = this.#changes;
-    // Many changes in a row, as at the start of the process, make one notice.
+    // The delay merges a burst of changes, such as at startup, into one notification.
     setTimeout(() => {
       if (changes === this.#changes && this.#timer !== undefined)
         this.#peers.notify(this.#members(), this.revision ?? "");
@@ -443,7 +452,7 @@ function startsWithOlderState(vm: string, node: NodeId): QuorateError {
   );
 }
 
-/** One run at a time. A call during a run causes one more. */
+/** Returns a function that runs `job` without overlap. Calls during a run cause one more run. */
 function serially(job: () => Promise<void>): () => Promise<void> {
   let [isRunning, isDue] = [false, false];
   return async () => {

@@ -13,7 +13,10 @@ import { type FirmwareDisk, firmwareFileError, type VmFirmware } from "@quorate/
 import { contentFor, merged, nextVersion } from "./rules.ts";
 import type { FirmwareStore } from "./store.ts";
 
-/** Copies between libvirt's files and this host's store. Calls for one VM must not overlap. All throw QuorateError. */
+/**
+ * Copies between libvirt's files and this host's store. Calls for one VM must not overlap. All methods throw
+ * QuorateError.
+ */
 export class LocalFiles {
   readonly #node: NodeId;
   readonly #disk: FirmwareDisk;
@@ -25,14 +28,14 @@ export class LocalFiles {
     this.#store = store;
   }
 
-  /** Stores what the VM has written under this placement. A file that cannot be read does not hold up the other one. */
+  /** Stores what the VM has written under this placement. An unreadable file does not prevent storing the other one. */
   async capture(firmware: VmFirmware, placement: PlacementName, role: "running" | "stopped"): Promise<void> {
     const { uuid, vm } = firmware;
     const [claim, stored] = [this.#store.claim(uuid), this.#store.header(uuid)];
     const isClaimed = samePlacement(claim?.placement, placement);
     const { read, problem } = await this.#readAll(firmware.files, role === "running");
     const own = role === "running" ? read : read.filter((file) => !this.#isOfRival(uuid, file));
-    // A stopped VM's files count only when they change, or they would overrule files that were adopted on another host.
+    // A stopped VM's files count only when they change, or they would override files that were adopted on another host.
     const known: Readonly<FirmwareClaim["files"]> | undefined =
       role === "running" || !isClaimed ? stored?.files : claim?.files;
     const isChanged = own.some((file) => contentFor(file, known)?.digest !== file.digest);
@@ -46,7 +49,7 @@ export class LocalFiles {
     if (problem !== null) throw problem;
   }
 
-  /** For a VM that is new to the cluster: its files here become the newest version, unless Quorate has left them here. */
+  /** Stores a new VM's local files as its newest version, unless they are leftovers of an earlier run under Quorate. */
   async adopt(firmware: VmFirmware): Promise<void> {
     const { uuid, vm } = firmware;
     await this.#disk.stamps(firmware.files);
@@ -63,7 +66,7 @@ export class LocalFiles {
     await this.#store.setClaim({ uuid, vm, placement: null, files: withDigests(own, own) });
   }
 
-  /** For a VM that is adopted while it runs: its writes must outrank what is stored from a time when it was managed before. */
+  /** Adopts a running VM. Its writes must outrank any state that was stored while it was managed earlier. */
   async adoptRunning({ uuid, vm, files }: VmFirmware): Promise<void> {
     const continues = this.#store.header(uuid)?.version.placement;
     if (continues === undefined) return;
@@ -71,13 +74,15 @@ export class LocalFiles {
     await this.#store.setClaim(claim);
   }
 
-  /** Before an incoming migration, which leaves blank files behind if it fails. The claim has them noted as leftovers. */
+  /**
+   * Claims the files before an incoming migration, so that the blank files of a failed one are recorded as leftovers.
+   */
   async expectArrival({ uuid, vm, files }: VmFirmware): Promise<void> {
     const free = files.filter(({ path }) => this.#store.rivalClaim(uuid, path) === undefined);
     await this.#store.setClaim({ uuid, vm, placement: null, files: withDigests(free, []) });
   }
 
-  /** Notes what the claimed files hold now, so that a later `adopt` does not take them for the VM's newest. */
+  /** Records the digests of the claimed files, so that a later `adopt` does not take them for the VM's newest state. */
   async noteLeftovers(claim: FirmwareClaim): Promise<void> {
     const { read } = await this.#readAll(claim.files, false);
     // Another VM may have claimed one of the files during the read.
@@ -86,7 +91,7 @@ export class LocalFiles {
     if (JSON.stringify(next) !== JSON.stringify(claim)) await this.#store.setClaim(next);
   }
 
-  /** Gives libvirt the stored files before a start. `isActive`: whether the VM of that name has a process on this host. */
+  /** Gives libvirt the stored files before a start. `isActive` returns whether a VM has an instance on this host. */
   async install(
     firmware: VmFirmware,
     placement: PlacementName,
@@ -104,7 +109,7 @@ export class LocalFiles {
       if (rival !== undefined && rival.vm !== vm && isActive(rival.vm)) throw sharedFile(vm, rival.vm, file);
     }
     const ofRivals = read.filter((file) => this.#isOfRival(uuid, file));
-    // No await lies between the check and this claim, so the second of two simultaneous starts is refused.
+    // There is no await between the check and this claim, so the second of two simultaneous starts is refused.
     await this.#store.setClaim({ uuid, vm, placement: null, files: withDigests(files, read) });
     for (const file of files) {
       const [wanted, found] = [contentFor(file, stored), contentFor(file, read)];
@@ -116,7 +121,7 @@ export class LocalFiles {
     await this.#store.setClaim({ uuid, vm, placement, files: withDigests(files, stored ?? []) });
   }
 
-  /** After a power cut, a start may come before the first poll has found the last writes of the run before. */
+  /** After a power cut, a start may come before the first poll has saved the last writes of the previous run. */
   async #captureEarlierRun({ uuid, vm }: VmFirmware): Promise<void> {
     const claim = this.#store.claim(uuid);
     if (claim?.vm !== vm || claim.placement === null) return;

@@ -7,13 +7,13 @@ const SERVICE = "failover-actuator";
 const TIMEOUT_MS = 2000;
 const EMPTY = knownIndex({ revision: "", entries: [], failing: [] });
 
-/** Which versions the other hosts have, and the requests that fetch them. */
+/** Tracks which firmware versions the other hosts have, and fetches them. */
 export class FirmwarePeers {
   readonly indexes = new Map<NodeId, KnownIndex>();
   readonly #bus: Bus;
   readonly #store: FirmwareStore;
   readonly #changed: () => void;
-  /** The revision that each host has named last, while its index is being fetched. */
+  /** The latest revision announced by each host whose index is being fetched. */
   readonly #fetching = new Map<NodeId, string>();
 
   constructor(bus: Bus, store: FirmwareStore, changed: () => void) {
@@ -29,14 +29,17 @@ export class FirmwarePeers {
     else if (revision !== this.indexes.get(node)?.revision) void this.#fetchIndex(node, revision);
   }
 
-  /** Tells these hosts of a new revision now. Without that they learn of it from the next report. */
+  /** Notifies these hosts of a new revision at once. Otherwise they learn of it from the next report. */
   notify(nodes: readonly NodeId[], revision: string): void {
     const body = { node: this.#bus.nodeId, revision };
     for (const node of nodes)
       void orNull(this.#bus.request(SERVICE, "machine-firmware-changed", node, body, TIMEOUT_MS));
   }
 
-  /** Stores that host's state of the VM if it is newer. Says whether the host answered. Throws QuorateError DISK_FULL. */
+  /**
+   * Stores that host's state of the VM if it is newer. Returns whether the host answered. Throws QuorateError
+   * DISK_FULL.
+   */
   async fetch(node: NodeId, uuid: string): Promise<boolean> {
     const body = { uuid, after: this.#store.header(uuid)?.version ?? null };
     const answer = await orNull(this.#bus.request(SERVICE, "machine-firmware", node, body, TIMEOUT_MS));
@@ -55,7 +58,7 @@ export class FirmwarePeers {
     const answer = await orNull(this.#bus.request(SERVICE, "machine-firmware-index", node, {}, TIMEOUT_MS));
     const latest = this.#fetching.get(node) ?? revision;
     this.#fetching.delete(node);
-    // The host's next report asks again.
+    // The host's next report causes another attempt.
     if (answer === null) return void this.indexes.delete(node);
     this.indexes.set(node, knownIndex(answer.index));
     this.#changed();

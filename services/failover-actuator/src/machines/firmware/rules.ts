@@ -1,4 +1,4 @@
-/** The decisions on a VM's UEFI variables and TPM state. Pure. */
+/** Pure rules for the versions of a VM's UEFI variables and TPM state. */
 import type {
   FirmwareClaim,
   FirmwareContent,
@@ -19,14 +19,14 @@ import {
 
 type Copy = VmHostState["vms"][string]["copy"];
 
-/** A missing version is older than any. */
+/** A missing version is older than any other. */
 export function isNewer(left: FirmwareVersion | undefined, right: FirmwareVersion | undefined): boolean {
   if (left === undefined || right === undefined) return left !== undefined;
   const order = comparePlacements(left.placement, right.placement);
   return (order || left.sequence - right.sequence || left.node - right.node) > 0;
 }
 
-/** The version for files that were read under `placement`. Null: the VM has run under a later placement since. */
+/** Returns the version for files read under `placement`, or null if the VM has since run under a later placement. */
 export function nextVersion(
   stored: FirmwareVersion | undefined,
   placement: PlacementName,
@@ -38,14 +38,15 @@ export function nextVersion(
 }
 
 /**
- * What this host's files are to the VM of its record. `running`: the VM uses them now. `stopped`: it has left them here,
- * or is leaving, so libvirt may delete them.
- * Null: they may be left over from an earlier run, or half written by a start or an incoming migration.
+ * Classifies this host's firmware files of a VM.
+ * - `running`: the VM is using them.
+ * - `stopped`: the VM has ended here or is migrating away, so libvirt may delete them.
+ * - null: they may be left over from an earlier run, or half written by a start or an incoming migration.
  */
 export function roleOfFiles(facts: {
   readonly record: VmRecord;
   readonly copy: Copy;
-  /** The placement for which this host has last installed or read them. */
+  /** The placement for which this host last installed or read the files. */
   readonly claimed: PlacementName | null;
   readonly stored: FirmwareVersion | undefined;
   /** Up to this placement, the host ran a version that did not save firmware state. */
@@ -67,7 +68,10 @@ export function isSuperseded({ placement, continues }: FirmwareClaim, stored: Fi
   return placement === null || comparePlacements(continues ?? placement, stored.placement) < 0;
 }
 
-/** A definition that names another file starts with that file, as it does under plain libvirt. */
+/**
+ * Finds the stored content for a file. A definition that names a different file gets none, and starts with that file as
+ * it would under plain libvirt.
+ */
 export function contentFor<Stored extends FirmwareFile>(
   file: FirmwareFile,
   stored: readonly Stored[] = [],
@@ -113,8 +117,8 @@ export function newestOf(uuid: string, indexes: ReadonlyMap<NodeId, KnownIndex>)
 }
 
 /**
- * Whether another host would start the VM with its present state: a majority has the newest version, and that is from the
- * present run. `indexes` has an entry for each host whose version saves firmware state.
+ * Whether another host would start the VM with its current state: a majority has the newest version, and that version
+ * is from the current run. `indexes` has an entry for each host whose release saves firmware state.
  */
 export function isSaved(
   { uuid, node, record }: { readonly uuid: string; readonly node: NodeId; readonly record: VmRecord },

@@ -18,7 +18,10 @@ type Header = FirmwareEntry & { readonly files: readonly Omit<FirmwareContent, "
 const readState = (path: string) => readStateFile(path, FirmwareStateSchema);
 const readClaim = (path: string) => readStateFile(path, FirmwareClaimSchema);
 
-/** This host's copy of every VM's firmware state, and its claims. Contents stay on disk. Writes throw QuorateError DISK_FULL. */
+/**
+ * Stores every VM's firmware state and this host's claims, which record whose state a local libvirt file holds. Only
+ * headers are cached; contents stay on disk. Writes throw QuorateError DISK_FULL.
+ */
 export class FirmwareStore {
   readonly #directory: string;
   readonly #changed: () => void;
@@ -48,7 +51,7 @@ export class FirmwareStore {
     return this.#headers.get(uuid);
   }
 
-  /** A file that is gone or damaged leaves the index, so that it is fetched again. */
+  /** A missing or damaged file is removed from the index, so that it is fetched again. */
   read(uuid: string): FirmwareState | null {
     if (!this.#headers.has(uuid)) return null;
     const state = this.#readFile(`${uuid}.state`, readState);
@@ -76,7 +79,7 @@ export class FirmwareStore {
       .find((each) => each.uuid !== uuid && each.files.some((file) => file.path === path));
   }
 
-  /** Takes effect at once, and takes the files out of the claims of other VMs. */
+  /** Takes effect in memory at once, and removes the files from the claims of other VMs. */
   setClaim(claim: FirmwareClaim): Promise<void> {
     const changed = [claim];
     for (const { path } of claim.files) {
@@ -98,7 +101,7 @@ export class FirmwareStore {
       const claim = name.endsWith(".claim") ? this.#readFile(name, readClaim) : null;
       if (state !== null) this.#note(state);
       if (claim !== null) this.#claims.set(claim.uuid, claim);
-      // This process renews the gates, so files are parsed one at a time.
+      // This process also renews the gates, so it yields to the event loop after each file.
       await nextTurn();
     }
   }
@@ -113,14 +116,14 @@ export class FirmwareStore {
       return read(join(this.#directory, name));
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      // The original message could quote the file.
+      // The original message is dropped because it could quote the file's content.
       this.#complain(new QuorateError(error.code, `${name} is damaged.`, "It is replaced automatically."));
       return null;
     }
   }
 
   async #write(name: string, content: unknown): Promise<void> {
-    // If this fails, the write says why.
+    // If this fails, the write fails too and reports the cause.
     await mkdir(this.#directory, { recursive: true, mode: 0o700 }).catch(() => null);
     await writeStateFile(join(this.#directory, name), content);
   }
