@@ -26,7 +26,7 @@ export async function evacuate(bus: Bus, options: NodeRunOptions, logger: Logger
   for (;;) {
     const leftMs = Math.max(0, Math.round(endMs - performance.now()));
     try {
-      const request = { leftMs, keepsLocal: options.keepLocalVms === true };
+      const request = { leftMs, keepsLocal: options.keepLocalMachines === true };
       const answer = await bus.request(
         "failover-actuator",
         "machine-leave",

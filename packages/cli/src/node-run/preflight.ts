@@ -39,8 +39,11 @@ export interface NodeRunOptions {
   keysDir: string;
   busPort: number;
   healthBase: number;
-  /** When the node stops, VMs on this host's local disks keep running, behind closed gates. */
-  keepLocalVms?: boolean;
+  /**
+   * When the node stops, VMs on this host's local disks keep running, behind closed gates. Commander derives this name
+   * from `--keep-local-machines`.
+   */
+  keepLocalMachines?: boolean;
 }
 
 export interface Preflight {

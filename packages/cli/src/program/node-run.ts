@@ -45,7 +45,7 @@ export function addNodeRun(node: Command): void {
     );
   run.action(async () => {
     const options = run.opts<
-      Own & { runDir: string; busPort: number; healthBase: number; keepLocalVms?: boolean }
+      Own & { runDir: string; busPort: number; healthBase: number; keepLocalMachines?: boolean }
     >();
     await runNode({
       ...options,
