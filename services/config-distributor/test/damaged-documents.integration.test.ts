@@ -1,4 +1,7 @@
-/** Crash-only: whatever the disk gives back, the node runs on a document that somebody vouches for, or says why not. */
+/**
+ * However the files on disk are damaged, the node either starts with a verified config revision or reports why it
+ * cannot.
+ */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { StoredDocument } from "@quorate/core-config";
@@ -11,7 +14,7 @@ import { createDocumentTools } from "../src/document-tools.ts";
 
 const tools = createDocumentTools();
 const logger = createLogger({ service: "test", node: 2, level: "silent" });
-/** Small: each of its bits is tried. */
+/** The text is short, because the tests flip each of its bits. */
 const ORIGINAL = `totem {
  config_version: 1
  cluster_name: V
@@ -61,14 +64,14 @@ function read() {
   return readRunningDocument({ stateDir, configFile, encodeText });
 }
 
-/** As the distributor leaves its folder after a change, and the evaluator its promise. */
+/** Creates the files that the distributor and the evaluator leave after a configuration change. */
 async function written(): Promise<void> {
   const { store } = await open();
   expect(await store.write(newest)).toEqual({ ok: true });
   writeStateFileSync(join(stateDir, "evaluator.json"), { stored: newest.ref });
 }
 
-/** As `quorate init` leaves it. */
+/** Creates the files that `quorate init` leaves. */
 function initialised(): void {
   const ref = { term: 0, version: 1, digest: documentDigest(ORIGINAL) };
   writeStateFileSync(at("running.json"), ref);
@@ -117,7 +120,7 @@ describe("one damaged file", { timeout: 180_000 }, () => {
     },
   );
 
-  it("before the first change the evaluator's promise vouches", () => {
+  it("before the first change, the evaluator's stored ref verifies the revision", () => {
     initialised();
     for (const bad of damages(readFileSync(at("running.json")))) {
       writeFileSync(at("running.json"), bad);
@@ -126,7 +129,7 @@ describe("one damaged file", { timeout: 180_000 }, () => {
   });
 });
 
-it("what is damaged while the service runs is written anew from what it runs on", async () => {
+it("files that are damaged while the service runs are rewritten from memory", async () => {
   await written();
   const { store, document } = await open();
   expect(await store.repair(document)).toBe(false);
@@ -141,8 +144,8 @@ it("what is damaged while the service runs is written anew from what it runs on"
   expect((await open()).document).toEqual(newest);
 });
 
-describe("nobody left who could vouch", { timeout: 180_000 }, () => {
-  it("the operator's file is where the node starts to look for the others", async () => {
+describe("when no stored file can verify the revision", { timeout: 180_000 }, () => {
+  it("the node starts from the operator's file, so that it can find the others", async () => {
     await written();
     writeFileSync(at("running.conf"), "torn");
     writeFileSync(at("running.json"), "torn");
@@ -152,17 +155,18 @@ describe("nobody left who could vouch", { timeout: 180_000 }, () => {
       code: "STATE_CORRUPT",
       hint: expect.stringContaining("another node"),
     });
-    // What the distributor last wrote there is what was promised: nothing is lost.
+    // The text that the distributor last wrote there matches the evaluator's ref, so nothing is lost.
     writeFileSync(configFile, newText);
     expect(read()).toMatchObject({ witness: "operator's file", ref: newest.ref });
-    // Anything else is older than the promise, so that the register fetches before it counts for anything.
+    // Any other text gets term 0, which is older than the evaluator's ref, so the config store catches up before it is
+    // relied on.
     writeFileSync(configFile, ORIGINAL);
     const { document } = await open();
     expect(document).toMatchObject({ ref: { term: 0, version: 1 }, text: ORIGINAL });
     expect(read()).toMatchObject({ witness: "running.json", ref: { term: 0 } });
   });
 
-  it("a document alone was placed by hand, and an empty folder is no new node", async () => {
+  it("a running.conf without other files counts as placed by hand, and an empty directory is an error", async () => {
     expect(read()).toMatchObject({ witness: "placed by hand", ref: null, refused: null });
     rmSync(at("running.conf"));
     writeFileSync(configFile, ORIGINAL);
@@ -170,7 +174,7 @@ describe("nobody left who could vouch", { timeout: 180_000 }, () => {
     await expect(open()).rejects.toMatchObject({ code: "STATE_MISSING" });
   });
 
-  it("a damaged document that only its digest would have vouched for is not run on", () => {
+  it("a damaged running.conf is rejected if only its digest is stored elsewhere", () => {
     initialised();
     for (const bad of damages(readFileSync(at("running.conf")))) {
       writeFileSync(at("running.conf"), bad);

@@ -49,7 +49,7 @@ function propose(node: TestNode, base: ConfigRef, text: string) {
 }
 
 describe("a new master", () => {
-  it("stamps the document, takes the highest prio, and all nodes fetch it", async () => {
+  it("restamps the revision and takes the highest priority, and all nodes fetch it", async () => {
     cluster.elect(2);
     const ref = await cluster.converged(2);
     expect(ref.term).toBe(1);
@@ -57,7 +57,7 @@ describe("a new master", () => {
       await until("running.conf", () => documentDigest(node.running()) === ref.digest);
       expect(prioOf(node.running(), 2)).toBe(100);
       expect(prioOf(node.running(), 4)).toBe(99);
-      // The operator's file follows, mode kept, comments kept.
+      // The operator's file is updated, and keeps its mode and comments.
       await until("the operator's file", () => node.file() === node.running());
       expect(statSync(node.configFile).mode & 0o777).toBe(0o640);
       expect(node.file()).toContain("# the original's\n");
@@ -76,7 +76,7 @@ describe("a new master", () => {
     ]);
   });
 
-  it("that ranks first already changes nothing but the stamp", async () => {
+  it("changes only the stamp if it has the highest priority already", async () => {
     cluster.elect(4);
     expect((await cluster.converged(1)).term).toBe(1);
     cluster.elect(4);
@@ -84,7 +84,7 @@ describe("a new master", () => {
     expect(cluster.node(4).running()).toBe(ORIGINAL);
   });
 
-  it("takes no change before its stamp is committed, and does not undo an operator's later prio", async () => {
+  it("accepts no change before its stamp is committed, and does not undo a priority that an operator sets later", async () => {
     cluster.away.add(4).add(8);
     cluster.elect(2);
     await until("stamped", () => cluster.node(2).accepted?.term === 1);
@@ -97,7 +97,7 @@ describe("a new master", () => {
     const swapped = await cluster.converged(2);
     await propose(cluster.node(2), swapped, withPrio(cluster.node(2).running(), 8, 500));
     await cluster.converged(3);
-    // Even with its term lifted and its process restarted the master leaves the operator's act alone.
+    // The master keeps the operator's change even after a new term and a restart of its process.
     cluster.term += 1;
     cluster.committed = null;
     await cluster.converged(3);
@@ -116,7 +116,7 @@ describe("a change", () => {
     await cluster.converged(1);
   });
 
-  it("asked of any node is committed by the master, numbered by it, and reaches all", async () => {
+  it("proposed on any node is numbered and committed by the master, and reaches all nodes", async () => {
     const base = await cluster.converged(1);
     const { ref } = await propose(cluster.node(8), base, withPrio(ORIGINAL, 8, 50));
     expect(ref).toMatchObject({ term: 1, version: 2 });
@@ -125,12 +125,12 @@ describe("a change", () => {
       expect(node.running()).toContain("config_version: 2");
       expect(prioOf(node.running(), 8)).toBe(50);
     }
-    // Once more the same: nothing to do.
+    // Proposing the same text again changes nothing.
     const again = await propose(cluster.node(2), ref, cluster.node(2).running());
     expect(again.ref).toEqual(ref);
   });
 
-  it("against an older document is refused, and one that is broken, with its place", async () => {
+  it("is refused if it is based on an older revision or is invalid, with line and column", async () => {
     const base = await cluster.converged(1);
     await propose(cluster.node(4), base, withPrio(ORIGINAL, 8, 50));
     await cluster.converged(2);
@@ -153,7 +153,7 @@ describe("a change", () => {
     expect((await cluster.node(4).status()).stored.version).toBe(2);
   });
 
-  it("without a master, or without quorum, is refused and says so", async () => {
+  it("is refused with a specific code without a master or without quorum", async () => {
     const base = await cluster.converged(1);
     cluster.part = { quorate: "yes" };
     cluster.elect(null);
@@ -168,7 +168,7 @@ describe("a change", () => {
     });
   });
 
-  it("that the disk does not take is refused, the node says it is degraded, and recovers by itself", async () => {
+  it("is refused if it cannot be written, and the node is degraded until it recovers", async () => {
     const base = await cluster.converged(1);
     const master = cluster.node(4);
     const history = join(master.stateDir, "config", "history");
@@ -187,7 +187,7 @@ describe("a change", () => {
     await until("told", () => master.eventTypes().includes("store_recovered"));
   });
 
-  it("of the node list has the routes of the local nats-server rendered anew and loaded", async () => {
+  it("of the node list rewrites and reloads the routes of the local nats-server", async () => {
     const base = await cluster.converged(1);
     const conf = join(cluster.node(2).runDir, "nats-server.conf");
     await until("routes", () => readFileSync(conf, "utf8").includes("172.31.223.48"));
@@ -204,7 +204,7 @@ describe("a change", () => {
   });
 });
 
-describe("a node that was away", () => {
+describe("a node that was unreachable", () => {
   it("catches up when it returns, whatever it missed", async () => {
     cluster.elect(2);
     await cluster.converged(2);
@@ -226,7 +226,7 @@ describe("a node that was away", () => {
     await until("its file", () => late.file() === late.running());
   });
 
-  it("drops what it alone had stored and no quorum had", async () => {
+  it("discards a revision that it stored but no quorum committed", async () => {
     cluster.elect(2);
     await cluster.converged(2);
     cluster.away.add(4).add(8);
@@ -236,7 +236,7 @@ describe("a node that was away", () => {
       (error: unknown) => error,
     );
     await until("stored by the old master", () => cluster.node(2).accepted?.version === 3);
-    // It is cut off; the others go on without it.
+    // The old master is cut off, and the others continue without it.
     cluster.away.clear();
     cluster.away.add(2);
     cluster.elect(4);
@@ -250,9 +250,9 @@ describe("a node that was away", () => {
   });
 });
 
-describe("a document that does not fit", () => {
-  it("is refused with its reason, the running one stays, and a good one is taken afterwards", async () => {
-    // Node 4 leads, but what answers for its distributor is a script.
+describe("an invalid fetched revision", () => {
+  it("is rejected with a reason, the running one stays, and a valid one is accepted afterwards", async () => {
+    // Node 4 is the master, but a script answers in place of its distributor.
     const leader = cluster.node(4);
     await leader.stop();
     const good = withPrio(ORIGINAL, 8, 50).replace("config_version: 1", "config_version: 2");
@@ -297,7 +297,7 @@ describe("the operator's file", () => {
     await cluster.converged(1);
   });
 
-  it("broken by hand is named with its place and left alone; the running one stays", async () => {
+  it("is reported with line and column and left alone if it is broken, and the running revision stays", async () => {
     const node = cluster.node(8);
     const broken = ORIGINAL.replace("nodeid: 8", "nodeid: acht");
     writeFileSync(node.configFile, broken);
@@ -312,10 +312,10 @@ describe("the operator's file", () => {
     expect(node.file()).toBe(broken);
   });
 
-  it("edited by hand is offered as the next version, and follows once it is applied", async () => {
+  it("is offered as the next version if it was edited, and is updated once that is applied", async () => {
     const node = cluster.node(8);
     const wanted = withPrio(ORIGINAL, 2, 77);
-    // As editors do it: a new file in the place of the old one.
+    // The file is replaced by a rename, as editors do.
     writeFileSync(`${node.configFile}.new`, wanted);
     renameSync(`${node.configFile}.new`, node.configFile);
     await until("noticed", () => node.eventTypes().includes("file_differs"));
@@ -331,7 +331,7 @@ describe("the operator's file", () => {
     expect((await node.status()).fileNote).toBeNull();
   });
 
-  it("of a host that was away while keys were changed follows: it is old, not edited", async () => {
+  it("counts as outdated, not edited, if its host missed a change of keys", async () => {
     const node = cluster.node(8);
     let version = 1;
     const withKey = async (key: string) => {
@@ -351,7 +351,7 @@ describe("the operator's file", () => {
     expect(node.eventTypes()).not.toContain("file_differs");
   });
 
-  it("that was removed comes back", async () => {
+  it("is recreated if it was removed", async () => {
     const node = cluster.node(2);
     unlinkSync(node.configFile);
     await until("back", () => {
@@ -364,8 +364,8 @@ describe("the operator's file", () => {
   });
 });
 
-describe("the doors", () => {
-  it("answer what has not the form with a failure, and go on", async () => {
+describe("the request handlers", () => {
+  it("reject malformed requests and keep running", async () => {
     const bodies: unknown[] = [
       "",
       null,

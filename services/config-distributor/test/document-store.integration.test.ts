@@ -48,7 +48,7 @@ function document(term: number, version: number, note = ""): StoredDocument {
 }
 
 describe("the document store", () => {
-  it("takes what `quorate init` left as version of term 0", async () => {
+  it("gives the file that `quorate init` wrote term 0", async () => {
     initialise();
     const opened = await open();
     expect(opened.document).toMatchObject({
@@ -63,7 +63,7 @@ describe("the document store", () => {
     );
   });
 
-  it("calls an empty folder missing state, not a new node", async () => {
+  it("treats an empty directory as missing state, not as a new node", async () => {
     await expect(open()).rejects.toMatchObject({ code: "STATE_MISSING" });
   });
 
@@ -76,14 +76,14 @@ describe("the document store", () => {
     expect(readFileSync(join(config, "running.conf"), "utf8")).toBe(written.text);
   });
 
-  it("finishes what a crash left half done: the history is ahead of running.conf", async () => {
+  it("completes an interrupted write, where the history is ahead of running.conf", async () => {
     initialise();
     const { store } = await open();
     await store.write(document(1, 2));
     const conf = readFileSync(join(config, "running.conf"));
     const json = readFileSync(join(config, "running.json"));
     await store.write(document(1, 3));
-    // The crash came between the entry and what follows from it.
+    // This simulates a crash after the history entry was written, but before the derived files.
     writeFileSync(join(config, "running.json"), json);
     expect((await open()).document).toEqual(document(1, 3));
     writeFileSync(join(config, "running.conf"), conf);
@@ -92,7 +92,7 @@ describe("the document store", () => {
     expect(readFileSync(join(config, "running.conf"), "utf8")).toBe(document(1, 3).text);
   });
 
-  it("passes over a torn entry, and refuses when nothing can be trusted", async () => {
+  it("skips a torn entry, and fails when no file can be trusted", async () => {
     initialise();
     const { store } = await open();
     await store.write(document(1, 2));
@@ -106,18 +106,18 @@ describe("the document store", () => {
     await expect(open()).rejects.toMatchObject({ code: "STATE_CORRUPT" });
   });
 
-  it("keeps the bytes of an old code page", async () => {
+  it("preserves the bytes of a legacy code page", async () => {
     const bytes = Buffer.concat([Buffer.from("# caf\xe9\n", "latin1"), Buffer.from(ORIGINAL)]);
     initialise(bytes);
     const { store, document: opened } = await open();
     await store.write({ ...opened, ref: { ...opened.ref, term: 1 } });
     expect(readFileSync(join(config, "running.conf"))).toEqual(bytes);
-    // It crosses the bus as JSON.
+    // The text must survive being sent over the bus as JSON.
     expect(documentDigest(JSON.parse(JSON.stringify(opened.text)) as string)).toBe(opened.ref.digest);
     expect((await open()).document.ref.term).toBe(1);
   });
 
-  it("keeps the newest documents and of mere stamps only the last", async () => {
+  it("retains the newest revisions, and only the first and last stamp of the same content", async () => {
     initialise();
     const { store } = await open();
     for (let term = 1; term <= 5; term++)
@@ -132,13 +132,13 @@ describe("the document store", () => {
     expect((await open()).store.history(1000)).toHaveLength(HISTORY_LIMIT);
   });
 
-  it("says whether a document that was not written may still be there", async () => {
+  it("reports whether a failed write may still be on disk", async () => {
     initialise();
     const { store } = await open();
     rmSync(join(config, "history"), { recursive: true });
     expect(await store.write(document(1, 2))).toMatchObject({ ok: false, surelyAbsent: true });
     mkdirSync(join(config, "history"));
-    // The entry is down, what follows from it is not.
+    // The history entry can be written, but running.json cannot.
     rmSync(join(config, "running.json"));
     mkdirSync(join(config, "running.json"));
     expect(await store.write(document(1, 3))).toMatchObject({ ok: false, surelyAbsent: false });

@@ -28,7 +28,7 @@ import { startDistributor } from "../src/app.ts";
 
 export const CLUSTER = "VMmanager";
 
-/** The original's file, with unicast and three nodes 2, 4, 8; node 4 ranks first. */
+/** The original product's configuration, with unicast and the nodes 2, 4 and 8. Node 4 has the highest priority. */
 export const ORIGINAL = `# the original's
 totem {
 	transport: udpu
@@ -64,7 +64,7 @@ nodelist {
 }
 `;
 
-/** One node of the test: its own nats-server, its folders, a distributor, and a scripted evaluator. */
+/** One test node, with its own nats-server, directories and distributor, and a scripted evaluator. */
 export class TestNode {
   readonly id: NodeId;
   readonly folder: string;
@@ -74,7 +74,7 @@ export class TestNode {
   readonly configFile: string;
   readonly clientPort: number;
   readonly events: EventEnvelope[] = [];
-  /** What the scripted evaluator has accepted. */
+  /** The revision that the scripted evaluator has accepted. */
   accepted: ConfigRef | null = null;
   bus!: Bus;
   natsLog = "";
@@ -109,7 +109,7 @@ export class TestNode {
   async startNats(routePort: number, otherRoutePorts: readonly number[]): Promise<void> {
     const routes = otherRoutePorts.map((port) => `nats-route://127.0.0.1:${port}`).join(", ");
     const file = join(this.folder, "test-nats.conf");
-    // As a list: with a single user nats-server 2.9 forgets what other servers subscribed to when it reloads.
+    // The user is given in a list, because otherwise nats-server 2.9 loses other servers' subscriptions on a reload.
     writeFileSync(
       file,
       `listen: "127.0.0.1:${this.clientPort}"
@@ -212,8 +212,8 @@ cluster { name: test, listen: "127.0.0.1:${routePort}", routes: [${routes}] }
 }
 
 /**
- * Nodes, and in the place of their quorum-evaluators a script: who leads in which term is set by the test,
- * the counting is done here, on what the distributors say they have stored.
+ * A cluster whose quorum-evaluators are replaced by a script. The test sets the master and the term, and this class
+ * commits a revision once a majority of the distributors report it as stored.
  */
 export class TestCluster {
   readonly nodes: TestNode[] = [];
@@ -225,7 +225,7 @@ export class TestCluster {
   readonly away = new Set<NodeId>();
   #timer: NodeJS.Timeout | undefined;
 
-  /** `prepare`: what lies on a node's disk before its distributor starts. */
+  /** `prepare` writes a node's files before its distributor starts. */
   static async start(
     ids: readonly NodeId[],
     prepare: (node: TestNode) => void = () => {},
@@ -262,7 +262,7 @@ export class TestCluster {
     return found;
   }
 
-  /** `leader` has won `term`. */
+  /** Starts a new term with `leader` as the master. */
   elect(leader: NodeId | null): void {
     this.term += 1;
     this.leader = leader;
@@ -270,7 +270,7 @@ export class TestCluster {
     this.speak();
   }
 
-  /** Waits until every running node has the same committed document, of this version if it is given. */
+  /** Waits until every running node has the same committed revision, with `version` if that is given. */
   async converged(version?: number): Promise<ConfigRef> {
     const agrees = () => {
       const { committed } = this;

@@ -53,7 +53,7 @@ function names(store: InventoryStore): string[] {
 }
 
 describe("the replica of the inventories", () => {
-  it("remembers for a host that has lost its records, until another life of it knows better", () => {
+  it("retains the records of a host that has lost them, until a later incarnation reports a complete list", () => {
     const { store } = InventoryStore.open(path);
     store.take(report(2, 1, [record("a"), record("b")]));
     store.take({ ...report(2, 1, [record("b", { revision: 7 })], 2), recordsLost: true });
@@ -63,7 +63,7 @@ describe("the replica of the inventories", () => {
     expect(names(store)).toEqual(["2 b"]);
   });
 
-  it("is each node's own word, over a restart too", () => {
+  it("stores each node's reported records, also across a restart", () => {
     const { store } = InventoryStore.open(path);
     expect(store.take(report(2, 1, [record("b"), record("a")]))).toBe(true);
     expect(store.take(report(3, 1, [record("c")]))).toBe(true);
@@ -76,7 +76,7 @@ describe("the replica of the inventories", () => {
     again.close();
   });
 
-  it("takes no older word for a newer one, but that of a new life", () => {
+  it("ignores an older report, but accepts one from a new incarnation", () => {
     const { store } = InventoryStore.open(path);
     store.take(report(2, 9, [record("new")], 4));
     store.take(report(2, 8, [record("old")], 4));
@@ -87,7 +87,7 @@ describe("the replica of the inventories", () => {
     store.close();
   });
 
-  it("keeps a definition only under its own digest, and for as long as a record names it", () => {
+  it("stores a definition only under its own digest, and only while a record refers to it", () => {
     const { store } = InventoryStore.open(path);
     const digest = createHash("sha256").update("<domain/>").digest("hex");
     expect(store.addDefinition(digest, "<other/>")).toBe(false);
@@ -101,7 +101,7 @@ describe("the replica of the inventories", () => {
     store.close();
   });
 
-  it("sets a damaged file aside and begins anew", () => {
+  it("sets a damaged file aside and starts empty", () => {
     const { store } = InventoryStore.open(path);
     store.take(report(2, 1, [record("a")]));
     store.close();

@@ -38,7 +38,7 @@ function record(vm: string, change: Partial<VmRecord> = {}): VmRecord {
   };
 }
 
-/** The actuator of a node, as far as its machines are concerned: what it says it says again and again. */
+/** Stands in for a node's actuator: it publishes the given VM records repeatedly, and serves their definition. */
 async function hostOf(node: TestNode): Promise<{ say(records: VmRecord[]): void }> {
   const bus = node.connect("host");
   others.push(bus);
@@ -87,7 +87,7 @@ async function waitFor(what: string, node: TestNode, wanted: readonly string[]):
     try {
       return (await keptBy(node)).join() === wanted.join();
     } catch (error) {
-      // What its distributor serves is not known to the bus yet.
+      // The distributor's request handlers are not registered on the bus yet.
       if (error instanceof QuorateError && error.code === "BUS_UNREACHABLE") return false;
       throw error;
     }
@@ -111,7 +111,7 @@ async function start(text: string, change?: (node: TestNode) => void): Promise<T
   return cluster;
 }
 
-it("is on every node that keeps it within a second of a change, with what the records name", async () => {
+it("reaches every replicating node within a second of a change, with the definitions", async () => {
   const { nodes } = await start(WITH_VMS);
   const [two, four] = nodes as [TestNode, TestNode];
   const hosts = [await hostOf(two), await hostOf(four)];
@@ -128,7 +128,7 @@ it("is on every node that keeps it within a second of a change, with what the re
   const at = (part: number) => (sorted[Math.ceil(part * sorted.length) - 1] ?? 0).toFixed(1);
   process.stdout.write(`replication lag: p50 ${at(0.5)} ms, p99 ${at(0.99)} ms (n = ${lags.length})\n`);
   expect(Math.max(...lags)).toBeLessThan(1000);
-  // The definition followed; it can be had when its writer is dead.
+  // The definition was replicated too, and remains available after its writer has died.
   let answer = await definitionAt(four).catch(() => null);
   const end = performance.now() + 3000;
   while (answer === null && performance.now() < end) answer = await definitionAt(four).catch(() => null);
@@ -136,7 +136,7 @@ it("is on every node that keeps it within a second of a change, with what the re
   expect(await definitionAt(four)).toMatchObject({ xml: XML });
 });
 
-it("is not kept where it is not asked for, and that is said", async () => {
+it("is not stored with replication off, and a request for it says so", async () => {
   const text = WITH_VMS.replace("prio: 99\n\t\treplication: on", "prio: 99\n\t\treplication: off");
   const { nodes } = await start(text);
   const [two, four] = nodes as [TestNode, TestNode];
@@ -156,7 +156,7 @@ it("does not exist without the section machines", async () => {
   await expect(waitFor("it", two, ["-"])).rejects.toMatchObject({ code: "REPLICA_OFF" });
 });
 
-it("is begun anew when its file is damaged, and filled by the next reports", async () => {
+it("is recreated when its file is damaged, and filled by the next reports", async () => {
   const path = (node: TestNode) => join(node.stateDir, "inventory", "inventory.db");
   const { nodes } = await start(WITH_VMS, (node) => {
     if (node.id !== 4) return;

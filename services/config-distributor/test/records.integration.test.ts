@@ -43,7 +43,7 @@ async function textsAt(node: NodeId, ...texts: string[]) {
   return (await cluster.node(node).bus.request(SERVICE, "records-documents", node, body, 3000)).texts;
 }
 
-it("gives a new master the write that it missed, with its document", async () => {
+it("gives a new master the write that it missed, with its text", async () => {
   await cluster.node(8).stop();
   expect(await commit(4, "a")).toMatchObject({ isConflict: false });
   expect(await commit(4, "a")).toMatchObject({ isConflict: true });
@@ -56,7 +56,7 @@ it("gives a new master the write that it missed, with its document", async () =>
   expect(statSync(join(cluster.node(8).stateDir, "inventory", "records.db")).mode & 0o777).toBe(0o600);
 });
 
-it("fills a damaged file again, with more documents than one message holds", async () => {
+it("restores a damaged file, with more texts than one message holds", async () => {
   const texts = Array.from({ length: 6 }, (_, index) => String(index).repeat(250_000));
   for (const [index, text] of texts.entries()) await commit(4, `k${index}`, text);
   await cluster.node(2).stop();
@@ -69,7 +69,7 @@ it("fills a damaged file again, with more documents than one message holds", asy
   expect(existsSync(`${file}.corrupt`)).toBe(true);
 });
 
-it("renews the configuration when the hosts in the view have no quorum, and nobody stores that without the records", async () => {
+it("commits a config barrier when the hosts in the view are no quorum, and no host stores it without the records", async () => {
   await cluster.node(8).stop();
   cluster.part = { view: { term: cluster.term, number: 2, members: [{ node: 4, bootId: null }] } };
   cluster.speak();

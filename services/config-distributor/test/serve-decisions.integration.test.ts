@@ -20,7 +20,7 @@ function decision(seq: number, message = `decision ${seq}`): Decision {
 const ask = (fromMs: number, untilMs: number) =>
   cluster.node(4).bus.request("config-distributor", "decisions", 4, { fromMs, untilMs }, 5000);
 
-it("who asks is told what was decided here in that time, the newest that fit into an answer", async () => {
+it("returns the newest decisions of the requested period that fit into one response", async () => {
   await expect(ask(0, 1)).rejects.toMatchObject({ code: "JOURNAL_MISSING" });
   const { store } = JournalStore.open(join(cluster.node(4).stateDir, JOURNAL_FILE));
   store.insert([1, 2, 3, 4].map((seq) => decision(seq)));

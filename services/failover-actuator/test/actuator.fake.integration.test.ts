@@ -13,13 +13,13 @@ async function master(): Promise<FakeHost> {
   return host;
 }
 
-/** Events come a little after what they tell of. */
+/** Waits for an event, because events are published shortly after the change that they describe. */
 function told(event: string): Promise<void> {
   return host.until(`${event} is told`, () => host.events.some(({ name }) => name === event));
 }
 
 describe("the actuator on fakes", () => {
-  it("becomes master, reports at once, and goes down in order", async () => {
+  it("becomes master, reports at once, and releases its resources in order", async () => {
     await master();
     expect(host.answers(VIP)).toBe(true);
     const names = host.events.map(({ name }) => name);
@@ -41,7 +41,7 @@ describe("the actuator on fakes", () => {
     expect(down.indexOf("gate_shut")).toBeLessThan(down.indexOf("address_removed"));
   });
 
-  it("reports with the grants while nothing changes", async () => {
+  it("keeps reporting as grants arrive while nothing changes", async () => {
     await master();
     await host.until(
       "the announcements are over",
@@ -50,11 +50,12 @@ describe("the actuator on fakes", () => {
     const from = host.reports.length;
     await host.until("ten reports came", () => host.reports.length >= from + 10);
     const stamps = host.reports.slice(from, from + 10).map(({ stampUs }) => stampUs);
-    // T is 400 ms: nine gaps of 80 ms, some shorter when something was found; a busy machine makes them longer.
+    // The token is 400 ms, so there are nine gaps of about 80 ms. A finding shortens a gap, and a busy computer
+    // lengthens it.
     expect((stamps.at(-1) ?? 0) - (stamps[0] ?? 0)).toBeGreaterThan(300_000);
   });
 
-  it("confirms a close only once it is written down", async () => {
+  it("confirms a close only after it is persisted", async () => {
     await master();
     host.diskIsFull = true;
     host.grant({ role: "slave", close: true, generation: 2 });
@@ -69,14 +70,14 @@ describe("the actuator on fakes", () => {
     await host.restart();
     const from = host.reports.length;
     host.grant({ generation: 2 });
-    // The grant is refused: seen in what is reported after several of them.
+    // The grant must be refused, which the reports after several such grants show.
     await host.until("it reports again", () => host.report?.able.ok === true);
     await host.until("it has reported under these grants", () => host.reports.length >= from + 4);
     expect(host.reports.slice(from).every(({ gate }) => gate !== "open")).toBe(true);
     expect(host.answers(VIP)).toBe(false);
   });
 
-  it("goes on over a crash and a start without touching the address", async () => {
+  it("survives a crash and restart without touching the address", async () => {
     await master();
     const from = host.events.length;
     await host.restart();
@@ -88,7 +89,7 @@ describe("the actuator on fakes", () => {
     );
   });
 
-  it("repairs what others change, each with an event", async () => {
+  it("repairs external changes, and publishes an event for each", async () => {
     await master();
     host.tables.flushRuleset();
     await host.until(
@@ -117,7 +118,7 @@ describe("the actuator on fakes", () => {
     await host.until("it is taken", () => host.answers(VIP));
   });
 
-  it("changes the managed service and the lock's place with the configuration", async () => {
+  it("switches the managed service and the lock file when the configuration changes", async () => {
     await master();
     const managedService = {
       kind: "command",
@@ -134,7 +135,7 @@ describe("the actuator on fakes", () => {
     expect(host.answers(VIP)).toBe(true);
   });
 
-  it("is unable without carrier", async () => {
+  it("is not eligible without carrier", async () => {
     await master();
     host.kernel.setDevice("vmbr0", false);
     await host.until("it is told", () => host.report?.able.code === "NO_CARRIER");
@@ -142,7 +143,7 @@ describe("the actuator on fakes", () => {
     await host.until("it is well", () => host.report?.able.ok === true);
   });
 
-  it("asked to end, takes everything down while grants still come; the service stays while automation is off", async () => {
+  it("releases everything on a stop although grants still arrive, but leaves the service running while disarmed", async () => {
     await master();
     await host.actuator.takeDown(5000);
     expect(host.answers(VIP)).toBe(false);

@@ -20,7 +20,7 @@ async function master(name: string, more = ""): Promise<LabHost> {
   await lab.up(more);
   await lab.startProber();
   lab.grant();
-  // The gate may open before the address is there; what is reported follows what was done.
+  // The gate may open before the address is added, so the report must show both.
   await lab.until(
     "the address is open",
     () => lab.report?.gate === "open" && lab.report.address === "present",
@@ -77,17 +77,17 @@ describe("the actuator on a real kernel", () => {
         process.stdout.write(
           `away for ${downUs} us, open for ${remainingUs} us more, silent for ${silenceUs} us at most\n`,
         );
-        // A machine that needs longer to start us than what was open stays open is not our doing.
+        // The bound allows for a slow computer, on which the restart outlasts the remaining lease.
         expect(silenceUs).toBeLessThan(noiseUs + Math.max(0, downUs - remainingUs));
       }
-      // What was open stays open for half a token at least, unless the renewals too were starved.
+      // An open gate has at least half a token left, unless the renewals were starved of CPU too.
       expect(Math.max(...remainders)).toBeGreaterThan(450_000);
     },
     TIMEOUT_MS,
   );
 
   it(
-    "loads a flushed ruleset again and puts a deleted address back within T/4",
+    "reloads a flushed ruleset and restores a deleted address within T/4",
     async () => {
       await master("c");
       lab.inHost("nft", "flush", "ruleset");
@@ -107,7 +107,7 @@ describe("the actuator on a real kernel", () => {
   );
 
   it(
-    "confirms a close in milliseconds, and it holds over a restart",
+    "confirms a close in milliseconds, and stays closed across a restart",
     async () => {
       await master("d");
       lab.grant({ role: "slave", close: true, generation: 2 });
@@ -131,7 +131,7 @@ describe("the actuator on a real kernel", () => {
   );
 
   it(
-    "frozen for two leases: silent, and silent after the thaw until a new grant comes",
+    "falls silent when frozen for two leases, and stays silent after the thaw until a new grant arrives",
     async () => {
       await master("e");
       lab.actuator?.kill("SIGSTOP");
@@ -153,7 +153,7 @@ describe("the actuator on a real kernel", () => {
   );
 
   it(
-    "does not take an address that another machine has, and names it",
+    "does not take an address that another computer has, and names that computer",
     async () => {
       lab = new LabHost("f", bundle);
       await lab.up();
@@ -173,7 +173,7 @@ describe("the actuator on a real kernel", () => {
   );
 
   it(
-    "says at once that carrier or device are gone, and goes on when they are back",
+    "reports a lost carrier or device at once, and recovers when the carrier returns",
     async () => {
       await master("g");
       const fromUs = monotonicUs();
@@ -213,7 +213,7 @@ describe("the actuator on a real kernel", () => {
   );
 
   it(
-    "ended by SIGTERM takes everything down",
+    "releases everything on SIGTERM",
     async () => {
       await master("k", SERVICE);
       await lab.until("it is ready", () => lab.report?.service === "ready");
@@ -227,14 +227,14 @@ describe("the actuator on a real kernel", () => {
   );
 
   it(
-    "refuses a lock that is a symbolic link, says so, and serves on",
+    "refuses a lock file that is a symbolic link, reports it, and keeps serving",
     async () => {
       lab = new LabHost("i", bundle);
       const lock = join(lab.runDir, "service.lock");
       symlinkSync("/etc/hostname", lock);
       await lab.up();
       lab.grant();
-      // The gate may open before the address is there; what is reported follows what was done.
+      // The gate may open before the address is added, so the report must show both.
       await lab.until(
         "the address is open",
         () => lab.report?.gate === "open" && lab.report.address === "present",
@@ -248,7 +248,7 @@ describe("the actuator on a real kernel", () => {
   );
 
   it(
-    "without the right to change the network takes nothing and says what is missing",
+    "takes nothing without the capability to change the network, and reports what is missing",
     async () => {
       lab = new LabHost("j", bundle);
       lab.configure();

@@ -3,13 +3,13 @@ import { until } from "@quorate/testing";
 import { expect } from "vitest";
 import { configFor, definitionOf, type VmHost, type VmSite } from "./machine-site.ts";
 
-/** Its NIC passes by every gate. */
+/** A definition whose NIC bypasses the gate. */
 const UNGATED = definitionOf("vm1", 1).replace(
   "<interface type='bridge'><source bridge='vmbr0'/></interface>",
   "<interface type='direct'><source dev='eth0'/></interface>",
 );
 
-/** Node 2 has died with a machine that no gate holds; node 4 leads and knows its definition. */
+/** Sets up a cluster in which node 2 has died with an ungated VM. Node 4 is the master and has the VM's definition. */
 export async function bereft(
   site: VmSite,
   change: Partial<ClusterConfig> = {},

@@ -15,7 +15,7 @@ afterEach(() => site.remove());
 
 let sequence = 0;
 
-/** Node 8 reports as a host of this version does, or of an older one. Resolves with node 4's next report. */
+/** Publishes a report from node 8 with these features, and resolves with node 4's next report. */
 async function reportAfter(host: VmHost, features: string[]) {
   const zero = { term: 0, number: 0 };
   const report = {
@@ -48,7 +48,7 @@ it("an unmanaged domain with blanks in its name is reported only while all hosts
   expect(await reportAfter(host, [])).not.toContain(NAME);
 });
 
-it("a VM with blanks in its name needs all hosts, and is no obstacle to an older version once it is forgotten", async () => {
+it("a VM with blanks in its name needs support on all hosts, and does not prevent a downgrade once it is forgotten", async () => {
   const host = await site.host(4, configFor([4, 8]));
   host.speak({ members: [4], fenced: [8] });
   const define = () => host.define(NAME, 1);
@@ -64,7 +64,7 @@ it("a VM with blanks in its name needs all hosts, and is no obstacle to an older
   await until("it is forgotten", () => host.room.machines.host.vms[NAME]?.saved?.released != null);
   expect((await host.ask()).featuresInUse).toEqual([]);
   expect(await reportAfter(host, [])).not.toContain(NAME);
-  // An older host's commands ask the master, and reject its whole answer for one such name.
+  // An older host's CLI queries the master, and rejects the whole response because of one such name.
   const { table, report, reports, blocked } = await host.ask();
   expect(JSON.stringify({ table, report, reports, blocked })).not.toContain(NAME);
   expect(readFileSync(join(host.stateDir, "machines/records.state"), "utf8")).toContain('"records":[]');

@@ -15,7 +15,7 @@ const ARP = `IP address       HW type     Flags       HW address            Mask
 const claimant = (hosts: [number, Interface[] | null][], table = "") =>
   claimantOf(CLAIM, nodes, { hosts: new Map(hosts), neighbours: neighboursIn(table) });
 
-it("is a host that has an interface of that MAC, this one too", () => {
+it("finds the host that has an interface with that MAC, including this host", () => {
   const interfaces = [
     { name: "eth0", mac: "02:00:00:00:03:00" },
     { name: "eth1", mac: CLAIM.mac },
@@ -32,7 +32,7 @@ it("is a host that has an interface of that MAC, this one too", () => {
   });
 });
 
-it("is a host that cannot be asked, where this one has talked to it by that MAC", () => {
+it("finds a host that does not answer by its entry in the ARP table", () => {
   expect(
     claimant(
       [
@@ -44,7 +44,7 @@ it("is a host that cannot be asked, where this one has talked to it by that MAC"
   ).toMatchObject({ node: 3 });
 });
 
-it("is no host of ours otherwise, and who could not be asked is named", () => {
+it("otherwise reports a foreign computer, and names the hosts that did not answer", () => {
   expect(
     claimant([
       [2, []],
@@ -69,6 +69,6 @@ it("is no host of ours otherwise, and who could not be asked is named", () => {
   ).toMatchObject({ node: null });
 });
 
-it("knows the interfaces of this host but the loopback", () => {
+it("lists this host's interfaces except the loopback", () => {
   for (const { mac } of ownInterfaces()) expect(mac).toMatch(/^(?!00:00:00:00:00:00)[\da-f:]{17}$/);
 });

@@ -8,7 +8,7 @@ import { ClosedFile } from "../src/closed-file.ts";
 
 const logger = createLogger({ service: "test", node: 2, level: "silent" });
 
-it("whatever is cut off or flipped in the file, it is the close or none", () => {
+it("reads any truncated or bit-flipped file as missing", () => {
   const directory = memoryDirectory("quorate-closed-");
   try {
     const file = new ClosedFile(directory);
@@ -57,7 +57,7 @@ function grantBuiltAt(stampUs: number): GrantMessage {
   };
 }
 
-it("none opens nothing: every grant that was built before this start is void", () => {
+it("a missing file opens no gate, because every grant issued before the start is void", () => {
   const startedAtUs = 50_000_000;
   for (const ageUs of [1, 1000, 150_000]) {
     const state = createFailoverState(CONFIG, startedAtUs, null);

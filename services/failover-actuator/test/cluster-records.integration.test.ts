@@ -9,7 +9,7 @@ beforeEach(async () => {
 });
 afterEach(() => site.remove());
 
-/** Node 2 has just switched VM management on. Node 4 has the cluster's records, and only it answers a read. */
+/** Node 2 has just enabled VM management. Node 4 has the cluster's records, and only it answers a read. */
 async function startSlave() {
   const config = configFor([2, 4]);
   const [slave, master] = [await site.host(2, config), await site.host(4, config)];

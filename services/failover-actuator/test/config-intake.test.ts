@@ -18,7 +18,7 @@ function document(name: string): string {
   return decodeText(readFileSync(join(CORPUS, name)));
 }
 
-it("takes an old code page and host names, once each, and goes on after one that failed", async () => {
+it("applies each revision once, with host names or a legacy code page, and continues after a failure", async () => {
   const directory = mkdtempSync(join(tmpdir(), "quorate-intake-"));
   try {
     const hostsFile = join(directory, "hosts");

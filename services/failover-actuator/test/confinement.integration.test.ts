@@ -25,7 +25,7 @@ async function running(xml: string): Promise<VmHost> {
   return host;
 }
 
-/** Node 2 joins with these features, and with this host's records unless others are given. */
+/** Lets node 2 join with these features, and with this host's records unless others are given. */
 async function hearNode2(host: VmHost, features: string[], records?: VmRecord[]): Promise<void> {
   await until("this host has reported", () => host.room.inventory.reports.length === 1);
   const [own] = host.room.inventory.reports;
@@ -53,7 +53,7 @@ describe("a VM without a lease", () => {
     expect(host.kernel.passesStorage(USER, PORTAL)).toBe(false);
   });
 
-  it("is left alone if it has user-mode networking, and so does not count as held, until it is started without", async () => {
+  it("is not confined, and does not count as gated, until it is restarted without user-mode networking", async () => {
     const host = await running(WITH_SLIRP);
     const record = () => host.room.machines.host.vms["vm1"]?.record;
     await host.define("vm1", 1, ON_ISCSI);
@@ -69,7 +69,7 @@ describe("a VM without a lease", () => {
 });
 
 describe("an iSCSI portal that nothing names", () => {
-  it("is reported, degrades the cluster once an upgrade must be over, and is gone when it is named", async () => {
+  it("is reported, degrades the cluster once an upgrade must be over, and disappears when it is configured", async () => {
     const serial = "<serial type='tcp'><source mode='connect' host='10.99.0.5' service='7000'/></serial>";
     const host = await running(ON_ISCSI.replace("</devices>", `${serial}</devices>`));
     const { portals } = host.room;
@@ -87,7 +87,7 @@ describe("an iSCSI portal that nothing names", () => {
     await until("it is not reported any more", () => portals.notes.length === 0);
   });
 
-  it("is warned of for each VM on iSCSI whose host has an older version", async () => {
+  it("causes a warning for each iSCSI VM whose host has an older version", async () => {
     const host = await running(ON_ISCSI);
     await host.define("vm2", 2);
     await until("both are reported", () => host.room.inventory.reports[0]?.records.length === 2);
@@ -101,7 +101,7 @@ describe("an iSCSI portal that nothing names", () => {
 });
 
 describe("beside a host of an older version", () => {
-  it("a host reports an upgrade, and goes on for a while after that host has the new one", async () => {
+  it("a host reports an upgrade, and keeps doing so for a while after the older host is upgraded", async () => {
     const host = await running(ON_ISCSI);
     const { relocator } = host.room.machines;
     expect(relocator.reports[4]?.upgrading).toBeUndefined();
@@ -112,7 +112,7 @@ describe("beside a host of an older version", () => {
     expect([100_000, 130_000].map((ms) => watch.reported(relocator, ms))).toEqual([{ upgrading: true }, {}]);
   });
 
-  it("a web server is stored by address and port, and its name keeps the cluster from going back", async () => {
+  it("a web server is stored by address and port, and one given by name prevents a downgrade", async () => {
     const cd = `<disk type='network' device='cdrom'><source protocol='http' name='/a.iso'><host name='localhost'/></source>
       <target dev='sda'/><readonly/></disk>`;
     const xml = definitionOf("vm1", 1).replace("</devices>", `${cd}</devices>`);
@@ -129,7 +129,7 @@ describe("beside a host of an older version", () => {
   });
 });
 
-it("a definition is answered with a warning where the VM's own user changes something", async () => {
+it("a definition gets a warning if running as the VM's own user changes its behaviour", async () => {
   const host = await site.host(4, configFor([4]));
   const xml = definitionOf("vm1", 1).replace("</domain>", "<seclabel type='none'/></domain>");
   expect(await host.define("vm1", 1, xml)).toMatchObject({ warnings: [expect.stringContaining("seclabel")] });

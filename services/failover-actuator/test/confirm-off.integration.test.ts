@@ -40,7 +40,7 @@ function peersMessage(node: number, peer: number, state: Peer["state"], lastHear
 const confirm = (host: VmHost, node: number) =>
   host.bus.request("failover-actuator", "machine-confirm-off", host.id, { node }, 3000);
 
-/** The bus knows of a new answer a moment after it is offered. */
+/** Waits until the node answers, because a new request handler takes a moment to reach the bus. */
 async function answering(asker: VmHost, node: number): Promise<void> {
   let answered = false;
   const ask = () => asker.bus.request("membership", "status", node, {}, 300);
@@ -52,14 +52,14 @@ async function answering(asker: VmHost, node: number): Promise<void> {
   expect(answered).toBe(true);
 }
 
-describe("an operator's word that a host is off", () => {
-  it("is refused while anybody hears the host, then starts what waited, and ends when it is heard", async () => {
+describe("an operator's confirmation that a host is off", () => {
+  it("is refused while the host answers, then starts the waiting VMs, and is void once the host is heard again", async () => {
     const { two, four } = await bereft(site);
     await expect(confirm(four, 4)).rejects.toMatchObject({ code: "NODE_MAY_BE_ON" });
     const answer = (peers: ReturnType<typeof peersMessage>) => ({ peers, counters: {}, problems: [] });
     const heard = monotonicUs();
     await until("nobody heard it for a token", () => monotonicUs() - heard > TOKEN_MS * 1500);
-    // It may be cut off from the master's heartbeats alone.
+    // The host may be running, and only its heartbeats to the master may be lost.
     const own = two.bus.serve("membership", "status", () => answer(peersMessage(2, 4, "joined", heard)));
     await answering(four, 2);
     await expect(confirm(four, 2)).rejects.toThrow("still answers");
@@ -76,7 +76,7 @@ describe("an operator's word that a host is off", () => {
     await expect(confirm(four, 2)).rejects.toThrow("was heard");
   });
 
-  it("is refused when another host hears it, which the master does not", async () => {
+  it("is refused when another host receives its heartbeats, although the master does not", async () => {
     const config = configFor([2, 4, 6]);
     const six = await site.host(6, config);
     const four = await site.host(4, config);

@@ -22,7 +22,7 @@ beforeEach(async () => {
 afterEach(() => site.remove());
 
 describe("a definition that is too large", () => {
-  it("is refused unread, and this process goes on with its leases", async () => {
+  it("is refused without being parsed, so that leases are still renewed", async () => {
     const host = await site.host(4, configFor([4]));
     const filled = (content: string) =>
       definitionOf("vm1", 1).replace("<devices>", `<metadata>${content}</metadata><devices>`);
@@ -36,14 +36,14 @@ describe("a definition that is too large", () => {
         message: expect.stringContaining("256 KiB at most"),
       },
     );
-    // Its form says so too: it comes no further than the bus.
+    // The request's schema has the same limit, so the bus rejects this one.
     await expect(host.define("vm1", 1, filled("x".repeat(DEFINITION_LIMIT_BYTES)))).rejects.toMatchObject({
       code: "MESSAGE_INVALID",
     });
   });
 });
 
-describe("a machine under a UUID that another has", () => {
+describe("a VM with another VM's UUID", () => {
   it("is refused, however the UUID is written", async () => {
     const host = await site.host(4, configFor([4]));
     await host.define("vm1", 1);
@@ -56,7 +56,7 @@ describe("a machine under a UUID that another has", () => {
 });
 
 describe("a definition without a UUID", () => {
-  it("gets one, which the machine keeps", async () => {
+  it("gets one, which the VM keeps", async () => {
     const host = await site.host(4, configFor([4]));
     const bare = definitionOf("vm1", 1).replace(/<uuid>.*<\/uuid>/, "");
     const uuid = () => {
@@ -70,7 +70,7 @@ describe("a definition without a UUID", () => {
     expect(uuid()).toBe(first);
   });
 
-  it("gets one alone when it is defined twice at the same moment", async () => {
+  it("gets only one when it is defined twice at the same moment", async () => {
     const host = await site.host(4, configFor([4]));
     const bare = definitionOf("vm1", 1).replace(/<uuid>.*<\/uuid>/, "");
     await Promise.all([
@@ -86,7 +86,7 @@ describe("a definition without a UUID", () => {
   });
 });
 
-describe("a machine with a MAC address that another has", () => {
+describe("a VM with another VM's MAC address", () => {
   it("is refused on the same bridge, on whichever node", async () => {
     const config = configFor([2, 4]);
     const [two, four] = [await site.host(2, config), await site.host(4, config)];
@@ -106,10 +106,10 @@ describe("a machine with a MAC address that another has", () => {
   });
 });
 
-/** Nobody is master but where somebody speaks: what is defined stays where it is. */
-describe("a machine on a disk that another has", () => {
+/** There is no master unless a test sends grants, so a defined VM stays where it is. */
+describe("a VM with another VM's disk", () => {
   const DISK = "<target dev='vda'/>";
-  /** vm2 with vm1's disk: its copied XML, with a name and a UUID of its own. */
+  /** Clones vm1's XML as vm2, with its own name and UUID but vm1's disk. */
   const cloned = (xml: string) => xml.replace("<name>vm1<", "<name>vm2<").replace(uuidOf(1), uuidOf(2));
   const ofVm1 = (node: number, disk: string) => ({
     code: "MACHINE_EXISTS",
@@ -129,7 +129,7 @@ describe("a machine on a disk that another has", () => {
     const shared = cloned(xml).replace(DISK, `${DISK}<shareable/>`);
     await expect(four.define("vm2", 2, shared)).rejects.toMatchObject(ofVm1(2, "nbd:vm1"));
     expect(Object.keys(four.room.machines.host.vms)).not.toContain("vm2");
-    // Of another server, or only to look at: no writer's.
+    // A disk on another server, or a read-only one, is no conflict.
     await four.define("vm2", 2, cloned(xml).replace("10.99.0.1", "10.99.0.2"));
     await four.define("vm2", 2, cloned(xml).replace(DISK, `${DISK}<readonly/>`));
     await expect(four.define("vm2", 2, cloned(xml))).rejects.toMatchObject(ofVm1(2, "nbd:vm1"));
@@ -139,7 +139,7 @@ describe("a machine on a disk that another has", () => {
     const host = await site.host(4, configFor([4]));
     const xml = definitionOf("vm1", 1);
     const both = await Promise.allSettled([host.define("vm1", 1), host.define("vm2", 2, cloned(xml))]);
-    // The disk says whose definition is kept first, and so who is compared with the other.
+    // Disk timing decides which definition is stored first, and therefore which one is refused.
     const kept = Object.keys(host.room.machines.host.vms);
     expect(kept).toHaveLength(1);
     expect(both.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
@@ -151,14 +151,14 @@ describe("a machine on a disk that another has", () => {
     });
   });
 
-  it("is taken in where both share it", async () => {
+  it("is accepted if both mark the disk as shareable", async () => {
     const host = await site.host(4, configFor([4]));
     const xml = definitionOf("vm1", 1).replace(DISK, `${DISK}<shareable/>`);
     await host.define("vm1", 1, xml);
     await host.define("vm2", 2, cloned(xml));
   });
 
-  it("is refused by its path on one host, and below a shared folder on all", async () => {
+  it("is refused for the same path on one host, and under a shared mount on any host", async () => {
     const machines = { ...MACHINES, sharedMounts: ["/srv/machines"] };
     const config = configFor([2, 4], { machines });
     const two = await site.host(2, config);
@@ -180,7 +180,7 @@ describe("a machine on a disk that another has", () => {
     await expect(four.define("vm2", 2, cloned(shared))).rejects.toMatchObject(ofVm1(2, "/srv/machines/vm1"));
   });
 
-  it("is refused while that one still runs on it, although its next start would not", async () => {
+  it("is refused while the other VM still runs on the disk, although its next start would not use it", async () => {
     const host = await site.host(4, configFor([4]));
     host.speak({});
     const xml = definitionOf("vm1", 1);
@@ -190,7 +190,7 @@ describe("a machine on a disk that another has", () => {
     await expect(host.define("vm2", 2, cloned(xml))).rejects.toMatchObject(ofVm1(4, "nbd:vm1"));
   });
 
-  it("is refused below a file that another writes to on top of it, and above what another writes", async () => {
+  it("is refused if one VM writes to the backing image of the other", async () => {
     const config = configFor([2, 4]);
     const [two, four] = [await site.host(2, config), await site.host(4, config)];
     const xml = definitionOf("vm1", 1);
@@ -205,7 +205,7 @@ describe("a machine on a disk that another has", () => {
     });
     const snapshot = "vm1 of node 2 uses an image that is based on the disk nbd:vm1, which is vm2's vda: ";
     await expect(four.define("vm2", 2, cloned(xml))).rejects.toMatchObject(refused(snapshot));
-    // Two on top of an image that nobody writes.
+    // Two overlays on an image that no VM writes to are allowed.
     await two.define("vm2", 2, cloned(onTop).replace("/b1", "/b2"));
     await two.define("vm3", 3, definitionOf("vm3", 3));
     const overThird = onTop
@@ -215,13 +215,13 @@ describe("a machine on a disk that another has", () => {
     await expect(two.define("vm4", 4, overThird.replace("/b1", "/b4"))).rejects.toMatchObject(
       refused("vm3 of node 2 has the disk nbd:vm3, on which an image of vm4's vda is based: "),
     );
-    // Its host is lost, and the file with it.
+    // Once the overlay's host is lost, the base image may be reused.
     four.speak({ members: [4], leader: 8 });
     await until("node 2 is out", () => four.room.machines.relocator.judgement?.members.length === 1);
     await four.define("vm5", 5, definitionOf("vm5", 5).replace("name='vm5'", "name='vm1'"));
   });
 
-  it("is not taken in before that one is gone", async () => {
+  it("is refused until the forgotten VM has ended", async () => {
     const host = await site.host(4, configFor([4], { machines: { ...MACHINES, shutdownGraceMs: 1000 } }));
     host.speak({});
     const xml = definitionOf("deaf1", 1);
@@ -238,12 +238,12 @@ describe("a machine on a disk that another has", () => {
   });
 });
 
-describe("machines of one name that are defined on several nodes at once", () => {
+describe("VMs of the same name that are defined on several nodes at once", () => {
   const NODES = [2, 4, 8];
 
   async function definedAtOnce(speaking: boolean) {
     const hosts: VmHost[] = [];
-    // A definition waits half a token for its rivals' reports, which a busy machine does not deliver in 200 ms.
+    // A definition waits half a token for competing reports, which a busy computer does not deliver in 200 ms.
     const config = configFor(NODES, { tokenMs: 3000 });
     for (const id of NODES) hosts.push(await site.host(id, config));
     if (speaking) for (const host of hosts) host.speak({ members: NODES, leader: 4 });
@@ -257,7 +257,7 @@ describe("machines of one name that are defined on several nodes at once", () =>
     return { hosts, ends, digests };
   }
 
-  it("are one where no master decides: the lower node's, if he has not heard of another before; the others are told, and keep nothing", async () => {
+  it("yield one VM without a master: the lowest node wins a tie, and the others are refused and store nothing", async () => {
     const { hosts, ends, digests } = await definedAtOnce(false);
     const counting = ends.findIndex(({ status }) => status === "fulfilled");
     const reasons = ends.flatMap((end) => (end.status === "rejected" ? [String(end.reason)] : []));
@@ -274,7 +274,7 @@ describe("machines of one name that are defined on several nodes at once", () =>
     }
   });
 
-  it("are one with a master too, and whoever was told that his counts is right", async () => {
+  it("yield one VM with a master too, and the accepted definition is the one that runs", async () => {
     const { hosts, ends, digests } = await definedAtOnce(true);
     const counting = ends.flatMap(({ status }, index) => (status === "fulfilled" ? digests[index] : []));
     expect(counting).toHaveLength(1);

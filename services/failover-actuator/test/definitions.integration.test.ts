@@ -28,8 +28,8 @@ async function running(): Promise<VmHost> {
   return host;
 }
 
-describe("a machine that is defined otherwise while it runs", () => {
-  it("has the storage that it runs on held, also by the next life of the process", async () => {
+describe("a VM that is redefined while it runs", () => {
+  it("keeps the storage that it runs on gated, also after a restart of the process", async () => {
     const other = { address: "10.99.0.7", port: 10_809 };
     const host = await site.host(4, configFor([4], { machines: { ...MACHINES, storage: [] } }));
     host.speak({});
@@ -52,8 +52,8 @@ describe("a machine that is defined otherwise while it runs", () => {
   });
 });
 
-describe("definitions, when another configuration comes", () => {
-  it("are read anew where that changes what they say, and not otherwise: leases are kept meanwhile", async () => {
+describe("definitions after a configuration change", () => {
+  it("are parsed again only if the change affects them, so that lease renewals are not delayed", async () => {
     const withMounts = (...sharedMounts: string[]) =>
       configFor([4], { machines: { ...MACHINES, sharedMounts } });
     const host = await site.host(4, withMounts());
@@ -73,8 +73,8 @@ describe("definitions, when another configuration comes", () => {
   });
 });
 
-describe("a machine that was given up and is started by hand", () => {
-  it("runs on, and is not taken in while it does", async () => {
+describe("a forgotten VM that is started by hand", () => {
+  it("keeps running, and cannot be defined meanwhile", async () => {
     const host = await running();
     await host.wish("vm1", "undefined");
     await until("it is over", () => host.room.machines.host.vms["vm1"]?.saved?.released != null);
@@ -94,7 +94,7 @@ describe("a machine that was given up and is started by hand", () => {
 });
 
 describe("a host whose records are damaged", () => {
-  it("gets its machine back from the master's memory, started anew", async () => {
+  it("gets its VM back from the master's records, and it is restarted", async () => {
     const config = configFor([2, 4]);
     const two = await site.host(2, config);
     const four = await site.host(4, config);
@@ -111,8 +111,8 @@ describe("a host whose records are damaged", () => {
   });
 });
 
-describe("what libvirt knows", () => {
-  it("and nobody has taken under care is shown with what it would mean", async () => {
+describe("discovery", () => {
+  it("lists libvirt's unmanaged domains with their parsed definitions", async () => {
     const host = await running();
     const { kept } = host.machines;
     kept.set("vm1", { xml: definitionOf("vm1", 1), autostart: false });
@@ -128,8 +128,8 @@ describe("what libvirt knows", () => {
   });
 });
 
-describe("a machine whose disk lies below a folder", () => {
-  it("of this host alone is kept here, and may be had elsewhere once the folder is named as shared", async () => {
+describe("a VM whose disk is a file", () => {
+  it("is bound to its host until the directory is configured as shared", async () => {
     const config = configFor([4]);
     const host = await site.host(4, config);
     host.speak({});
@@ -143,7 +143,7 @@ describe("a machine whose disk lies below a folder", () => {
     expect(record()).toMatchObject({ storage: "shared", gated: false, wanted: "running", revision: 2 });
     const [entry] = (await host.ask()).obstacles;
     expect(entry?.obstacles).toEqual([expect.stringContaining("cannot be cut off for one VM alone")]);
-    // Said once: what is as it should be is left alone, after a restart too.
+    // The record is updated only once. A correct record is left alone, also after a restart.
     await host.restart();
     await host.part.configure({ ...config, machines });
     await until("it has read its records", () => record() !== undefined);

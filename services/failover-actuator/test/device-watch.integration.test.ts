@@ -37,7 +37,7 @@ async function lookFor(minutes: number): Promise<void> {
 const problems = () => devices.map((device) => watch.problemOf(device)?.message ?? null);
 
 describe("power devices", () => {
-  it("are asked before they are needed, and then once in five minutes for each host that asks", async () => {
+  it("are queried at the start, and then once in five minutes per querying host", async () => {
     await lookFor(1);
     expect(fixture.calls()).toHaveLength(2);
     await lookFor(60);
@@ -46,8 +46,8 @@ describe("power devices", () => {
     expect(problems()).toEqual([null, null]);
   });
 
-  it("say what keeps them from answering, until they answer", async () => {
-    // As Debian's fence_ipmilan where ipmitool is missing: the agent itself is there.
+  it("report why they do not answer, until they do", async () => {
+    // This mimics Debian's fence_ipmilan without ipmitool: the agent exists, but fails.
     const program = `#!/bin/sh\necho "ERROR: Ipmitool not found or not accessible" >&2\nexit 1\n`;
     const repaired = new AgentFixture(join(directory), "repaired");
     writeFileSync(fixture.agent, program);

@@ -9,7 +9,7 @@ beforeEach(async () => {
 });
 afterEach(() => site.remove());
 
-it("gives the definition of another host's VM, in a form that changes nothing when it is defined again", async () => {
+it("exports the definition of another host's VM, and defining it again changes nothing", async () => {
   const [keeper, other] = [await site.host(2, configFor([2, 4])), await site.host(4, configFor([2, 4]))];
   const exported = (vm: string) => other.bus.request("failover-actuator", "machine-export", 4, { vm }, 5000);
   await keeper.define("vm1", 1);

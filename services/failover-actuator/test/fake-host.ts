@@ -48,7 +48,7 @@ export const CONFIG: ClusterConfig = {
   notHonoured: [],
 };
 
-/** The actuator on fakes, in real time. What it acts on outlives it. */
+/** Runs the actuator on fake drivers, in real time. The fake host's state survives a restart of the actuator. */
 export class FakeHost {
   readonly kernel = new FakeKernel(monotonicUs);
   readonly tables = new FakeTables(monotonicUs);
@@ -118,7 +118,7 @@ export class FakeHost {
     return actuator;
   }
 
-  /** As after SIGKILL: nothing is taken down. */
+  /** Restarts the actuator as after SIGKILL, without releasing anything. */
   async restart(): Promise<void> {
     await this.actuator.close();
     this.actuator = this.#start();
@@ -138,7 +138,7 @@ export class FakeHost {
     return this.reports.at(-1);
   }
 
-  /** Grants every T/10 until told otherwise; null: nothing any more. */
+  /** Sends this grant every T/10 until the next call. Null stops the grants. */
   grant(what: Partial<GrantMessage> | null): void {
     clearInterval(this.#granting);
     if (what === null) return;

@@ -15,7 +15,7 @@ const withFirmware = (index: number) =>
     "<os firmware='efi'/><devices><tpm><backend type='emulator'/></tpm>",
   );
 
-/** It reads files and asks the other hosts, so it gets more time than `VmHost.define` gives. */
+/** Defining this VM reads files and queries the other hosts, so it gets a longer timeout than in `VmHost.define`. */
 async function define({ bus, id }: VmHost, index: number): Promise<void> {
   const body = { xml: withFirmware(index), prio: null, wanted: null };
   await bus.request("failover-actuator", "machine-define", id, body, 30_000);
@@ -68,7 +68,7 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
   it("are installed after a failover, and the failed host's later writes never win", async () => {
     write(two, "secret-2");
     await until("the write is copied", () => [four, eight].every((host) => versionOn(host)?.sequence === 1));
-    // No config-distributor keeps the definition here.
+    // This test has no config-distributor to replicate the definition, so the other hosts fetch it now.
     for (const { room } of [four, eight])
       await room.definitions.get(room.inventory.recordOf("vm1")?.definition ?? "", [2]);
     two.speak(null);
@@ -102,7 +102,7 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     expect(filesOf(eight)).toEqual(["last", "last"]);
   });
 
-  it("keep a host that is being stopped waiting while no other host has the last write", async () => {
+  it("make a stopping host wait while no other host has the last write", async () => {
     const body = { vm: "vm1", wanted: null, prio: null, move: "restart" as const };
     await two.bus.request("failover-actuator", "machine-wish", 2, body, 30_000);
     for (const { room } of [four, eight]) room.firmware.close();

@@ -2,7 +2,7 @@ import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
 import { VmsLoop } from "@quorate/core-failover";
 import { MACHINES } from "./machine-site.ts";
 
-/** Node 2's loop of the cores on these records, in a world in which nothing that it orders ever ends. */
+/** Returns node 2's VM loop with these records. Its dependencies are stubs, so no operation ever completes. */
 export function idleLoop(records: readonly VmRecord[]): VmsLoop {
   const run = <Result>(_state: unknown, _input: unknown, step: () => Result) => step();
   const settings = {

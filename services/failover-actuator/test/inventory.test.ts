@@ -7,7 +7,7 @@ const keepers = (inventory: Inventory, replica: Parameters<Inventory["all"]>[0] 
     inventory.all(replica).map(({ node, record }) => [record.vm, `${node}: ${record.revision}`]),
   );
 
-describe("the inventory of all machines", () => {
+describe("the inventory of all VMs", () => {
   it("has the newest record of each, by placement and then by revision", () => {
     const machines = idleLoop([recordOf("vm1", { revision: 3 }), recordOf("vm2", { revision: 9 })]);
     const inventory = new Inventory(machines);
@@ -16,7 +16,7 @@ describe("the inventory of all machines", () => {
     expect(keepers(inventory)).toEqual({ vm1: "2: 3", vm2: "4: 1" });
   });
 
-  it("knows of the silent by the replica, and of this host by itself alone", () => {
+  it("uses the replica for silent hosts, but never for this host", () => {
     const inventory = new Inventory(idleLoop([recordOf("vm1")]));
     const replica = [
       { node: 2, record: recordOf("vm1", { revision: 7 }) },

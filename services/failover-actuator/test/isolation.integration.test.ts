@@ -23,7 +23,7 @@ async function hostWithBystander(): Promise<VmHost> {
   return host;
 }
 
-/** Passes once the gate has been renewed beyond any lease that was given before the call. */
+/** Resolves once the gate has been renewed beyond any lease that was granted before the call. */
 async function expectRenewed(host: VmHost): Promise<void> {
   const keptUntilUs = () => host.room.machines.host.vms["bystander"]?.keptUntilUs ?? 0;
   await until("the gate is open", () => keptUntilUs() > 0);
@@ -81,7 +81,7 @@ describe("a refused definition", () => {
     expect(host.machines.kept.get("vm1")?.autostart).toBe(false);
   });
 
-  it("leaves nothing on the host that lost against a definition of the same moment", async () => {
+  it("leaves nothing on the host that lost against a simultaneous definition", async () => {
     const config = configFor([2, 4]);
     const hosts = [await site.host(2, config), await site.host(4, config)];
     await until("both have reported", () => hosts.every(({ room }) => room.inventory.reports.length === 2));
@@ -121,7 +121,7 @@ describe("the gate of a running VM is renewed", () => {
     await expectRenewed(host);
   });
 
-  it("when the packet filter cannot take in another VM", async () => {
+  it("when another VM cannot be added to the packet filter", async () => {
     const host = await hostWithBystander();
     host.kernel.outsiders = () => {
       throw new QuorateError("TOOL_FAILED", "ss timed out.", "Try again.");

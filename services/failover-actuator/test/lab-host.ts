@@ -12,7 +12,7 @@ const BUS_PORT = 7422;
 export const VIP = "10.91.0.100";
 export const PORT = 1500;
 
-/** The service as it is shipped: one file, which starts in a third of the time. */
+/** Builds the service as it is shipped: a single file, which starts in a third of the time. */
 export function bundleActuator(): string {
   const service = join(import.meta.dirname, "..");
   const bundler = join(service, "..", "..", "deploy", "build", "bundle.ts");
@@ -35,7 +35,7 @@ export function monotonicUs(): number {
   return Number(process.hrtime.bigint() / 1000n);
 }
 
-/** One host with a real nats-server, the real actuator and a client beside it on the same wire. */
+/** One host with a real nats-server and the real actuator, and a client on the same link. */
 export class LabHost {
   readonly folder = mkdtempSync(join(tmpdir(), "quorate-actuator-"));
   readonly runDir = join(this.folder, "run");
@@ -44,7 +44,7 @@ export class LabHost {
   readonly client: string;
   readonly lines: Line[] = [];
   readonly logs: string[] = [];
-  /** Times at which the client heard the address answer. */
+  /** The times at which the client received a ping reply from the cluster address. */
   readonly answersUs: number[] = [];
   actuator: ChildProcess | undefined;
   readonly #children: ChildProcess[] = [];
@@ -53,7 +53,7 @@ export class LabHost {
 
   readonly #bundle: string;
 
-  /** `bundle` is what bundleActuator made. */
+  /** `bundle` is the path that `bundleActuator` returned. */
   constructor(name: string, bundle: string) {
     this.#bundle = bundle;
     this.host = `qf${process.pid}${name}`;
@@ -93,7 +93,7 @@ export class LabHost {
     );
   }
 
-  /** `more` are further sections of the file. */
+  /** Writes the configuration. `more` holds additional sections. */
   configure(more = ""): void {
     const nodes = [2, NODE, 8].map((id) => `  node {\n    ring0_addr: 10.91.0.${id}\n    nodeid: ${id}\n  }`);
     const text = [
@@ -108,7 +108,7 @@ export class LabHost {
     writeFileSync(join(this.stateDir, "config", "running.conf"), text);
   }
 
-  /** With the priority that `quorate node run` gives its processes. */
+  /** Spawns a process with the priority that `quorate node run` gives its processes. */
   spawnIn(namespace: string, command: string, words: string[], environment: NodeJS.ProcessEnv = process.env) {
     return spawn("nice", ["-n", "-10", "nsenter", `--net=/run/netns/${namespace}`, command, ...words], {
       stdio: ["pipe", "pipe", "inherit"],
@@ -149,7 +149,7 @@ export class LabHost {
     await ended;
   }
 
-  /** Bus, actuator, and the first report that says it could serve. */
+  /** Starts the bus and the actuator, and waits until the node reports itself eligible. */
   async up(more = ""): Promise<void> {
     this.configure(more);
     await this.startBus();
@@ -169,7 +169,7 @@ export class LabHost {
     return this.lines.findLast(({ kind }) => kind === "report")?.report;
   }
 
-  /** Pings the address every 5 ms, past ARP, so that only the gate and the address decide. */
+  /** Pings the address every 5 ms. A static ARP entry ensures that only the gate and the address affect the replies. */
   async startProber(): Promise<void> {
     const show = execFileSync("ip", ["-j", "-n", this.host, "link", "show", "eth0"], { encoding: "utf8" });
     const mac = (JSON.parse(show) as { address: string }[])[0]?.address ?? "";
@@ -188,8 +188,8 @@ export class LabHost {
   }
 
   /**
-   * The longest silence between two answers since `fromUs`, until now, less the silence of the host's own address
-   * within it: that one is the machine's doing.
+   * Returns the longest gap between replies since `fromUs`. Any gap in the replies from the host's own address is
+   * subtracted, because the test computer's load caused that part.
    */
   longestSilenceUs(fromUs: number): number {
     const untilUs = monotonicUs();
@@ -200,17 +200,17 @@ export class LabHost {
     );
   }
 
-  /** When the newest grant was stamped. */
+  /** The timestamp of the newest grant. */
   get lastGrantUs(): number {
     return this.lines.findLast(({ kind }) => kind === "granted")?.atUs ?? 0;
   }
 
-  /** How late an answer of this host is read at most, by its own address since `fromUs`. */
+  /** The longest delay in reading a reply since `fromUs`, measured on the host's own address. */
   latenessUs(fromUs: number): number {
     return longest(gaps(this.#controlUs, fromUs, monotonicUs()));
   }
 
-  /** Whether somebody answers ARP for the address. */
+  /** Whether any host answers ARP requests for the address. */
   answersArp(): boolean {
     const words = ["--net", `/run/netns/${this.client}`];
     const command = ["-c", "1", "-w", "1", "-I", "eth0", VIP];
@@ -222,7 +222,7 @@ export class LabHost {
     }
   }
 
-  /** For how long the kernel will let the address through; 0 when it does not. */
+  /** How much longer the gate stays open, or 0 if it is closed. */
   gateRemainingUs(): number {
     const listing = this.inHost("nft", "list", "set", "arp", "quorate", "lease");
     const expires = /expires (?:(\d+)s)?(?:(\d+)ms)?/.exec(listing);
@@ -253,7 +253,7 @@ export class LabHost {
     }
     for (const namespace of [this.host, this.client]) {
       if (!existsSync(`/run/netns/${namespace}`)) continue;
-      // What a test's managed service left lives in its namespace only.
+      // Processes left by a test's managed service can be found only through their namespace.
       const pids = execFileSync("ip", ["netns", "pids", namespace], { encoding: "utf8" });
       for (const pid of pids.split("\n").filter((text) => text !== "")) process.kill(Number(pid), "SIGKILL");
       ip("netns", "del", namespace);

@@ -49,7 +49,7 @@ function load(kernel: FakeVmKernel, text = CONF + MACHINES) {
   return loadGates({ stateDir: host.stateDir, configFile: file, gate, logger });
 }
 
-it("holds what this host's machines and the configuration name, all shut, on a kernel that knows nothing", async () => {
+it("installs closed gates for this host's VMs and the configured storages on a freshly booted kernel", async () => {
   host.speak({});
   await host.define("vm1", 1);
   await until("it is written down", () => host.isOpen(1));
@@ -65,7 +65,7 @@ it("holds what this host's machines and the configuration name, all shut, on a k
     expect(kernel.passesStorage(user, storage), storage.address).toBe(false);
 });
 
-it("leaves the open gates of a running node alone, and says whose they are", async () => {
+it("leaves the open gates of a running node alone, and names their VMs", async () => {
   host.speak({});
   await host.define("vm1", 1);
   await until("it is open", () => host.isOpen(1));
@@ -73,7 +73,7 @@ it("leaves the open gates of a running node alone, and says whose they are", asy
   expect(host.isOpen(1)).toBe(true);
 });
 
-it("does nothing where no machine is under care", async () => {
+it("does nothing without VM management", async () => {
   const kernel = new FakeVmKernel(monotonicUs);
   expect(await load(kernel, CONF)).toContain("no section machines");
   expect(kernel.storage).toBeUndefined();

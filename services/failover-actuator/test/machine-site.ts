@@ -79,7 +79,7 @@ export function nodeOf(id: NodeId, change: Partial<NodeConfig> = {}): NodeConfig
 
 export const uuidOf = (index: number) => `00000000-0000-4000-8000-${String(index).padStart(12, "0")}`;
 
-/** A machine on network storage with one tap: what the gates hold wholly. */
+/** Returns a fully gated VM, with network storage and one tap. */
 export function definitionOf(name: string, index: number): string {
   return `<domain type='qemu'><name>${name}</name><uuid>${uuidOf(index)}</uuid><memory unit='MiB'>96</memory>
 <vcpu>1</vcpu><devices><disk type='network' device='disk'><source protocol='nbd' name='${name}'>
@@ -87,13 +87,13 @@ export function definitionOf(name: string, index: number): string {
 <interface type='bridge'><source bridge='vmbr0'/></interface></devices></domain>`;
 }
 
-/** The same with its disk on one host alone. */
+/** Like `definitionOf`, but with a local disk. */
 export function localDefinitionOf(name: string, index: number): string {
   const disk = `<disk type='file' device='disk'><source file='/var/lib/vm/${name}'/><target dev='vda'/></disk>`;
   return definitionOf(name, index).replace(/<disk [^]*<\/disk>/, disk);
 }
 
-/** What a node's evaluator says. */
+/** The quorum state that the scripted evaluator publishes. */
 export interface Word {
   term: number;
   number: number;
@@ -103,9 +103,9 @@ export interface Word {
   out: boolean;
 }
 
-/** One message server for all nodes of a test. */
+/** A test cluster whose nodes share one nats-server. */
 export class VmSite {
-  /** A slow fsync would outlast the short leases of these hosts. */
+  /** The directory is in memory, because a slow fsync would outlast the short leases of these hosts. */
   readonly folder = memoryDirectory("quorate-machines-");
   readonly #hosts: VmHost[] = [];
   #url = "";
@@ -145,7 +145,7 @@ export class VmSite {
   }
 }
 
-/** The machines' part of the actuator on fakes, a real bus, and a scripted evaluator. */
+/** Runs the actuator's VM subsystem with fake drivers, a real bus and a scripted evaluator. */
 export class VmHost {
   readonly machines = new FakeVms();
   readonly kernel = new FakeVmKernel(monotonicUs);
@@ -159,7 +159,7 @@ export class VmHost {
   readonly logged: string[] = [];
   readonly id: NodeId;
   config: ClusterConfig;
-  /** Told once, as a detector does. */
+  /** A kernel pause to report. It is reported once, as the real detector does. */
   pausedUs = 0;
   part!: VmsPart;
   #word: Word | null = null;
@@ -182,7 +182,7 @@ export class VmHost {
     });
   }
 
-  /** Opens the part, as at the start of the process; what it acts on outlives it. */
+  /** Opens the subsystem, as at the start of the process. The fake host's state survives across calls. */
   async open(): Promise<void> {
     await until("the bus is there", () => this.bus.connected);
     const drivers = {
@@ -230,7 +230,7 @@ export class VmHost {
     return Object.assign(logger, { info: keep, warn: keep, error: keep });
   }
 
-  /** As after SIGKILL: nothing is taken down. */
+  /** Restarts the subsystem as after SIGKILL, without releasing anything. */
   async restart(): Promise<void> {
     await this.part.close();
     await this.open();
@@ -242,7 +242,7 @@ export class VmHost {
     return room.parts;
   }
 
-  /** The actuator's report under this term, with what is said of machines. */
+  /** Returns the actuator's report for this term, with the VMs' state added. */
   reportUnder(term: number): ReportMessage {
     return this.part.withVms({
       stampUs: monotonicUs(),
@@ -300,7 +300,7 @@ export class VmHost {
     return this.bus.request("failover-actuator", "machines", this.id, {}, ANSWER_LIMIT_MS);
   }
 
-  /** Grants and judgements every T/10 until told otherwise; null: nothing any more, as from a frozen evaluator. */
+  /** Publishes grants and quorum state every T/10 until the next call. Null stops them, like a frozen evaluator. */
   speak(change: Partial<Word> | null): void {
     clearInterval(this.#speaking);
     if (change === null) return;
@@ -321,7 +321,7 @@ export class VmHost {
     this.#speaking = setInterval(send, TOKEN_MS / 10);
   }
 
-  /** The evaluator answers when asked, but has not published its state yet. */
+  /** Makes the evaluator answer status requests without publishing its state. */
   answerStatus(word: Word): void {
     this.bus.serve("quorum-evaluator", "status", () => ({ quorum: this.#messagesOf(word).quorum }));
   }

@@ -33,8 +33,8 @@ async function running(config = configFor([4])): Promise<VmHost> {
   return host;
 }
 
-describe("a machine under care", () => {
-  it("is started on the master's word alone, its storage open before it and its network after", async () => {
+describe("a managed VM", () => {
+  it("starts only on the master's order, with its storage gate opened before the start and its network gate after", async () => {
     const host = await site.host(4, configFor([4]));
     const seen: string[] = [];
     host.machines.listeners.add(() => {
@@ -42,7 +42,7 @@ describe("a machine under care", () => {
       seen.push(`${host.state("vm1")} network ${network} storage ${storage}`);
     });
     await host.define("vm1", 1);
-    // Whoever runs as a user that the gate does not know: shut from the first moment on.
+    // The gates are closed from the moment the VM is defined.
     expect(host.passes(1)).toEqual(NONE);
     await until("it is written down", () => host.room.machines.host.vms["vm1"]?.saved !== null);
     expect(host.state("vm1")).toBe("none");
@@ -56,7 +56,7 @@ describe("a machine under care", () => {
     expect(obstacles).toEqual([]);
   });
 
-  it("is shut off and paused when the lease lapses, and comes back on a word after it", async () => {
+  it("is cut off and paused when the lease expires, and resumes on a new confirmation", async () => {
     const host = await running();
     host.speak(null);
     await until("nothing passes", () => !host.passes(1).network && !host.passes(1).storage);
@@ -65,15 +65,15 @@ describe("a machine under care", () => {
     const before = host.room.machines.host.vms["vm1"]?.record?.placement;
     host.speak({});
     await until("it runs again", () => host.state("vm1") === "running" && host.isOpen(1));
-    // The same copy with its memory, not another start.
+    // The placement is unchanged, so the same instance was resumed instead of a new one being started.
     expect(host.room.machines.host.vms["vm1"]?.record?.placement).toEqual(before);
   });
 
-  it("has no lease left after its host's kernel was paused, and waits for a new word", async () => {
+  it("loses its lease when its host's kernel was paused, and waits for a new confirmation", async () => {
     const host = await running();
     host.speak(null);
     host.pausedUs = 1_000_000;
-    // Long before the last lease is over by the clock that stood still.
+    // The pause must be noticed long before the lease ends on the clock, which stopped during the pause.
     await until("the pause is noticed", () => {
       host.room.machines.toHost({ kind: "tick" });
       return host.pausedUs === 0;
@@ -85,7 +85,7 @@ describe("a machine under care", () => {
     await until("it runs again", () => host.state("vm1") === "running" && host.isOpen(1));
   });
 
-  it("runs on over a restart of the process, with its gates open all the time", async () => {
+  it("keeps running across a restart of the process, with its gates open throughout", async () => {
     const host = await running();
     const states: string[] = [];
     host.machines.listeners.add(() => states.push(host.state("vm1")));
@@ -122,7 +122,7 @@ describe("a machine under care", () => {
     const { problems, report } = await host.ask();
     expect(problems[0]).toMatchObject({ code: "HYPERVISOR_DOWN" });
     expect(report?.records.map(({ vm }) => vm)).toEqual(["vm1"]);
-    // What runs needs no libvirtd: its gates stay open.
+    // A running VM does not need libvirtd, so its gates stay open.
     expect(host.passes(1)).toEqual(BOTH);
     host.machines.isDown = false;
     await until(
@@ -132,7 +132,7 @@ describe("a machine under care", () => {
     expect(host.state("vm1")).toBe("running");
   });
 
-  it("is not waited for on a host without libvirt, which has room for none until libvirt comes", async () => {
+  it("is not waited for on a host without libvirt, which has no capacity until libvirt is installed", async () => {
     const host = await site.host(4, configFor([4]));
     host.machines.isAbsent = true;
     await host.restart();
@@ -144,7 +144,7 @@ describe("a machine under care", () => {
     await until("it runs", () => host.isOpen(1));
   });
 
-  it("is not taken for ended when its host's libvirt is out of sight", async () => {
+  it("is not considered ended when its host's libvirt cannot be found", async () => {
     const host = await running();
     host.machines.isAbsent = true;
     await host.restart();
@@ -152,7 +152,7 @@ describe("a machine under care", () => {
     expect(await host.ask()).toMatchObject({ problems: [{ code: "HYPERVISOR_DOWN" }], report: null });
   });
 
-  it("is shut down on a wish, started on another, and given up with its record", async () => {
+  it("is stopped, started and forgotten on request", async () => {
     const host = await running();
     await host.wish("vm1", "stopped");
     const isOver = () => host.room.machines.host.vms["vm1"]?.saved?.released !== null;
@@ -165,7 +165,7 @@ describe("a machine under care", () => {
     await until("it has ended", () => host.state("vm1") === "none");
     await until("its placement is over", isOver);
     await expect(host.wish("vm1", "running")).rejects.toMatchObject({ code: "MACHINE_UNKNOWN" });
-    // Taken under care again it begins anew.
+    // A forgotten VM can be defined again.
     await host.define("vm1", 1);
     await until("it runs again", () => host.isOpen(1) && host.state("vm1") === "running");
   });
@@ -176,7 +176,7 @@ describe("a storage that does not answer", () => {
   const goneAt = (host: VmHost) =>
     host.room.inventory.reports.find(({ node }) => node === host.id)?.storageGone ?? [];
 
-  it("is known by the host without any machine's help, said, and forgotten with its first answer", async () => {
+  it("is detected by the host's own probe, reported, and cleared by its first answer", async () => {
     const host = await running();
     expect((await host.ask()).problems).toEqual([]);
     host.storages.refusing.add(SAN);
@@ -186,7 +186,7 @@ describe("a storage that does not answer", () => {
       { code: "STORAGE_GONE", message: expect.stringContaining(`${SAN} does not answer`) },
     ]);
     expect(host.room.storages.reached).toEqual([[SAN, false]]);
-    // The host is not to blame: nothing is killed, paused or shut for it.
+    // The host is not at fault, so the VM is not killed, paused or cut off.
     expect(host.isOpen(1)).toBe(true);
     expect(host.state("vm1")).toBe("running");
     host.storages.refusing.clear();
@@ -196,7 +196,7 @@ describe("a storage that does not answer", () => {
     expect(told).toMatch(/problem_found STORAGE_GONE[^]*problem_gone STORAGE_BACK/);
   });
 
-  it("is looked at by hosts that have no machine there yet, and keeps machines from them", async () => {
+  it("is probed by hosts that have no VM on it yet, and no VM is placed on them", async () => {
     const config = configFor([2, 4], { machines: { ...MACHINES, storage: [] } });
     const two = await site.host(2, config);
     const four = await site.host(4, config);
@@ -220,7 +220,7 @@ describe("a storage that does not answer", () => {
 });
 
 describe("a storage that takes no new connections", () => {
-  it("strands a machine only when that one's own connection waits too", async () => {
+  it("strands a VM only when the VM's own connection stalls too", async () => {
     const host = await running(configFor([4], { machines: { ...MACHINES, storagePatienceMs: 100 } }));
     const user = vmUser(vmNumber(uuidOf(1)));
     const connection = host.kernel.connect(user, { address: "10.99.0.1", port: 10_809 });
@@ -236,8 +236,8 @@ describe("a storage that takes no new connections", () => {
   });
 });
 
-describe("what is asked for and cannot be", () => {
-  it("is refused with its place and the remedy", async () => {
+describe("an invalid definition or command", () => {
+  it("is refused with the position of the error and a remedy", async () => {
     const host = await running();
     await expect(host.define("x", 9, "<domain>\n<name>x</nam></domain>")).rejects.toMatchObject({
       code: "DEFINITION_BROKEN",
@@ -257,7 +257,7 @@ describe("what is asked for and cannot be", () => {
     expect(Object.keys(host.room.machines.host.vms)).toEqual(["vm1"]);
   });
 
-  it("does not take over what libvirt alone has started", async () => {
+  it("does not take over a domain that was started through libvirt directly", async () => {
     const host = await site.host(4, configFor([4]));
     const uuid = "00000000-0000-4000-8000-000000000001";
     host.machines.guests.set("vm1", { name: "vm1", uuid, xml: "", state: "running", answersShutdown: true });
@@ -273,7 +273,7 @@ describe("what is asked for and cannot be", () => {
     expect(host.state("vm1")).toBe("running");
   });
 
-  it("has a name that another node has already", async () => {
+  it("is refused if another node has a VM of that name", async () => {
     const config = configFor([2, 4]);
     const two = await site.host(2, config);
     const four = await site.host(4, config);
@@ -283,7 +283,7 @@ describe("what is asked for and cannot be", () => {
     await until("node 4 knows", () => four.room.inventory.reports.some(({ records }) => records.length > 0));
     const ofTwo = { code: "MACHINE_EXISTS", message: "vm1 belongs to node 2 already." };
     await expect(four.define("vm1", 2)).rejects.toMatchObject(ofTwo);
-    // A UUID is compared although this node never had the definition.
+    // The UUID is compared although this node never had the other definition.
     await expect(four.define("vm2", 1)).rejects.toMatchObject({
       code: "MACHINE_EXISTS",
       message: expect.stringContaining("vm1 of node 2 has the UUID"),
@@ -296,7 +296,7 @@ describe("what is asked for and cannot be", () => {
     await expect(four.define("vm1", 1)).rejects.toMatchObject({ hint: expect.stringContaining("--node 2") });
   });
 
-  it("is being given up elsewhere, where something is left of it", async () => {
+  it("is refused while a forgotten VM of that name is still shutting down on another node", async () => {
     const config = configFor([2, 4], { machines: { ...MACHINES, shutdownGraceMs: 3000 } });
     const two = await site.host(2, config);
     const four = await site.host(4, config);
@@ -313,8 +313,8 @@ describe("what is asked for and cannot be", () => {
   });
 });
 
-describe("a machine that was given up", () => {
-  it("is taken in again on another node, on whose disk alone it lies now", async () => {
+describe("a forgotten VM", () => {
+  it("can be defined again on another node, with a local disk", async () => {
     const config = configFor([2, 4]);
     const two = await site.host(2, config);
     const four = await site.host(4, config);
@@ -337,8 +337,8 @@ describe("a machine that was given up", () => {
   });
 });
 
-describe("a host that was away", () => {
-  it("sees its machine started elsewhere from the definition that it had, and gives its own copy up", async () => {
+describe("a host that lost its lease", () => {
+  it("has its VM started elsewhere from the same definition, and destroys its own instance", async () => {
     const config = configFor([2, 4]);
     const two = await site.host(2, config);
     const four = await site.host(4, config);
@@ -351,11 +351,11 @@ describe("a host that was away", () => {
     await until("it runs on the node that defined it", () => two.isOpen(1));
     const digest = two.room.machines.host.vms["vm1"]?.record?.definition ?? "";
     expect(four.room.definitions.peek(digest)).toBeUndefined();
-    // Cut off from its evaluator: its gates run out while its process lives.
+    // Node 2 is cut off from its evaluator, so its gates close while its process keeps running.
     two.speak(null);
     await until("its gates are shut", () => !two.passes(1).network && !two.passes(1).storage);
     await until("its copy is paused", () => two.state("vm1") === "paused");
-    // Or the master's order might take that away before the other one runs.
+    // libvirt is made unavailable, or the master's order might destroy the instance before the new one runs.
     two.machines.isDown = true;
     four.speak({ number: 2, members: [4], fenced: [2] });
     await until("it runs on the other node", () => four.isOpen(1));
@@ -365,7 +365,7 @@ describe("a host that was away", () => {
     expect(four.reportUnder(1).strays).toEqual([2]);
     expect(two.reportUnder(1).cleanUnderTerm).toBeNull();
     two.machines.isDown = false;
-    // It learns of its removal, and what it has is taken away before it is clean.
+    // Node 2 learns that it is out of the view, and must destroy its instance before it reports itself clean.
     two.speak({ number: 2, members: [4], out: true });
     await until("its copy is gone", () => two.state("vm1") === "none");
     await until("it is clean", () => two.reportUnder(1).cleanUnderTerm === 1);
@@ -374,8 +374,8 @@ describe("a host that was away", () => {
   });
 });
 
-describe("what is on the disk", () => {
-  it("is set aside when it is damaged, and said; the copy that runs is shut off, and taken away once it is another's", async () => {
+describe("the state on disk", () => {
+  it("is set aside and logged if damaged, and the running instance is cut off, then destroyed once the VM has another owner", async () => {
     const config = configFor([2, 4]);
     const two = await site.host(2, config);
     const four = await site.host(4, config);
@@ -384,7 +384,7 @@ describe("what is on the disk", () => {
     two.speak({ members, leader: 4 });
     await two.define("vm1", 1);
     await until("it runs where it was defined", () => two.isOpen(1));
-    // As from a replica: its writer will not answer any more.
+    // Node 4 fetches the definition now, as a replica would, because node 2 will stop answering.
     const digest = two.room.machines.host.vms["vm1"]?.record?.definition ?? "";
     await four.room.definitions.get(digest, [2]);
     two.speak(null);
@@ -408,7 +408,7 @@ describe("what is on the disk", () => {
     expect(four.isOpen(1)).toBe(true);
   });
 
-  it("holds what is known shut before anybody asks, and says nothing of a host that has not looked", async () => {
+  it("closes the gates of recorded VMs at startup, and the host sends no report before its first inspection", async () => {
     const host = await running();
     host.speak(null);
     await host.part.close();
@@ -423,7 +423,7 @@ describe("what is on the disk", () => {
     expect(host.reportUnder(1).cleanUnderTerm).toBeNull();
   });
 
-  it("is a new life's with every start", async () => {
+  it("gives every start a higher incarnation", async () => {
     const host = await site.host(4, configFor([4]));
     const first = host.room.machines.host.incarnation;
     await host.restart();
@@ -432,7 +432,7 @@ describe("what is on the disk", () => {
 });
 
 describe("the configuration", () => {
-  it("that no longer has the section takes the gate away and leaves the machines alone", async () => {
+  it("removes the gates and leaves the VMs running when the section is deleted", async () => {
     const host = await running();
     const { machines: _machines, ...without } = host.config;
     await host.part.configure(without);
@@ -444,7 +444,7 @@ describe("the configuration", () => {
     await expect(host.ask()).rejects.toMatchObject({ code: expect.any(String) });
   });
 
-  it("is not clean between its arrival and the first look", async () => {
+  it("leaves the host unclean between adding the section and the first inspection", async () => {
     const { machines: _machines, ...without } = configFor([4]);
     const host = await site.host(4, without);
     expect(host.reportUnder(1).cleanUnderTerm).toBe(1);
@@ -455,7 +455,7 @@ describe("the configuration", () => {
     await until("it has looked and is clean", () => host.reportUnder(1).cleanUnderTerm === 1);
   });
 
-  it("places nothing on a node in maintenance, until that ends by itself", async () => {
+  it("places nothing on a drained node until the drain expires", async () => {
     const drainedUntil = (endMs: number) =>
       configFor([4], { nodes: [nodeOf(4, { maintenanceUntil: new Date(endMs).toISOString() })] });
     const host = await site.host(4, drainedUntil(Date.now() + 3_600_000));

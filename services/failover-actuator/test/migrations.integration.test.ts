@@ -9,7 +9,7 @@ const PLAIN = definitionOf("vm1", 1);
 const PASSTHROUGH = PLAIN.replace("<devices>", "<cpu mode='host-passthrough'/><devices>");
 const OWN = await hostProcessor();
 
-/** Node 8 reports its processor, or is of a released version and names it only when asked, or does not answer. */
+/** Node 8 either reports its processor, names it only on request (as a released version does), or does not answer. */
 type Peer = { reports: Processor } | { answers: string } | "silent";
 
 async function hostWith(xml: string, peer: Peer) {

@@ -20,7 +20,7 @@ beforeEach(async () => {
   ended = new Promise((resolve) => {
     end = resolve;
   });
-  // Says back what it is told, and notices when it is left.
+  // The fake libvirt echoes its input, and notices when the connection closes.
   libvirt = createServer((socket) => socket.on("close", end).pipe(socket));
   await new Promise<void>((resolve) => libvirt.listen(join(directory, "there"), resolve));
 });
@@ -30,8 +30,8 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-describe("the way to another host's libvirt", () => {
-  it("carries every byte in its order, for the machine that is expected, and ends on both sides", async () => {
+describe("the tunnel to another host's libvirt", () => {
+  it("carries all bytes in order, only for the expected VM, and closes on both sides", async () => {
     const config = configFor([2, 4]);
     const [two, four] = [await site.host(2, config), await site.host(4, config)];
     two.room.tunnels.close();
@@ -66,7 +66,7 @@ describe("the way to another host's libvirt", () => {
       const config = configFor([2, 4]);
       const [two, four] = [await site.host(2, config), await site.host(4, config)];
       two.room.tunnels.close();
-      // It lets the source in and keeps no channel; who hears of that channel later knows nothing of it.
+      // This handler accepts the source but creates no channel, so a later `MigrationTunnels` does not know the tunnel.
       const door = two.bus.serve("failover-actuator", "machine-receive", () => ({}));
       await two.bus.barrier();
       const tunnel = await four.room.tunnels.open("vm1", 2);
@@ -82,7 +82,7 @@ describe("the way to another host's libvirt", () => {
     20_000,
   );
 
-  it("is none to a node whose version does not know it", async () => {
+  it("is null for a node whose version does not support tunnels", async () => {
     const config = configFor([2, 4]);
     const [two, four] = [await site.host(2, config), await site.host(4, config)];
     two.room.tunnels.close();

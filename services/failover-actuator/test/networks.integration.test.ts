@@ -36,7 +36,7 @@ function networks(watched: string[][] = []) {
 }
 
 describe("a host's networks", () => {
-  it("are lost with the machines on them where others reach each other, and are back with them", () => {
+  it("count as lost, with their VMs, while only the other hosts reach each other on them", () => {
     const { machines, networks: seen } = networks();
     seen.take(peersWith([network([[4, 8], [2]])]));
     expect(machines.host.network).toEqual({ gone: ["vmbr0"], cutOff: { vm1: ["vmbr0"] }, used: ["vmbr0"] });
@@ -80,7 +80,7 @@ describe("a host's networks", () => {
     expect(loss).toEqual({ used: ["br2"], cutOff: ["br2"], cutOffAs: { 8: ["br8"] } });
   });
 
-  it("are watched where any host has a machine on them and no cluster address is, until membership does", () => {
+  it("are watched if any host has a VM on them and they carry no cluster address, until membership complies", () => {
     const watched: string[][] = [];
     const { machines, networks: seen } = networks(watched);
     seen.take(peersWith([]));
@@ -95,7 +95,7 @@ describe("a host's networks", () => {
     expect(watched[1]).toEqual(["vmbr0", "vmbr3"]);
   });
 
-  it("take a guest's memory by the lowest ring that carries both ways", () => {
+  it("carry a live migration over the lowest ring that works in both directions", () => {
     const { networks: seen } = networks();
     expect(seen.migrationTarget(4)?.address).toBe("10.0.0.4");
     const link = (ring: number, heard: boolean) => ({ ring, hears: true, heard, lossPercent: 0 });

@@ -21,7 +21,7 @@ describe("three hosts", () => {
   });
   afterEach(() => site.remove());
 
-  it("keep saying what they lack for another host's VM, and every host's core knows it", async () => {
+  it("keep reporting what they lack for another host's VM, and every host's core knows it", async () => {
     const [two, four, eight] = hosts;
     two.machines.resources.missing.add("vmbr0");
     eight.machines.resources.unknown.add("vmbr0");
@@ -40,7 +40,7 @@ describe("three hosts", () => {
     await until("the master knows it", () => four.room.machines.relocator.lacks?.["vm1"] === undefined);
   });
 
-  it("all name what keeps a third host's VM from failing over, by the present configuration", async () => {
+  it("all report the failover obstacles of a third host's VM, under the current configuration", async () => {
     const [two, , eight] = hosts;
     const named = async () => (await eight.ask()).obstacles;
     const { obstacles } = await two.define("vm1", 1, localDefinitionOf("vm1", 1));
@@ -55,7 +55,7 @@ describe("three hosts", () => {
     expect(eight.room.offers.notesOf(digest)?.obstacles).not.toEqual(obstacles);
   });
 
-  it("say at once what they lack for a VM that is not managed yet", async () => {
+  it("report at once what they lack for a VM that is not managed yet", async () => {
     const [two, four] = hosts;
     two.machines.resources.missing.add("vmbr0");
     const body = { xml: definitionOf("vm1", 1) };
@@ -112,7 +112,7 @@ describe("the summary of offers", () => {
     ]);
   });
 
-  it("takes a host without an offer, and a VM without its definition, for unknown", () => {
+  it("treats a host without an offer, and a VM without its definition, as unchecked", () => {
     const offers = new Map([
       [1, indexOffer(offer(["a"]))],
       [2, undefined],

@@ -25,7 +25,7 @@ async function hostWith(bridges: string[], nodes = [4]): Promise<VmHost> {
 }
 
 describe("a VM on Open vSwitch", () => {
-  it("counts as held on the kernel datapath, and its guest waits until its tap has been given to the gate", async () => {
+  it("counts as gated on the kernel datapath, and stays paused until its tap is hooked", async () => {
     const host = await hostWith(["ovs0"]);
     const { gate } = host.room;
     const hookPorts = gate.hookPorts.bind(gate);
@@ -40,7 +40,7 @@ describe("a VM on Open vSwitch", () => {
     expect((await host.ask()).featuresInUse).toMatchObject([{ feature: "open-vswitch-gate" }]);
   });
 
-  it("does not count as held on another datapath, or beside a host that may be older, whatever its XML claims", async () => {
+  it("does not count as gated on another datapath, or beside a host that may be older, whatever its XML claims", async () => {
     const host = await hostWith([]);
     expect((await host.define("vm1", 1, ON_OVS)).obstacles).toHaveLength(1);
     await until("it runs all the same", () => host.state("vm1") === "running");
@@ -49,7 +49,7 @@ describe("a VM on Open vSwitch", () => {
     expect((await host.define("vm1", 1, ON_OVS)).obstacles).toHaveLength(1);
   });
 
-  it("runs on but does not count as held while its port cannot be hooked, and holds up no other VM", async () => {
+  it("keeps running but does not count as gated while its port cannot be hooked, and delays no other VM", async () => {
     const host = await hostWith(["ovs0"]);
     const isHeld = () => host.room.machines.host.vms["vm1"]?.saved?.started?.gated !== false;
     await host.define("vm1", 1, ON_OVS);
@@ -88,7 +88,7 @@ describe("a VM on Open vSwitch", () => {
     expect(host.state("vm1")).not.toBe("running");
   });
 
-  it("is not started where a port that counts as held would bypass the gate", async () => {
+  it("is not started where a port that counts as gated would bypass the gate", async () => {
     const host = await hostWith(["ovs0"]);
     await host.define("vm1", 1, ON_OVS);
     await until("it runs", () => host.state("vm1") === "running");

@@ -21,7 +21,7 @@ async function running(config = configFor([2]), xml = definitionOf("vm1", 1)): P
   return host;
 }
 
-/** What a backup does with virsh: the disk becomes the lower layer of a file on the host. */
+/** Simulates a backup's virsh snapshot: the disk becomes the backing image of a local overlay file. */
 function snapshot(host: VmHost, vm = "vm1"): void {
   const edit = (xml: string) =>
     xml
@@ -44,7 +44,7 @@ function change(host: VmHost, edit: (xml: string) => string, vm = "vm1"): void {
 
 const recordOf = (host: VmHost, vm = "vm1") => host.room.machines.host.vms[vm]?.saved ?? null;
 
-describe("a machine that was led to a disk which no gate can hold", () => {
+describe("a running VM that was switched to a disk which cannot be gated", () => {
   const led = async () => {
     const host = await running();
     await host.define("vm2", 2);
@@ -56,14 +56,14 @@ describe("a machine that was led to a disk which no gate can hold", () => {
     return { host, plain };
   };
 
-  it("hides nothing of the others, keeps its gates at our restart, and says why it would not be started", async () => {
+  it("does not affect other VMs, keeps its gates across a restart of the process, and reports why it could not be started", async () => {
     const { host } = await led();
     expect(recordOf(host)?.started?.gated).toBe(false);
     snapshot(host, "vm2");
     await until("vm2's snapshot is on disk", () => recordOf(host, "vm2")?.snapshot === OVERLAY);
     await host.restart();
     await until("the gates were renewed", () => host.room.machines.host.vms["vm1"]?.open.storage === true);
-    // Until after what the last life had opened for.
+    // The gates are closed first, so that the check does not rely on the previous incarnation's lease.
     host.speak({ out: true });
     await until("it is shut", () => !host.isOpen(1));
     host.speak({ out: false });
@@ -72,7 +72,7 @@ describe("a machine that was led to a disk which no gate can hold", () => {
     expect((await host.ask()).problems).toMatchObject([{ code: "DEFINITION_BROKEN" }]);
   });
 
-  it("is as before once it is led back", async () => {
+  it("recovers once it is switched back", async () => {
     const { host, plain } = await led();
     change(host, () => plain);
     await until("it is free", () => recordOf(host)?.storage === "shared");
@@ -80,7 +80,7 @@ describe("a machine that was led to a disk which no gate can hold", () => {
     expect(host.room.running.problem).toBeNull();
   });
 
-  it("is not started from anything older unless it is defined anew", async () => {
+  it("is not started from an older definition unless it is defined again", async () => {
     const { host } = await led();
     await host.wish("vm1", "stopped");
     await until("it is down", () => host.state("vm1") === "none" && recordOf(host)?.released != null);
@@ -94,8 +94,8 @@ describe("a machine that was led to a disk which no gate can hold", () => {
   });
 });
 
-describe("a machine whose bridge was made anew", () => {
-  it("is put back on it, also when libvirt does not answer at first, and that is told", async () => {
+describe("a VM whose bridge was recreated", () => {
+  it("is reconnected, even if libvirt does not answer at first, and that is logged", async () => {
     const host = await running();
     host.machines.isDown = true;
     host.machines.unplugged.add("vm1");
@@ -107,7 +107,7 @@ describe("a machine whose bridge was made anew", () => {
     expect(host.machines.unplugged.size).toBe(0);
   });
 
-  it("is put back on it also when that was while Quorate was away", async () => {
+  it("is also reconnected if that happened while Quorate was not running", async () => {
     const host = await running();
     host.machines.unplugged.add("vm1");
     await host.restart();
@@ -115,8 +115,8 @@ describe("a machine whose bridge was made anew", () => {
   });
 });
 
-describe("a machine that is given a device while it runs", () => {
-  it("is not fenced by a lease alone when no gate holds it, until it is taken away", async () => {
+describe("a VM with a hot-plugged device", () => {
+  it("cannot be fenced by its lease alone while it has an ungated device", async () => {
     const host = await running();
     const nic = `<interface type='bridge'><mac address='52:54:00:a1:3d:f9'/><source bridge='vmbr0'/><target dev='vnet0'/></interface>`;
     change(host, (xml) => xml.replace("</devices>", `${nic}</devices>`));
@@ -135,7 +135,7 @@ describe("a machine that is given a device while it runs", () => {
     expect(recordOf(host)?.started).not.toHaveProperty("given");
   });
 
-  it("has a disk's storage held by the gates, and is told that a restart loses it", async () => {
+  it("gets a new disk's storage gated, and its record lists the disk as one that a restart loses", async () => {
     const host = await running();
     const other = { address: "10.99.0.7", port: 10_809 };
     const disk = `<disk type='network' device='disk'><source protocol='nbd' name='more'><host name='${other.address}' port='${other.port}'/></source><target dev='vdb'/></disk>`;
@@ -147,8 +147,8 @@ describe("a machine that is given a device while it runs", () => {
   });
 });
 
-describe("a machine that a backup makes a snapshot of", () => {
-  it("waits for its host as long as it writes to the snapshot's file, and no longer", async () => {
+describe("a VM with a backup's snapshot", () => {
+  it("is bound to its host exactly as long as it writes to the overlay file", async () => {
     const config = configFor([2, 4]);
     const two = await site.host(2, config);
     const four = await site.host(4, config);
@@ -172,7 +172,7 @@ describe("a machine that a backup makes a snapshot of", () => {
     expect(two.isOpen(1)).toBe(true);
   });
 
-  it("is started from that file the next time, also by whoever defines it from the file he has", async () => {
+  it("is next started from the overlay file, even if it is redefined from an older XML file", async () => {
     const host = await running();
     snapshot(host);
     await until("that is on disk", () => recordOf(host)?.snapshot === OVERLAY);
@@ -212,10 +212,10 @@ describe("a machine that a backup makes a snapshot of", () => {
     expect(recordOf(host)).toMatchObject({ memoryMib: 128 });
   });
 
-  it("after the death of its host or of our process alike", async () => {
+  it("keeps the overlay after a crash of its host or of the process", async () => {
     const host = await running();
     await host.part.close();
-    // Nobody looks while it happens.
+    // The snapshot is taken while the process is not running.
     snapshot(host);
     await host.open();
     await until("it is seen", () => recordOf(host)?.snapshot === OVERLAY);
@@ -227,12 +227,12 @@ describe("a machine that a backup makes a snapshot of", () => {
   });
 });
 
-describe("a guest that is paused for want of a lease while nothing can be written", () => {
-  it("is resumed by the next life of the process, under a lease", async () => {
+describe("a guest that is paused for lack of a lease while records cannot be written", () => {
+  it("is resumed by the next incarnation of the process, once it has a lease", async () => {
     const host = await running();
     const file = join(host.stateDir, "machines", "records.state");
     renameSync(file, `${file}.kept`);
-    // Nothing replaces a folder.
+    // A directory in the file's place makes every write fail.
     mkdirSync(file);
     host.speak({ out: true });
     await until("it is paused", () => host.state("vm1") === "paused");
@@ -248,7 +248,7 @@ describe("a guest that is paused for want of a lease while nothing can be writte
   });
 });
 
-describe("a machine whose definition nobody has any more", () => {
+describe("a VM whose definition is lost on all hosts", () => {
   it("can be defined again", async () => {
     const host = await running();
     await host.wish("vm1", "stopped");

@@ -1,6 +1,6 @@
 /**
- * Stands in for the quorum-evaluator: grants every T/10 as it is told on standard input (one JSON per line),
- * and prints every report of the actuator as one JSON line.
+ * Stands in for the quorum-evaluator. It sends a grant every T/10 as ordered on standard input (one JSON object per
+ * line), and prints every report of the actuator as one JSON line.
  * Usage: stand-in.ts NODE RUN_DIR
  */
 import { createInterface } from "node:readline";

@@ -30,17 +30,17 @@ async function running(...networks: string[]): Promise<VmHost> {
   return host;
 }
 
-/** To one of its OSDs, and to one that is where the configuration says that none is. */
+/** Whether the VM can connect to one of its OSDs, and to an address outside the configured networks. */
 const reached = ({ kernel }: VmHost) =>
   [OSD, ELSEWHERE].map((storage) => kernel.connect(USER, storage) !== undefined);
 
-describe("a machine whose disk is in Ceph", () => {
-  it("is held by its lease, and reaches no storage but where the configuration says that it is", async () => {
+describe("a VM whose disk is in Ceph", () => {
+  it("is gated by its lease, and reaches storage only in the configured networks", async () => {
     const host = await running("10.99.0.0/24");
     expect(recordOf(host)).toMatchObject({ gated: true, started: { gated: true }, storage: "shared" });
     expect((await host.ask()).obstacles).toEqual([]);
     expect(reached(host)).toEqual([true, false]);
-    // What does not run as a machine is not asked for a lease there.
+    // Processes other than VMs need no lease to reach those networks.
     host.speak({ out: true });
     await until("its lease has lapsed", () => !host.kernel.passesStorage(USER, OSD));
     expect(host.kernel.passesStorage(OTHER, OSD)).toBe(true);
@@ -62,12 +62,12 @@ describe("a machine whose disk is in Ceph", () => {
     },
   );
 
-  it("is held from its next start on when the networks are named while it runs", async () => {
+  it("is gated from its next start if the networks are configured while it runs", async () => {
     const host = await running();
     expect(recordOf(host)).toMatchObject({ gated: false, started: { gated: false } });
     await host.part.configure(configured("10.99.0.0/24"));
     await until("its definition has them", () => recordOf(host)?.gated === true);
-    // It may have connections elsewhere, and nobody cuts them.
+    // The running instance may have connections outside the networks, which are not cut.
     expect(recordOf(host)).toMatchObject({ started: { gated: false } });
     expect(reached(host)).toEqual([true, true]);
     host.machines.end("vm1");
@@ -76,7 +76,7 @@ describe("a machine whose disk is in Ceph", () => {
     expect(reached(host)).toEqual([true, false]);
   });
 
-  it("is kept to them for as long as it runs, whatever the configuration says and whoever restarts", async () => {
+  it("stays confined to the networks while it runs, across configuration changes and restarts of the process", async () => {
     const host = await running("10.99.0.0/24");
     await host.part.configure(configured());
     await until("the next start is without", () => recordOf(host)?.gated === false);

@@ -15,7 +15,7 @@ let fixture: AgentFixture;
 beforeEach(async () => {
   site = new VmSite();
   await site.start();
-  // Not in the site's directory, which may be on a tmpfs that executes nothing.
+  // The agent is not in the site's directory, which may be on a noexec tmpfs.
   const directory = mkdtempSync(join(tmpdir(), "quorate-agent-"));
   fixture = new AgentFixture(directory);
   return () => rmSync(directory, { recursive: true, force: true });
@@ -29,21 +29,21 @@ const device = (parameters: Record<string, string> = {}) =>
 const actions = () => fixture.calls().map((call) => call.split(" ")[0]);
 
 describe("a host that is switched off", () => {
-  it("is asked for its power before and after", async () => {
+  it("has its power state checked before and after", async () => {
     await switchOff(device(), always);
     expect(actions()).toEqual(["status", "off", "status"]);
     await switchOff(device(), always);
     expect(actions().slice(3)).toEqual(["status"]);
   });
 
-  it("is left alone when nobody wants it any more by then", async () => {
+  it("is left on if fencing is no longer wanted by then", async () => {
     const asked = switchOff(device(), { ...always, isWanted: () => false });
     await expect(asked).rejects.toMatchObject({ code: "POWER_STILL_ON" });
     expect(actions()).toEqual(["status"]);
     expect(existsSync(fixture.plug)).toBe(true);
   });
 
-  it("is not off because the device took the order, nor because it does not answer", async () => {
+  it("does not count as off if the device merely accepts the command, or does not answer", async () => {
     await expect(switchOff(device({ trouble: "stuck" }), always)).rejects.toThrow(
       "still reports the host as on",
     );
@@ -55,7 +55,7 @@ describe("a host that is switched off", () => {
 });
 
 describe("the master", () => {
-  it("has the host switched off for which a machine waits, and starts the machine", async () => {
+  it("switches off the host that a VM waits for, and starts the VM", async () => {
     const config = { powerDevices: [fixture.config(2)] };
     const { four } = await bereft(site, config, "VM_WAITS_FOR_DEVICE");
     await until("it runs on the other node", () => four.state("vm1") === "running");
@@ -68,7 +68,7 @@ describe("the master", () => {
     expect((await four.ask()).offProofs).toMatchObject([{ node: 2, witness: "device" }]);
   });
 
-  it("says what is wrong with a device, before and when it is needed, and goes on asking", async () => {
+  it("reports a device's failure both in advance and when it is needed, and keeps retrying", async () => {
     const config = {
       powerDevices: [
         fixture.config(2, { trouble: "deaf" }),
@@ -89,7 +89,7 @@ describe("the master", () => {
       () => four.room.machines.relocator.blocked["vm1"]?.message.includes("cannot log in") === true,
     );
     expect(blocked.map(({ vm }) => vm)).toEqual(["vm1"]);
-    // Repaired in place: the next attempt uses it.
+    // The agent is repaired in place, so the next attempt succeeds.
     writeFileSync(fixture.agent, "#!/bin/sh\necho Status: OFF\nexit 2\n");
     await until("it runs on the other node", () => four.state("vm1") === "running");
   });

@@ -36,8 +36,8 @@ function take(index: number, isRunning: boolean) {
 const record = () => host.room.machines.host.vms["vm1"]?.saved ?? null;
 const passes = (user: number | null) => host.kernel.passesStorage(user, STORAGE);
 
-describe("a machine that libvirt runs by itself", () => {
-  it("is taken under care as it runs, on a word, and nobody loses the storage that comes behind the gates", async () => {
+describe("a VM that was started through libvirt directly", () => {
+  it("is adopted while running on request, and other unmanaged VMs keep access to the newly gated storage", async () => {
     await until("it is seen", () => host.room.machines.host.vms["vm1"]?.copy !== undefined);
     await expect(take(1, false)).rejects.toMatchObject({
       code: "MACHINE_BUSY",
@@ -51,7 +51,7 @@ describe("a machine that libvirt runs by itself", () => {
     expect([passes(LIBVIRTS), passes(0), passes(null)]).toEqual([true, false, false]);
     expect([...states]).toEqual([]);
 
-    // As a live move leaves it: a process of its own.
+    // This simulates a live migration, after which the VM runs as its own user.
     const guest = host.machines.guests.get("vm1");
     if (guest === undefined) throw new Error("vm1 does not run");
     guest.xml = prepareDefinition(guest.xml, { number: vmNumber(uuidOf(1)) });

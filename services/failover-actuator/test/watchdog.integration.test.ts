@@ -6,7 +6,7 @@ const TIMEOUT_MS = 2000;
 const CONFIG = configFor([4], {
   watchdog: { device: "/dev/watchdog", timeoutMs: TIMEOUT_MS, softdog: false },
 });
-/** Its NIC is the host's own: no gate holds it. */
+/** A definition whose NIC is attached directly to the host's, and so cannot be gated. */
 const UNGATED = definitionOf("vm1", 1).replace(
   "<interface type='bridge'><source bridge='vmbr0'/>",
   "<interface type='direct'><source dev='eth0'/>",
@@ -28,7 +28,7 @@ async function running(): Promise<VmHost> {
 }
 
 describe("a host's watchdog", () => {
-  it("is armed with the machine's start, fed under the lease, and disarmed when it has stopped", async () => {
+  it("is armed when the VM starts, fed while there is a lease, and disarmed when the VM has stopped", async () => {
     const host = await running();
     const { watchdog } = host;
     expect(watchdog).toMatchObject({ isArmed: true, timeoutMs: TIMEOUT_MS });
@@ -40,7 +40,7 @@ describe("a host's watchdog", () => {
     await until("it is disarmed", () => !watchdog.isArmed);
   });
 
-  it("goes on through a restart of the process, which takes it over under a lease alone", async () => {
+  it("stays armed across a restart of the process, which adopts it only with a lease", async () => {
     const host = await running();
     const { watchdog } = host;
     host.speak(null);
@@ -52,7 +52,7 @@ describe("a host's watchdog", () => {
     expect(watchdog.isArmed).toBe(true);
   });
 
-  it("is left to bite when the lease lapses, and that is said before it does", async () => {
+  it("is no longer fed when the lease expires, which is logged before it fires", async () => {
     const host = await running();
     const { watchdog } = host;
     host.speak(null);
@@ -65,7 +65,7 @@ describe("a host's watchdog", () => {
     await until("it is fed again", () => watchdog.feeds > feeds);
   });
 
-  it("is taken over although its section was deleted meanwhile", async () => {
+  it("is adopted although its section was deleted meanwhile", async () => {
     const host = await running();
     const { watchdog } = host;
     const { watchdog: _, ...config } = CONFIG;
@@ -80,7 +80,7 @@ describe("a host's watchdog", () => {
     await until("it is disarmed", () => !watchdog.isArmed);
   });
 
-  it("that a process left armed is taken down by the next one where nothing needs it, without a lease", async () => {
+  it("that was left armed but is not needed is disarmed by the next process, even without a lease", async () => {
     const host = await running();
     const { watchdog } = host;
     await host.wish("vm1", "stopped");
@@ -91,7 +91,7 @@ describe("a host's watchdog", () => {
     await until("it is disarmed again", () => !watchdog.isArmed);
   });
 
-  it("that does not stop is fed on when the care for machines is given up, until it does", async () => {
+  it("that cannot be disarmed when VM management is disabled is retried until it can", async () => {
     const host = await running();
     const { watchdog } = host;
     watchdog.isStubborn = true;
@@ -102,7 +102,7 @@ describe("a host's watchdog", () => {
     await until("it is disarmed", () => !watchdog.isArmed);
   });
 
-  it("that is lost ends the machine, and the master knows why", async () => {
+  it("that is lost stops the VM, and the master knows why", async () => {
     const host = await running();
     host.watchdog.isMissing = true;
     await until("it is ended", () => host.state("vm1") !== "running");
@@ -112,7 +112,7 @@ describe("a host's watchdog", () => {
     expect(why()?.message).toContain("s, and this host has none");
   });
 
-  it("bites nobody when the care for machines is given up", async () => {
+  it("is disarmed when VM management is disabled, and the VM keeps running", async () => {
     const host = await running();
     const { machines: _, ...config } = CONFIG;
     await host.part.configure(config);
@@ -120,7 +120,7 @@ describe("a host's watchdog", () => {
     expect(host.state("vm1")).toBe("running");
   });
 
-  it("that is missing is named, and the machine runs without its promise", async () => {
+  it("that is missing is reported, and the VM runs without relying on it", async () => {
     const host = await site.host(4, CONFIG);
     host.watchdog.isMissing = true;
     host.speak({});
