@@ -1,5 +1,6 @@
-// Prints until when bytes leave after a freeze, and how long a reset and a renewal of the machines' gate take:
-// node packages/host/bench/machine-gate.ts [ROUNDS]
+// Measures how long traffic still leaves after a freeze, and how long a storage reset and a renewal of the VM gate
+// take.
+// Usage: node packages/host/bench/machine-gate.ts [ROUNDS]
 import { inWorld, leaseRound, renewals, resetRound } from "../test/machine-gate-rounds.ts";
 
 const rounds = Number(process.argv[2] ?? "20");

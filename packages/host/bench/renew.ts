@@ -1,4 +1,5 @@
-// Prints what renewing, shutting and inspecting the gate cost: node packages/host/bench/renew.ts [ROUNDS]
+// Measures the cost of renewing, closing and inspecting the gate.
+// Usage: node packages/host/bench/renew.ts [ROUNDS]
 import { readFileSync } from "node:fs";
 import { createRealAddress } from "../src/address/real-address.ts";
 import { createRealGate } from "../src/gate/real-gate.ts";
@@ -13,7 +14,7 @@ const address = createRealAddress(tool);
 const vips = [{ address: "10.9.0.100", family: 4, device: "net0" }] as const;
 const ip = { ...vips[0], prefixLength: 24 };
 
-/** CPU microseconds of this process and of the tools it keeps open (ticks of 10 ms: only good over many rounds). */
+/** CPU microseconds of this process and its long-lived child tools. Theirs come in 10 ms ticks, so use many rounds. */
 function cpuUs(): number {
   const own = process.cpuUsage();
   const children = readFileSync(`/proc/self/task/${process.pid}/children`, "utf8").trim().split(" ");

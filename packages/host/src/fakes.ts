@@ -1,4 +1,4 @@
-// For each driver a fake that passes the same tests, for who is tested without a host.
+// Each driver has a fake that passes the same test suite, for code that is tested without a real host.
 export { createFakeAddress } from "./address/fake-address.ts";
 export { createFakeAnnouncer } from "./announcer/fake-announcer.ts";
 export { createFakeCarrier } from "./carrier/fake-carrier.ts";

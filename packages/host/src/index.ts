@@ -1,4 +1,4 @@
-// The cluster address: on the interface, behind its gate, announced.
+// The cluster address, its gate and its announcements.
 export type { Address } from "./address/address.ts";
 export { createRealAddress } from "./address/real-address.ts";
 export type { Gate, GateVip } from "./gate/gate.ts";
@@ -12,7 +12,7 @@ export { createRealCarrier } from "./carrier/real-carrier.ts";
 export type { LinkEvent, LinkMonitor } from "./link-monitor/link-monitor.ts";
 export { createRealLinkMonitor } from "./link-monitor/real-link-monitor.ts";
 
-// What runs where the address is: the managed service, and the lock file for others.
+// What runs on the master: the managed service, and the lock file that other programs read.
 export type { ManagedService, ReadinessProbe } from "./managed-service/managed-service.ts";
 export { createCommandService } from "./managed-service/command-service.ts";
 export { createUnitService } from "./managed-service/unit-service.ts";
@@ -20,7 +20,7 @@ export { createReadinessProbe } from "./managed-service/real-readiness-probe.ts"
 export type { LockFile, LockFileState } from "./lock-file/lock-file.ts";
 export { createRealLockFile } from "./lock-file/real-lock-file.ts";
 
-// Virtual machines: libvirt, and the gates of their networks and storages.
+// VMs: libvirt, and the gates for their network and storage traffic.
 export type {
   Hypervisor,
   KnownDomain,
@@ -39,7 +39,7 @@ export type { StorageProbe } from "./storage-probe/storage-probe.ts";
 export { createRealStorageProbe } from "./storage-probe/real-storage-probe.ts";
 export { isWithin } from "./tools/subnets.ts";
 
-// A machine's definition: read, made ready for any host, compared with what runs.
+// VM definitions: parsing, preparing them for any host, and comparing them with the running VM.
 export { isOfThisHost, prepareDefinition, readDefinition } from "./hypervisor/definition.ts";
 export { completeDefinition, needsConfinement } from "./hypervisor/complete-definition.ts";
 export { couldBePortal, hasUnnamedServers, usesIscsi } from "./hypervisor/iscsi-portals.ts";
@@ -52,13 +52,13 @@ export { snapshotObstacle } from "./hypervisor/migration-job.ts";
 export { followDisks, keepSnapshots, runningDisks } from "./hypervisor/running-disks.ts";
 export { withStorageNetworks } from "./hypervisor/storage-networks.ts";
 
-// Proofs that a host is off.
+// Fencing: power devices and watchdogs.
 export type { PowerDevice } from "./power-device/power-device.ts";
 export { createFenceAgent, fenceAgentProblem } from "./power-device/fence-agent.ts";
 export type { Watchdog } from "./watchdog/watchdog.ts";
 export { createRealWatchdog } from "./watchdog/real-watchdog.ts";
 
-// Where the drivers work.
+// The context and tools that the drivers share.
 export type { HostContext } from "./tools/host-context.ts";
 export { createIpTool } from "./tools/ip-tool.ts";
 export { markOpenVswitchPorts } from "./hypervisor/mark-ports.ts";

@@ -1,4 +1,4 @@
-// What a definition needs of a host, and what the host has.
+// What a VM's definition requires of a host, and what the host offers.
 export type { HostResources, LibvirtObjects } from "./hypervisor/host-resources.ts";
 export {
   localBridge,

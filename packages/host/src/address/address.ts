@@ -1,35 +1,44 @@
 import type { ClusterIp } from "@quorate/contracts";
 
 export interface AddressInspection {
-  /** On the right device with the right prefix length, and usable (not tentative, not a duplicate). */
+  /**
+   * Whether the address is on the configured device with the configured prefix length, and neither tentative nor a
+   * duplicate.
+   */
   readonly present: boolean;
-  /** Every device that carries the address, sorted; more than the configured one is somebody else's doing. */
+  /**
+   * Every device that carries the address, sorted. Any device other than the configured one was set up by another
+   * program.
+   */
   readonly devices: readonly string[];
-  /** Seconds until the kernel removes it by itself; null when absent, or when it never will. */
+  /** Seconds until the kernel removes the address; null if the address is absent or permanent. */
   readonly validSeconds: number | null;
 }
 
-/** Puts cluster addresses on a device and takes them away. */
+/** Adds cluster addresses to a network device and removes them. */
 export interface Address {
   /**
-   * Does now what the first `add` on this device would have to do besides, so that taking the address over is not
-   * held up by starting a process (some 10 ms). Changes nothing that anybody sees; without it `add` does it itself.
-   * Throws as `add` does.
+   * Does the one-time device setup of `add` in advance, so that a failover does not wait for a process to start (about
+   * 10 ms). Calling it is optional and has no visible effect. Throws like `add`.
    */
   prepare(ip: ClusterIp): Promise<void>;
   /**
-   * Adds the address, or corrects its lifetime when it is there. IPv6 comes without duplicate detection (`nodad`), as
-   * deprecated (the host does not use it for connections of its own), and without a route of its own where the device
-   * has one for that prefix. IPv4 tells the kernel to keep the host's own address when this one goes.
-   * `validSeconds` is clean-up, not a belt: the kernel removes the address that long after the last `add` or `refresh`.
+   * Adds the address, or corrects its lifetime if it exists. An IPv6 address is added without duplicate detection
+   * (`nodad`), as deprecated (so the host does not use it as a source address), and without a prefix route if the
+   * device already has one. For IPv4, the kernel is configured to keep the host's own address when this one is removed.
+   * `validSeconds` is for cleanup, not for safety: the kernel removes the address that long after the last `add` or
+   * `refresh`.
    * Throws QuorateError INTERFACE_MISSING, NOT_ROOT, TOOL_MISSING, TOOL_FAILED.
    */
   add(ip: ClusterIp, validSeconds: number): Promise<void>;
-  /** Sets the lifetime again; adds the address when it has gone. Cheap (0.1 ms): through a tool that is kept open. */
+  /**
+   * Resets the lifetime, and adds the address if it is missing. This takes about 0.1 ms, because `ip` is already
+   * running.
+   */
   refresh(ip: ClusterIp, validSeconds: number): Promise<void>;
-  /** Removes the address from every device that carries it. Removing what is absent, or from no device, is success. */
+  /** Removes the address from every device that carries it. Succeeds if the address or the device does not exist. */
   remove(ip: ClusterIp): Promise<void>;
   inspect(ip: ClusterIp): Promise<AddressInspection>;
-  /** Ends the tool that is kept open; leaves addresses as they are. */
+  /** Stops the long-lived `ip` process and leaves the addresses in place. */
   close(): Promise<void>;
 }

@@ -4,7 +4,7 @@ import { normaliseAddress } from "@quorate/contracts/addresses";
 import { interfaceMissing } from "../tools/run-tool.ts";
 import type { Address, AddressInspection } from "./address.ts";
 
-/** Cluster addresses on a fake kernel. It holds an address on one device at most. */
+/** Manages cluster addresses on a fake kernel, which holds each address on at most one device. */
 export function createFakeAddress(kernel: FakeKernel): Address {
   return new FakeAddressDriver(kernel);
 }

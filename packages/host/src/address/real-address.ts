@@ -5,7 +5,9 @@ import { normaliseAddress } from "@quorate/contracts/addresses";
 import { interfaceMissing, runTool } from "../tools/run-tool.ts";
 import type { Address, AddressInspection } from "./address.ts";
 
-/** What `ip -j addr show` says of one address; parts that do not match come as empty objects. */
+/**
+ * The output of `ip -j addr show` for one address. Entries that do not match the filter are printed as empty objects.
+ */
 const ListingSchema = z.array(
   z.object({
     ifname: z.string().optional(),
@@ -34,14 +36,17 @@ interface Found {
   readonly validSeconds: number;
 }
 
-/** Cluster addresses on this kernel, by iproute2. */
+/** Manages cluster addresses on the real kernel through iproute2. */
 export function createRealAddress(tool: IpTool): Address {
   return new RealAddress(tool);
 }
 
 class RealAddress implements Address {
   readonly #tool: IpTool;
-  /** Devices that promote secondaries, by the index they had: one made anew under its old name has forgotten it. */
+  /**
+   * The interface index of each device with `promote_secondaries` set. A device recreated under the same name has lost
+   * the setting.
+   */
   readonly #promoting = new Map<string, number>();
 
   constructor(tool: IpTool) {
@@ -61,7 +66,7 @@ class RealAddress implements Address {
   }
 
   async refresh(ip: ClusterIp, validSeconds: number): Promise<void> {
-    // Flags of an address that is there stay as they are; of one that has gone they matter.
+    // The flags do not change an existing address, but they are needed if the address has to be added again.
     await this.#replace(ip, validSeconds, await this.#extraFlags(ip));
   }
 
@@ -86,7 +91,7 @@ class RealAddress implements Address {
 
   #replace(ip: ClusterIp, validSeconds: number, flags: string): Promise<unknown> {
     const seconds = Math.max(1, Math.ceil(validSeconds));
-    // IPv6: deprecated, so that the host does not choose the address for connections of its own.
+    // An IPv6 address is marked deprecated, so that the host does not pick it as the source of its own connections.
     const preferred = ip.family === 6 ? 0 : seconds;
     return this.#tool.command(
       `addr replace ${ip.address}/${ip.prefixLength} dev ${ip.device} valid_lft ${seconds} preferred_lft ${preferred}${flags}`,
@@ -94,8 +99,8 @@ class RealAddress implements Address {
   }
 
   /**
-   * IPv6: without duplicate detection, which would hold the address back for a second; and without a route of its own
-   * where the device has one for that prefix, since the kernel would give that route the address's life time.
+   * An IPv6 address skips duplicate detection, which would delay it by a second. It gets no prefix route if the device
+   * already has one, because the kernel would give that route the address's lifetime.
    */
   async #extraFlags(ip: ClusterIp): Promise<string> {
     if (ip.family === 4) return "";
@@ -114,10 +119,10 @@ class RealAddress implements Address {
 
   #delete(ip: ClusterIp, found: Found): Promise<unknown> {
     const line = `addr del ${ip.address}/${found.prefixLength} dev ${found.device}`;
-    // Some of the words are the kernel's, who writes "Address" for IPv4 and "address" for IPv6.
+    // Part of the message comes from the kernel, which writes "Address" for IPv4 and "address" for IPv6.
     const gone = /Cannot assign requested address|address not found|does not exist|Cannot find device/i;
     return this.#tool.command(line).catch((error: unknown) => {
-      // It ran out, or its device went, in between: what was wanted.
+      // If the address expired or its device disappeared in the meantime, the goal is reached.
       const words = error instanceof Error ? error.message : "";
       if (!gone.test(words)) throw error;
     });
@@ -144,8 +149,8 @@ class RealAddress implements Address {
   }
 
   /**
-   * When the cluster address was the first of its network on the device, removing it (or its running out) would take
-   * the host's own address along, unless the kernel is told to promote that one.
+   * If the cluster address is the primary address of its subnet on the device, its removal or expiry also removes the
+   * host's own address, unless the kernel is configured to promote secondary addresses.
    */
   async #promoteSecondaries(ip: ClusterIp): Promise<void> {
     if (ip.family === 6) return;
@@ -163,7 +168,7 @@ class RealAddress implements Address {
   async #indexOf(device: string): Promise<number> {
     const known = await this.#askIndex(device);
     if (known !== undefined) return known;
-    // A long-lived ip remembers the index of a device that has been made anew, and shows nothing for it.
+    // A long-lived `ip` caches the old index of a recreated device, and prints nothing for it.
     await this.#tool.close();
     const index = await this.#askIndex(device);
     if (index === undefined) throw interfaceMissing(device);

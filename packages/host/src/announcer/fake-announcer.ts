@@ -6,8 +6,8 @@ import { interfaceMissing } from "../tools/run-tool.ts";
 import type { Announcer, ForeignClaim, ProbeResult } from "./announcer.ts";
 
 /**
- * Announces to a fake kernel's link. Probes answer at once, from the kernel's foreign holders: a simulator that wants
- * them to take time wraps them. With `tables`, a shut gate keeps announcements back.
+ * Announces on a fake kernel's link. Probes are answered at once from the kernel's `foreignHolders`; a simulator can
+ * wrap them to add a delay. If `tables` is given, a closed gate drops announcements.
  */
 export function createFakeAnnouncer(kernel: FakeKernel, tables?: FakeTables): Announcer {
   return new FakeAnnouncerDriver(kernel, tables);

@@ -1,14 +1,17 @@
 /**
- * The program that speaks ARP and NDP for us, since Node has no raw sockets. Perl, because perl-base is on every Debian
- * (arping knows no NDP, ndsend is not packaged) and one kept-open process announces in 0.1 ms instead of a spawn.
+ * The helper program that sends and receives ARP and NDP, because Node has no raw sockets. It is written in Perl
+ * because every Debian host has perl-base (arping has no NDP, and ndsend is not packaged). It stays running, so an
+ * announcement takes 0.1 ms instead of a process start.
  *
- * Reads lines, answers each with `ok ID`, `held ID` (a gate kept the frame) or `failed ID WORDS`:
- *   announce ID DEVICE ADDRESS    gratuitous ARP, request and reply; or unsolicited NA, override
- *   ask ID DEVICE ADDRESS MS      ARP probe from 0.0.0.0, or NS from ::; answered when claims were heard for so long
- *   watch ID [DEVICE,ADDRESS …]   from now on exactly these
- * Says by itself `claim DEVICE ADDRESS MAC` when another machine's ARP or NA claims a watched address, and
- * `lost DEVICE` when it can't watch there. The kernel drops all other frames by a socket filter, so it sleeps until
- * somebody claims. Ends with its standard input. NA goes through an ICMPv6 socket, hence through the ip6 table.
+ * It reads one command per line and replies `ok ID`, `held ID` (a gate dropped the frame) or `failed ID MESSAGE`:
+ * - `announce ID DEVICE ADDRESS` sends gratuitous ARP (request and reply), or an unsolicited neighbour advertisement.
+ * - `ask ID DEVICE ADDRESS MS` sends an ARP probe or a neighbour solicitation, and replies after listening for MS.
+ * - `watch ID [DEVICE,ADDRESS …]` replaces the list of watched addresses.
+ *
+ * It also prints `claim DEVICE ADDRESS MAC` when another host claims a watched address, and `lost DEVICE` when it can
+ * no longer watch a device. A socket filter drops all other frames, so the helper sleeps until a claim arrives. It
+ * exits when its standard input closes. Neighbour advertisements use an ICMPv6 socket, so they pass through the gate's
+ * ip6 table.
  */
 export const LINK_HELPER_SOURCE = String.raw`
 use strict;

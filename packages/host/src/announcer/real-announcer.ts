@@ -11,7 +11,9 @@ const RETRY_MS = 1_000;
 const ANSWER_TIMEOUT_MS = 1_000;
 const COMMANDS_AT_ONCE = 256;
 
-/** ARP and NDP on the real link, through one kept-open helper (about 6 MB, asleep while nobody claims). */
+/**
+ * Sends ARP and NDP on the real link through one long-lived helper process (about 6 MB, asleep until a claim arrives).
+ */
 export function createRealAnnouncer(context: HostContext): Announcer {
   return new RealAnnouncer(context);
 }
@@ -19,7 +21,7 @@ export function createRealAnnouncer(context: HostContext): Announcer {
 class RealAnnouncer implements Announcer {
   readonly #helper: PerlHelper;
   readonly #listeners = new Set<(claim: ForeignClaim) => void>();
-  /** Those of probes under way; they hear claims whether the address is watched or not. */
+  /** The probes in flight. They receive claims whether or not their address is watched. */
   readonly #probes = new Set<{ readonly ip: ClusterIp; heard(claim: ForeignClaim): void }>();
   #watched: readonly ClusterIp[] = [];
   #retryTimer: NodeJS.Timeout | undefined;
@@ -52,7 +54,7 @@ class RealAnnouncer implements Announcer {
     const probe = { ip, heard: hear };
     this.#probes.add(probe);
     try {
-      // The helper takes its commands in order: asking need not wait for the answer to watching.
+      // The helper runs commands in order, so `ask` can be sent without waiting for the reply to `watch`.
       const watched = this.#isWatched(ip) ? undefined : this.#sendWatch();
       const waitMs = Math.ceil(waitUs / 1_000);
       const asked = this.#command("ask", [ip.device, ip.address, String(waitMs)], waitMs);
@@ -86,7 +88,10 @@ class RealAnnouncer implements Announcer {
     return this.#helper.close();
   }
 
-  /** May take `waitMs` longer than others. A frame that a shut gate keeps is no failure. Throws as `Announcer` says. */
+  /**
+   * `waitMs` extends the timeout. A frame dropped by a closed gate is not an error. Throws as documented on
+   * `Announcer`.
+   */
   async #command(verb: "announce" | "ask" | "watch", words: readonly string[], waitMs = 0): Promise<void> {
     if (this.#helper.underWay >= COMMANDS_AT_ONCE) {
       throw toolFailed("perl", "too many announcements are under way");
@@ -103,7 +108,7 @@ class RealAnnouncer implements Announcer {
     await this.#command("watch", [...pairs].sort());
   }
 
-  /** A device that is missing, or a helper that ended, is tried again until it works. */
+  /** Retries the watch until it succeeds, after a device went missing or the helper exited. */
   #watchAgainLater(): void {
     if (this.#closed || this.#watched.length === 0 || this.#retryTimer !== undefined) return;
     this.#retryTimer = setTimeout(() => {

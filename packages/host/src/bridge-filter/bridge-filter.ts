@@ -17,11 +17,11 @@ export type BridgeFilter = (bridges: readonly string[]) => Promise<BridgeDrop[]>
 
 const SETTING = "/proc/sys/net/bridge/bridge-nf-call-iptables";
 const LEGACY_TABLES = "/proc/net/ip_tables_names";
-/** A firewall with many thousands of rules fits. */
+/** The output limit is large enough for a firewall with many thousands of rules. */
 const LISTING = { outputLimitBytes: 8 * 1024 * 1024 };
 const LinksSchema = z.array(z.object({ ifname: z.string().optional() }));
 
-/** Sees what nftables has, which includes the rules of Debian's iptables, and the filter table of iptables-legacy. */
+/** Inspects nftables, which includes the rules of Debian's iptables, and the filter table of iptables-legacy. */
 export function createBridgeFilter(context: HostContext): BridgeFilter {
   const list = (...what: string[]) =>
     runToolOrThrow(context, ["nft", "--json", "--terse", "list", ...what], LISTING);

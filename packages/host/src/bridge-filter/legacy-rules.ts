@@ -1,4 +1,4 @@
-/** Turns what `iptables-legacy-save` prints into nft's form, as far as `forward-rules.ts` understands that. */
+/** Converts the output of `iptables-legacy-save` to nft's JSON format, as far as `forward-rules.ts` needs it. */
 import type { Rule, Statement } from "./forward-rules.ts";
 
 const WORD = /"(?:[^"\\]|\\.)*"|\S+/g;
@@ -25,10 +25,10 @@ function statementsOf(words: readonly string[]): Statement[] {
   const statements: Statement[] = [];
   for (const [index, word] of words.entries()) {
     const value = words[index + 1] ?? "";
-    // A target such as LOG is taken for a chain without rules, which returns.
+    // A target such as LOG is treated as an empty chain, which returns.
     if (word === "-j") return [...statements, verdictOf(value)];
     if (word === "-g") return [...statements, { goto: { target: value } }];
-    // A module only brings the options that follow it.
+    // `-m` only loads a module; the options after it are the conditions.
     if (!word.startsWith("-") || word === "-m" || word === "--comment") continue;
     statements.push(matchOf(word, value, words[index - 1] === "!" ? "!=" : "=="));
   }

@@ -1,11 +1,11 @@
 export type CarrierState =
   /** The device can carry frames. */
   | "up"
-  /** The device is there, and has no carrier or is set down. */
+  /** The device exists, but has no carrier or is administratively down. */
   | "down"
   | "missing";
 
-/** Whether a device can carry frames. For changes listen to the LinkMonitor, then inspect. */
+/** Reports whether a device can carry frames. To follow changes, listen to the LinkMonitor and then call `inspect`. */
 export interface Carrier {
   inspect(device: string): Promise<CarrierState>;
 }

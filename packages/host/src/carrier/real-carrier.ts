@@ -8,12 +8,13 @@ const LinksSchema = z.array(
 );
 type Link = z.infer<typeof LinksSchema>[number];
 
-/** What ends in a guest of this host: a virtual machine's tap, and a container's cable. */
+/** The kinds of link that lead to a guest of this host: a VM's tap and a container's veth. */
 const GUEST_KINDS = ["tun", "veth"] as const;
 
 /**
- * Carrier as the kernel's LOWER_UP flag, asked by netlink: /sys may show another network namespace's devices. Of a bridge it
- * says little: that has carrier while any of its ports has, a guest's included. What counts are those that lead out of the host.
+ * Reads the kernel's LOWER_UP flag through netlink, because /sys may show another network namespace's devices. A bridge
+ * has carrier while any of its ports has, including a guest's, so for a bridge only the ports that leave the host
+ * count.
  */
 export function createRealCarrier(tool: IpTool): Carrier {
   const links = async (which: string): Promise<Link[]> =>
@@ -21,7 +22,7 @@ export function createRealCarrier(tool: IpTool): Carrier {
       ({ ifname }) => ifname !== undefined,
     );
 
-  /** A port in another namespace's hands may be the way out too, where there is no better one. */
+  /** Returns the ports that leave the host. A veth to another namespace counts if there is no other kind of uplink. */
   async function waysOut(device: string): Promise<Link[]> {
     let ports = await links(`master ${device}`);
     for (const kind of GUEST_KINDS) {

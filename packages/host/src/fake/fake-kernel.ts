@@ -1,4 +1,4 @@
-/** What a fake host's kernel holds of one link. */
+/** The state of one link in a fake kernel. */
 interface FakeDevice {
   carrier: boolean;
 }
@@ -25,8 +25,8 @@ export type FakeKernelEvent =
     };
 
 /**
- * One host's kernel for the fakes: devices, addresses with a life time, and the network's foreign holders. Time is an
- * argument (`nowUs`), so a simulator decides when an element has run out; nothing here waits.
+ * One host's kernel for the fake drivers: devices, addresses with a lifetime, and other holders of addresses on the
+ * network. The clock is injected (`nowUs`), so a simulator decides when an address expires. Nothing here waits.
  */
 export class FakeKernel {
   readonly nowUs: () => number;
@@ -35,14 +35,14 @@ export class FakeKernel {
   readonly #listeners = new Set<(event: FakeKernelEvent) => void>();
   readonly #claimListeners = new Set<(address: string, mac: string) => void>();
   readonly #announcementListeners = new Set<(device: string, address: string) => void>();
-  /** Other machines that answer for an address: address to MAC. */
+  /** Maps an address to the MAC of another host that answers for it. */
   readonly foreignHolders = new Map<string, string>();
 
   constructor(nowUs: () => number) {
     this.nowUs = nowUs;
   }
 
-  /** Another machine says, unasked, that the address is its own. */
+  /** Simulates an unsolicited claim to the address by another host. */
   claim(address: string, mac: string): void {
     for (const listener of [...this.#claimListeners]) listener(address, mac);
   }
@@ -52,7 +52,7 @@ export class FakeKernel {
     return () => this.#claimListeners.delete(listener);
   }
 
-  /** This host says to the link that the address is its own; a simulator's network listens. */
+  /** Announces the address from this host. A simulator's network listens for this. */
   announce(device: string, address: string): void {
     for (const listener of [...this.#announcementListeners]) listener(device, address);
   }

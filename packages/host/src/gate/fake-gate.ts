@@ -6,17 +6,17 @@ import { LeaseGate, type LeaseGateOptions } from "./lease-gate.ts";
 import { checkVips } from "./nft-ruleset.ts";
 
 export interface FakeGateOptions extends LeaseGateOptions {
-  /** The tables, which outlive the gate that wrote them; give the same ones to play a restarted process. */
+  /** The tables outlive the gate that wrote them. Pass the same ones again to simulate a restarted process. */
   readonly tables?: FakeTables;
-  /** Runs before every transaction reaches the kernel: the place for delays. */
+  /** Runs before every transaction reaches the kernel, so that a test can inject delays. */
   beforeTransaction?(): Promise<void> | void;
 }
 
-/** The kernel's side of a fake gate. `passes` is what a simulator's network asks for every frame. */
+/** The kernel side of a fake gate. A simulator's network calls `passes` for every frame. */
 export class FakeTables {
   readonly #nowUs: () => number;
   #held: readonly string[] | undefined;
-  /** Both count in the kernel's time: the element is dead at that instant. */
+  /** Both maps hold the instant at which each element expires. */
   readonly #permits = new Map<number, number>();
   readonly #leases = new Map<string, number>();
 
@@ -24,7 +24,10 @@ export class FakeTables {
     this.#nowUs = nowUs;
   }
 
-  /** Whether frames from and to the address pass now. Without tables, or for an address not held, everything does. */
+  /**
+   * Whether frames from and to the address pass now. They always pass if the tables are missing or do not gate the
+   * address.
+   */
   passes(address: string): boolean {
     const key = normaliseAddress(address);
     if (this.#held === undefined || !this.#held.includes(key)) return true;
@@ -35,7 +38,7 @@ export class FakeTables {
     return Math.max(0, (this.#leases.get(normaliseAddress(address)) ?? 0) - this.#nowUs());
   }
 
-  /** What `nft flush ruleset` by somebody else does. */
+  /** Simulates `nft flush ruleset` run by another program. */
   flushRuleset(): void {
     this.#held = undefined;
     this.#permits.clear();
@@ -156,7 +159,7 @@ class FakeFilter implements KernelFilter {
 
 const NO_ENTRY: FilterAnswer = { kind: "no-entry", message: "No such file or directory" };
 
-/** The gate without a kernel: the same permit rule over tables in memory and the context's clock. */
+/** Creates a gate that applies the real permit rule to in-memory tables, using the context's clock. */
 export function createFakeGate(context: HostContext, options: FakeGateOptions = {}): Gate {
   const tables = options.tables ?? new FakeTables(() => context.nowUs());
   return new LeaseGate(

@@ -1,104 +1,130 @@
-/** An address the gate holds: default drop, opened for one lease at a time. */
+/**
+ * A cluster address (virtual IP) behind the gate. Its traffic is dropped by default, and passes for one lease at a
+ * time.
+ */
 export interface GateVip {
   readonly address: string;
   readonly family: 4 | 6;
-  /** The device on which the address is announced; also raw frames leaving there are held back. */
+  /** The device on which the address is announced. Raw frames that leave through it are gated too. */
   readonly device: string;
 }
 
 export interface GateRenewRequest {
-  /** The addresses to leave open; all others of the loaded ones are shut by the same transaction. */
+  /** The addresses to leave open. The same transaction closes all other loaded addresses. */
   readonly addresses: readonly string[];
-  /** When the lease ends, CLOCK_MONOTONIC microseconds. The kernel will have shut by then, whatever happens to us. */
+  /**
+   * The end of the lease, in CLOCK_MONOTONIC microseconds. The kernel closes the gate by then, whatever happens to this
+   * process.
+   */
   readonly leaseEndUs: number;
   /**
-   * M: how much of a permit's life may be left when it is used, and so the most by which the gate shuts early, ticks
-   * aside. max(20 ms, T/20).
+   * The permit lifetime M, which is max(20 ms, T/20). A permit has at most this much time left when it is used, so the
+   * gate closes at most this much early, not counting kernel ticks.
    */
   readonly permitUs: number;
 }
 
 export type GateRefusal =
-  /** We came too late for the permit: nothing changed, what was open runs out. Try again with a new one. */
+  /** The permit expired before it was used. Nothing changed, and what was open will expire. The caller should retry. */
   | "permit-expired"
-  /** What is left of the lease is not worth opening (less than one kernel tick after all deductions). */
+  /** Too little of the lease is left to open the gate: less than one kernel tick after all deductions. */
   | "lease-too-short"
-  /** The lease had passed when the acknowledgement came; the gate was shut at once and it was counted. */
+  /**
+   * The lease had ended when the acknowledgement arrived. The gate was closed at once, and `lateAcknowledgements`
+   * incremented.
+   */
   | "lease-passed"
-  /** The tables are not there, or not the ones that `load` made: `load` again. */
+  /** The tables are missing, or are not the ones that `load` created. The caller must call `load` again. */
   | "not-loaded"
-  /** `shut` or another `load` came in between. */
+  /** A call to `shut` or `load` cancelled the renewal. */
   | "overtaken"
   /**
-   * nft did not answer in time; it was ended and will be started anew. The renewal may have been committed before: the
-   * gate may be open, until the lease's end at most.
+   * nft did not reply in time, so it was killed and will be restarted. The renewal may have been committed, so the gate
+   * may be open, at most until the lease ends.
    */
   | "timed-out"
-  /** nft is missing or said no; `message` holds its words. */
+  /** nft is missing or rejected the transaction; `message` holds the error. */
   | "tool-failed";
 
 export type GateRenewal =
   | {
       readonly outcome: "open";
-      /** The kernel shuts no later than this, and no earlier than this minus M, two ticks and one more for rounding. */
+      /**
+       * The kernel closes the gate no later than this, and no earlier than this minus M and three ticks (one is for
+       * rounding).
+       */
       readonly leaseEndUs: number;
-      /** From the call to the last acknowledgement. */
+      /** The time from the call to the last acknowledgement. */
       readonly tookUs: number;
     }
   | { readonly outcome: "refused"; readonly refusal: GateRefusal; readonly message: string };
 
 export type GateClosing =
   | { readonly outcome: "confirmed" }
-  /** Not read back as shut: take the gate as open until the lease has run out. */
+  /** The kernel did not confirm that the gate is closed. Treat it as open until the lease expires. */
   | { readonly outcome: "unconfirmed"; readonly message: string };
 
 export interface GateInspection {
-  /** Whether every table is in the kernel exactly as `load` wrote it. False means: take it as unguarded, `load` again. */
+  /**
+   * Whether every table is exactly as `load` wrote it. If not, treat the addresses as unprotected and call `load`
+   * again.
+   */
   readonly intact: boolean;
-  /** What differs, one sentence each; empty when intact. */
+  /** One sentence for each difference; empty when the tables are intact. */
   readonly differences: readonly string[];
   /** Addresses that the kernel lets through now, sorted by address, and for how much longer at most. */
   readonly open: readonly { readonly address: string; readonly remainingUs: number }[];
-  /** Whether raw frames (gratuitous ARP made by a process) are held back too: needs Linux 5.16 and the device. */
+  /**
+   * Whether raw frames (gratuitous ARP sent by a process) are gated too. This needs Linux 5.16, and the device must
+   * exist.
+   */
   readonly holdsRawFrames: boolean;
 }
 
 export interface GateStats {
   readonly renewals: number;
   readonly refusals: number;
-  /** Times the lease had already passed when an acknowledgement came. */
+  /** How often the lease had already ended when an acknowledgement arrived. */
   readonly lateAcknowledgements: number;
-  /** Times nft had to be started. */
+  /** How often nft had to be started. */
   readonly toolStarts: number;
 }
 
 /**
- * The kernel's filter that closes by itself when its lease runs out. Every method may be called at any time; they are
- * carried out one after the other, but `shut` voids a renewal that has not been committed yet.
+ * A kernel packet filter that closes by itself when its lease expires. Any method may be called at any time. Calls run
+ * one after the other, but `shut` cancels a renewal that has not been committed yet.
  *
- * Not promised: forwarded answers of destination-NAT already under way (published container ports), and frames of
- * devices that bypass the host's network stack.
+ * The gate does not cover forwarded replies of established destination-NAT connections (published container ports), or
+ * frames of devices that bypass the host's network stack.
  */
 export interface Gate {
-  /** Starts the tool and reads the kernel, which makes the first `load` quick. Changes nothing. Throws as `load`. */
+  /** Starts nft and lists the tables, so that the first `load` is fast. Changes nothing. Throws like `load`. */
   warmUp(): Promise<void>;
   /**
-   * Makes sure the tables stand and hold exactly these addresses. Never opens anything. Tables found as they must be
-   * are adopted with what is open in them; found otherwise, they are replaced in one transaction, shut.
+   * Ensures that the tables exist and gate exactly these addresses. Never opens anything. Intact tables are adopted
+   * with whatever is open in them; any others are replaced in one transaction, with the gate closed.
    * Throws QuorateError NOT_ROOT, TOOL_MISSING, TOOL_FAILED.
    */
   load(vips: readonly GateVip[]): Promise<void>;
-  /** Makes a permit ahead, which saves the next `renew` half of its way. Opens nothing; a failure shows with `renew`. */
+  /**
+   * Creates a permit in advance, which saves the next `renew` one of its two transactions. Opens nothing; `renew`
+   * reports any failure.
+   */
   prepare(permitUs: number): Promise<void>;
-  /** Opens, or keeps open, for one lease (the permit rule). Expected failures are results, never thrown. */
+  /**
+   * Opens the gate, or keeps it open, until the lease ends (see `LeaseRule`). Expected failures are returned, never
+   * thrown.
+   */
   renew(request: GateRenewRequest): Promise<GateRenewal>;
-  /** Shuts all addresses and reads the kernel back. */
+  /** Closes the gate for all addresses, and reads the tables back to confirm it. */
   shut(): Promise<GateClosing>;
-  /** Reads the kernel. Throws QuorateError when it cannot. */
+  /** Reads the tables from the kernel. Throws QuorateError if that fails. */
   inspect(): Promise<GateInspection>;
   stats(): GateStats;
-  /** Ends the tool that is kept open. Leaves the tables as they are: what is open runs out. */
+  /**
+   * Stops the long-lived nft process. This does not close the gate (see `shut`): whatever is open expires by itself.
+   */
   close(): Promise<void>;
-  /** Removes our tables altogether, for an uninstall or a lab's end. Afterwards nothing is held. */
+  /** Removes the tables, for an uninstall or at the end of a lab. Afterwards no address is gated. */
   unload(): Promise<void>;
 }

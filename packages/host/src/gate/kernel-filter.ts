@@ -2,33 +2,36 @@ import type { GateVip } from "./gate.ts";
 
 export type FilterAnswer =
   | { readonly kind: "done" }
-  /** Something the transaction names is not there: the permit has expired, or the tables are gone. Nothing changed. */
+  /**
+   * The transaction names something that does not exist: the permit has expired, or the tables are gone. Nothing
+   * changed.
+   */
   | { readonly kind: "no-entry"; readonly message: string }
-  /** No answer: it may have been carried out, but will not be from now on. */
+  /** No reply arrived. The transaction may have been applied, but it will not be applied later. */
   | { readonly kind: "lost"; readonly message: string }
-  /** Refused for another reason. Nothing changed. */
+  /** The transaction was rejected for another reason. Nothing changed. */
   | { readonly kind: "failed"; readonly message: string };
 
-/** A permit to be made: its number, and for how long it lives. */
+/** The number and lifetime of a permit to create. */
 export interface NewPermit {
   readonly number: number;
   readonly timeoutMs: number;
 }
 
 /**
- * The transactions a gate is made of; each is carried out wholly or not at all. The permit rule itself stands above, in
- * lease-gate.ts, and is the same code on the real kernel and on the fake, for the cluster addresses and for machines.
+ * The atomic transactions from which a gate is built. The permit rule (`LeaseRule` in lease-gate.ts) sits on top of
+ * this interface, so the same code runs on the real and the fake kernel, for cluster addresses and for VMs.
  */
 export interface LeaseFilter<Held, Opening, Reading> {
-  /** Starts the tool and has it read what is there; changes nothing. May throw. */
+  /** Starts the tool and lists the existing tables. Changes nothing. May throw. */
   warmUp(): Promise<void>;
-  /** Makes the tables stand for what is held; adopts or replaces what is there; opens nothing. May throw. */
+  /** Sets up the tables to gate `held`, adopting or replacing existing ones. Opens nothing. May throw. */
   load(held: Held): Promise<void>;
-  /** Adds the permit; fails when one of that number lives. */
+  /** Adds the permit. Fails if an unexpired permit has the same number. */
   permit(permit: NewPermit): Promise<FilterAnswer>;
   /**
-   * In one transaction: takes the permit away (none: all fails), shuts everything, opens these for that long, and adds
-   * the permit of the next commit.
+   * In one transaction, consumes the permit, closes everything, opens `openings` for `timeoutMs`, and adds the permit
+   * for the next commit. If the permit is missing, the whole transaction fails.
    */
   commit(
     permitNumber: number,
@@ -36,9 +39,9 @@ export interface LeaseFilter<Held, Opening, Reading> {
     timeoutMs: number,
     next: NewPermit | null,
   ): Promise<FilterAnswer>;
-  /** Shuts these (without names everything) and voids every permit. */
+  /** Closes the named entries, or all if `names` is omitted, and revokes every permit. */
   shut(names?: readonly string[]): Promise<FilterAnswer>;
-  /** May throw. */
+  /** Reads the tables from the kernel. May throw. */
   read(): Promise<Reading>;
   unload(): Promise<void>;
   readonly toolStarts: number;
@@ -51,5 +54,5 @@ export interface FilterReading {
   readonly holdsRawFrames: boolean;
 }
 
-/** What holds the cluster addresses: all of them are shut at once. */
+/** The filter for cluster addresses. It always closes all of them together. */
 export type KernelFilter = LeaseFilter<readonly GateVip[], GateVip, FilterReading>;

@@ -14,55 +14,67 @@ import type {
 import type { FilterAnswer, FilterReading, KernelFilter, LeaseFilter } from "./kernel-filter.ts";
 
 export interface LeaseGateOptions {
-  /** Length of a kernel tick; only for those who know theirs. Default 10 ms. */
+  /** The length of a kernel tick. Set it only if it is known for this kernel; the default is 10 ms. */
   readonly tickUs?: number;
-  /** For tests: runs between the calculation of the timeout and the transaction that opens, where a freeze hurts most. */
+  /**
+   * A test hook that runs after the timeout is calculated and before the opening transaction, where a freeze is most
+   * dangerous.
+   */
   beforeCommit?(): Promise<void> | void;
-  /** Where permits are numbered from; for a simulator, whose runs must be repeatable. Default random. */
+  /** The start of the permit numbering; random by default. The simulator sets it to make its runs repeatable. */
   readonly firstPermit?: number;
 }
 
-/** For people: the tool's own words would be its whole transaction. */
+/** Replaces nft's own error message, which would quote the whole transaction. */
 const PERMIT_OVER = "the host is so busy that the command was carried out too late";
 
 export type LeaseRequest = Pick<GateRenewRequest, "leaseEndUs" | "permitUs"> & {
-  /** What is shut when the answer comes after the lease's end; everything, without names. */
+  /** The entries to close if the acknowledgement arrives after the lease has ended; all of them if omitted. */
   readonly closeIfLate?: readonly string[] | undefined;
 };
 
-/** An element in the kernel that one transaction may take away, and only while it lives. */
+/** An nftables set element that exactly one transaction can consume, and only before the element expires. */
 interface Permit {
   readonly number: number;
-  /** It is gone by then, but for the kernel's ticks. CLOCK_MONOTONIC. */
+  /** The CLOCK_MONOTONIC instant by which the permit has expired, apart from rounding to kernel ticks. */
   readonly endUs: number;
 }
 
-/** How much of M is left of a kept permit when the next renewal comes as long after this one as this after the last. */
+/** The fraction of M that a spare permit has left at the next renewal, if renewals keep their current interval. */
 const KEPT_SHARE = 0.5;
 
 /**
- * The permit rule. A timeout is relative, so a command that a freeze has delayed must not be able to open the gate:
- * (1) a permit that lives for M is added, and its acknowledgement awaited; (2) the clock is read after that, and one
- * transaction takes the permit away and opens for `lease end - end of the permit - two ticks`. If the permit has expired
- * the transaction fails as a whole, so lateness is bounded by the permit's end, from which the timeout was counted.
+ * The permit rule. nftables timeouts are relative, so a command delayed by a freeze would open the gate beyond the
+ * lease. To prevent that, a renewal has two steps:
+ * 1. It adds a permit with the lifetime M (`permitUs`) and waits for the acknowledgement.
+ * 2. It reads the clock. Then one transaction consumes the permit and opens the gate for `lease end - permit end - two
+ * ticks`.
+ * If the permit has expired, the whole transaction fails. So the transaction runs no later than the permit's end, from
+ * which the timeout was calculated.
  *
- * Renewals come at a steady pace, so each transaction leaves a permit for the next one, which then needs no other. A kept
- * permit is used while no more than M is left of it: the gate shuts no earlier than with a fresh one (docs/adr/0026).
+ * Renewals come at a steady interval, so each transaction leaves a spare permit that lets the next one skip step 1. A
+ * spare permit is used only if at most M of it is left, so the gate closes no earlier than with a fresh one
+ * (docs/adr/0026).
  */
 export class LeaseRule<Held, Opening, Reading extends { readonly differences: readonly string[] }> {
   readonly #context: HostContext;
   readonly #filter: LeaseFilter<Held, Opening, Reading>;
-  /** What is still open of these (of everything, without names); undefined: nothing. */
+  /**
+   * Returns the name of an entry that is still open, among `names` or among all if omitted; undefined if there is none.
+   */
   readonly #stillOpen: (reading: Reading, names?: readonly string[]) => string | undefined;
   readonly #tickUs: number;
   readonly #beforeCommit: () => Promise<void> | void;
   #held: Held | undefined;
-  /** Starts anywhere, so that a permit of a dead predecessor is not ours (and if it is, adding it fails). */
+  /**
+   * Starts at random, to avoid reusing a permit number of a previous process. If it collides anyway, adding the permit
+   * fails.
+   */
   #permitNumber: number;
-  /** Left by the last renewal for the next. */
+  /** The permit that the last renewal, or `prepare`, left for the next renewal. */
   #kept: Permit | undefined;
   #renewedAtUs: number | undefined;
-  /** Raised by whatever voids a renewal under way. */
+  /** Incremented by every call that cancels the renewals in flight. */
   #epoch = 0;
   #last: Promise<unknown> = Promise.resolve();
   #renewals = 0;
@@ -93,8 +105,8 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
   }
 
   /**
-   * As `load`, but a renewal that is under way is completed first, with what was held before. If the load fails,
-   * `afterFailure` says what can still be renewed; without it nothing can.
+   * Like `load`, but lets a renewal in flight complete first, with the previously loaded entries. If the load fails,
+   * `afterFailure` returns the entries that can still be renewed; without it, none can.
    */
   loadInTurn(held: Held, afterFailure?: (before: Held) => Held | undefined): Promise<void> {
     return this.#inTurn(async () => {
@@ -108,7 +120,7 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     });
   }
 
-  /** `select` finds what is to be opened among what is held when the turn comes; what it throws is thrown. */
+  /** `select` picks the entries to open from those loaded when the queued renewal starts. Its exceptions propagate. */
   renew(request: LeaseRequest, select: (held: Held) => readonly Opening[]): Promise<GateRenewal> {
     const epoch = this.#epoch;
     return this.#inTurn(async () => {
@@ -187,13 +199,14 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     if (permit === undefined) return this.#refusedBy(answer);
     const renewal = await this.#commit(permit, openings, request, { epoch, paceUs, startedUs });
     if (renewal !== "too-late") return renewal;
-    // Counted from the asking: the permit may have begun to run long before its acknowledgement was read.
+    // The time is counted from the request, because the permit may have been created long before its acknowledgement
+    // was read.
     return this.#context.nowUs() - askedUs >= request.permitUs - 2 * this.#tickUs
       ? refused("permit-expired", PERMIT_OVER)
       : refused("not-loaded", "the permit is gone before its time, and with it probably the tables");
   }
 
-  /** Only a permit comes without an answer that refuses it. */
+  /** Creates a permit. Returns either the permit or the kernel's refusal. */
   async #permit(
     permitUs: number,
   ): Promise<
@@ -203,7 +216,7 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     const number = this.#nextNumber();
     const answer = await this.#filter.permit({ number, timeoutMs: Math.floor(permitUs / 1_000) });
     if (answer.kind !== "done") return { answer };
-    // The clock is read after the acknowledgement, never before: the permit began to run no later than this.
+    // The clock must be read after the acknowledgement, so that the permit's lifetime is known to have started by then.
     return { permit: { number, endUs: this.#context.nowUs() + permitUs } };
   }
 
@@ -212,7 +225,7 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     return this.#permitNumber;
   }
 
-  /** The opening itself; "too-late" when the permit was not there any more. */
+  /** Consumes the permit and opens the gate. Returns "too-late" if the permit no longer exists. */
   async #commit(
     permit: Permit,
     openings: readonly Opening[],
@@ -224,8 +237,8 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     await this.#beforeCommit();
     if (this.#epoch !== epoch) return refused("overtaken", "the gate was shut or loaded in between");
 
-    // None without a pace or after a freeze, and none that would outlive what it is to renew. The pace is from start to
-    // start.
+    // The spare permit must expire before the opening that it will renew. So there is none on the first renewal, when
+    // the interval is unknown, or after a freeze. The interval is measured from start to start.
     const spentUs = this.#context.nowUs() - startedUs;
     const keptUs = paceUs - spentUs + KEPT_SHARE * request.permitUs;
     const next =
@@ -255,7 +268,7 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
       message: error instanceof Error ? error.message : String(error),
     }));
     try {
-      // The kernel's own word counts, whatever the answer was: a lost answer may belong to a shut gate.
+      // The tables decide, whatever the reply was: the gate may have closed even though the reply was lost.
       const reading = await this.#filter.read();
       const unguarded = reading.differences[0];
       if (unguarded !== undefined) return { outcome: "unconfirmed", message: unguarded };
@@ -279,7 +292,7 @@ export class LeaseRule<Held, Opening, Reading extends { readonly differences: re
     }
   }
 
-  /** One act at a time, in the order of the calls; an act that failed does not stop the next. */
+  /** Runs operations one at a time, in call order. A failed operation does not stop the next one. */
   #inTurn<Result>(act: () => Promise<Result>): Promise<Result> {
     const turn = this.#last.then(act);
     this.#last = turn.catch(() => undefined);

@@ -17,7 +17,7 @@ import {
 import { NftTool } from "./nft-tool.ts";
 import { TableForms } from "./table-forms.ts";
 
-/** The cluster addresses in nftables. */
+/** The nftables implementation of the filter for cluster addresses. */
 export class NftFilter implements KernelFilter {
   readonly #nft: NftTool;
   #vips: readonly GateVip[] = [];
@@ -48,11 +48,11 @@ export class NftFilter implements KernelFilter {
         break;
       }
       lines.push(...renderHeldChange(table, listing.held, vips));
-      // Not ours: we never open without an end.
+      // Quorate never adds an element without a timeout, so another program added this one.
       if (listing.open.some(endless)) lines.push(`flush set ${table} quorate lease`);
     }
     if (!adopted) {
-      // All of them, so that an address is never open in one table and shut in another.
+      // All tables are replaced together, so that an address is never open in one and closed in another.
       await this.#nft.run(renderTables(TABLES, vips));
     } else if (lines.length > 0) {
       await this.#nft.run(lines.map((line) => `${line}\n`).join(""));
@@ -131,7 +131,10 @@ export class NftFilter implements KernelFilter {
     return this.#nft.close();
   }
 
-  /** Only tables that hold something: an IPv4 cluster pays nothing for IPv6. The permits' table always. */
+  /**
+   * Returns the tables that gate an address, so that an IPv4 cluster pays nothing for IPv6. The arp table, which holds
+   * the permits, is always included.
+   */
   #tablesInUse(): readonly TableFamily[] {
     return TABLES.filter(
       (table) => table === "arp" || this.#vips.some((vip) => leaseTables(vip.family).includes(table)),
@@ -147,7 +150,10 @@ export class NftFilter implements KernelFilter {
     return text === undefined ? undefined : parseTableListing(text);
   }
 
-  /** One chain per device. A device that is not there, or a kernel without the hook, costs only this guarantee. */
+  /**
+   * Loads one egress chain per device. If the device is missing or the kernel lacks the hook, only raw frames stay
+   * ungated.
+   */
   async #loadEgress(): Promise<void> {
     const listing = await this.#list("netdev");
     if (listing === undefined) return;
@@ -175,7 +181,7 @@ export class NftFilter implements KernelFilter {
     return this.#egressChains().every((chain) => listing.egressChains.get(chain.name) === chain.expected);
   }
 
-  /** The address as `load` was given it. */
+  /** Returns the address in the notation in which it was passed to `load`. */
   #spelling(address: string): string {
     return this.#vips.find((vip) => normaliseAddress(vip.address) === address)?.address ?? address;
   }

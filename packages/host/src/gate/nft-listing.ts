@@ -1,12 +1,12 @@
 import { normaliseAddress } from "@quorate/contracts/addresses";
 
-/** What `nft list table` says, taken apart: the text without elements and blanks, and the elements of each set. */
+/** The parsed output of `nft list table`: the text without elements and indentation, and the elements of each set. */
 export interface TableListing {
   /** Trimmed lines, without elements and without the egress chains. */
   readonly skeleton: string;
-  /** By chain name, trimmed lines. */
+  /** The trimmed lines of each egress chain, by chain name. */
   readonly egressChains: ReadonlyMap<string, string>;
-  /** Addresses in their normal spelling, sorted. */
+  /** The gated addresses, normalised and sorted. */
   readonly held: readonly string[];
   readonly open: readonly { readonly address: string; readonly remainingUs: number }[];
 }
@@ -17,7 +17,7 @@ export interface ListedElement {
   readonly remainingUs: number;
 }
 
-/** Any table's listing: its trimmed lines without the elements, and these by set. */
+/** Splits any table's listing into its trimmed lines without elements, and the elements of each set. */
 export function splitListing(listing: string): {
   readonly lines: readonly string[];
   readonly sets: ReadonlyMap<string, readonly ListedElement[]>;
@@ -87,7 +87,9 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   ms: 1,
 };
 
-/** nft's "1m2s30ms"; an element without a timeout (somebody else's doing) never ends. */
+/**
+ * Parses a duration such as "1m2s30ms". An element without a timeout, which only another program adds, never expires.
+ */
 export function parseDurationUs(text: string): number {
   if (text === "") return Number.POSITIVE_INFINITY;
   let totalMs = 0;

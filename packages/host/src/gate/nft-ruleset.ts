@@ -4,15 +4,16 @@ import { normaliseAddress } from "@quorate/contracts/addresses";
 import type { GateVip } from "./gate.ts";
 
 /**
- * Our tables, all named `quorate`, as one text per table: the same text is loaded and, blanks aside, listed by nft, so
- * that tampering shows as a difference. Priorities of -350 and 350 stand before and behind everything else's, and are
- * printed as numbers.
+ * The tables of the address gate, all named `quorate`. Each is loaded from the same text that nft lists for it, apart
+ * from whitespace, so that tampering shows up as a difference. The priorities -350 and 350 run before and after all the
+ * usual chains, and nft prints them as numbers.
  *
- * arp, ip, ip6: what the host itself says and hears as the VIP, on whatever device. The hooks before routing and behind
- * it also catch what NAT rewrites (published ports of containers); there only while the VIP is an address of this host,
- * so that a host which routes others' traffic to the master doesn't cut it.
- * netdev: gratuitous ARP is sent by a process through a packet socket, which passes by the arp table; a frozen process
- * could send it after its lease. The egress hook of the VIP's devices holds these frames back.
+ * arp, ip and ip6 filter what the host itself sends and receives as the VIP, on any device. The prerouting and
+ * postrouting hooks also catch packets that NAT rewrites (published container ports). They drop only while the VIP is a
+ * local address, so that a host that routes other hosts' traffic to the master does not block it.
+ *
+ * netdev filters gratuitous ARP on the egress hook of the VIP's devices. A process sends those frames through a packet
+ * socket, which bypasses the arp table, and a frozen process could send them after its lease has ended.
  */
 export const TABLES = ["arp", "ip", "ip6", "netdev"] as const;
 export type TableFamily = (typeof TABLES)[number];
@@ -28,7 +29,8 @@ const CHAINS: Readonly<Record<TableFamily, readonly ChainText[]>> = {
     {
       name: "input",
       hook: "type filter hook input priority -350; policy accept;",
-      // Whoever has it announces it from itself to itself: this host, too, has to learn where it is now.
+      // The holder announces the VIP with the VIP as both sender and target. That must pass, so that this host learns
+      // where it is.
       rules: ["arp daddr ip @vip arp saddr ip != @vip arp daddr ip != @lease drop"],
     },
     {
@@ -79,27 +81,30 @@ function vipsOfTable(table: TableFamily, vips: readonly GateVip[]): readonly str
     .sort();
 }
 
-/** One table with nothing open. Elements are given apart, since nft orders and wraps them as it likes. */
+/**
+ * Returns one table without elements. They are added separately, because nft reorders and wraps them in its listing.
+ */
 function tableBody(table: TableFamily): string[] {
   const type = table === "ip6" ? "ipv6_addr" : "ipv4_addr";
   const lines: string[] = [];
-  // One permit serves all tables, since a transaction spans them; it lives where it costs nothing to keep it.
+  // One permit serves all tables, because a transaction spans them. It is stored in the arp table, where it costs
+  // nothing.
   if (table === "arp") lines.push("set permit {", "type mark", "flags timeout", "}");
   lines.push("set vip {", `type ${type}`, "}", "set lease {", `type ${type}`, "flags timeout", "}");
   for (const chain of CHAINS[table]) lines.push(`chain ${chain.name} {`, chain.hook, ...chain.rules, "}");
   return lines;
 }
 
-/** The listing that `list table` must give, elements aside, one trimmed line per element. */
+/** Returns the lines that `list table` must print, trimmed and without set elements. */
 export function expectedTable(table: TableFamily): string {
   return [`table ${table} quorate {`, ...tableBody(table), "}"].join("\n");
 }
 
-/** The script that makes these tables anew and shut, whatever was there; to be carried out as one transaction. */
+/** Returns a script that replaces these tables, with the gate closed. It must run as one transaction. */
 export function renderTables(tables: readonly TableFamily[], vips: readonly GateVip[]): string {
   const lines: string[] = [];
   for (const table of tables) {
-    // Declared first, so that the deletion does not fail when it isn't there.
+    // The table is declared first, so that deleting it does not fail if it is missing.
     lines.push(`table ${table} quorate {`, "}", `delete table ${table} quorate`);
     lines.push(`table ${table} quorate {`, ...tableBody(table), "}");
     lines.push(...renderElements(table, vipsOfTable(table, vips)));
@@ -107,7 +112,7 @@ export function renderTables(tables: readonly TableFamily[], vips: readonly Gate
   return `${lines.join("\n")}\n`;
 }
 
-/** Lines that bring a table's held addresses from one list to another, without touching what is open in others. */
+/** Returns the commands that change a table's gated addresses to `vips`, without touching what is open. */
 export function renderHeldChange(
   table: TableFamily,
   before: readonly string[],
@@ -126,7 +131,10 @@ function renderElements(table: TableFamily, addresses: readonly string[]): strin
   return addresses.length === 0 ? [] : [`add element ${table} quorate vip { ${addresses.join(", ")} }`];
 }
 
-/** The chain that holds back raw frames on one device. Chains are numbered: a device's name may not be a chain's. */
+/**
+ * Returns the chain that gates raw frames on one device. Chains are numbered, because a device name may not be a valid
+ * chain name.
+ */
 export function egressChain(
   index: number,
   device: string,
@@ -138,7 +146,7 @@ export function egressChain(
   return { name, expected, script: `${script}\n` };
 }
 
-/** What goes into nft's language must be what it claims to be, and nothing that could end a word. */
+/** Validates the values that are inserted into nft scripts, so that none can inject nft syntax. */
 export function checkVips(vips: readonly GateVip[]): void {
   for (const vip of vips) {
     const valid = vip.family === 4 ? isIPv4(vip.address) : isIPv6(vip.address) && !vip.address.includes("%");

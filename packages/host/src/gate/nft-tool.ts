@@ -6,10 +6,12 @@ import { type ListedElement, splitListing } from "./nft-listing.ts";
 
 type TableContent = ReturnType<typeof splitListing>;
 
-/** Loading may wait behind other users of nftables; it has a process of its own and holds nobody up. */
+/** A load may wait for other users of nftables. It runs in its own process, so it does not block the nft session. */
 const LOAD_TIMEOUT_MS = 2_000;
 
-/** `Error: syntax error, …`, the word, and carets below it. */
+/**
+ * Finds nft's error about the marker, which has three lines: `Error: syntax error, …`, the marker, and carets below it.
+ */
 function complaintAt(text: string, mark: string): number | undefined {
   const word = text.lastIndexOf(`\n${mark}\n`);
   if (word < 0 || !/^[ \t]*\^+\n$/.test(text.slice(word + mark.length + 2))) return undefined;
@@ -17,7 +19,7 @@ function complaintAt(text: string, mark: string): number | undefined {
   return text.slice(start, word).includes("Error: syntax error") ? start : undefined;
 }
 
-/** nftables through an `nft -i` that is kept open. */
+/** Accesses nftables through a long-lived `nft -i` process. */
 export class NftTool {
   readonly #context: HostContext;
   readonly #session: ToolSession;
@@ -36,7 +38,7 @@ export class NftTool {
     return this.#session.starts + this.#terse.starts;
   }
 
-  /** One line is one transaction, however many commands are in it. */
+  /** Sends the commands as one line, which nft applies as one transaction. */
   async transact(commands: readonly string[]): Promise<FilterAnswer> {
     const answer = await this.#session.execute(commands.join("; "), this.#answerTimeoutMs);
     if (answer.kind === "lost") return answer;
@@ -46,12 +48,12 @@ export class NftTool {
     return { kind: "failed", message: text };
   }
 
-  /** A script of many lines in a process of its own: one transaction, as nft makes of a file. */
+  /** Runs a multi-line script in a separate nft process, which applies it as one transaction. */
   async run(script: string): Promise<void> {
     await runToolOrThrow(this.#context, ["nft", "-f", "-"], { input: script, timeoutMs: LOAD_TIMEOUT_MS });
   }
 
-  /** What nft says of a table (`ip quorate`); undefined when there is none. */
+  /** Returns nft's listing of a table such as `ip quorate`, or undefined if the table does not exist. */
   list(table: string): Promise<string | undefined> {
     return this.#list(`table ${table}`);
   }

@@ -4,10 +4,10 @@ import type { NftTool } from "./nft-tool.ts";
 const SCRATCH = "quorate_form";
 
 /**
- * Whether tables in the kernel are as we write them: then a restarted process adopts them with what is open in them, and
- * nobody has changed them since. But nft prints rules in other ways in other versions (`tcp flags` from 1.1 on). So where
- * the text is not literally ours, this nft is asked how it prints ours: by a dormant table of another name, which filters
- * nothing.
+ * Checks whether a table in the kernel is exactly as Quorate writes it. If so, nothing has tampered with it, and a
+ * restarted process can adopt it with whatever is open. nft versions print rules differently (`tcp flags` changed in
+ * 1.1). So if the text differs, the expected rules are loaded into a dormant scratch table, which filters nothing, to
+ * see how this nft prints them.
  */
 export class TableForms<Table extends string> {
   readonly #nft: NftTool;
@@ -23,7 +23,8 @@ export class TableForms<Table extends string> {
 
   async isOurs(table: Table, skeleton: string): Promise<boolean> {
     if (skeleton === (this.#printed.get(table) ?? this.#expected(table))) return true;
-    // Asked anew each time: the tool may have been upgraded since. Tables that are not ours are soon written again.
+    // The check is repeated on every mismatch, because nft may have been upgraded. That is rare: a changed table is
+    // soon rewritten.
     this.#printed.set(table, await this.#ask(table));
     return skeleton === this.#printed.get(table);
   }

@@ -40,7 +40,7 @@ export async function copyBootFiles(context: HostContext, name: string, xml: str
   for (const [role, element] of files) {
     const [original, copy] = [element.textContent?.trim() ?? "", join(directoryOf(name), role)];
     if (!original.startsWith("/")) continue;
-    // install replaces the file, so nothing is left of the owner that libvirt had noted on an earlier copy.
+    // `install` replaces the file, which discards the owner that libvirt recorded on an earlier copy.
     const install = ["install", "-D", "--mode=0400", `--owner=${user}`, "--", original, copy];
     const { exitCode } = await runTool(context, install, { timeoutMs: COPY_TIMEOUT_MS });
     if (exitCode === 0) element.textContent = copy;

@@ -9,9 +9,11 @@ const HOST_NAME = /<host\s[^>]*\bname\s*=\s*["']([^"']+)["']/g;
 const WEB_PORTS: Readonly<Record<string, string>> = { http: "80", https: "443", ftp: "21", ftps: "990" };
 
 /**
- * The definition as it is kept: with the UUID that libvirt would make up, and its storages by address, as the gates know
- * them. What lacks nothing stays as it is, to the byte. A name that nobody knows is left to whoever reads it next.
- * `pinsWebServers`: a web or FTP server gets its address and port too, without which earlier versions refuse the VM.
+ * Returns the definition as it is stored: with a UUID, and with storage hosts given by address, as the gates need them.
+ * A complete definition is returned byte for byte. A host name that does not resolve is left for `readDefinition` to
+ * reject.
+ * With `pinsWebServers`, a web or FTP server also gets an address and a port, without which earlier versions refuse the
+ * VM.
  */
 export async function completeDefinition(
   xml: string,
@@ -21,7 +23,7 @@ export async function completeDefinition(
 ): Promise<string> {
   const hasNames = [...xml.matchAll(HOST_NAME)].some(([, name = ""]) => isName(name));
   const hasWebServers = pinsWebServers && needsConfinement(xml);
-  // The usual form needs no parser.
+  // Most definitions are complete, and need not be parsed.
   if (/<uuid>\s*[^<\s]/.test(xml) && !hasNames && !hasWebServers) return xml;
   const domain = parseDomain(xml, fileName);
   const hasUuid = (child(domain, "uuid")?.textContent?.trim() ?? "") !== "";
@@ -52,7 +54,7 @@ export async function completeDefinition(
   return new XMLSerializer().serializeToString(domain);
 }
 
-/** Whether it names a web or FTP server in a way that versions without confinement cannot read. */
+/** Whether the definition names a web or FTP server in a way that versions without confinement cannot read. */
 export function needsConfinement(xml: string): boolean {
   return (
     usesWebServer(xml) &&
@@ -67,7 +69,7 @@ function webHosts(domain: Element) {
   return sources.flatMap((source) => children(source, "host").map((host) => ({ source, host })));
 }
 
-/** A network is no name. */
+/** Whether `host` is a DNS name, rather than an IP address or a subnet. */
 function isName(host: string): boolean {
   return host !== "" && isIP(host) === 0 && !host.includes("/");
 }

@@ -39,10 +39,15 @@ import {
 } from "./obstacle-texts.ts";
 import { isGatedPort } from "./open-vswitch.ts";
 
-/** Those of which a definition names every connection. Ceph's names the monitors, which lead to others. */
+/**
+ * The protocols whose every connection is named in the definition. For Ceph it names only the monitors, not the OSDs.
+ */
 const WHOLE_PROTOCOLS: ReadonlySet<string> = new Set(["nbd", "iscsi"]);
 const WORDS_LIMIT = 120;
-/** Where it makes them depends on its version, and so does which of them it knows for its own. */
+/**
+ * Channel sockets that libvirt created. The directory, and which paths libvirt recognises as its own, depend on its
+ * version.
+ */
 const LIBVIRTS_SOCKETS = /^\/(var\/)?(run|lib)\/libvirt\/qemu\/channel\//;
 const QEMU_NAMESPACE = "http://libvirt.org/schemas/domain/qemu/1.0";
 const UUID = /^([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{12})$/i;
@@ -52,8 +57,9 @@ function broken(where: string, what: string, hint: string): QuorateError {
 }
 
 /**
- * What a domain's XML says. Throws QuorateError DEFINITION_BROKEN, with the place, where it is no XML or lacks what a
- * machine needs, and where it is larger than the parser can be trusted with. `fileName` stands in the messages. `sharedMounts`: folders that all hosts have from the same place.
+ * Parses a domain's XML. Throws QuorateError DEFINITION_BROKEN, with line and column, if the XML is malformed, lacks
+ * something that a VM needs, or is too large to parse safely. `fileName` is used in error messages. `sharedMounts` are
+ * the directories that all hosts mount from the same storage.
  */
 export function readDefinition(
   xml: string,
@@ -96,7 +102,7 @@ export function readDefinition(
     disks,
     nics,
     obstacles: obstaclesOf(disks, nics, devices),
-    // One with a disk of this host is started nowhere else.
+    // A VM with a local disk is never started on another host.
     elsewhere: disks.some(isOfThisHost)
       ? []
       : differencesElsewhere(domain, (path) => isBelow(sharedMounts, path)),
@@ -104,8 +110,8 @@ export function readDefinition(
 }
 
 /**
- * The XML that is started: the same machine, its process run as a user of its own (by which the kernel tells its
- * connections from others') and its taps named so that the gate holds them from the moment they appear.
+ * Returns the XML with which the VM is started. Its process runs as the VM's own user, by which the kernel identifies
+ * its connections, and its taps are named so that the gate covers them from the moment they appear.
  */
 export function prepareDefinition(xml: string, { number }: { readonly number: number }): string {
   const domain = parseDomain(xml, "the definition");
@@ -127,8 +133,9 @@ export function prepareDefinition(xml: string, { number }: { readonly number: nu
 }
 
 /**
- * Whether libvirt started this running machine by itself, as the user that it has for all: then no gate tells its
- * connections from others'. Of a running one libvirt prints the user; a text without one is a definition.
+ * Whether this running VM was started outside Quorate, as libvirt's shared user. The gate cannot tell such a VM's
+ * connections from others. Libvirt prints the user for every running domain, so XML without one is an inactive
+ * definition.
  */
 export function isStartedOutside(domain: Element): boolean {
   const label = children(domain, "seclabel").find((each) => each.getAttribute("model") === "dac");
@@ -137,10 +144,13 @@ export function isStartedOutside(domain: Element): boolean {
   return user === undefined || !isVmUser(Number(user));
 }
 
-/** Its files become that user's, as far as libvirt gives files to users at all. */
+/**
+ * Runs the VM as `user`. Libvirt also makes that user the owner of the VM's files, if it is configured to change
+ * owners.
+ */
 function setUser(domain: Element, user: number): void {
   for (const label of children(domain, "seclabel")) {
-    // Of a running domain libvirt prints those that it made for that host, which another one need not know.
+    // A running domain's XML includes labels that libvirt generated for that host, which another host may not support.
     const isMadeUp = label.getAttribute("type") === "dynamic" && child(label, "baselabel") === null;
     // Libvirt accepts a label without a model only when it is the only one.
     if (isMadeUp || ["dac", ""].includes(label.getAttribute("model") ?? "")) domain.removeChild(label);
@@ -149,18 +159,19 @@ function setUser(domain: Element, user: number): void {
   for (const [key, value] of Object.entries({ type: "static", model: "dac", relabel: "yes" })) {
     seclabel.setAttribute(key, value);
   }
-  // Libvirt gives it no further groups, and /dev/kvm is that group's. By its name, for the number differs by host.
+  // Libvirt grants no supplementary groups, and /dev/kvm belongs to the group kvm. It is named, because its id differs
+  // between hosts.
   const isKvm = domain.getAttribute("type") === "kvm";
   const devices = child(domain, "devices");
-  // The folder of the TPMs' sockets can be given to one group, too.
+  // The directory of the TPM sockets can also belong to only one group.
   const hasTpm = devices !== null && children(devices, "tpm").some(isEmulated);
   const group = isKvm || hasTpm ? "kvm" : `+${user}`;
   append(seclabel, "label").textContent = `+${user}:${group}`;
 }
 
 /**
- * After its connection was reset, which a shut gate does, QEMU's NBD client fails one request or two before it connects
- * anew. The guest must not see that: it is paused in that moment, and the request is repeated when it is resumed.
+ * A closed gate resets the storage connection, and QEMU's NBD client then fails a request or two before it reconnects.
+ * The guest must not see those errors, so it is paused instead, and the request is retried when it is resumed.
  */
 function holdOnTrouble(disk: Element): void {
   const driver = child(disk, "driver");
@@ -171,26 +182,29 @@ function holdOnTrouble(disk: Element): void {
   }
 }
 
-/** A host that does not have the medium starts the machine with an empty drive. */
+/** Makes the medium optional, so that a host without it starts the VM with an empty drive. */
 function startWithout(disk: Element): void {
   const source = child(disk, "source");
   if (source !== null && !source.getAttribute("startupPolicy"))
     source.setAttribute("startupPolicy", "optional");
 }
 
-/** Of a running domain libvirt prints the socket that it made for it, in a folder that is gone with it. */
+/**
+ * A running domain's XML names the socket that libvirt created for that run, in a directory that is removed when the
+ * run ends.
+ */
 function dropOwnSocket(channel: Element): void {
   const source = child(channel, "source");
   if (LIBVIRTS_SOCKETS.test(source?.getAttribute("path") ?? "")) source?.removeAttribute("path");
 }
 
-/** Libvirt throws away what the TPM of a transient domain has kept when that ends. */
+/** By default, libvirt deletes the TPM state of a transient domain when the domain stops. */
 function keepState(tpm: Element): void {
   const backend = child(tpm, "backend");
   if (backend?.hasAttribute("persistent_state") === false) backend.setAttribute("persistent_state", "yes");
 }
 
-/** Where none is named, libvirt makes one up for each start, and the guest has another address then. */
+/** Without a MAC address in the definition, libvirt would generate a different one at each start. */
 function setMac(nic: Element, mac: string): void {
   const element = obtain(nic, "mac");
   if (!element.getAttribute("address")) element.setAttribute("address", mac);
@@ -206,12 +220,12 @@ function append(parent: Element, tag: string): Element {
   return element;
 }
 
-/** What the parser hands to its complaints. */
+/** The context that the XML parser passes to its error handler. */
 interface Located {
   readonly locator?: { readonly lineNumber?: number; readonly columnNumber?: number };
 }
 
-/** The parser's time grows with the square of what is nested: nothing beyond the limits reaches it. */
+/** Parsing time grows with the square of the nesting depth, so XML beyond these limits never reaches the parser. */
 function refuseTooLarge(xml: string, fileName: string): void {
   const hint = "Remove what libvirt does not need: metadata, comments.";
   const bytes = Buffer.byteLength(xml);
@@ -233,7 +247,7 @@ function refuseTooLarge(xml: string, fileName: string): void {
   }
 }
 
-/** The domain of such an XML; throws as `readDefinition`. */
+/** Returns the `<domain>` element. Throws like `readDefinition`. */
 export function parseDomain(xml: string, fileName: string): Element {
   refuseTooLarge(xml, fileName);
   const faults: { place: string; words: string }[] = [];
@@ -243,7 +257,7 @@ export function parseDomain(xml: string, fileName: string): Element {
       onError: (level, message, context) => {
         if (level === "warning") return;
         const { lineNumber, columnNumber } = (context as Located).locator ?? {};
-        // What has no beginning is at line 0 for the parser.
+        // The parser reports line 0 if it fails before the first element.
         faults.push({ place: `:${Math.max(1, lineNumber ?? 1)}:${columnNumber ?? 1}`, words: message });
       },
     }).parseFromString(xml, "text/xml");
@@ -280,7 +294,7 @@ function wordsOf(words: string): string {
     .replace(/^\[xmldom \w+\]\s*/, "")
     .replace(/@?#?\[line:.*$/, "")
     .trim();
-  // The parser quotes what it met, however long.
+  // The parser quotes the offending input, however long it is.
   return printable(bare.length > WORDS_LIMIT ? `${bare.slice(0, WORDS_LIMIT)}…` : bare);
 }
 
@@ -292,7 +306,7 @@ function textOf(parent: Element, tag: string): string | null {
   return child(parent, tag)?.textContent?.trim() ?? null;
 }
 
-/** In one form, however it is written: by it machines are told apart, and their numbers made. */
+/** Returns the UUID in canonical form, because VMs are identified by it and their numbers are derived from it. */
 export function readUuid(domain: Element, name: string, fileName: string): string {
   const text = textOf(domain, "uuid") ?? "";
   const parts = UUID.exec(text)?.slice(1);
@@ -317,7 +331,7 @@ export function readMemory(domain: Element, fileName: string): number {
   );
 }
 
-/** As libvirt reads it, in whatever case: `k` and `KiB` are 1024 bytes, `KB` is 1000. */
+/** Returns the size of a unit as libvirt reads it, ignoring case: `k` and `KiB` are 1024 bytes, `KB` is 1000. */
 export function bytesOf(unit: string): number | null {
   const found = /^(?:(b|bytes?)|([kmgtpe])(|b|ib))$/i.exec(unit);
   if (found === null) return null;
@@ -338,7 +352,7 @@ export function readVcpus(domain: Element, fileName: string): number {
   );
 }
 
-/** None for a drive without a medium. */
+/** Returns an empty list for a drive without a medium. */
 function readDisk(disk: Element, fileName: string, sharedMounts: readonly string[]): VmDisk[] {
   const layers = layersOf(disk);
   if (layers.every(({ source }) => isOnWebServer(source))) return [];
@@ -346,21 +360,21 @@ function readDisk(disk: Element, fileName: string, sharedMounts: readonly string
   const [top, ...below] = images;
   if (top === undefined) return [];
   const writing = writingOf(disk);
-  // A medium that is only read can be had everywhere, or is left out: nothing is lost with it.
+  // A read-only medium is either available on the other host or left out, so no data is lost with it.
   if (top.kind !== "network" && writing === "none") return [];
   const other = below.find(({ kind }) => kind === (top.kind === "local" ? "network" : "local"))?.source;
   return [
     {
       ...{ target: targetOf(disk), kind: top.kind, source: top.source, writing, images },
       ...(top.networks === undefined ? {} : { networks: top.networks }),
-      // Those of the images below are read through connections of their own.
+      // Backing images are read through their own connections.
       endpoints: images.flatMap(({ endpoints }) => endpoints),
       ...(other === undefined ? {} : { [top.kind === "local" ? "snapshotOf" : "standsOn"]: other }),
     },
   ];
 }
 
-/** Each is written like the disk itself, so each counts as a disk of the same target. */
+/** A data store is written like the disk itself, so each one counts as a disk with the same target. */
 function readDataStores(disk: Element, fileName: string, sharedMounts: readonly string[]): VmDisk[] {
   const top = child(disk, "source");
   return dataStoresOf(disk).flatMap((store) => {
@@ -405,7 +419,7 @@ function readImage(layer: DiskLayer, fileName: string, sharedMounts: readonly st
   };
 }
 
-/** Whether no other host can start a machine with it. */
+/** Whether the disk depends on a local image, so that no other host can start the VM. */
 export function isOfThisHost({ kind, standsOn }: VmDisk): boolean {
   return kind === "local" || standsOn !== undefined;
 }
@@ -453,7 +467,7 @@ function readNic(nic: Element): Omit<VmNic, "mac"> {
   };
 }
 
-/** Whatever the prefix: many a program writes `ns0:` where libvirt has `qemu:`. */
+/** Matches by namespace rather than prefix, because many programs write `ns0:` where libvirt writes `qemu:`. */
 function hasArguments(domain: Element): boolean {
   const found = domain.getElementsByTagNameNS(QEMU_NAMESPACE, "commandline");
   return [...found].some((each) => each.parentNode === domain);
@@ -495,7 +509,7 @@ function obstaclesOf(disks: readonly VmDisk[], nics: readonly VmNic[], devices: 
   }
   for (const disk of children(devices, "disk")) {
     const known = disks.find(({ target }) => target === targetOf(disk));
-    // Where it waits for its host anyway, that says enough.
+    // A disk with a local image is already listed as an obstacle.
     if (known?.kind === "local" || known?.standsOn !== undefined) continue;
     if (layersOf(disk).length > 1) obstacles.push(`disk ${targetOf(disk)} is based on another image`);
   }

@@ -2,12 +2,12 @@ import type { Element } from "@xmldom/xmldom";
 import { isStorageNetwork } from "../tools/subnets.ts";
 import type { StorageNetwork } from "./hypervisor.ts";
 
-/** Ports that libvirt takes where a definition names none. */
+/** The ports that libvirt uses if the definition names none. */
 export const DEFAULT_PORTS: Readonly<Record<string, number>> = { nbd: 10809, iscsi: 3260, rbd: 6789 };
 
 /** One image of a disk. */
 export interface DiskLayer {
-  /** As libvirt calls it: `file`, `block`, `network`, `volume`. */
+  /** Libvirt's disk type: `file`, `block`, `network` or `volume`. */
   readonly type: string;
   readonly source: Element;
 }
@@ -24,14 +24,14 @@ export function child(parent: Element, tag: string): Element | null {
   return children(parent, tag)[0] ?? null;
 }
 
-/** The name in the guest: `vda`. */
+/** Returns the disk's device name in the guest, such as `vda`. */
 export function targetOf(disk: Element): string {
   return child(disk, "target")?.getAttribute("dev") ?? "?";
 }
 
 /**
- * The images that a `<disk>` names, from the one that is written to downwards. A running domain names them all; in a
- * definition those below the first are often left to their files' headers.
+ * Returns the backing chain that a `<disk>` names, top image first. A running domain names the whole chain; a
+ * definition often leaves the backing images to the image headers.
  */
 export function layersOf(disk: Element): DiskLayer[] {
   const layers: DiskLayer[] = [];
@@ -53,7 +53,9 @@ export function isOnWebServer(source: Element): boolean {
   return ["http", "https", "ftp", "ftps"].includes(source.getAttribute("protocol") ?? "");
 }
 
-/** A volume is called so in its pool only. */
+/**
+ * Returns the source's path. A volume is returned as `pool/volume`, because its name is unique only within its pool.
+ */
 export function pathOf(source: Element): string {
   const [path] = ["file", "dev", "dir"].flatMap((key) => source.getAttribute(key) || []);
   if (path !== undefined) return path;
@@ -70,12 +72,12 @@ export function isCeph(source: Element): boolean {
   return source.getAttribute("protocol") === "rbd";
 }
 
-/** One that stands for a whole network, as our own definitions have it for Ceph's OSDs. */
+/** Whether a `<host>` stands for a whole subnet, as in the entries that Quorate adds for Ceph's OSDs. */
 export function isNetworkHost(host: Element): boolean {
   return isStorageNetwork(networkOf(host));
 }
 
-/** Those that a source names one by one. */
+/** Returns the `<host>` elements that name a single server. */
 export function hostsOf(source: Element): Element[] {
   return children(source, "host").filter((host) => !(isCeph(source) && isNetworkHost(host)));
 }
@@ -89,7 +91,7 @@ function networkOf(host: Element): StorageNetwork {
   return { network: host.getAttribute("name") ?? "", ports: host.getAttribute("port") ?? "" };
 }
 
-/** The same for the same image: of two servers' disks of one name only one is meant. */
+/** Returns a key that identifies the image. It includes the servers, because two of them may export the same name. */
 export function keyOfLayer(layer: DiskLayer): string {
   const port = DEFAULT_PORTS[layer.source.getAttribute("protocol") ?? ""] ?? "";
   const hosts = hostsOf(layer.source).map(

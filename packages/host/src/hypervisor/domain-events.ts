@@ -6,33 +6,40 @@ import { toolCommand, toolEnvironment } from "../tools/run-tool.ts";
 
 const RESTART_FIRST_MS = 500;
 const RESTART_MOST_MS = 10_000;
-/** virsh is connected before it has asked for events, and says nothing when it has. */
+/**
+ * virsh connects before it subscribes to events, and prints nothing once it has subscribed. This is the time allowed
+ * for that.
+ */
 const SUBSCRIBED_MS = 1000;
 
-/** Libvirt's words for the end of a domain. The others are its process that died, and troubles. */
+/** Maps libvirt's stop reasons. Any other reason means that the process died or failed. */
 const ENDS: Readonly<Record<string, VmEnd>> = {
   Shutdown: "shut-down",
   Destroyed: "destroyed",
   Saved: "saved",
-  // "Crashed Panicked", then "Stopped Crashed". A QEMU that dies is "Stopped Failed".
+  // A guest panic is reported as "Crashed Panicked", then "Stopped Crashed". A QEMU that dies is reported as "Stopped
+  // Failed".
   Panicked: "panicked",
   Crashed: "panicked",
 };
 
-/** Of one line of `virsh event`: whose end it tells, and how that came; null: of something else. */
+/** Parses a line of `virsh event` that reports which VM stopped and how. Returns null for any other line. */
 export function endIn(line: string): { name: string; how: VmEnd } | null {
   const [, name, word] = /'lifecycle' for domain '(.*)': (?:Stopped|Crashed) ?(.*)$/.exec(line) ?? [];
   return name === undefined ? null : { name, how: ENDS[word ?? ""] ?? "died" };
 }
 
-/** `virsh event`, kept open. Calls back for every lifecycle event, and when the stream is there, lost, or back. */
+/**
+ * Runs a long-lived `virsh event`. Listeners are called for every lifecycle event, and when the stream connects or is
+ * lost.
+ */
 export class DomainEvents {
   readonly #context: HostContext;
   readonly #uri: string;
   readonly #listeners = new Set<() => void>();
-  /** How the last run of each machine ended. */
+  /** How the last run of each VM ended. */
   readonly ends = new Map<string, VmEnd>();
-  /** The VMs that were resumed after a panic, until somebody takes them out. */
+  /** The VMs that were resumed after a panic. `Hypervisor.takeResets` empties the set. */
   readonly resets = new Set<string>();
   /** The VMs whose guest has panicked, and whose process has neither ended nor been resumed since. */
   readonly #panicked = new Set<string>();
@@ -72,7 +79,7 @@ export class DomainEvents {
       if (line.endsWith("Crashed Panicked")) this.#panicked.add(name);
     } else if (running !== undefined) {
       if (this.#panicked.delete(running) && how === "Resumed") this.resets.add(running);
-      // What was said about an earlier run, or about a panic that the guest has survived, is not how this one ends.
+      // An earlier run's end, or a panic that the guest has survived, says nothing about how this run will end.
       this.ends.delete(running);
     }
   }
@@ -84,8 +91,9 @@ export class DomainEvents {
   #spawn(): void {
     this.#timer = undefined;
     if (this.#closed) return;
-    // virsh buffers what it writes to a pipe, and would not notice our end before the next event.
-    // Its first line says that it is connected: what happened before was told to nobody.
+    // stdbuf is needed because virsh buffers output to a pipe, and setpriv because virsh would not notice our exit
+    // until the next event. The echoed line shows that virsh is connected, and prompts listeners to poll for the events
+    // that they missed before.
     const virsh = ["virsh", "-c", this.#uri, "echo listening; event --event lifecycle --loop"];
     const [file, rest] = toolCommand(this.#context, [
       "setpriv",

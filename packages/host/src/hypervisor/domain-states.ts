@@ -10,27 +10,30 @@ const STATE = {
 } as const;
 const PAUSED = { unknown: 0, migration: 2, watchdog: 6, crashed: 10, startingUp: 11 } as const;
 /**
- * On somebody's word (`virsh suspend`, ours too), for `virsh save`, `dump` or a snapshot with memory, by a guest's watchdog.
- * The others are troubles: an error of a disk, one of libvirt's.
+ * The reasons for a deliberate pause: `virsh suspend` (also when Quorate runs it), `virsh save`, `dump`, a snapshot
+ * with memory, or the guest's watchdog. The other reasons are failures, such as a disk error or an error in libvirt.
  */
 const HELD: ReadonlySet<number> = new Set([1, 3, 4, 6, 7, 9]);
 
 /**
- * What libvirt tells of a domain's process at once. Measured with libvirt 9.0 on a live move that leaves its target
- * paused: the target is `starting` at first, then `between`, then `paused`; the source is `running`, for moments
- * `between`, and then has no process. What tells more is the domain's jobs.
+ * The state of a domain's process, which libvirt reports without waiting for QEMU. Observed with libvirt 9.0 during a
+ * live migration that leaves its target paused: the target goes from `starting` through `between` to `paused`; the
+ * source goes from `running` briefly through `between` to having no process. The domain's jobs give more detail.
  */
 export interface DomainProcess {
   readonly name: string;
   readonly process: "running" | "paused" | "starting" | "between";
-  /** Paused on purpose. */
+  /** Set if the domain was paused deliberately. */
   readonly held?: true;
   readonly pausedBy?: "panic" | "watchdog";
-  /** Paused, and libvirt does not say why. */
+  /** Set if the domain is paused and libvirt gives no reason. */
   readonly isUnexplained?: true;
 }
 
-/** `virsh domstats --state`: blocks of `Domain: 'name'` and `state.state=`, `state.reason=`. None without a process. */
+/**
+ * Parses `virsh domstats --state`: blocks of `Domain: 'name'`, `state.state=` and `state.reason=`. Skips domains
+ * without a process.
+ */
 export function parseDomainStates(text: string): DomainProcess[] {
   const seen: DomainProcess[] = [];
   for (const block of text.split(/^Domain: /m).slice(1)) {
@@ -57,7 +60,7 @@ function processOf(state: number, reason: number): DomainProcess["process"] | nu
   switch (state) {
     case STATE.running:
     case STATE.blocked:
-    // The guest is shutting down, or sleeps: its process is there and may write.
+    // The guest is shutting down or suspended, but its process exists and may write.
     case STATE.shutdown:
     case STATE.suspended:
       return "running";
@@ -66,36 +69,38 @@ function processOf(state: number, reason: number): DomainProcess["process"] | nu
       return reason === PAUSED.migration ? "between" : "paused";
     case STATE.shutoff:
       return null;
-    // A crashed one's process is kept by libvirt where it is told to.
+    // Libvirt keeps the process of a crashed domain if the definition asks for that.
     default:
       return "paused";
   }
 }
 
-/** The jobs of one domain, as far as they tell of moves. */
+/** What one domain's jobs reveal about live migration. */
 export interface DomainJobs {
-  /** The source of a move under way. */
+  /** The domain is the source of a migration in progress. */
   readonly leaving: boolean;
-  /** Libvirt refuses to tell it at a move's target, until that is complete. */
+  /** Libvirt refused to report the current job, as it does on a migration's target until the migration is complete. */
   readonly arriving: boolean;
-  /** The last job that ended was a move to here. */
+  /** The last completed job was an incoming migration. */
   readonly arrived: boolean;
 }
 
-/** One line for virsh that asks for the jobs of all of them; `parseDomainJobs` reads what it says. */
+/** Returns one virsh command line that queries the jobs of all these domains. `parseDomainJobs` parses its output. */
 export function domainJobsCommand(domains: readonly DomainProcess[]): string {
   const asked = domains.flatMap(({ name, process }) => {
     const now = `domjobinfo '${name}'`;
     const before = `echo <before>; domjobinfo '${name}' --completed`;
-    // A quiet virsh ends no line with it.
+    // With --quiet, virsh prints no newline after `echo`, so markers separate the answers.
     const head = `echo '<machine>${name}<now>'`;
-    // Reading it without keeping drops it: one that runs has been resumed, and its arrival is history.
+    // Reading the completed job without --keep-completed discards it. That is intended: a running domain's arrival no
+    // longer matters.
     if (process === "running") return [head, now, before];
-    // This takes no lock of the domain.
+    // Reading the completed job does not lock the domain.
     const kept = `${before} --keep-completed`;
     return process === "paused" ? [head, kept] : [head, now, kept];
   });
-  // virsh judges by its last command: a domain that has ended since is no failure, a libvirtd that has is one.
+  // virsh exits with the status of its last command. `hostname` fails if libvirtd has died, but not if a domain has
+  // stopped.
   return [...asked, "hostname"].join("; ");
 }
 

@@ -4,12 +4,12 @@ import type { Element } from "@xmldom/xmldom";
 import { child, children, targetOf } from "./disk-layers.ts";
 import { networkNotes } from "./libvirt-networks.ts";
 
-/** Addresses that each host has. */
+/** Addresses that exist on every host. */
 const EVERY_HOSTS = /^(127\.|0\.0\.0\.0$|::1?$|localhost$)/;
 
 /**
- * What a machine has from this host without being bound to it: started on another one it does without, or gets that
- * host's. `isShared`: the path lies below a folder that all hosts have.
+ * Describes what the VM uses from this host without being tied to it. On another host, the VM runs without it or uses
+ * that host's own. `isShared` tells whether a path is below a directory that all hosts share.
  */
 export function differencesElsewhere(domain: Element, isShared: (path: string) => boolean): string[] {
   const devices = child(domain, "devices");
@@ -43,7 +43,7 @@ export function differencesElsewhere(domain: Element, isShared: (path: string) =
   ].map(printable);
 }
 
-/** QEMU does not start where it cannot listen. */
+/** QEMU fails to start on a host that lacks the display's listen address. */
 function addressOfDisplay(graphics: Element): string[] {
   const named = children(graphics, "listen").map((each) => each.getAttribute("address"));
   const addresses = new Set([graphics.getAttribute("listen"), ...named]);
@@ -56,7 +56,7 @@ function addressOfDisplay(graphics: Element): string[] {
   );
 }
 
-/** The path of what is only read, and is a file or device of the host. */
+/** Returns the path of a read-only medium that is a file or device of the host, or null for any other disk. */
 export function mediumOf(disk: Element): string | null {
   const isRead = ["cdrom", "floppy"].includes(disk.getAttribute("device") ?? "");
   if (!isRead && child(disk, "readonly") === null) return null;
@@ -65,7 +65,7 @@ export function mediumOf(disk: Element): string | null {
   return path === null ? null : posix.normalize(path);
 }
 
-/** A start without it is what the definition says, or what it gets where it says nothing. */
+/** Whether the VM may start without the medium. That is Quorate's default if the definition has no `startupPolicy`. */
 function isOptional(disk: Element): boolean {
   return ["", "optional"].includes(child(disk, "source")?.getAttribute("startupPolicy") ?? "");
 }
@@ -88,7 +88,7 @@ export function nameOfDevice(device: Element): string {
     return part?.getAttribute("id") ?? [];
   });
   const address = source === null ? null : child(source, "address");
-  // That of an <interface> stands with its address.
+  // An `<interface>` gives the device type on its `<address>`.
   const kind = address?.getAttribute("type") || (device.getAttribute("type") ?? "host");
   if (parts.length === 2) return `the ${kind.toUpperCase()} device ${parts.join(":")}`;
   const place = ["domain", "bus", "slot", "function", "device", "uuid"].flatMap((key) => {

@@ -19,11 +19,14 @@ interface Guest {
   xml: string;
   state: VmState;
   held?: boolean;
-  /** Ends when it is asked to. */
+  /** Whether the guest stops when it is asked to shut down. */
   readonly answersShutdown: boolean;
 }
 
-/** The machines of one host that does not exist: what libvirtd and its processes would hold. Outlives its drivers. */
+/**
+ * The VMs of a fake host: the state that libvirtd and its QEMU processes would hold. It outlives the drivers that use
+ * it.
+ */
 export class FakeVms {
   readonly guests = new Map<string, Guest>();
   readonly kept = new Map<string, { xml: string; autostart: boolean }>();
@@ -35,19 +38,19 @@ export class FakeVms {
   isAbsent = false;
   /** Disks whose storage does not answer, by their source in the XML. */
   readonly unreachable = new Set<string>();
-  /** Other hosts to which machines can be moved, by their address. */
+  /** The possible migration targets, by address. */
   readonly others = new Map<string, FakeVms>();
   readonly capacity: HostCapacity = { memoryMib: 8192, vcpus: 8 };
 
   readonly ends = new Map<string, VmEnd>();
-  /** Those that libvirt keeps. */
+  /** The snapshots for which libvirt has metadata, by VM. */
   readonly snapshots = new Map<string, string[]>();
-  /** Their bridge was made anew. */
+  /** The VMs whose bridge was recreated. */
   readonly unplugged = new Set<string>();
   /** Open vSwitch bridges that use the kernel datapath. */
   readonly openVswitchBridges = new Set<string>();
 
-  /** The guest ends, by itself unless it is said how. */
+  /** Stops the guest. By default this simulates the death of its process. */
   end(name: string, how: VmEnd = "died"): void {
     if (!this.guests.delete(name)) return;
     this.ends.set(name, how);
@@ -59,7 +62,10 @@ export class FakeVms {
   }
 }
 
-/** Proved by the suite that the real one passes. Guests whose name begins with "deaf" do not answer a shutdown. */
+/**
+ * This fake passes the same test suite as the real driver. Guests whose name begins with "deaf" ignore a shutdown
+ * request.
+ */
 export function createFakeHypervisor(machines: FakeVms): Hypervisor {
   return new FakeHypervisor(machines);
 }

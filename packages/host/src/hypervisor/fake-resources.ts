@@ -1,12 +1,12 @@
 import type { Requirement, Verdict } from "../offers/types.ts";
 import type { HostResources } from "./host-resources.ts";
 
-/** The libvirt objects of a host that does not exist. */
+/** The libvirt objects of a fake host. */
 export class FakeResources implements HostResources {
-  /** Their XML, by name. */
+  /** The XML of each object, by name. */
   readonly networks = new Map<string, string>();
   readonly pools = new Map<string, string>();
-  /** The names of what it lacks, and of what it cannot check. It has everything else. */
+  /** The names of the requirements that the host lacks, and of those that it cannot check. It meets all others. */
   readonly missing = new Set<string>();
   readonly unknown = new Set<string>();
 

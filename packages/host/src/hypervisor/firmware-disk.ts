@@ -26,15 +26,15 @@ export class FirmwareDisk {
   readonly #context: HostContext;
   readonly #root: string;
 
-  /** `root` is put before every path. */
+  /** `root` is prepended to every path. */
   constructor(context: HostContext, root = "/") {
     this.#context = context;
     this.#root = root;
   }
 
   /**
-   * For each file a text that changes when it is written; empty if it is missing. A child process asks, so that a mount
-   * which hangs ends in a timeout and blocks no thread of ours.
+   * Returns a stamp for each file that changes when the file is written, or an empty string if it is missing. `stat`
+   * runs in a child process, so that a hung mount causes a timeout and blocks none of our threads.
    */
   async stamps(files: readonly FirmwareFile[]): Promise<string[]> {
     if (files.length === 0) return [];
@@ -45,8 +45,9 @@ export class FirmwareDisk {
   }
 
   /**
-   * The content at one instant, as a power cut would leave it: two reads in a row must agree. Null: the file is missing or
-   * empty. Call `stamps` first. Throws MACHINE_BUSY if the file keeps changing.
+   * Reads the content at one instant, as a power cut would leave it: two consecutive reads must agree. Returns null if
+   * the file is missing or empty. Call `stamps` first, to detect a hung mount. Throws MACHINE_BUSY if the file keeps
+   * changing.
    */
   async read(file: FirmwareFile): Promise<FirmwareContent | null> {
     const path = join(this.#root, file.path);
@@ -139,7 +140,8 @@ function codeOf(error: unknown): string | undefined {
 
 /** Streams the file, because this process also renews the gates and must not hash 64 MiB in one go. */
 async function compress(path: string): Promise<{ digest: string; gzip: string } | null> {
-  // The directory belongs to libvirt's user, who must not make root copy another file by a link.
+  // The directory belongs to libvirt's user, which must not be able to make root copy another file through a symbolic
+  // link.
   await using handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   const found = await handle.stat();
   if (!found.isFile()) throw new Error("it is not a regular file");

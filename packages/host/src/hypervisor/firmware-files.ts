@@ -15,9 +15,9 @@ export interface VmFirmware {
   readonly files: readonly FirmwareFile[];
 }
 
-/** Null: the VM has no such files. Throws QuorateError DEFINITION_BROKEN. */
+/** Returns null if the VM has no such files. Throws QuorateError DEFINITION_BROKEN. */
 export function firmwareOf(xml: string): VmFirmware | null {
-  // Most definitions need no parser.
+  // Most definitions have neither UEFI nor a TPM, and need not be parsed.
   if (!/nvram|pflash|firmware|<tpm/.test(xml)) return null;
   const domain = parseDomain(xml, "the definition");
   const vm = child(domain, "name")?.textContent?.trim() ?? "";
@@ -26,7 +26,7 @@ export function firmwareOf(xml: string): VmFirmware | null {
   return files.length === 0 ? null : { vm, uuid, files };
 }
 
-/** The same without the files that all hosts see anyway. */
+/** Drops the files on shared mounts, which need no copying because every host sees them. */
 export function withoutSharedFiles(
   firmware: VmFirmware | null,
   sharedMounts: readonly string[],

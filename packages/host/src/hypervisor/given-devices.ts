@@ -8,17 +8,17 @@ import { addedResources, largerSize, type VmSize } from "./running-size.ts";
 import { isGatedPort } from "./open-vswitch.ts";
 
 export interface GivenDevices {
-  /** In words: what a restart loses. */
+  /** Descriptions of what the VM loses at a restart. */
   readonly names: readonly string[];
-  /** Something of it passes by the gates. */
+  /** Whether any of it bypasses the gates. */
   readonly passesBy: boolean;
-  /** Its memory and CPUs, if it has more of either than its definition. */
+  /** The VM's memory and CPUs, if it has more of either than its definition. */
   readonly size?: VmSize;
 }
 
 /**
- * What a running machine has and its definition has not: it was plugged in while it ran. `ran`: the definition that it was
- * started by.
+ * Finds what was hot-plugged into a running VM and is missing from its definition. `ran` is the definition with which
+ * the VM was started.
  */
 export function givenDevices(live: string, definition: string, ran = definition): GivenDevices {
   const running = parseDomain(live, "the running VM");
@@ -31,9 +31,9 @@ export function givenDevices(live: string, definition: string, ran = definition)
   const nics = tagged(running, "interface").filter(
     (nic) => !isOutside && !tapOf(nic).startsWith(TAP_PREFIX) && !unresolved.includes(macOf(nic)),
   );
-  // Those that are no taps of ours have no name that is known beforehand.
+  // NICs that are not Quorate's taps have no predictable name, so they are compared by count.
   const ungated = tagged(defined, "interface").filter((nic) => !isTap(nic) && !isOnNetwork(nic)).length;
-  // An Open vSwitch port that was defined again to be gated keeps its old tap until the next start.
+  // An Open vSwitch port that was redefined as gated keeps its old tap until the next start.
   const gatedPortsOf = (domain: Element) => tagged(domain, "interface").filter(isGatedPort).length;
   const others = ungated + Math.max(0, gatedPortsOf(defined) - gatedPortsOf(started));
   const givenNics = nics.filter(isTap).concat(nics.filter((nic) => !isTap(nic)).slice(others));
@@ -56,7 +56,10 @@ export function givenDevices(live: string, definition: string, ran = definition)
   };
 }
 
-/** A running domain shows such a NIC as whatever its network made of it, so only its address tells that it was defined. */
+/**
+ * A running domain shows such a NIC with the type that its network resolved to, so only the MAC links it to the
+ * definition.
+ */
 function macsOnUnresolvedNetworks(domain: Element): string[] {
   return tagged(domain, "interface").flatMap((nic, index) => {
     if (!isOnNetwork(nic)) return [];
@@ -74,7 +77,7 @@ function tagged(domain: Element, tag: string): Element[] {
   return devices === null ? [] : children(devices, tag);
 }
 
-/** One that is started with a name of ours. */
+/** Whether the NIC is started as a tap that Quorate names. */
 function isTap(nic: Element): boolean {
   return nic.getAttribute("type") === "bridge" && (child(nic, "virtualport") === null || isGatedPort(nic));
 }

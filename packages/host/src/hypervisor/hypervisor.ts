@@ -1,62 +1,63 @@
 import type { HostResources } from "./host-resources.ts";
 import type { MigrationProgress } from "@quorate/contracts";
 
-/** One image, of those that lie on one another. */
+/** One image of a disk's backing chain. */
 export interface DiskImage {
   /**
-   * `network`: reached over TCP at `endpoints`, by QEMU itself (NBD, rbd, iSCSI by libiscsi).
-   * `local`: a file or device of this host alone. `shared-mount`: a file below a mount that other hosts have too (NFS);
-   * its bytes are the kernel's, so no gate of one machine holds them.
+   * - `network`: QEMU itself connects to `endpoints` over TCP (NBD, rbd, or iSCSI through libiscsi).
+   * - `local`: a file or device that only this host has.
+   * - `shared-mount`: a file on a mount that other hosts have too (NFS). The kernel sends its traffic, so a VM's gate
+   * cannot block it.
    */
   readonly kind: "network" | "local" | "shared-mount";
   readonly source: string;
   readonly endpoints: readonly StorageEndpoint[];
-  /** Ceph's, where the process is kept to them: its OSDs are named nowhere else. */
+  /** For Ceph, the networks to which the VM's process is restricted. Nothing else names the addresses of the OSDs. */
   readonly networks?: readonly StorageNetwork[];
 }
 
-/** One disk of a machine, as its definition has it: the image that is written to, with the endpoints of all. */
+/** One disk in a VM's definition: the top image, together with the endpoints of the whole backing chain. */
 export interface VmDisk extends DiskImage {
-  /** The name in the guest: `vda`. */
+  /** The device name in the guest, such as `vda`. */
   readonly target: string;
-  /** `alone`: a second writer destroys it. `shareable`: the guests see to that among themselves. */
+  /** `alone`: a second writer would corrupt the disk. `shareable`: the guests coordinate their writes themselves. */
   readonly writing: "alone" | "shareable" | "none";
-  /** From the one that is written to downwards, as far as they are named: whoever writes to one destroys those above. */
+  /** The backing chain as far as the XML names it, top image first. Writing to an image corrupts the ones above it. */
   readonly images: readonly DiskImage[];
-  /** The disk that others reach too, when this is only a layer on top of it. */
+  /** The shared disk below, if this image is only a local snapshot layer on top of it. */
   readonly snapshotOf?: string;
-  /** An image of this host alone below one that others reach too: without it they cannot read that. */
+  /** A local backing image below a shared top image. Other hosts cannot read the disk without it. */
   readonly standsOn?: string;
 }
 
 export interface StorageEndpoint {
-  /** A numeric address: names were resolved where the definition was read. */
+  /** A numeric address. Host names are resolved when the VM is defined. */
   readonly address: string;
   readonly port: number;
 }
 
-/** All addresses of a network, on some ports. */
+/** A set of ports on all addresses of a subnet. */
 export interface StorageNetwork {
-  /** With its prefix length, no bit set behind it: `10.0.9.0/24`. */
+  /** The subnet in CIDR notation, with no host bits set: `10.0.9.0/24`. */
   readonly network: string;
-  /** `3300,6789,6800-7568` */
+  /** Ports and port ranges, such as `3300,6789,6800-7568`. */
   readonly ports: string;
 }
 
 export interface VmNic {
-  /** `bridge`: a tap on a bridge, which the gate holds. Anything else passes by it, and `kind` says what it is. */
+  /** The interface type. `bridge` is a tap on a bridge, which the gate covers; the other types bypass the gate. */
   readonly kind: string;
   readonly source: string;
   readonly gated: boolean;
-  /** It is an Open vSwitch port, which the gate holds by hooks on the tap itself. */
+  /** Set for an Open vSwitch port, which is gated by hooks on the tap itself. */
   readonly hooked?: true;
-  /** The libvirt network that it is on. `source` is then that network's bridge on the host where the VM was defined. */
+  /** The NIC's libvirt network. `source` is then that network's bridge on the host where the VM was defined. */
   readonly network?: string;
-  /** Where the definition names none, one that follows from the machine's number. */
+  /** The MAC address from the definition, or else one derived from the VM's number. */
   readonly mac: string;
 }
 
-/** What a domain's XML says, as far as we care. */
+/** The parts of a domain's XML that Quorate uses. */
 export interface VmDefinition {
   readonly name: string;
   readonly uuid: string;
@@ -64,9 +65,12 @@ export interface VmDefinition {
   readonly vcpus: number;
   readonly disks: readonly VmDisk[];
   readonly nics: readonly VmNic[];
-  /** Why a lease alone does not fence it: local disks, NICs that no gate holds, host devices. Empty: it does. */
+  /** Why a lease alone cannot fence the VM: local disks, ungated NICs, host devices. Empty if a lease is enough. */
   readonly obstacles: readonly string[];
-  /** What is otherwise when another host starts it: a CD of this one, UEFI variables, the state of a TPM. */
+  /**
+   * What differs when another host starts the VM, such as a missing local CD image or UEFI variables that are not
+   * copied.
+   */
   readonly elsewhere: readonly string[];
 }
 
@@ -74,23 +78,30 @@ export type VmState = "running" | "paused" | "incoming" | "incoming-complete" | 
 
 export interface KnownDomain {
   readonly name: string;
-  /** As it would be started anew. */
+  /** The XML with which the domain would next be started. */
   readonly xml: string;
   readonly autostart: boolean;
-  /** False: libvirt forgets it when it ends. */
+  /** False for a transient domain, which libvirt forgets when it stops. */
   readonly persistent: boolean;
 }
 
 export interface SeenVm {
   readonly name: string;
   readonly state: VmState;
-  /** Paused on purpose, by whomever; not for a trouble of its own. */
+  /** Set if the VM was paused deliberately, by any party, and not because of a failure. */
   readonly held?: true;
   /** The guest has panicked and libvirt preserves it, or the guest's watchdog has paused it. */
   readonly pausedBy?: "panic" | "watchdog";
 }
 
-/** `shut-down`: by its guest, or asked to; `destroyed`: ended hard by somebody; `saved`: to a file; `died`: its process; `panicked`: its guest. */
+/**
+ * How a VM stopped.
+ * - `shut-down`: the guest shut down, by itself or on request.
+ * - `destroyed`: it was forced off.
+ * - `saved`: it was saved to a file.
+ * - `died`: its process died.
+ * - `panicked`: the guest panicked.
+ */
 export type VmEnd = "shut-down" | "destroyed" | "saved" | "died" | "panicked";
 
 export interface LiveVm {
@@ -104,86 +115,106 @@ export interface HostCapacity {
 }
 
 /**
- * The machines of this host. Every act throws QuorateError: TOOL_MISSING, HYPERVISOR_DOWN (libvirtd dead or hanging;
- * tried again later), MACHINE_EXISTS (name or UUID taken by another), DEFINITION_BROKEN, STORAGE_UNREACHABLE,
- * NO_MEMORY, MIGRATION_REFUSED, TOOL_FAILED with the tool's own words.
+ * Controls the VMs of this host. Operations throw QuorateError: TOOL_MISSING, HYPERVISOR_DOWN (libvirtd is dead or
+ * hung; retry later), MACHINE_EXISTS (the name or UUID is taken), DEFINITION_BROKEN, STORAGE_UNREACHABLE, NO_MEMORY,
+ * MIGRATION_REFUSED, or TOOL_FAILED with the tool's own message.
  */
 export interface Hypervisor {
   readonly resources: HostResources;
-  /** No libvirt has been here since the boot, so it has started nothing. One that has died, or hangs, is not absent. Never throws. */
+  /**
+   * Whether libvirt has not run since boot, and so has started no VM. A dead or hung libvirtd is not absent. Never
+   * throws.
+   */
   isAbsent(): Promise<boolean>;
-  /** All domains that run, are paused, or hold resources; ended ones are not there. */
+  /** Lists all domains that are running, paused or holding resources. Stopped domains are omitted. */
   inspect(): Promise<SeenVm[]>;
-  /** What these run with at this moment, as XML; one that does not run is not there. */
+  /** Returns the live XML of these VMs. Those that are not running are omitted. */
   live(names: readonly string[]): Promise<LiveVm[]>;
   /**
-   * Another text whenever what the machine runs with may have changed, for next to nothing; null where nobody can tell.
-   * Whoever has seen it before looks, misses nothing.
+   * Returns a cheap stamp that changes whenever the VM's live XML may have changed, or null if none is available. A
+   * caller that reads the stamp before the XML misses no change.
    */
   liveMark(name: string): Promise<string | null>;
-  /** Everything that libvirt knows, running or not: what an operator can take under care. */
+  /**
+   * Lists every domain that libvirt knows, running or not. These are the VMs that an administrator can have Quorate
+   * manage.
+   */
   definitions(): Promise<KnownDomain[]>;
-  /** The names of the snapshots that libvirt keeps metadata of for a running VM. With any, it refuses to migrate the VM. */
+  /**
+   * Lists the snapshots of a running VM for which libvirt has metadata. Libvirt refuses to migrate a VM that has any.
+   */
   snapshots(name: string): Promise<string[]>;
-  /** Returns the definition with this VM's own copies of its kernel and the like, which `destroy` removes. */
+  /**
+   * Copies the VM's kernel and other boot files, and returns the definition with the new paths. `destroy` removes the
+   * copies.
+   */
   copyBootFiles(name: string, xml: string): Promise<string>;
-  /** Which of them libvirt starts with its host. */
+  /** Lists the domains that libvirt starts at boot. */
   autostarting(): Promise<string[]>;
-  /** Whether libvirt starts this domain with its host, which it must not do with a managed VM. */
+  /** Sets whether libvirt starts this domain at boot, which it must not do for a managed VM. */
   setAutostart(name: string, isOn: boolean): Promise<void>;
-  /** Gives this name to the inactive domain that libvirt keeps with this UUID. Done also if there is none. */
+  /** Renames the inactive persistent domain with this UUID. Succeeds if there is none. */
   renameKept(uuid: string, name: string): Promise<void>;
   capacity(): Promise<HostCapacity>;
-  /** Has the hypervisor look ahead at what the first start would wait for. Whatever is wrong then, that start says. */
+  /**
+   * Does in advance the slow probing that the first start would wait for. If something is wrong, that start reports it.
+   */
   warmUp(): Promise<void>;
-  /** Starts a copy from prepared XML (`prepareDefinition`), transient: libvirt forgets it when it ends. */
+  /**
+   * Starts an instance from the XML of `prepareDefinition`. The domain is transient: libvirt forgets it when it stops.
+   */
   start(name: string, xml: string, options?: { readonly paused?: boolean }): Promise<void>;
-  /** Makes this host ready for a copy that a live move brings. */
+  /** Prepares this host for an incoming live migration. */
   receive(): Promise<void>;
   /**
-   * Puts the taps of these back on their bridges where those were made anew, as a restart of the host's network does.
-   * Done: which machines were cut off by that.
+   * Reattaches the taps of these VMs to bridges that were recreated, for example by a restart of the host's network.
+   * Returns the VMs that had been disconnected.
    */
   replug(names: readonly string[]): Promise<string[]>;
-  /** Why the gate would not hold the ports of this Open vSwitch bridge; null if it would. */
+  /** Returns why the ports of this Open vSwitch bridge would bypass the gate, or null if they would not. */
   openVswitchBypass(bridge: string): Promise<string | null>;
   pause(name: string): Promise<void>;
   resume(name: string): Promise<void>;
-  /** Done also when there was none. The process is gone when this returns. */
+  /** Forces the VM off. The process is gone when this resolves. Succeeds if the VM is not running. */
   destroy(name: string): Promise<void>;
-  /** Asks the guest, again every few seconds, and destroys it after the grace. Done: it has ended; false: not by itself. */
+  /**
+   * Asks the guest to shut down, repeats the request every few seconds, and destroys the VM after `graceMs`. Resolves
+   * once the VM has stopped, with false if it had to be destroyed.
+   */
   shutDown(name: string, graceMs: number): Promise<boolean>;
   /**
-   * Moves the copy live to the libvirtd at `target`, where it stays paused. Done: it is complete there, and the copy
-   * here has stopped for good. Throws MIGRATION_REFUSED: the copy here runs on.
+   * Live-migrates the VM to the libvirtd at `target`, where it stays paused. Resolves when the target instance is
+   * complete and the local one has stopped for good. After MIGRATION_REFUSED, the local instance keeps running.
    */
   migrate(name: string, target: MigrationTarget): Promise<void>;
   cancelMigration(name: string): Promise<void>;
-  /** Null: the VM's memory is not being sent. */
+  /** Returns null if the VM's memory is not being sent. */
   migrationProgress(name: string): Promise<MigrationProgress | null>;
-  /** Sends frames from each of the VM's MAC addresses, so that switches learn its port. Done also if there is no such VM. */
+  /**
+   * Sends frames from each of the VM's MAC addresses, so that switches learn its port. Succeeds if there is no such VM.
+   */
   announce(name: string): Promise<void>;
-  /** How the last run of a machine ended, as far as it was told; null: nobody knows. */
+  /** Returns how the VM's last run ended, according to libvirt's events, or null if that is unknown. */
   endOf(name: string): VmEnd | null;
-  /** The VMs whose guest has panicked and was reset in its process since the last call. */
+  /** Returns the VMs whose guest has panicked and was reset within the same process since the last call. */
   takeResets(): string[];
   /**
-   * Calls back when anything may have changed, and after a lost stream. `state`: libvirt's lifecycle events, followed, not
-   * polled; `definition`: at the most what a machine runs with.
+   * Calls back when anything may have changed, and after the event stream was lost. `state` follows libvirt's lifecycle
+   * events, without polling. `definition` means that at most a VM's live XML has changed.
    */
   onChange(callback: (what: "state" | "definition") => void): void;
   close(): Promise<void>;
 }
 
 export interface MigrationTarget {
-  /** The guest's memory goes there. */
+  /** The address to which the guest's memory is sent. */
   readonly address: string;
-  /** Of its libvirtd, which is asked over TCP where there is no `socket`. */
+  /** The TCP port of the target's libvirtd, used if there is no `socket`. */
   readonly port: number;
-  /** A way to its libvirtd, as a socket of this host. */
+  /** A local Unix socket that tunnels to the target's libvirtd. */
   readonly socket: string | null;
-  /** It makes its own copies of the boot files of an arriving VM. */
+  /** Whether the target makes its own copies of an incoming VM's boot files. */
   readonly copiesBootFiles?: boolean;
-  /** In MiB/s. 0 or missing: only a limit that was set with `virsh migrate-setspeed` applies. */
+  /** The bandwidth limit in MiB/s. If it is 0 or missing, only a limit set with `virsh migrate-setspeed` applies. */
   readonly bandwidthMibPerS?: number | undefined;
 }

@@ -1,4 +1,4 @@
-/** These run at every poll, so they search the text and do not parse it. */
+/** These checks run at every poll, so they search the XML instead of parsing it. */
 const ISCSI = /\bprotocol\s*=\s*["']iscsi["']/;
 const WEB_MEDIUM = /\bprotocol\s*=\s*["'](?:https?|ftps?)["']/;
 const CHARACTER_DEVICE_PORT = /\bservice\s*=\s*["'](\d+)["']/g;
@@ -13,12 +13,15 @@ export function usesWebServer(xml: string): boolean {
   return WEB_MEDIUM.test(xml);
 }
 
-/** Whether its process may have to connect to servers whose addresses its definition does not give. */
+/** Whether the VM's process may have to connect to servers whose addresses are not in its definition. */
 export function hasUnnamedServers(xml: string): boolean {
   return ISCSI.test(xml) || WEB_MEDIUM.test(xml);
 }
 
-/** Whether a connection of this VM's process to that port is not explained by anything else in its definition. */
+/**
+ * Whether a connection from the VM's process to this port may go to an iSCSI portal, because nothing else in the
+ * definition explains it.
+ */
 export function couldBePortal(xml: string, port: number): boolean {
   if (port === ISCSI_PORT) return true;
   // A web server may redirect to any port as well.

@@ -1,15 +1,16 @@
 /**
- * Interfaces of type `network`. A definition is stored with the bridge interface that such a NIC is, so that every version
- * of Quorate gates it. It is started as type `network` again, so that each host's libvirt picks its own bridge and VLAN.
+ * Handles interfaces of type `network`. Such a NIC is stored as the bridge interface that it resolves to, so that every
+ * version of Quorate gates it. It is started as type `network` again, so that each host's libvirt picks its own bridge
+ * and VLAN.
  * See docs/adr/0050-hosts-report-what-they-offer.md.
  */
 import type { Element } from "@xmldom/xmldom";
 import { child, children } from "./disk-layers.ts";
 import { appendCopy, attribute, descendant, devicesOf, parseLibvirtXml } from "./xml-elements.ts";
 
-/** On a NIC's `<source>`: what kind of network it was resolved to. libvirt has no such attribute. */
+/** Quorate's own attribute on a NIC's `<source>`: the kind of network that the NIC was resolved to. */
 const FORWARD = "forward";
-/** On a NIC's child: it was copied from the network, and is not the user's. */
+/** Quorate's own attribute on a NIC's child element: it was copied from the network, not written by the user. */
 const INHERITED = "inherited";
 const INHERITED_TAGS = ["vlan", "virtualport", "port", "bandwidth"];
 
@@ -26,9 +27,9 @@ const PER_HOST: Readonly<Record<string, string>> = {
 /** The libvirt network that a NIC is on. */
 export interface NicNetwork {
   readonly name: string;
-  /** Null: the host where the VM was defined did not have it. */
+  /** Null if the host where the VM was defined did not have the network. */
   readonly kind: string | null;
-  /** Empty: the default one, if any. */
+  /** Empty for the network's default portgroup, if it has one. */
   readonly portgroup: string;
 }
 
@@ -65,7 +66,7 @@ export function hasBridge(kind: string | null): boolean {
   return kind !== null && kind !== "macvtap" && kind !== "hostdev";
 }
 
-/** Makes the NIC what it is on the network with this XML. */
+/** Rewrites the NIC as the interface that it becomes on the given network. */
 export function resolveNic(nic: Element, networkXml: string): void {
   restoreNic(nic);
   const network = parseLibvirtXml(networkXml);
@@ -102,7 +103,7 @@ function restoreNic(nic: Element): void {
     if (each.hasAttribute(INHERITED)) nic.removeChild(each);
 }
 
-/** Why no gate holds a NIC of type `network`. */
+/** Explains why a NIC of type `network` cannot be gated. */
 export function obstacleOfNetwork({ name, kind }: NicNetwork): string {
   const what = `the interface on the libvirt network ${name} cannot be cut off`;
   if (kind === null)
@@ -110,7 +111,7 @@ export function obstacleOfNetwork({ name, kind }: NicNetwork): string {
   return `${what}: that network uses ${kind === "hostdev" ? "PCI passthrough" : kind}, not a bridge`;
 }
 
-/** What differs on another host for NICs on networks that end at their host. */
+/** Describes what differs on another host for NICs on host-local networks. */
 export function networkNotes(domain: Element): string[] {
   const notes = devicesOf(domain, "interface").flatMap((nic) => {
     const network = networkOfNic(nic);

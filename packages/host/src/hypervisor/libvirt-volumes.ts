@@ -1,12 +1,17 @@
-/** Disks of type `volume`. A definition is stored, and started, with the network disk or the path that the volume is. */
+/**
+ * Handles disks of type `volume`. Such a disk is stored and started as the network disk or the path that it resolves
+ * to.
+ */
 import { posix } from "node:path";
 import type { Document, Element } from "@xmldom/xmldom";
 import { child, children, pathOf, targetOf } from "./disk-layers.ts";
 import { appendCopy, attribute, descendant, devicesOf, parseLibvirtXml, textAt } from "./xml-elements.ts";
 
-/** On a resolved `<source>`, beside its `pool` and `volume`, which libvirt ignores there. */
+/**
+ * Quorate's own attribute on a resolved `<source>`. It sits beside `pool` and `volume`, which libvirt ignores there.
+ */
 const POOL_TYPE = "pool_type";
-/** Pools whose volumes lie directly below the pool's target path, and the type of disk that those are. */
+/** The pool types whose volumes are directly below the pool's target path, and the disk type of those volumes. */
 const BELOW_TARGET: Readonly<Record<string, string>> = {
   dir: "file",
   fs: "file",
@@ -19,7 +24,7 @@ const BELOW_TARGET: Readonly<Record<string, string>> = {
 export interface PoolVolume {
   readonly pool: string;
   readonly name: string;
-  /** Null: the host where the VM was defined could not resolve it. */
+  /** Null if the host where the VM was defined could not resolve the volume. */
   readonly poolType: string | null;
 }
 
@@ -42,8 +47,8 @@ function allLayers(domain: Element): Element[] {
 }
 
 /**
- * Makes the layer what the pool's XML says, and returns false if that does not tell. The pool need not be active: libvirt
- * cannot start an iSCSI pool once the gates hold its portal.
+ * Resolves the layer from the pool's XML, and returns false if the XML is not enough. The pool need not be active,
+ * which matters because libvirt cannot start an iSCSI pool once its portal is gated.
  */
 export function resolveVolume(layer: Element, source: Element, poolXml: string): boolean {
   const pool = parseLibvirtXml(poolXml);
@@ -64,7 +69,7 @@ export function resolveVolume(layer: Element, source: Element, poolXml: string):
   return true;
 }
 
-/** For the other pools, whose volumes only libvirt can find: those with a block device are resolved. */
+/** Resolves a volume of any other pool by the path that libvirt reports, provided that it is a block device. */
 export function resolveVolumeByPath(layer: Element, source: Element, poolXml: string, path: string): void {
   if (!path.startsWith("/dev/")) return;
   makePath(layer, source, "block", path);
@@ -98,15 +103,15 @@ function makeNetworkDisk(
   if (initiator !== null && child(source, "initiator") === null) appendCopy(source, initiator);
   const auth = child(from, "auth");
   if (auth === null || child(source, "auth") !== null || child(layer, "auth") !== null) return;
-  // A pool gives the type of the authentication, a disk that of the secret.
+  // A pool has `type` on its `<auth>`, but a disk has it on the `<secret>`.
   const copy = appendCopy(source, auth);
   copy.removeAttribute("type");
   descendant(copy, "secret")?.setAttribute("type", protocol === "rbd" ? "ceph" : "iscsi");
 }
 
 /**
- * Replaces the volumes of a running domain by what `definition` has resolved them to. A VM that libvirt started by itself
- * still names its volumes, and must not pass for one whose disk was copied elsewhere.
+ * Replaces the volumes of a running domain with what `definition` resolved them to. A VM that was started outside
+ * Quorate still names its volumes, and must not be mistaken for one whose disk was copied elsewhere.
  */
 export function applyResolvedVolumes(running: Element, definition: Element): void {
   const resolved = allLayers(definition).flatMap((layer) => {
@@ -124,7 +129,10 @@ export function applyResolvedVolumes(running: Element, definition: Element): voi
   }
 }
 
-/** Why a VM waits for its host with this disk, if it is a volume and more can be said than of a local file. */
+/**
+ * Explains why this volume prevents a failover. Returns null if the disk is no volume, or the text for a local file
+ * fits it.
+ */
 export function obstacleOfVolume(devices: Element | null, target: string): string | null {
   const disk = (devices === null ? [] : children(devices, "disk")).find((each) => targetOf(each) === target);
   const source = descendant(disk ?? null, "source");

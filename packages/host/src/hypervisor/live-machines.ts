@@ -3,12 +3,13 @@ import { stat } from "node:fs/promises";
 import { join } from "node:path";
 
 /**
- * Where libvirt's QEMU driver writes down what runs, a file for each domain, anew before and after every change: the only
- * sign of a snapshot, for which there is no event. What stands there is its own affair; we only see that it was written.
+ * Libvirt's QEMU driver has a status file here for each running domain, and rewrites it before and after every change.
+ * That is the only sign of a snapshot, for which there is no event. The content is private to libvirt, so only the
+ * file's metadata is used.
  */
 export const STATUS_DIRECTORY = "/run/libvirt/qemu";
 
-/** Null where libvirt keeps no such file, or another libvirt is meant. */
+/** Returns a stamp that changes when the domain's status file is written, or null if the directory has no such file. */
 export async function markOf(directory: string, name: string): Promise<string | null> {
   try {
     const { ino, mtimeNs, size } = await stat(join(directory, `${name}.xml`), { bigint: true });
@@ -18,7 +19,7 @@ export async function markOf(directory: string, name: string): Promise<string | 
   }
 }
 
-/** Calls back when one of those files was written. Nothing depends on it: it only makes a change known sooner. */
+/** Calls back when a status file is written. This only speeds up detection; correctness does not depend on it. */
 export class StatusDirectory {
   readonly #directory: string;
   readonly #changed: () => void;
@@ -29,12 +30,12 @@ export class StatusDirectory {
     this.#changed = changed;
   }
 
-  /** Again whenever it may have come into being: it is libvirtd that makes it. */
+  /** Starts watching the directory. Libvirtd creates it, so call this again whenever it may have appeared. */
   follow(): void {
     if (this.#watcher !== undefined) return;
     try {
       const watcher = watch(this.#directory, { persistent: false }, (_event, file) => {
-        // The file that takes the place of the old one is written beside it first.
+        // Libvirt first writes a temporary file beside the old one, which is ignored here.
         if (file === null || file.endsWith(".xml")) this.#changed();
       });
       watcher.on("error", () => this.close());

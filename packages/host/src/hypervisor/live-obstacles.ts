@@ -11,8 +11,8 @@ export interface LiveObstacle {
 }
 
 /**
- * What keeps a machine that libvirt runs by itself from going on elsewhere as a user of its own. `live`: what it runs with;
- * `meaning`: the same, read.
+ * Lists what prevents a VM that was started outside Quorate from live-migrating into a process with its own user.
+ * `live` is its live XML, and `parsed` is the result of reading that.
  */
 export function liveObstacles(live: string, meaning: VmDefinition): LiveObstacle[] {
   const { name } = meaning;
@@ -28,7 +28,7 @@ export function liveObstacles(live: string, meaning: VmDefinition): LiveObstacle
   ];
 }
 
-/** Whether the guest was given this host's processor as it is: another one would not do. */
+/** Whether the guest sees this host's CPU unchanged, so that it can migrate only to an identical one. */
 export function needsSameProcessor(live: string): boolean {
   const cpu = child(parseDomain(live, "the running VM"), "cpu");
   return ["host-passthrough", "maximum"].includes(cpu?.getAttribute("mode") ?? "");
@@ -48,7 +48,8 @@ function obstacleOfDisk(name: string, disk: VmDisk, restart: string): LiveObstac
     return [{ why, hint }];
   }
   if (kind !== "shared-mount") return [];
-  // Libvirt gives a file to the user of the new process, and a file server may refuse what the old one still writes.
+  // Libvirt hands the file to the target process's user, and a file server may then refuse the source's remaining
+  // writes.
   const why = `disk ${target} is a file (${source}), which only one of the two hosts can write to during a live move`;
   return [{ why, hint: `Restart it: ${restart}` }];
 }

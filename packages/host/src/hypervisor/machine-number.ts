@@ -1,42 +1,47 @@
 import { createHash } from "node:crypto";
 
 /**
- * Users of machines' processes. Nobody is given them in a passwd file, but systemd-nspawn may take them for a container
- * (0x00080000 to 0x6fffffff). They stay all the same: the gate of each node opens these numbers and no others, and a
- * machine keeps its number over a live move, and over an upgrade or the way back. One from elsewhere would be cut off from
- * its disk by a node of an older version. To move them, a version must first open both, and only the next one start with
- * the new ones (free by systemd's table: 0x70000000 to 0x7ffdffff).
+ * The range of user ids for VM processes. No passwd file uses them, but systemd-nspawn may pick them for a container
+ * (0x00080000 to 0x6fffffff). The range must stay anyway: each node's gate opens only these ids, and a VM keeps its id
+ * across live migrations, upgrades and downgrades. A node with an older version would cut a VM with another id off from
+ * its disk. To change the range, one release must first accept both ranges, and only the next may start VMs in the new
+ * one (systemd leaves 0x70000000 to 0x7ffdffff unused).
  */
 export const VM_USER_FIRST = 0x4000_0000;
 export const VM_USER_LAST = 0x4fff_ffff;
-/** Whoever only knocks at a storage: next to the machines' users, and no machine's. */
+/** The user of the storage probe, just above the range of VM users. */
 export const STORAGE_PROBE_USER = 0x5000_0000;
-/** Debian's `libvirt-qemu`, as which libvirt runs every machine that is not told otherwise: those that nobody here starts. */
+/** Debian's `libvirt-qemu`, the default user of every VM that is started outside Quorate. */
 export const LIBVIRT_USER = 64_055;
-/** No other interface of a host is named so; what is unknown and named so is shut too. */
+/**
+ * The prefix of the taps of managed VMs. It is reserved: the gate also blocks any unknown interface with this prefix.
+ */
 export const TAP_PREFIX = "qv";
 
-/** The number of a machine, the same on every host: 28 bits of its UUID's digest. A clash is refused when it is defined. */
+/**
+ * Returns the VM's number, which is the same on every host: 28 bits of its UUID's digest. A collision is refused when
+ * the VM is defined.
+ */
 export function vmNumber(uuid: string): number {
   return createHash("sha256").update(uuid.toLowerCase()).digest().readUInt32BE(0) >>> 4;
 }
 
-/** The user that a machine's process runs as, and by which the kernel tells its connections. */
+/** Returns the user id of a VM's process, by which the kernel identifies the VM's connections. */
 export function vmUser(number: number): number {
   return VM_USER_FIRST + number;
 }
 
-/** Whether a process of that user is a machine's under care: others run as libvirt's own user. */
+/** Whether the user belongs to a managed VM. Other VMs run as libvirt's own user. */
 export function isVmUser(user: number): boolean {
   return user >= VM_USER_FIRST && user <= VM_USER_LAST;
 }
 
-/** The tap of a machine's NIC, at most 15 characters. */
+/** Returns the tap name of a VM's NIC, at most 15 characters long. */
 export function tapName(number: number, nic: number): string {
   return `${TAP_PREFIX}${number.toString(16).padStart(7, "0")}.${nic}`;
 }
 
-/** The address of a NIC whose definition names none, in the range that QEMU's are of; the same at each start. */
+/** Returns a stable MAC address in QEMU's range, for a NIC whose definition names none. */
 export function vmMac(number: number, nic: number): string {
   const digest = createHash("sha256").update(`${number}/${nic}`).digest("hex");
   return ["52", "54", "00", ...[0, 2, 4].map((at) => digest.slice(at, at + 2))].join(":");

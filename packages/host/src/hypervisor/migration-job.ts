@@ -1,12 +1,13 @@
-/** What virsh is told for a live migration, and what it says about one. */
+/** Builds virsh's arguments for a live migration, and interprets its progress and errors. */
 import { type MigrationProgress, QuorateError, quotedForShell } from "@quorate/contracts";
 
 const MIB = 1024 * 1024;
 
 /**
- * --suspend: the target waits for the master's order. --unsafe: libvirt knows of few kinds of storage that they are shared,
- * and the caller knows. Auto-converge slows a guest down only while it changes memory faster than half the bandwidth. It
- * reaches its last step after ten rounds with these values and after eighteen with QEMU's, and a round can take minutes.
+ * --suspend keeps the target paused until the master's order. --unsafe is needed because libvirt recognises only a few
+ * kinds of shared storage; the caller knows that the storage is shared. Auto-converge throttles a guest only while it
+ * dirties memory faster than half the bandwidth. It reaches full throttle after ten rounds with these values and after
+ * eighteen with QEMU's defaults, and a round can take minutes.
  */
 export function migrationFlags(bandwidthMibPerS: number | undefined): string[] {
   const converge = ["--auto-converge", "--auto-converge-initial", "30", "--auto-converge-increment", "20"];
@@ -15,7 +16,7 @@ export function migrationFlags(bandwidthMibPerS: number | undefined): string[] {
   return ["--live", "--p2p", "--suspend", "--abort-on-error", "--unsafe", ...converge, ...limit];
 }
 
-/** Reads `virsh domjobinfo --rawstats`. Null: no memory is being sent. */
+/** Parses `virsh domjobinfo --rawstats`. Returns null if no memory is being sent. */
 export function parseMigrationProgress(text: string): MigrationProgress | null {
   const stats = new Map(
     [...text.matchAll(/^(\w+): (\d+)$/gm)].map(([, name, value]) => [name, Number(value)]),

@@ -1,24 +1,27 @@
 import type { DomainJobs, DomainProcess } from "./domain-states.ts";
 import type { VmState, SeenVm } from "./hypervisor.ts";
 
-/** Others are foreign, and their names cannot be told to virsh without a doubt. */
+/** Other names belong to unmanaged domains, and cannot be passed to virsh safely. */
 const PLAIN_NAME = /^[A-Za-z0-9_.+ -]+$/;
 
 type AskForJobs = (domains: readonly DomainProcess[]) => Promise<Map<string, DomainJobs>>;
 
 /**
- * Which machines are on the move, and from where to where. Libvirt is asked only for what its states leave open and
- * this process does not know itself; a machine whose QEMU hangs would make libvirt wait.
+ * Tracks which VMs are migrating, and in which direction. Libvirt is queried for a domain's jobs only if neither its
+ * state nor this process's own records decide the matter, because a hung QEMU would block the query.
  */
 export class Moves {
-  /** Begun by this process, and not answered yet. */
+  /** The outgoing migrations that this process started and that have not returned yet. */
   readonly #begun = new Set<string>();
   /**
-   * Came here by a move, and nobody has resumed them since. Libvirt's own memory of it ends with its process, and a
-   * copy whose source may run on must never pass for one that was suspended here.
+   * The VMs that arrived by migration and have not been resumed since. Libvirtd forgets this when it restarts, and an
+   * instance whose source may still run must never be mistaken for one that was paused here.
    */
   readonly #arrived = new Set<string>();
-  /** Running ones that may be on a move that another life of this process began. Null: any. */
+  /**
+   * The running VMs that may be in a migration that `#begun` does not track, such as one of an earlier incarnation.
+   * Null means any VM.
+   */
   #doubtful: ReadonlySet<string> | null = null;
 
   async carry<Result>(name: string, move: () => Promise<Result>): Promise<Result> {
@@ -26,7 +29,7 @@ export class Moves {
     try {
       return await move();
     } catch (error) {
-      // It may go on without us.
+      // The migration may continue in libvirt even though the command failed.
       if (this.#doubtful !== null) this.#doubtful = new Set([...this.#doubtful, name]);
       throw error;
     } finally {
@@ -34,7 +37,7 @@ export class Moves {
     }
   }
 
-  /** How it came here matters no more. Whether it had come by a move. */
+  /** Forgets that the VM arrived by migration, and returns whether it had. */
   settle(name: string): boolean {
     return this.#arrived.delete(name);
   }
@@ -65,7 +68,8 @@ export class Moves {
       try {
         for (const [name, each] of await ask(running)) jobs.set(name, each);
       } catch {
-        // One that hangs must not hide the others for ever: they pass for running, which is the careful reading.
+        // One hung VM must not hide the others indefinitely. They are reported as running, which is the safe
+        // assumption.
       }
     }
     this.#doubtful = new Set([...jobs].flatMap(([name, { leaving }]) => (leaving ? [name] : [])));
@@ -76,7 +80,7 @@ export class Moves {
     if (!PLAIN_NAME.test(name) || this.#begun.has(name)) return false;
     switch (process) {
       case "running":
-        // Asking makes libvirt forget an arrival. If only we forgot it, its next pause would pass for that arrival.
+        // The query makes libvirt forget an arrival. Otherwise the VM's next pause would be mistaken for that arrival.
         return this.#doubtful === null || this.#doubtful.has(name) || this.#arrived.has(name);
       case "starting":
         return false;
@@ -91,13 +95,14 @@ export class Moves {
     const begun = this.#begun.has(name);
     switch (process) {
       case "running":
-        // Not while libvirt still has to be asked, and so to forget it too.
+        // The arrival is forgotten here only after the query has made libvirt forget it too.
         if (jobs !== undefined || !PLAIN_NAME.test(name)) this.#arrived.delete(name);
         return begun || jobs?.leaving === true ? "migrating" : "running";
       case "starting":
         return "incoming";
       case "between":
-        // A target whose move has ended since its state was read is the only copy left: it must never pass for a source.
+        // If the migration finished after the state was read, the target is the only instance left, and must never be
+        // mistaken for a source.
         if (begun || (jobs?.arriving === false && !jobs.arrived)) return "moved-out";
         this.#arrived.add(name);
         return "incoming";

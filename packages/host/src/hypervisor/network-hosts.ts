@@ -2,7 +2,7 @@ import type { Document, Element } from "@xmldom/xmldom";
 import { child, children, isCeph, isNetworkHost, layersOf } from "./disk-layers.ts";
 import type { StorageNetwork } from "./hypervisor.ts";
 
-/** Libvirt knows no such hosts. */
+/** Removes the `<host>` elements that stand for subnets, which libvirt does not understand. */
 export function dropNetworkHosts(domain: Element): void {
   for (const source of cephSources(domain)) setNetworkHosts(source, []);
 }
@@ -17,7 +17,7 @@ export function cephSourcesOf(disk: Element): Element[] {
   return layersOf(disk).flatMap(({ source }) => (isCeph(source) ? [source] : []));
 }
 
-/** Puts these in the place of those that are there. */
+/** Replaces the source's subnet `<host>` elements with these networks. */
 export function setNetworkHosts(source: Element, networks: readonly StorageNetwork[]): void {
   for (const host of children(source, "host")) if (isNetworkHost(host)) source.removeChild(host);
   for (const { network, ports } of networks) {

@@ -4,10 +4,10 @@ import type { Element } from "@xmldom/xmldom";
 import { nameOfDevice } from "./elsewhere.ts";
 import type { VmDisk, VmNic } from "./hypervisor.ts";
 
-/** As udev names a LUN of the kernel's iSCSI initiator. */
+/** The path that udev gives to a LUN of the kernel's iSCSI initiator. */
 const ISCSI_BY_PATH = /^\/dev\/disk\/by-path\/ip-\[?(.+?)\]?:(\d+)-iscsi-(.+)-lun-(\d+)$/;
 
-/** A path does not say whether other hosts have it too. */
+/** The wording is cautious, because a path does not reveal whether other hosts have it too. */
 export function obstacleOfPath({ target, source }: VmDisk): string {
   const counts = `disk ${target} counts as on this host only (${source})`;
   const [, address, port, name, lun] = ISCSI_BY_PATH.exec(source) ?? [];

@@ -1,6 +1,7 @@
 /**
- * NICs on Open vSwitch. Whether the gate holds one depends on the bridge's datapath, which no definition names. So it is
- * looked up when the VM is defined, and the stored definition has a mark on each NIC that is to be gated.
+ * Handles NICs on Open vSwitch. Whether one can be gated depends on the bridge's datapath, which the definition does
+ * not name. So the datapath is looked up when the VM is defined, and the stored definition marks each NIC that is to be
+ * gated.
  */
 import type { Element } from "@xmldom/xmldom";
 import type { HostContext } from "../tools/host-context.ts";
@@ -8,7 +9,7 @@ import { runTool } from "../tools/run-tool.ts";
 import { child } from "./disk-layers.ts";
 import { attribute } from "./xml-elements.ts";
 
-/** On `<virtualport>`. libvirt has no such attribute, and ignores it. */
+/** Quorate's own attribute on `<virtualport>`, which libvirt ignores. */
 const MARK = "gated";
 export const OVS_VSCTL = ["ovs-vsctl", "--timeout=3"];
 

@@ -27,7 +27,7 @@ async function readFileFacts(path: string): Promise<FileFacts | null> {
   ]);
 }
 
-/** What works for this VM under plain libvirt and does not once its process has a user of its own. */
+/** Warns about what works for this VM under plain libvirt, but fails once its process runs as its own user. */
 export async function ownUserWarnings(
   xml: string,
   { uuid, disks }: VmDefinition,

@@ -5,7 +5,9 @@ import type { Processor } from "@quorate/contracts";
 /** The fields of /proc/cpuinfo that name a processor's design, on x86 and on ARM. */
 const MODEL_FIELDS = ["vendor_id", "cpu family", "model", "CPU implementer", "CPU architecture", "CPU part"];
 
-/** This host's processor. Its `name` is compared with that of released versions, so its form must stay. */
+/**
+ * Describes this host's CPU. Its `name` is compared with that from released versions, so the format must not change.
+ */
 export async function hostProcessor(file = "/proc/cpuinfo"): Promise<Processor> {
   const text = await readFile(file, "utf8").catch(() => "");
   const valueOf = (name: string) => new RegExp(`^${name}\\s*: (.*)$`, "m").exec(text)?.[1]?.trim();

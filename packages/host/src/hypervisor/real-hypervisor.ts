@@ -41,28 +41,31 @@ import { ANNOUNCE_SELF, migrationFlags, migrationRefused, parseMigrationProgress
 
 export interface RealHypervisorOptions {
   readonly uri: string;
-  /** How long one command may take; starts, stops and moves have limits of their own. Default 10 s. */
+  /** The timeout of one command, 10 s by default. Starts, stops and migrations have their own timeouts. */
   readonly timeoutMs?: number;
-  /** Where that libvirt writes down what runs. */
+  /** The directory of this libvirt's domain status files. */
   readonly statusDirectory?: string;
 }
 
 const DEFAULT_TIMEOUT_MS = 10_000;
-/** One domain whose QEMU hangs may keep libvirt from telling its jobs. */
+/** A single hung QEMU can block libvirt's reply to the job query. */
 const JOBS_TIMEOUT_MS = 3_000;
 const START_TIMEOUT_MS = 60_000;
 /** Libvirt itself gives up on a process that does not die after 15 s (SIGTERM, then SIGKILL). */
 const DESTROY_TIMEOUT_MS = 40_000;
 const WARM_UP_TIMEOUT_MS = 120_000;
-/** The longest timer that Node has. The caller cancels a migration that makes no progress. */
+/** The longest timer that Node supports. The caller cancels a migration that makes no progress. */
 const MIGRATE_TIMEOUT_MS = 2 ** 31 - 1;
-/** A guest that is booting misses the power button. */
+/** A guest that is still booting ignores the power button, so the request is repeated. */
 const PRESS_AGAIN_MS = 5000;
 const UUID_LENGTH = 36;
-/** Libvirt keeps a folder for each machine's process in it. */
+/** Libvirt creates a subdirectory here for each VM's process. */
 const PROCESSES_DIRECTORY = "/var/lib/libvirt/qemu";
 
-/** Libvirt by its own command line, one process for each command (20 to 35 ms), one for its events, one for the states. */
+/**
+ * Drives libvirt through virsh: one process per command (20 to 35 ms), plus one long-lived process for events and one
+ * for states.
+ */
 export function createRealHypervisor(context: HostContext, options: RealHypervisorOptions): Hypervisor {
   return new RealHypervisor(context, options);
 }
@@ -88,13 +91,16 @@ class RealHypervisor implements Hypervisor {
     this.#states = new StateQuery(context, this.#options());
   }
 
-  /** Libvirt's folder in /run outlives its daemon, and has the sockets by which systemd starts that. Docker makes an empty one. */
+  /**
+   * Libvirt's directory in /run outlives the daemon, and holds its systemd activation sockets. A Docker mount creates
+   * an empty one.
+   */
   async isAbsent(): Promise<boolean> {
-    // Where another libvirt keeps its files is not known.
+    // The directory of any other libvirt is unknown.
     if (this.#uri !== SYSTEM_URI) return false;
     return await readdir(dirname(this.#statusDirectory)).then(
       (names) => names.length === 0,
-      // A container that was not given the folder knows nothing of its host.
+      // In a container, a missing directory only means that it is not mounted, and says nothing about the host.
       (error: NodeJS.ErrnoException) =>
         error.code === "ENOENT" && process.env["QUORATE_IN_CONTAINER"] === undefined,
     );
@@ -169,7 +175,10 @@ class RealHypervisor implements Hypervisor {
     );
   }
 
-  /** Libvirt asks each QEMU once what it can do, which takes up to 40 s on a busy host, and keeps the answer on its disk. */
+  /**
+   * Libvirt probes each QEMU binary's capabilities once, which takes up to 40 s on a busy host, and caches them on
+   * disk.
+   */
   async warmUp(): Promise<void> {
     await this.#virsh(["domcapabilities"], WARM_UP_TIMEOUT_MS);
   }
@@ -223,11 +232,12 @@ class RealHypervisor implements Hypervisor {
     try {
       this.#mustExist(name, await this.#ofActive(name, (domain) => ["resume", domain]));
     } catch (error) {
-      // It ran already.
+      // The error is harmless if the VM is already running.
       const isRunning = (each: DomainProcess) => each.name === name && each.process === "running";
       if (!(await this.#states.ask()).some(isRunning)) throw error;
     }
-    // Libvirt forgets how it came here, or it would pass for untouched once it is paused again.
+    // Reading the completed job makes libvirt forget the migration. Otherwise the next pause would look like a fresh
+    // arrival.
     if (this.#moves.settle(name))
       await this.#ofActive(name, (domain) => ["domjobinfo", domain, "--completed"]);
   }
@@ -241,7 +251,7 @@ class RealHypervisor implements Hypervisor {
   async shutDown(name: string, graceMs: number): Promise<boolean> {
     const press = () => this.#ofActive(name, (domain) => ["shutdown", domain]);
     if ((await press()) === null) return true;
-    // The first one was taken: a later one that is refused changes nothing.
+    // The first request was accepted, so the failure of a later one does not matter.
     const again = setInterval(() => void press().catch(() => null), PRESS_AGAIN_MS);
     if (await this.#endsWithin(name, graceMs).finally(() => clearInterval(again))) return true;
     await this.destroy(name);
@@ -263,7 +273,7 @@ class RealHypervisor implements Hypervisor {
     try {
       const gated = await this.#gatedForm(name, target);
       if (gated === null) await move([]);
-      // What libvirt had defined here it could start again beside the machine.
+      // The persistent definition is removed here, or libvirt could start a second instance from it.
       else await withFile(gated, (path) => move(["--undefinesource", "--xml", path]));
     } catch (error) {
       if (!(error instanceof QuorateError) || error.code === "HYPERVISOR_DOWN") throw error;
@@ -272,15 +282,17 @@ class RealHypervisor implements Hypervisor {
     }
   }
 
-  /** As what a machine goes on elsewhere that libvirt started here by itself; null: as what it is. */
+  /**
+   * Returns the gated XML for the target if the VM was started outside Quorate, or null if it can migrate unchanged.
+   */
   async #gatedForm(name: string, { copiesBootFiles }: MigrationTarget): Promise<string | null> {
     const [live] = await this.live([name]);
     if (live === undefined || !isStartedOutside(parseDomain(live.xml, name))) return null;
-    // Its process's user is left out of this one, where libvirt chose that itself.
+    // The migratable XML omits the process's user if libvirt chose it.
     const command = (domain: string) => ["dumpxml", domain, "--migratable", "--security-info"];
     const xml = (await this.#ofActive(name, command)) ?? "";
     const uuid = uuidOf(xml) ?? "";
-    // The target's gates know its NICs and storages as its stored definition has them.
+    // The NICs and storage must match the stored definition, from which the target's gates are loaded.
     const resolved = await resolveDefinition(xml, name, this.resources);
     const complete = await completeDefinition(resolved, name, () => Promise.resolve(uuid));
     const prepared = prepareDefinition(complete, { number: vmNumber(uuid) });
@@ -331,7 +343,7 @@ class RealHypervisor implements Hypervisor {
     return this.#states.close();
   }
 
-  /** Waits for the event, not for the clock. */
+  /** Waits for the VM to stop, driven by lifecycle events rather than by polling. */
   async #endsWithin(name: string, graceMs: number): Promise<boolean> {
     const isGone = async () => !(await this.inspect()).some((each) => each.name === name);
     return new Promise<boolean>((resolve, reject) => {
@@ -373,17 +385,17 @@ class RealHypervisor implements Hypervisor {
   }
 
   /**
-   * For processes that are not of libvirt's own user or group: they may go through the folder, as upstream has it
-   * (0751), and not read it. Debian's package makes it 0750, and anew with each upgrade.
+   * Lets VM processes outside libvirt's user and group traverse the directory, but not list it, as upstream's mode 0751
+   * does. Debian's package sets 0750, and resets it at every upgrade.
    */
   async #openDirectory(): Promise<void> {
-    // Where that is impossible, the start itself says what is missing.
+    // If this fails, the start reports the permission error.
     await runTool(this.#context, ["chmod", "o+x", PROCESSES_DIRECTORY]);
   }
 
   /**
-   * Its guests end one by one then, by libvirt-guests, which waits until none of those runs any more: started anew here,
-   * a machine would hold up the shutdown, and die with it.
+   * During a host shutdown, libvirt-guests stops the guests one by one and waits until none of them runs. A VM
+   * restarted here would delay the shutdown and then die with the host.
    */
   async #refuseAtShutdown(): Promise<void> {
     const state = await runTool(this.#context, ["systemctl", "is-system-running"]).catch(() => null);
@@ -400,18 +412,18 @@ class RealHypervisor implements Hypervisor {
     return virsh(this.#context, this.#options(timeoutMs), command);
   }
 
-  /** Null: no such domain has a process. */
+  /** Runs a command on an active domain. Returns null if no such domain has a process. */
   #ofActive(name: string, command: DomainCommand, timeoutMs?: number): Promise<string | null> {
     return virshOfDomain(this.#context, this.#options(timeoutMs), { name, active: true }, command);
   }
 
-  /** Null: libvirt knows no such domain. */
+  /** Runs a command on an active or inactive domain. Returns null if libvirt knows no such domain. */
   #ofKnown(name: string, command: DomainCommand): Promise<string | null> {
     return virshOfDomain(this.#context, this.#options(), { name, active: false }, command);
   }
 }
 
-/** virsh opens what it reads by name, and a pipe of ours has none. */
+/** virsh opens its input by path and cannot open our pipe, so the text goes through a temporary file. */
 async function withFile<Result>(text: string, act: (path: string) => Promise<Result>): Promise<Result> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-machine-"));
   try {

@@ -15,12 +15,12 @@ const OBJECT_DIRECTORIES = [
   "/etc/libvirt/secrets",
   "/etc/libvirt/nwfilter",
 ];
-/** libvirt's first question to a QEMU takes up to 40 s on a busy host. */
+/** libvirt's first probe of a QEMU binary takes up to 40 s on a busy host. */
 const CHECK_TIMEOUT_MS = 60_000;
 const CHECK_LIMIT_BYTES = 8_388_608;
 
 export function createRealResources(context: HostContext, options: VirshOptions): HostResources {
-  /** Null if libvirt answers that it has no such object, or no driver for that kind. */
+  /** Returns null if libvirt answers that it has no such object, or no driver for that kind. */
   const ask = (...command: string[]) =>
     virsh(context, options, command).catch((error: unknown) => {
       const isAnswer =
@@ -28,7 +28,9 @@ export function createRealResources(context: HostContext, options: VirshOptions)
       if (!isAnswer) throw error;
       return null;
     });
-  /** virsh also says "failed to get network" when libvirtd has just died, so its absence needs a second answer. */
+  /**
+   * virsh also prints "failed to get network" when libvirtd has just died, so a second query must confirm the absence.
+   */
   const find = async (...command: string[]) => (await ask(...command)) ?? (await ask(...command));
   const files = new FileProbe(context);
   return {

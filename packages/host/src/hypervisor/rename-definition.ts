@@ -4,8 +4,8 @@ import { child } from "./disk-layers.ts";
 import { nvramOf } from "./firmware-files.ts";
 
 /**
- * The same definition under another name. With `movesVariables`, a file of UEFI variables that is named after the VM gets
- * the new name too; otherwise the definition names the old file. Throws QuorateError DEFINITION_BROKEN.
+ * Returns the definition under another name. With `movesVariables`, a file of UEFI variables that is named after the VM
+ * gets the new name too; otherwise the definition names the old file. Throws QuorateError DEFINITION_BROKEN.
  */
 export function renameDefinition(xml: string, to: string, { movesVariables = false } = {}): string {
   const domain = parseDomain(xml, "the definition");

@@ -7,7 +7,7 @@ import { child, children } from "./disk-layers.ts";
 import { isOpenVswitchPort, OVS_VSCTL } from "./open-vswitch.ts";
 import { attribute, descendant, devicesOf, parseLibvirtXml, textAt } from "./xml-elements.ts";
 
-/** As `ip -j -d link show` has it. */
+/** A link as `ip -j -d link show` prints it. */
 export interface HostLink {
   readonly ifname: string;
   readonly ifindex: number;
@@ -23,7 +23,7 @@ export async function hostLinks(context: HostContext): Promise<ReadonlyMap<strin
   return new Map(links.map((link) => [link.ifname, link]));
 }
 
-/** Most changes of links leave no tap without a bridge, and then libvirt need not be asked. */
+/** Whether any tap has no bridge. After most link changes none is detached, and libvirt need not be queried. */
 export function hasLooseTap(links: ReadonlyMap<string, HostLink>): boolean {
   return [...links.values()].some(
     ({ master, linkinfo }) => master === undefined && linkinfo?.info_kind === "tun",
@@ -31,8 +31,8 @@ export function hasLooseTap(links: ReadonlyMap<string, HostLink>): boolean {
 }
 
 /**
- * Plugs in the taps of this running VM whose bridge is newer than they are, as the kernel's link indexes show. A tap that
- * somebody took off an older bridge is left alone. Answers whether there was one.
+ * Reattaches those taps of a running VM whose bridge is newer than the tap, judging by the interface indexes. A tap
+ * that was deliberately taken off an older bridge is left alone. Returns whether any tap was reattached.
  */
 export async function replugTaps(
   context: HostContext,
@@ -110,7 +110,7 @@ async function plugIntoBridge(
   await setLink("up");
 }
 
-/** One transaction of the switch's database, so the port never exists without its VLANs. */
+/** Returns a command that is one Open vSwitch database transaction, so the port never exists without its VLANs. */
 function openVswitchPort(nic: Element, tap: string, bridge: string, uuid: string): string[] {
   const { tags, isTrunk } = vlanOf(nic);
   const native = tags.find(({ nativeMode }) => nativeMode !== "");

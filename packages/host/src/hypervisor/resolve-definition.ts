@@ -7,12 +7,13 @@ import { hasBridge, networkOfNic, readNetwork, resolveNic, restoreNics } from ".
 import { resolveVolume, resolveVolumeByPath, volumeLayers } from "./libvirt-volumes.ts";
 import { devicesOf } from "./xml-elements.ts";
 
-/** Saves parsing the definitions that have none. */
+/** Detects resolved NICs, so that definitions without any need not be parsed. */
 const RESOLVED_NIC = /\sforward=/;
 
 /**
- * The definition with its libvirt networks and volumes as this host's libvirt has them. What that does not know stays as it
- * is, and a definition that names neither stays the same to the byte. Throws QuorateError DEFINITION_BROKEN or HYPERVISOR_DOWN.
+ * Resolves the definition's libvirt networks and volumes through this host's libvirt. Unknown ones are left as they
+ * are, and a definition that names neither is returned byte for byte. Throws QuorateError DEFINITION_BROKEN or
+ * HYPERVISOR_DOWN.
  */
 export async function resolveDefinition(
   xml: string,
@@ -39,7 +40,7 @@ export async function resolveDefinition(
   return isChanged ? new XMLSerializer().serializeToString(domain) : xml;
 }
 
-/** A stored definition with its NICs on libvirt networks as the user wrote them. */
+/** Returns a stored definition with its NICs on libvirt networks restored to what the user wrote. */
 export function withLibvirtNetworks(xml: string): string {
   if (!RESOLVED_NIC.test(xml)) return xml;
   const domain = parseDomain(xml, "the definition");
@@ -57,7 +58,7 @@ export async function refuseUngatedNetworks(xml: string, resources: LibvirtObjec
     if (network === null || !hasBridge(network.kind)) continue;
     const found = await resources.network(network.name);
     const kind = found === null ? null : readNetwork(found).kind;
-    // A missing network is left to libvirt, which says so itself.
+    // Libvirt reports a missing network itself.
     if (kind === null || isGatedAlike(kind, network.kind)) continue;
     throw new QuorateError(
       "TOOL_FAILED",
@@ -69,13 +70,13 @@ export async function refuseUngatedNetworks(xml: string, resources: LibvirtObjec
   }
 }
 
-/** The bridge that a NIC is on, on this host: a libvirt network may use another one on each. */
+/** Returns the NIC's bridge on this host. A libvirt network may use a different bridge on each host. */
 export async function localBridge({ source, network }: VmNic, resources: LibvirtObjects): Promise<string> {
   const xml = network === undefined ? null : await resources.network(network);
   return xml === null ? source : readNetwork(xml).bridge;
 }
 
-/** Whether the gate that holds a NIC on a network of one kind holds it on the other too. */
+/** Whether a gate that was set up for a network of the kind `other` also covers a NIC on one of `kind`. */
 export function isGatedAlike(kind: string, other: string | null): boolean {
   return hasBridge(kind) && (kind === "openvswitch") === (other === "openvswitch");
 }

@@ -5,10 +5,11 @@ import { applyResolvedVolumes } from "./libvirt-volumes.ts";
 import { cephSourcesOf, setNetworkHosts } from "./network-hosts.ts";
 
 /**
- * The definition with the disks that the machine really runs on: a backup's snapshot puts a layer on top of a disk, its
- * merge takes it away, a copy leads to another storage, all past us. Started from what it was before, the guest would go
- * back in time. Null: it names them already. `ran`: the definition by which it was known to run until now; a disk that
- * the definition has otherwise than that is meant to be another one from the next start on.
+ * Updates the definition to the disks that the VM really uses, or returns null if it names them already. Other tools
+ * change them without Quorate: a backup's snapshot adds a layer, a merge removes it, and a block copy switches to other
+ * storage. Starting from the old disks would roll the guest's data back.
+ * `ran` is the definition with which the VM was last known to run. A disk that differs between `ran` and `xml` was
+ * changed on purpose for the next start, and is left alone.
  */
 export function followDisks(xml: string, live: string, ran: string | null): string | null {
   const known = ran === null ? null : disksOf(parseDomain(ran, "the definition"));
@@ -21,8 +22,8 @@ export function followDisks(xml: string, live: string, ran: string | null): stri
 }
 
 /**
- * A new definition of a machine that has written to a snapshot's file: where it names the image below, which whoever
- * wrote it knows, the file stays on top. Null: it does not.
+ * Keeps snapshot layers when a VM is redefined. If the new definition names a backing image of the previous one, which
+ * is the image that its author knows, the snapshot file stays on top. Returns null if no disk is affected.
  */
 export function keepSnapshots(xml: string, before: string): string | null {
   return replaceDisks(xml, before, (disk, known) => {
@@ -31,7 +32,10 @@ export function keepSnapshots(xml: string, before: string): string | null {
   });
 }
 
-/** The definition by which a machine was started, with the disks that it runs on now, those that it was given since too. */
+/**
+ * Updates the definition with which the VM was started to its current disks, including hot-plugged ones. Returns null
+ * if unchanged.
+ */
 export function runningDisks(ran: string, live: string): string | null {
   const replaced = followDisks(ran, live, ran);
   const domain = parseDomain(replaced ?? ran, "the definition");
@@ -68,7 +72,7 @@ function replaceDisks(
   return isChanged ? new XMLSerializer().serializeToString(domain) : null;
 }
 
-/** Those that are written to, by their names in the guest. */
+/** Returns the hard disks and LUNs, by their device name in the guest. */
 export function disksOf(domain: Element): Map<string, Element> {
   const devices = child(domain, "devices");
   const disks = devices === null ? [] : children(devices, "disk");
@@ -80,7 +84,10 @@ function keysOf(disk: Element): string[] {
   return layersOf(disk).map(keyOfLayer);
 }
 
-/** What lies below may be left to the files' headers, except for connections, which the gates have to know. */
+/**
+ * Whether `disk` already describes `now`. Backing images may be left to the image headers, except network ones, which
+ * the gates must know.
+ */
 function isNamed(disk: Element, now: Element): boolean {
   const [named, found] = [keysOf(disk), keysOf(now)];
   // Libvirt finds a data store in the image's header, too.
@@ -97,7 +104,7 @@ function sharesLayer(disk: Element, now: Element): boolean {
 }
 
 function take(disk: Element, now: Element): void {
-  // The same process reaches what it was led to past us, and is still kept to these.
+  // The disk was switched within the same process, which is still restricted to these networks.
   const networks =
     cephSourcesOf(disk)
       .map(networksOf)
@@ -122,7 +129,7 @@ function take(disk: Element, now: Element): void {
   for (const source of cephSourcesOf(disk)) setNetworkHosts(source, networks);
 }
 
-/** Libvirt numbers the images of a running domain. */
+/** Removes the `index` attributes with which libvirt numbers the images of a running domain. */
 function dropNumbers(element: Element): void {
   element.removeAttribute("index");
   for (const tag of ["source", "backingStore", "dataStore"])

@@ -14,7 +14,7 @@ export function largerSize(running: Element, defined: Element): VmSize | null {
   return now.memoryMib > next.memoryMib || now.vcpus > next.vcpus ? now : null;
 }
 
-/** The memory and CPUs that were added, in words. */
+/** Describes the memory and CPUs that were added. */
 export function addedResources(running: Element, defined: Element): string[] {
   const mib = pluggedMemoryMib(running) - pluggedMemoryMib(defined);
   // The maximum cannot change at run time: where it differs, the definition was changed instead.

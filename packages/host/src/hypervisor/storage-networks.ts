@@ -5,10 +5,10 @@ import type { StorageNetwork } from "./hypervisor.ts";
 import { cephSources, setNetworkHosts } from "./network-hosts.ts";
 
 /**
- * The definition with the networks of Ceph's OSDs, which its disks reach and libvirt's XML has no word for. They stand
- * there as hosts (`<host name='10.0.9.0/24' port='6800-7568'/>`): so whoever starts the machine by this text keeps its
- * process to them, whatever configuration he has, and a node of a version that cannot do so meets a host without an
- * address, and refuses. Only where the gates hold the whole machine by it; any other stays free.
+ * Adds the networks of Ceph's OSDs to the definition. Libvirt's XML has no element for them, so they are written as
+ * hosts: `<host name='10.0.9.0/24' port='6800-7568'/>`. Any node that starts the VM from this XML then restricts its
+ * process to them, whatever its own configuration, and a version that cannot do so sees an invalid address and refuses
+ * the VM. The networks are added only if that makes the VM fully gated; any other VM stays unrestricted.
  */
 export function withStorageNetworks(xml: string, networks: readonly StorageNetwork[]): string {
   if (!/\bprotocol\s*=\s*["']rbd["']/.test(xml)) return xml;
@@ -22,7 +22,7 @@ export function withStorageNetworks(xml: string, networks: readonly StorageNetwo
   const whole = put(networks);
   const isHeld = networks.length > 0 && readDefinition(whole, "the definition").obstacles.length === 0;
   const wanted = JSON.stringify(isHeld ? networks : []);
-  // To the byte, or it would be another definition each time.
+  // Unchanged XML must be returned byte for byte, or it would count as a new definition each time.
   if (before.every((each) => each === wanted)) return xml;
   return isHeld ? whole : put([]);
 }

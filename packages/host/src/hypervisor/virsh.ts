@@ -2,12 +2,12 @@ import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "../tools/host-context.ts";
 import { runTool, toolFailed } from "../tools/run-tool.ts";
 
-/** virsh's own words, which are English: it had its answers from two lives of libvirtd, or from none. */
+/** virsh's own messages, always in English, which show that its connection to libvirtd broke during the commands. */
 const CONNECTION_LOST = /Disconnected from|Failed to reconnect|Reconnected to the hypervisor/;
-/** virsh takes such a name for the number or the UUID of a domain first, which may be another's. */
+/** virsh first tries such a name as a domain id or UUID, which may match a different domain. */
 const AMBIGUOUS_NAME = /^\d+$|^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i;
 
-/** Libvirt's words, and what they mean for whoever wanted something. The first that fits. */
+/** Maps libvirt's error messages to a code and a hint. The first match wins. */
 const MEANINGS: readonly (readonly [RegExp, QuorateError["code"], string])[] = [
   [
     /failed to connect to the hypervisor|Failed to connect socket|Cannot recv data|End of file while reading|client socket is closed|Connection reset by peer.*libvirt/i,
@@ -87,14 +87,14 @@ export interface VirshOptions {
   readonly timeoutMs: number;
 }
 
-/** One command of virsh, to its end. Throws as `Hypervisor` says. */
+/** Runs one virsh command to completion. Throws as documented on `Hypervisor`. */
 export async function virsh(
   context: HostContext,
   { uri, timeoutMs }: VirshOptions,
   command: readonly string[],
   outputLimitBytes?: number,
 ): Promise<string> {
-  // Of several commands in one line, each of the others only parts the answers.
+  // For a line of several commands, errors name the `dom…` command, because the others only separate the answers.
   const what = /\bdom\w+/.exec(command[0] ?? "")?.[0] ?? command[0] ?? "?";
   let result;
   try {
@@ -108,7 +108,7 @@ export async function virsh(
       throw unanswered(what, timeoutMs, error);
     throw error;
   }
-  // Several commands are judged by the last one, whatever the others met.
+  // The exit code reflects only the last of several commands, so a connection lost earlier must be detected separately.
   const isWhole = !(command[0]?.includes(";") === true && CONNECTION_LOST.test(result.errorOutput));
   if (result.exitCode === 0 && isWhole) return result.output;
   throw meaningOf(what, result.errorOutput.replace(/^error: /gm, "").trim());
@@ -123,16 +123,19 @@ export function unanswered(what: string, timeoutMs: number, cause?: unknown): Qu
   );
 }
 
-/** Which domain is meant: one that has a process, or any that libvirt knows. */
+/** Selects a domain by name, among the active ones or among all that libvirt knows. */
 export interface DomainChoice {
   readonly name: string;
   readonly active: boolean;
 }
 
-/** Gets what virsh is to call the domain by. */
+/** Builds virsh's arguments from the domain's handle (see `domainHandle`). */
 export type DomainCommand = (handle: string) => readonly string[];
 
-/** What virsh can take for no other domain: the name, or the UUID. Null: there is none. */
+/**
+ * Returns an unambiguous handle for virsh: the name, or else the UUID. Returns null if an ambiguous name matches no
+ * domain.
+ */
 export async function domainHandle(
   context: HostContext,
   options: VirshOptions,
@@ -145,8 +148,9 @@ export async function domainHandle(
 }
 
 /**
- * The same for a command about one domain; null where there is none. Whether it is there is asked of libvirtd's list, never read from the words of a
- * failure: virsh says "failed to get domain" also when libvirtd has died, and libvirtd speaks its host's language.
+ * Runs a virsh command on one domain, and returns null if the domain does not exist. Existence is checked against
+ * libvirtd's list, never inferred from the error text: virsh also prints "failed to get domain" when libvirtd has died,
+ * and libvirtd's messages are in the host's language.
  */
 export async function virshOfDomain(
   context: HostContext,
@@ -174,6 +178,6 @@ export function meaningOf(command: string, words: string): QuorateError {
   const [, code, hint] = MEANINGS.find(([pattern]) => pattern.test(words)) ?? [];
   const line = words.split("\n").join(" ");
   if (code === undefined || hint === undefined) return toolFailed("virsh", `${command}: ${line}`);
-  // Other sentences follow it in status and in the log.
+  // The message must end with a full stop, because other sentences follow it in the status and the log.
   return new QuorateError(code, `Libvirt refused "${command}": ${line.replace(/\.?\s*$/, ".")}`, hint);
 }

@@ -13,17 +13,18 @@ export type LinkEvent =
       readonly master?: string;
       readonly carrier: boolean;
     }
-  /** The source was lost and is back: anything may have changed meanwhile. */
+  /** The monitor was restarted, so any event may have been missed. */
   | { readonly kind: "restarted" };
 
 /**
- * Tells at once when an address or a link of this host changed. Events wake a loop up; they never carry the truth:
- * inspect afterwards. They can come doubled and, over a restart, be lost (`restarted` says so).
+ * Reports at once when an address or a link of this host changes. Events are only wake-up signals: the caller must
+ * inspect the current state afterwards. They may be duplicated, and may be lost during a restart, which `restarted`
+ * signals.
  */
 export interface LinkMonitor {
   /** Calls the listener for every event until the returned function is called. */
   listen(listener: (event: LinkEvent) => void): () => void;
-  /** Starts listening to the kernel; resolves when from here on no event is missed. Throws QuorateError TOOL_MISSING. */
+  /** Starts listening to the kernel. No event is missed once this has resolved. Throws QuorateError TOOL_MISSING. */
   start(): Promise<void>;
   close(): Promise<void>;
 }

@@ -1,7 +1,7 @@
 import { normaliseAddress } from "@quorate/contracts/addresses";
 import type { LinkEvent } from "./link-monitor.ts";
 
-/** One line of `ip -o monitor address link`; undefined for what is no event of ours. */
+/** Parses one line of `ip -o monitor address link`. Returns undefined for a line that is no address or link event. */
 export function parseLinkEvent(line: string): LinkEvent | undefined {
   const address = /^(Deleted )?\d+: (\S+)\s+inet6? ([0-9a-fA-F.:]+)(?:\/\d+| peer)/.exec(line);
   if (address !== null) {
@@ -16,7 +16,7 @@ export function parseLinkEvent(line: string): LinkEvent | undefined {
   const link = /^(Deleted )?\d+: ([^:@\s]+)(?:@[^:\s]+)?: <([^>]*)>/.exec(line);
   if (link === null) return undefined;
   const [, deleted, device = "", flags = ""] = link;
-  // A port that leaves its bridge is also told as "Deleted", with its master; the link itself is still there.
+  // A port that leaves its bridge is also reported as "Deleted", with its master, although the link still exists.
   const master = / master (\S+)/.exec(line)?.[1];
   const removed = deleted !== undefined && master === undefined;
   return {

@@ -10,7 +10,7 @@ const RESTART_DELAY_MS = 500;
 const START_TIMEOUT_MS = 3_000;
 const START_POLL_MS = 5;
 
-/** `ip monitor`, kept open: costs nothing while nothing changes. */
+/** Runs a long-lived `ip monitor`, which uses no CPU while nothing changes. */
 export function createRealLinkMonitor(context: HostContext): LinkMonitor {
   return new RealLinkMonitor(context);
 }
@@ -52,7 +52,8 @@ class RealLinkMonitor implements LinkMonitor {
   }
 
   async #spawn(): Promise<void> {
-    // Unlike tools that read from us, this one would not notice our end before the next event.
+    // `ip monitor` does not read its standard input, so without setpriv it would not notice our exit until the next
+    // event.
     const command = ["setpriv", "--pdeathsig", "KILL", "ip", "-o", "monitor", "address", "link"];
     const [file, rest] = toolCommand(this.#context, command);
     const child = spawn(file, rest, { stdio: ["ignore", "pipe", "ignore"], env: toolEnvironment() });

@@ -1,7 +1,7 @@
 import { fileError, symlinkRefused } from "./safe-folder.ts";
 import { type LockContent, type LockFile, type LockFileState, parseLockText } from "./lock-file.ts";
 
-/** What stands at fake paths; outlives the processes of a simulated host. */
+/** A fake file system, which outlives the processes of a simulated host. */
 export class FakeFiles {
   readonly #files = new Map<
     string,

@@ -1,10 +1,10 @@
 import { z } from "zod";
 
-/** What we write into the service lock and the `relocated` marker. */
+/** The content that Quorate writes into the service lock and the `relocated` marker. */
 export const LockContentSchema = z.object({ term: z.int().min(0), node: z.int().min(0) });
 export type LockContent = z.infer<typeof LockContentSchema>;
 
-/** How a file's text is read: ours, or somebody else's word. */
+/** Classifies a file's text as Quorate's or as another program's. */
 export function parseLockText(text: string): LockFileState {
   try {
     const parsed = LockContentSchema.safeParse(JSON.parse(text));
@@ -16,22 +16,22 @@ export function parseLockText(text: string): LockFileState {
 
 export type LockFileState =
   | { readonly kind: "absent" }
-  /** There, but not in our form: somebody else (the managed service) wrote it. Counts as present. */
+  /** The file is not in Quorate's format, so another program (the managed service) wrote it. It counts as present. */
   | { readonly kind: "foreign" }
-  /** There, but made by a user who is neither root nor ours, as anybody can in /tmp: counts as absent. */
+  /** The file's owner is neither root nor this process's user, which can happen in /tmp. It counts as absent. */
   | { readonly kind: "untrusted" }
-  /** Ours. Whether an older term still counts is for the reader to decide. */
+  /** Quorate wrote the file. The caller decides whether an older term still counts. */
   | { readonly kind: "ours"; readonly content: LockContent };
 
 /**
- * Small files that outlive us: the service lock and the `relocated` marker. A symbolic link at the path, or in a
- * folder above it that others may write to, is never followed: QuorateError SYMLINK_REFUSED.
+ * A small file that outlives this process: the service lock or the `relocated` marker. A symbolic link at the path, or
+ * in a parent directory that other users can write to, is never followed; it causes QuorateError SYMLINK_REFUSED.
  */
 export interface LockFile {
   readonly path: string;
   read(): Promise<LockFileState>;
-  /** Replaces the file as one step; not made durable. Throws QuorateError SYMLINK_REFUSED, DISK_FULL, TOOL_FAILED. */
+  /** Replaces the file atomically, without fsync. Throws QuorateError SYMLINK_REFUSED, DISK_FULL, TOOL_FAILED. */
   write(content: LockContent): Promise<void>;
-  /** Removes the file; absent is success. */
+  /** Removes the file. Succeeds if it does not exist. */
   remove(): Promise<void>;
 }

@@ -15,10 +15,10 @@ import { QuorateError } from "@quorate/contracts";
 import { type LockContent, type LockFile, type LockFileState, parseLockText } from "./lock-file.ts";
 import { below, codeOf, fileError, openDirectorySafely, symlinkRefused } from "./safe-folder.ts";
 
-/** More than this is nobody's lock: read as foreign. */
+/** A larger file is not read, and counts as foreign. */
 const READ_LIMIT_BYTES = 4_096;
 
-/** A lock or marker on disk. `path` must be absolute; its folder must exist. */
+/** Creates the driver for a lock or marker on disk. `filePath` must be absolute, and its directory must exist. */
 export function createRealLockFile(filePath: string): LockFile {
   return new RealLockFile(filePath);
 }
@@ -34,7 +34,7 @@ class RealLockFile implements LockFile {
 
   read(): Promise<LockFileState> {
     return this.#inDirectory((directory) => {
-      // Without blocking: a named pipe placed here must not hold us up.
+      // O_NONBLOCK keeps a named pipe at this path from blocking the process.
       const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
       let file: number;
       try {
@@ -67,8 +67,8 @@ class RealLockFile implements LockFile {
         );
       }
       const temporary = below(directory, `.${this.#name}.${randomUUID()}`);
-      // Atomic, but not made durable: it tells running programs who serves, and after a crash of the host nobody
-      // does. Waiting for the disk here would hold the address back.
+      // The write is atomic but not synced. The file tells running programs which node serves, which is moot after a
+      // host crash, and waiting for the disk would delay the address failover.
       try {
         writeNewFile(temporary, `${JSON.stringify({ term: content.term, node: content.node })}\n`);
         renameSync(temporary, target);
@@ -93,7 +93,7 @@ class RealLockFile implements LockFile {
     });
   }
 
-  /** Blocks, see openFolderSafely; a promise because the drivers' interface is one. */
+  /** Runs synchronously (see `openDirectorySafely`), and returns a promise only to match the driver interface. */
   async #inDirectory<Result>(act: (directory: number) => Result): Promise<Result> {
     const directory = openDirectorySafely(path.dirname(this.path));
     try {

@@ -3,11 +3,12 @@ import path from "node:path";
 import { QuorateError } from "@quorate/contracts";
 
 /**
- * Opens the folder of a path, component by component, without following a symbolic link that somebody else could have
- * placed. Links that only root can have made (as /var/run) are followed. Names inside are then reached through the
- * open folder (`/proc/self/fd/N/name`), so that exchanging a folder afterwards changes nothing. Blocks: these are a
- * dozen calls that never leave memory, and handing each to another thread took a busy host 40 ms of a failover.
- * Answers a descriptor that the caller closes.
+ * Opens a directory component by component, without following a symbolic link that another user could have placed.
+ * Links that only root can have created, such as /var/run, are followed. Files are then accessed through the open
+ * descriptor (`/proc/self/fd/N/name`), so replacing a directory afterwards has no effect. The caller must close the
+ * returned descriptor.
+ * The function is synchronous: its dozen system calls are served from memory, and passing each to the thread pool added
+ * 40 ms to a failover on a busy host.
  */
 export function openDirectorySafely(directory: string): number {
   if (!path.isAbsolute(directory)) {
@@ -31,7 +32,7 @@ export function openDirectorySafely(directory: string): number {
   return handle;
 }
 
-/** The path of a name inside an open folder. */
+/** Returns the path of an entry in an open directory. */
 export function below(directory: number, name: string): string {
   return `/proc/self/fd/${directory}/${name}`;
 }
@@ -53,7 +54,7 @@ function openBelow(parent: number, name: string, where: string): number {
     return openSync(target, flags | constants.O_NOFOLLOW);
   } catch (error) {
     const code = codeOf(error);
-    // Linux says ENOTDIR of a link when both flags are given.
+    // With both O_DIRECTORY and O_NOFOLLOW, Linux reports a symbolic link as ENOTDIR.
     if (code !== "ELOOP" && code !== "ENOTDIR") throw fileError(error, where);
     if (!isTrustedLink(parent, target))
       throw isLink(target) ? symlinkRefused(where) : fileError(error, where);
@@ -65,7 +66,7 @@ function isLink(target: string): boolean {
   return lstatSync(target, { throwIfNoEntry: false })?.isSymbolicLink() ?? false;
 }
 
-/** Made by root, in a folder where only root can make or exchange anything. */
+/** Whether the link belongs to root, and is in a directory that only root can modify. */
 function isTrustedLink(parent: number, target: string): boolean {
   const [directory, link] = [fstatSync(parent), lstatSync(target)];
   if (!link.isSymbolicLink()) return false;

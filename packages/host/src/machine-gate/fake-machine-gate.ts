@@ -21,9 +21,9 @@ import type { VmGate } from "./machine-gate.ts";
 import { storageKeys } from "./machine-ruleset.ts";
 
 export interface FakeVmGateOptions extends LeaseGateOptions {
-  /** The kernel, which outlives the gate; give the same one to play a restarted process. */
+  /** The kernel outlives the gate. Pass the same one again to simulate a restarted process. */
   readonly kernel?: FakeVmKernel;
-  /** Runs before every transaction reaches the kernel: the place for delays. */
+  /** Runs before every transaction reaches the kernel, so that a test can inject delays. */
   beforeTransaction?(): Promise<void> | void;
 }
 
@@ -118,7 +118,7 @@ class FakeVmFilter implements VmFilter {
 
 const NO_ENTRY: FilterAnswer = { kind: "no-entry", message: "No such file or directory" };
 
-/** The machines' gate without a kernel: the same permit rule over a kernel in memory and the context's clock. */
+/** Creates a VM gate that applies the real permit rule to an in-memory kernel, using the context's clock. */
 export function createFakeVmGate(context: HostContext, options: FakeVmGateOptions = {}): VmGate {
   const kernel = options.kernel ?? new FakeVmKernel(() => context.nowUs());
   const filter = new FakeVmFilter(kernel, options.beforeTransaction ?? ((): void => {}));

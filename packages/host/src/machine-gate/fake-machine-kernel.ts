@@ -10,14 +10,14 @@ export interface FakeConnection {
   readonly user: number;
   readonly endpoint: StorageEndpoint;
   state: "open" | "orphan" | "gone";
-  /** Written, and not taken by the storage yet. */
+  /** Bytes that were written, but that the storage has not received yet. */
   queuedBytes: number;
   arrivedBytes: number;
 }
 
 /**
- * The kernel's side of a fake gate: what passes, and the connections of the host. Time is an argument, so an element is
- * dead at its instant, whatever our processes do.
+ * The kernel side of a fake VM gate: what passes, and the host's connections. The clock is injected, so an element
+ * expires on time whatever Quorate's processes do.
  */
 export class FakeVmKernel {
   readonly #nowUs: () => number;
@@ -29,7 +29,7 @@ export class FakeVmKernel {
   readonly #open = new Map<string, number>();
   #connections: FakeConnection[] = [];
   #letThrough: readonly number[] = [];
-  /** Users of machines that libvirt started by itself. */
+  /** The users of VMs that were started outside Quorate. */
   readonly strangers = new Set<number>();
   /** Taps to which no netdev chain can be attached. */
   readonly unhookable = new Set<string>();
@@ -44,7 +44,7 @@ export class FakeVmKernel {
     return this.remainingUs(name) > 0;
   }
 
-  /** Whether packets of the user reach the endpoint; null is an orphan's. */
+  /** Whether the user's packets reach the endpoint. A null user stands for an orphaned socket. */
   passesStorage(user: number | null, endpoint: StorageEndpoint): boolean {
     if (this.#storage === undefined) return true;
     if (!this.#isHeld(endpoint))
@@ -62,7 +62,7 @@ export class FakeVmKernel {
     );
   }
 
-  /** Undefined: refused. */
+  /** Returns undefined if the connection is refused. */
   connect(user: number, endpoint: StorageEndpoint): FakeConnection | undefined {
     if (!this.passesStorage(user, endpoint)) return undefined;
     if (this.#confined.includes(user) && !this.#isHeld(endpoint)) return undefined;
@@ -71,13 +71,13 @@ export class FakeVmKernel {
     return connection;
   }
 
-  /** The process ends, its connections stay as orphans for what they have queued. */
+  /** Kills the user's process. Its sockets remain as orphans, with their queued bytes. */
   kill(user: number): void {
     for (const each of this.#connections)
       if (each.user === user && each.state === "open") each.state = "orphan";
   }
 
-  /** The storage takes what it is sent: the kernel tries to deliver what is queued. */
+  /** Simulates the kernel's attempt to deliver the queued bytes to a storage server that accepts them. */
   deliver(connection: FakeConnection): void {
     if (connection.state === "gone") return;
     const passes = this.passesStorage(
@@ -109,12 +109,12 @@ export class FakeVmKernel {
     return [...this.#open.keys()].filter((key) => this.remainingUs(key) > 0);
   }
 
-  /** What is held, as `storageKeys` gives it; undefined without tables. */
+  /** The gated storage, in the format of `storageKeys`; undefined if the tables are missing. */
   get storage(): readonly string[] | undefined {
     return this.#storage;
   }
 
-  /** What `nft flush ruleset` by somebody else does. */
+  /** Simulates `nft flush ruleset` run by another program. */
   flushRuleset(): void {
     this.#storage = undefined;
     this.#networks = [];

@@ -16,13 +16,13 @@ import type { GatedVm, VmGate, VmGateInspection, VmOpening } from "./machine-gat
 import { checkVms } from "./machine-ruleset.ts";
 import type { VmSockets } from "./machine-sockets.ts";
 
-/** The gate of virtual machines: the permit rule over taps and users, and their connections. */
+/** The VM gate. It applies the permit rule to the VMs' taps and users, and manages their storage connections. */
 export class LeaseVmGate implements VmGate {
   readonly #rule: LeaseRule<HeldVms, SelectedOpening, VmReading>;
   readonly #filter: VmFilter;
   readonly #sockets: VmSockets;
   #held: HeldVms = NOTHING_HELD;
-  /** Raised by `close` and `unload`, so that a load that began earlier does not bring the tables back. */
+  /** Incremented by `close` and `unload`, so that a load that began earlier does not bring the tables back. */
   #lifetime = 0;
 
   constructor(context: HostContext, filter: VmFilter, sockets: VmSockets, options: LeaseGateOptions = {}) {
@@ -47,7 +47,7 @@ export class LeaseVmGate implements VmGate {
     if (lifetime !== this.#lifetime) return null;
     const held = { ...wanted, outsiders };
     this.#held = held;
-    // Adding one VM must not void the renewal of the others.
+    // Adding one VM must not cancel the renewal of the others.
     await this.#rule.loadInTurn(held, (before) =>
       this.#filter.isDamaged ? undefined : inBoth(before, held),
     );
@@ -92,7 +92,8 @@ export class LeaseVmGate implements VmGate {
     const machine = vmNamed(held.machines, vm);
     await this.#assertClose(vm);
     await this.#sockets.destroy(vmUser(machine.number), held);
-    // Not one turn with the reading, so that a slow tool keeps no renewal of other machines waiting.
+    // The gate is checked again, because `ss` runs outside the gate's queue so that it cannot delay the renewals of
+    // other VMs.
     await this.#assertClose(vm);
   }
 
@@ -131,7 +132,10 @@ export class LeaseVmGate implements VmGate {
   }
 }
 
-/** The VMs that a failed load leaves renewable: the kernel holds them already, and `shut` still knows them. */
+/**
+ * Returns the VMs that can still be renewed after a failed load: the kernel gates them already, and `shut` still knows
+ * them.
+ */
 function inBoth(before: HeldVms, wanted: HeldVms): HeldVms {
   const numbers = new Map(before.machines.map(({ vm, number }) => [vm, number]));
   return { ...wanted, machines: wanted.machines.filter(({ vm, number }) => numbers.get(vm) === number) };

@@ -54,7 +54,7 @@ export const LEASE_CHAINS: readonly string[] = [
   "}",
 ];
 
-/** Adds this part to a table that has the part for networks, and leaves open what is open. */
+/** Returns a script that adds these rules to a table that has the network rules, without closing anything. */
 export function renderLeaseAddition(): string {
   const body = [...LEASE_SETS, ...LEASE_CHAINS, "chain output {", ...LEASE_OUTPUT, "}"];
   return ["table inet quorate_machines {", ...body, "}"].join("\n");

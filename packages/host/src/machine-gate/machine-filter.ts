@@ -9,13 +9,15 @@ export interface HeldVms {
   readonly machines: readonly GatedVm[];
   readonly storage: readonly StorageEndpoint[];
   readonly networks: readonly StorageNetwork[];
-  /** Users of machines that nobody has taken under care and that were at these storages first: they are left alone. */
+  /**
+   * The users of unmanaged VMs that were connected to this storage before it was gated. Their traffic is let through.
+   */
   readonly outsiders: readonly number[];
 }
 
 export const NOTHING_HELD: HeldVms = { machines: [], storage: [], networks: [], outsiders: [] };
 
-/** What is to be opened for one machine. */
+/** What to open for one VM. */
 export interface SelectedOpening {
   readonly machine: GatedVm;
   readonly network: boolean;
@@ -23,20 +25,22 @@ export interface SelectedOpening {
   readonly endless: boolean;
 }
 
-/** A hundred years. An element without any timeout is somebody else's, and is taken away. */
+/**
+ * A hundred years stands for "no expiry", because an element without any timeout counts as tampering and is removed.
+ */
 export const ENDLESS_DAYS = 36_500;
 
 export interface VmReading {
   readonly differences: readonly string[];
-  /** Sorted by the machines' names. */
+  /** The open VMs, sorted by name. */
   readonly open: readonly (VmOpening & { readonly remainingUs: number })[];
-  /** Open for machines that are not held: a predecessor's, which run out. */
+  /** Open taps and users that belong to no loaded VM. A previous process opened them, and they will expire. */
   readonly strangers: readonly string[];
 }
 
-/** What holds the machines; names are those of machines, and unknown ones have nothing to shut. */
+/** The filter for VMs. `shut` takes VM names, and ignores unknown ones. */
 export interface VmFilter extends LeaseFilter<HeldVms, SelectedOpening, VmReading> {
-  /** What the last `load` found open; null when it had something to change. */
+  /** What the last `load` found open; null if it had to change the tables. */
   readonly found: VmReading["open"] | null;
   /** Whether a `load` found the tables missing or changed, and could not write them again. */
   readonly isDamaged: boolean;
@@ -44,13 +48,13 @@ export interface VmFilter extends LeaseFilter<HeldVms, SelectedOpening, VmReadin
   hook(taps: readonly string[]): Promise<ReadonlyMap<string, QuorateError>>;
 }
 
-/** What one tap or one user has left. */
+/** An open tap or user, and the time until it expires. */
 export interface OpenElement {
   readonly key: string;
   readonly remainingUs: number;
 }
 
-/** Whose taps and users these are. What is open for a part of a machine's taps counts as open for its network. */
+/** Maps open taps and users to their VMs. A VM's network counts as open if any of its taps is open. */
 export function readOpenings(
   machines: readonly GatedVm[],
   found: { readonly taps: readonly OpenElement[]; readonly users: readonly OpenElement[] },

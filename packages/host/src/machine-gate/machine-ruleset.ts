@@ -16,16 +16,16 @@ import {
 } from "./network-ruleset.ts";
 
 /**
- * Our tables for machines, as one text per table: the same text is loaded and, blanks aside, listed by nft.
+ * The tables of the VM gate. Each is loaded from the same text that nft lists for it, apart from whitespace.
  *
- * bridge: frames of taps. Prerouting takes what a guest sends, postrouting what is sent to it, by whomever. Two paths go
- * round them: link-local frames (LLDP, spanning tree) for the host itself pass by input only, and those that the bridge
- * itself makes (spanning tree, multicast queries) by output only.
- * inet: packets to storage. Who is allowed is named; everything else is refused. The other way round ("refuse who isn't
- * allowed") would let an orphan pass, the socket of a process that was killed with bytes queued: it has no user any more,
- * and a rule that asks for one does not match. A bare RST carries no bytes, and tells the storage that a connection is
- * over, which it would otherwise keep for ever. Who looks whether a storage is there may knock, at any time, and nothing
- * more: neither an acknowledgement nor a byte of his passes, so that no connection ever comes about at the storage.
+ * The bridge table filters the frames of taps. Prerouting sees what a guest sends, and postrouting what is sent to it.
+ * Two paths bypass those hooks: link-local frames for the host (LLDP, spanning tree) pass only input, and frames that
+ * the bridge generates (spanning tree, multicast queries) pass only output.
+ *
+ * The inet table filters packets to storage with an allow list. A deny list would let orphans pass: the socket of a
+ * process that was killed with bytes queued has no user, so a rule on the user does not match it. A bare RST passes,
+ * because it carries no data and ends a connection that the storage would otherwise keep for ever. The storage probe
+ * may send a SYN at any time, but neither an ACK nor data, so its connections are never established at the storage.
  */
 export const VM_TABLES = ["bridge", "inet"] as const;
 export type VmTable = (typeof VM_TABLES)[number];
@@ -34,8 +34,8 @@ const FROM_TAP = `iifname "${TAP_PREFIX}*" iifname != @tap drop`;
 const TO_TAP = `oifname "${TAP_PREFIX}*" oifname != @tap drop`;
 
 /**
- * Each form of the inet table contains the one before it. Released versions wrote the first two, so an upgrade recognises
- * them, adds the rest, and need not close any gate.
+ * Each version of the inet table contains the previous one. Released versions of Quorate wrote the first two, so an
+ * upgrade recognises them and adds the rest without closing any gate.
  */
 export const TableForm = { basic: 0, networks: 1, leases: 2 } as const;
 export type TableForm = (typeof TableForm)[keyof typeof TableForm];
@@ -78,19 +78,19 @@ function baseChain(hook: string, priority: number, rules: readonly string[]): re
   return [`chain ${hook} {`, `type filter hook ${hook} priority ${priority}; policy accept;`, ...rules, "}"];
 }
 
-/** The listing that `list table` must give, elements aside, one trimmed line per element. */
+/** Returns the lines that `list table` must print, trimmed and without set elements. */
 export function expectedVmTable(table: VmTable, form: TableForm = TableForm.basic): string {
   return [`table ${table} quorate_machines {`, ...BODIES[table](form), "}"].join("\n");
 }
 
-/** The script that makes the tables anew and shut, whatever was there; to be carried out as one transaction. */
+/** Returns a script that replaces the tables, with all gates closed. It must run as one transaction. */
 export function renderVmTables(
   storage: readonly StorageEndpoint[],
   networks: NetworkElements,
   form: TableForm,
 ): string {
   const lines = VM_TABLES.flatMap((table) => [
-    // Declared first, so that the deletion does not fail when it isn't there.
+    // The table is declared first, so that deleting it does not fail if it is missing.
     ...removeTable(table),
     expectedVmTable(table, form),
   ]);
@@ -107,12 +107,12 @@ function removeTable(table: VmTable): readonly string[] {
   return [`table ${table} quorate_machines {`, "}", `delete table ${table} quorate_machines`];
 }
 
-/** Each once and sorted, as nft prints them: `10.9.0.2 . 10809`. */
+/** Returns the endpoints deduplicated and sorted, in nft's notation: `10.9.0.2 . 10809`. */
 export function storageKeys(storage: readonly StorageEndpoint[]): readonly string[] {
   return [...new Set(storage.map(({ address, port }) => `${normaliseAddress(address)} . ${port}`))].sort();
 }
 
-/** Lines that bring the held storage from one list to another. */
+/** Returns the commands that change the gated storage from one list to the other. */
 export function renderStorageChange(before: readonly string[], after: readonly string[]): readonly string[] {
   const gone = before.filter((key) => !after.includes(key));
   const fresh = after.filter((key) => !before.includes(key));
@@ -129,7 +129,7 @@ function elementLines(verb: "add" | "delete", keys: readonly string[]): readonly
 
 const MOST_NICS = 64;
 
-/** What goes into nft's language must be what it claims to be; a machine's name never does. */
+/** Validates the values that are inserted into nft scripts. A VM's name is never inserted, and needs no check. */
 export function checkVms({ machines, storage, networks }: Omit<HeldVms, "outsiders">): void {
   const numbers = new Map<number, string>();
   for (const { vm, number, nicCount } of machines) {
@@ -151,7 +151,7 @@ export function checkVms({ machines, storage, networks }: Omit<HeldVms, "outside
     throw invalid(message, "Name it as 10.0.9.0/24, and its ports as 3300,6800-7568.");
   }
   for (const { address, port } of storage) {
-    // An IPv4 address in IPv6's spelling would be held for the wrong family.
+    // An IPv4-mapped IPv6 address would be gated in the wrong address family.
     if (!isIPv4(address) && (!isIPv6(address) || /%|^::ffff:/i.test(address))) {
       throw invalid(`"${address}" is not a storage's address.`, "Name it by a numeric IPv4 or IPv6 address.");
     }

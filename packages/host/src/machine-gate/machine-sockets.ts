@@ -10,40 +10,43 @@ import { outsidersHere, usersWith } from "./outsiders.ts";
 
 export type HeldStorage = Pick<HeldVms, "storage" | "networks">;
 
-/** The other end of a connection, and the user whose process has it. */
+/** The remote end of a connection, and the user that owns the local socket. */
 export interface UserPeer extends StorageEndpoint {
   readonly user: number;
 }
 
-/** The connections of this host. */
+/** Lists and destroys this host's TCP connections. */
 export interface VmSockets {
   /**
-   * Destroys every TCP connection that the user's processes have, and every orphan (its process is gone, its bytes may
-   * not be) to one of the storages; done when they are seen to be gone. Throws TOOL_FAILED.
+   * Destroys every TCP connection of the user, and every orphan (a socket whose process is gone, but which may hold
+   * queued bytes) to the gated storage. Resolves once a listing confirms that they are gone. Throws TOOL_FAILED.
    */
   destroy(user: number, held: HeldStorage): Promise<void>;
-  /** Users of machines that libvirt started by itself and that are connected to one of the storages. Throws TOOL_FAILED. */
+  /**
+   * Returns the users of VMs that were started outside Quorate and are connected to the gated storage. Throws
+   * TOOL_FAILED.
+   */
   outsiders(held: HeldStorage): Promise<readonly number[]>;
-  /** Users with connections to these storages of which none waits for an acknowledgement. Throws TOOL_FAILED. */
+  /** Returns the users that are connected to this storage and have no unacknowledged bytes. Throws TOOL_FAILED. */
   served(storage: readonly StorageEndpoint[]): Promise<readonly number[]>;
-  /** The peers outside these storages that processes of managed VMs have connected to. Throws TOOL_FAILED. */
+  /** Returns the peers, other than gated storage, that managed VMs have connected to. Throws TOOL_FAILED. */
   unheld(held: HeldStorage): Promise<readonly UserPeer[]>;
 }
 
 const TOOL_TIMEOUT_MS = 1_000;
-/** A connection can change its state between being seen and being destroyed; not five times. */
+/** A connection can change state between being listed and being destroyed, so several rounds may be needed. */
 const MOST_ROUNDS = 5;
 
 /**
- * By the kernel's own interface for this (sock_diag), which needs CONFIG_INET_DIAG_DESTROY. The gate alone would do for
- * orphans (refused at their next attempt, which may be two minutes away); not for a process that lives on, whose bytes
- * would pass as soon as its gate is open again.
+ * Uses the kernel's sock_diag interface through `ss`, which needs CONFIG_INET_DIAG_DESTROY. The gate alone would stop
+ * orphans, at their next retransmission up to two minutes later. It would not stop a surviving process, whose queued
+ * bytes would pass as soon as its gate reopened.
  */
 export class RealVmSockets implements VmSockets {
   readonly #context: HostContext;
   readonly #processesDirectory: string | undefined;
 
-  /** `processesDirectory`: where libvirt keeps its machines' process numbers. */
+  /** `processesDirectory` is where libvirt stores the pid files of its VMs. */
   constructor(context: HostContext, processesDirectory?: string) {
     this.#context = context;
     this.#processesDirectory = processesDirectory;
@@ -74,7 +77,7 @@ export class RealVmSockets implements VmSockets {
   async outsiders({ storage, networks }: HeldStorage): Promise<readonly number[]> {
     if (storage.length + networks.length === 0) return [];
     const here = outsidersHere(this.#processesDirectory);
-    // At boot, where nothing may fail, there are none yet.
+    // At boot, when the load must not fail, there are no such VMs yet, so `ss` is not run.
     if (here.length === 0) return [];
     const endpoints = endpointKeys(storage);
     const theirs = (await this.#list()).filter(
@@ -101,7 +104,7 @@ export class RealVmSockets implements VmSockets {
         !isWithin(each, networks),
     );
     if (others.length === 0) return [];
-    // What a process has accepted (a display, a serial port) is not a server of its own choice.
+    // Connections that the process accepted (a display, a serial port) do not lead to servers that it uses.
     const listening = new Set([...(await this.#ss(["-Htnl"])).matchAll(/:(\d+)\s/g)].map(([, port]) => port));
     return others
       .filter(({ localWords }) => !listening.has(localWords.slice(localWords.lastIndexOf(":") + 1)))
@@ -134,7 +137,7 @@ export class RealVmSockets implements VmSockets {
 
 interface Connection {
   readonly state: string;
-  /** Sent, or to be sent, and not acknowledged. */
+  /** The unacknowledged bytes, whether sent or still queued. */
   readonly waitingBytes: number;
   readonly localWords: string;
   readonly peerWords: string;
@@ -143,15 +146,15 @@ interface Connection {
   /** The peer as `endpointKey` writes it. */
   readonly peer: string;
   readonly user: number;
-  /** 0: no process has it any more. */
+  /** The socket's inode; 0 for an orphan, which no process has open. */
   readonly inode: number;
-  /** The kernel's number for this very socket. */
+  /** The kernel's unique id for this socket. */
   readonly cookie: string;
 }
 
 /**
- * A line of `ss -tne`: state, queues, both ends, and `uid:` (not for root's) and `ino:` with `sk:`. Kernels before 6.16
- * give orphans no user: those are known by where they lead.
+ * Parses a line of `ss -tne`: state, queues, both ends, `uid:` (omitted for root), `ino:` and `sk:`. Kernels before
+ * 6.16 report no user for orphans, so orphans are recognised by their peer.
  */
 function parseConnection(line: string): Connection {
   const words = line.trim().split(/\s+/);
@@ -160,7 +163,7 @@ function parseConnection(line: string): Connection {
     words.find((word) => word.startsWith(`${name}:`))?.slice(name.length + 1);
   const inode = Number(valueOf("ino"));
   const cookie = valueOf("sk");
-  // A device that a socket is bound to stands between address and port: no part of the address.
+  // For a socket that is bound to a device, `%device` appears between the address and the port.
   const [localWords, peerWords] = [local, peer].map((end) => end.replace(/%[^:]+(?=:\d+$)/, ""));
   const [, address, port] = /^\[?([^\]]+)\]?:(\d+)$/.exec(peerWords ?? "") ?? [];
   const known = localWords !== undefined && peerWords !== undefined && address !== undefined;
@@ -171,7 +174,7 @@ function parseConnection(line: string): Connection {
       "This version of iproute2 is not understood; run: ss -Htne state connected",
     );
   }
-  // An IPv4 peer of an IPv6 socket is an IPv4 peer.
+  // An IPv6 socket shows an IPv4 peer as a mapped address.
   const end = { address: address.replace(/^::ffff:(?=\d+\.)/i, ""), port: Number(port) };
   const user = Number(valueOf("uid") ?? 0);
   return {
@@ -199,7 +202,7 @@ function isWhole({ state, waitingBytes }: Connection): boolean {
   return state === "ESTAB" && waitingBytes === 0;
 }
 
-/** In the other states all bytes are acknowledged, or none can have been written yet. */
+/** In the listed states, either all bytes are acknowledged or none can have been written yet. */
 function mayHoldBytes({ state }: Connection): boolean {
   return !["SYN-SENT", "SYN-RECV", "FIN-WAIT-2", "TIME-WAIT"].includes(state);
 }

@@ -9,11 +9,11 @@ import type { StorageNetwork } from "../hypervisor/hypervisor.ts";
 import { portRanges } from "../tools/subnets.ts";
 
 /**
- * What the inet table has besides where storage is a whole network: Ceph's. A host may be a part of that Ceph, or be asked
- * for its images by a program, so here others than machines pass, as long as their sockets have an owner. One without may
- * be an orphan of a machine's process, as everywhere; a bare FIN of it carries no bytes and may go, or each connection that
- * a daemon closes would stay open at its peer.
- * Who is confined begins a connection to what is held, or none: what has never been connected leaves no orphans either.
+ * The rules that the inet table gains when the storage is a whole network, as with Ceph. The host may be part of that
+ * Ceph cluster or run other Ceph clients, so sockets other than VMs' pass here if they have an owner. A socket without
+ * one may be an orphan of a VM, and is refused. Only its bare FIN passes, because that carries no data, and every
+ * connection that a daemon closes would otherwise stay open at the peer.
+ * A user in the set `confined` can connect only to gated storage, so it cannot leave orphans to any other address.
  */
 export const NETWORK_SETS: readonly string[] = [
   ...["set network4 {", "type ipv4_addr", "flags interval", "}"],
@@ -28,7 +28,7 @@ export const NETWORK_OUTPUT: readonly string[] = [
   "meta skuid @confined tcp flags syn / fin,syn,rst,ack reject with tcp reset",
 ];
 
-/** Lengths of a segment without bytes: its headers, with the options that a connection with timestamps has, or without. */
+/** The lengths of a TCP segment without data, with and without the timestamp option. */
 const BARE_FINS = [
   "ip length 52 tcp doff 8",
   "ip length 40 tcp doff 5",
@@ -45,16 +45,16 @@ export const NETWORK_CHAIN: readonly string[] = [
   `meta skuid ${STORAGE_PROBE_USER} tcp flags syn / fin,syn,rst,ack accept`,
   `meta skuid ${STORAGE_PROBE_USER} drop`,
   `meta l4proto tcp meta skuid ${VM_USER_FIRST}-${VM_USER_LAST} reject with tcp reset`,
-  // A machine under care that somebody starts by hand must not get at its disk: it may run elsewhere.
+  // A managed VM that is started by hand must not reach its disk, because it may be running on another host.
   `meta l4proto tcp meta skuid ${LIBVIRT_USER} reject with tcp reset`,
-  // Whoever has an owner at all: the kernel's own sockets have none, nor have orphans.
+  // This matches any socket that has an owner. Kernel sockets and orphans have none.
   "meta skuid 0-4294967295 accept",
   ...BARE_FIN_RULES,
   "meta l4proto tcp reject with tcp reset",
   "}",
 ];
 
-/** Makes a table without them into one with them, and leaves open what is open. */
+/** Returns a script that adds the network rules to a basic table, without closing anything. */
 export function renderNetworkAddition(): string {
   const body = [...NETWORK_SETS, ...NETWORK_CHAIN, "chain output {", ...NETWORK_OUTPUT, "}"];
   return ["table inet quorate_machines {", ...body, "}"].join("\n");
@@ -65,12 +65,15 @@ export type NetworkElements = Readonly<
   Record<"network4" | "network6" | "network_port" | "confined", readonly string[]>
 >;
 
-/** Whether the table has to be one with them. */
+/** Whether the table needs the network rules. */
 export function needsNetworks({ network4, network6, confined }: NetworkElements): boolean {
   return network4.length + network6.length + confined.length > 0;
 }
 
-/** The ports of one network count for all: what is held too much is open to a machine's process all the same. */
+/**
+ * The ports of each network apply to all networks. Gating too much is harmless, because a VM with an open gate reaches
+ * it anyway.
+ */
 export function networkElements(
   networks: readonly StorageNetwork[],
   confined: readonly number[],
@@ -87,7 +90,7 @@ export function networkElements(
   };
 }
 
-/** Nobody else writes these sets, so what differs is written anew as a whole. */
+/** Nothing else writes these sets, so a set that differs is rewritten as a whole. */
 export function renderNetworkChange(before: NetworkElements, after: NetworkElements): readonly string[] {
   return Object.entries(after).flatMap(([set, elements]) => {
     if (before[set as keyof NetworkElements].join() === elements.join()) return [];
@@ -97,7 +100,7 @@ export function renderNetworkChange(before: NetworkElements, after: NetworkEleme
   });
 }
 
-/** Nft takes no two that overlap. */
+/** Drops the networks that lie inside another, because nft rejects overlapping intervals. */
 function outermost(networks: readonly string[]): readonly string[] {
   const lengthOf = (network: string): number => Number(network.split("/")[1]);
   return networks.filter((network) => {

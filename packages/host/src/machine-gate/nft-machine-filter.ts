@@ -39,7 +39,9 @@ import {
 import { PortHooks } from "./port-hooks.ts";
 
 const FLUSH_ALL = ["flush set bridge quorate_machines tap", "flush set inet quorate_machines user"];
-/** They are nobody's business here, so no lease ends it; the set has no elements without an end. */
+/**
+ * Unmanaged VMs are not bound to a lease. They get a long timeout, because the set must have no element without one.
+ */
 const OUTSIDERS_TIMEOUT = "365d";
 const VOID_PERMITS = "flush set bridge quorate_machines permit";
 
@@ -48,7 +50,7 @@ interface Listing {
   readonly sets: ReadonlyMap<string, readonly ListedElement[]>;
 }
 
-/** The machines in nftables. */
+/** The nftables implementation of the filter for VMs. */
 export class NftVmFilter implements VmFilter {
   readonly #nft: NftTool;
   readonly #hooks: PortHooks;
@@ -101,7 +103,7 @@ export class NftVmFilter implements VmFilter {
     const inet = await this.#list("inet");
     this.#isDamaged = !(await this.#isOurs("bridge", bridge)) || !(await this.#isOurs("inet", inet));
     if (this.#isDamaged) {
-      // Both, so that a machine is never open in one table by an older word than in the other.
+      // Both tables are replaced together, so that a VM never stays open in one of them from an older renewal.
       const tables = renderVmTables(held.storage, networks, form);
       await this.#nft.run(
         `${[tables, ...renderLeaseChange([], leased), ...this.#letThrough()].join("\n")}\n`,
@@ -117,7 +119,7 @@ export class NftVmFilter implements VmFilter {
       ...renderNetworkChange(networksIn(inet), networks),
       ...renderLeaseChange(leasedIn(inet), leased),
     );
-    // Not ours: we never open without an end.
+    // Quorate never adds an element without a timeout, so another program added this one.
     if ([...elements(bridge, "tap"), ...elements(inet, "user")].some(isEndless))
       lines.push(...FLUSH_ALL, ...this.#letThrough());
     else {
@@ -164,7 +166,8 @@ export class NftVmFilter implements VmFilter {
     const machines = this.#held.machines.filter(({ vm }) => vms.includes(vm));
     const taps = machines.flatMap(tapsOf);
     const users = machines.map(userOf);
-    // This nft cannot delete what may have run out, so it is added first: within one transaction nobody ever sees that.
+    // nft cannot delete an element that may have expired, so it is added first. The transaction is atomic, so that
+    // opens nothing.
     return this.#nft.transact([
       ...addOpen(taps, users, "1s"),
       ...this.#hooks.close(taps),
@@ -222,7 +225,7 @@ export class NftVmFilter implements VmFilter {
     return this.#nft.close();
   }
 
-  /** What each opening flushes with the rest is said again with it. */
+  /** Returns the commands that let unmanaged VMs through. Every renewal flushes the set, and so must add them again. */
   #letThrough(known: readonly number[] = []): readonly string[] {
     const users = this.#held.outsiders.filter((user) => !known.includes(user));
     return addOpen([], users.map(String), OUTSIDERS_TIMEOUT);
@@ -274,7 +277,7 @@ function storageIn(inet: Listing | undefined): readonly string[] {
   return [...elements(inet, "storage4"), ...elements(inet, "storage6")].map(({ key }) => key).sort();
 }
 
-/** A table never goes back to an earlier form; its sets are emptied instead. */
+/** A table never goes back to an earlier version; its sets are emptied instead. */
 function formOf(listing: Listing | undefined): TableForm {
   if (listing?.skeleton.includes("set leased {") === true) return TableForm.leases;
   return listing?.skeleton.includes("set confined {") === true ? TableForm.networks : TableForm.basic;

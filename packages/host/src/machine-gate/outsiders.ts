@@ -3,21 +3,24 @@ import { readdir, readlink } from "node:fs/promises";
 import { join } from "node:path";
 import { isVmUser } from "../hypervisor/machine-number.ts";
 
-/** Where libvirt's QEMU driver keeps the numbers of the processes that it has started. */
+/** The directory in which libvirt's QEMU driver stores the pid files of its VMs. */
 const PROCESSES_DIRECTORY = "/run/libvirt/qemu";
-/** Libvirt's own number is there too, unless a machine is called that. */
+/** The daemon's own pid file is in the same directory. It may also be the file of a VM that is named "driver". */
 const DAEMON_FILE = "driver.pid";
 const DAEMONS = ["libvirtd", "virtqemud"];
-/** Whose numbers these are. In a container, /proc tells of the container's alone: deploy/compose puts the host's here. */
+/** In a container, /proc shows only the container's processes, so deploy/compose mounts the host's at /host/proc. */
 const PROC = existsSync("/host/proc/self") ? "/host/proc" : "/proc";
 
-/** A machine that libvirt started by itself, as the user that it has for all. */
+/** An unmanaged VM: one that was started outside Quorate, as libvirt's shared user. */
 export interface Outsider {
   readonly pid: string;
   readonly user: number;
 }
 
-/** Those that run on this host. At once: in the thread pool it would wait for what is written to disk, and gates wait for it. */
+/**
+ * Lists the unmanaged VMs on this host. It is synchronous, because the gates wait for it and the thread pool may be
+ * busy with disk writes.
+ */
 export function outsidersHere(directory = PROCESSES_DIRECTORY): readonly Outsider[] {
   return processFilesIn(directory).flatMap((file) => {
     try {
@@ -25,7 +28,7 @@ export function outsidersHere(directory = PROCESSES_DIRECTORY): readonly Outside
       const { uid: user } = statSync(join(PROC, pid));
       return isVmUser(user) || (file === DAEMON_FILE && isDaemon(pid)) ? [] : [{ pid, user }];
     } catch {
-      // It has just ended.
+      // The process has just exited.
       return [];
     }
   });
@@ -44,8 +47,8 @@ function processFilesIn(directory: string): string[] {
 }
 
 /**
- * The users of those that have one of these sockets open, each given with its user. Whatever else has one, a backup of
- * root's, say, is no machine.
+ * Returns the users of the unmanaged VMs that have one of these sockets open. `sockets` maps inodes to users. Sockets
+ * of other processes, such as a backup run by root, do not count.
  */
 export async function usersWith(
   sockets: ReadonlyMap<number, number>,
@@ -53,7 +56,8 @@ export async function usersWith(
 ): Promise<readonly number[]> {
   const users = await Promise.all(
     outsiders.map(async ({ pid, user }) => {
-      // Whose files a container may not see is judged by its user: a machine must not lose its disk.
+      // If a container may not read the process's descriptors, the user alone decides, because a VM must not lose its
+      // disk.
       const isIts = (await hasOneOf(pid, sockets)) ?? [...sockets.values()].includes(user);
       return isIts ? [user] : [];
     }),
@@ -61,7 +65,7 @@ export async function usersWith(
   return [...new Set(users.flat())].sort((left, right) => left - right);
 }
 
-/** Null: we may not know. */
+/** Returns null if permission to read the process's descriptors is denied. */
 async function hasOneOf(pid: string, sockets: ReadonlyMap<number, number>): Promise<boolean | null> {
   const directory = join(PROC, pid, "fd");
   try {
@@ -76,7 +80,7 @@ async function hasOneOf(pid: string, sockets: ReadonlyMap<number, number>): Prom
   }
 }
 
-/** It may have ended meanwhile, or closed that file. */
+/** Ignores errors other than a denied permission: the process may have exited or closed the file in the meantime. */
 function unlessHidden(error: unknown): string {
   if (isHidden(error)) throw error;
   return "";

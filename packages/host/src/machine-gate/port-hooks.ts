@@ -34,13 +34,16 @@ export class PortHooks {
     this.#nft = nft;
   }
 
-  /** Includes these taps in renewals from now on, if the table is there. Changes nothing in the kernel. */
+  /** Includes these taps in future renewals, if the table exists. Changes nothing in the kernel. */
   async adopt(taps: readonly string[]): Promise<void> {
     for (const tap of taps) this.#taps.add(tap);
     if (this.#taps.size > 0) this.#hasTable = (await this.#list())?.isOurs === true;
   }
 
-  /** Gives each of these taps that exists its chains, and leaves open what is open. Returns the taps that may lack them. */
+  /**
+   * Adds the chains for those of these taps that exist, without closing anything. Returns the taps that may still lack
+   * them.
+   */
   async attach(taps: readonly string[]): Promise<Map<string, QuorateError>> {
     const failures = new Map<string, QuorateError>();
     for (const tap of taps) this.#taps.add(tap);

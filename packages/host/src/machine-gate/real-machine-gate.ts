@@ -6,11 +6,11 @@ import { RealVmSockets } from "./machine-sockets.ts";
 import { NftVmFilter } from "./nft-machine-filter.ts";
 
 export interface RealVmGateOptions extends RealGateOptions {
-  /** Where libvirt keeps the numbers of its machines' processes, if not at its own place. */
+  /** Overrides the directory in which libvirt stores the pid files of its VMs. */
   readonly processesDirectory?: string;
 }
 
-/** The machines' gate on this kernel's nftables. Needs root, nft and ss. */
+/** Creates the VM gate on the real kernel's nftables. It needs root, nft and ss. */
 export function createRealVmGate(context: HostContext, options: RealVmGateOptions = {}): VmGate {
   const filter = new NftVmFilter(context, options.answerTimeoutMs ?? 200);
   return new LeaseVmGate(context, filter, new RealVmSockets(context, options.processesDirectory), options);

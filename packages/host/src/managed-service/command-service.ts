@@ -13,25 +13,28 @@ import { isGroupRunning, isRunning, type ProcessIdentity } from "./process-table
 import { ProcessWatch } from "./process-watch.ts";
 
 export interface CommandServiceOptions {
-  /** For `/bin/sh -c`. */
+  /** The command line, run by `/bin/sh -c`. */
   readonly command: string;
-  /** Where its process is remembered, so that a restarted node adopts it. Its folder must be root's. */
+  /** Identifies the service's process, so that a restarted node can adopt it. The directory must belong to root. */
   readonly pidFile: string;
-  /** Where its output goes, appended; without it, nowhere. */
+  /** The file to which the service's output is appended. Without it, the output is discarded. */
   readonly logFile?: string;
-  /** Added to our own environment. */
+  /** Variables that are added to this process's environment. */
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-/** A disk that takes nothing any more: what the service says is lost, but it runs. */
+/** If opening the log fails with one of these errors, the service still runs and its output is discarded. */
 const DISK_FAULTS: ReadonlySet<string | undefined> = new Set(["EROFS", "ENOSPC", "EDQUOT", "EIO"]);
 const START_LIMIT_MS = 2_000;
 const POLL_MS = 10;
-/** Looking for the end of a group: often first, for most end at once. */
+/** Polling for a process group's exit starts fast, because most exit at once, and backs off to this interval. */
 const SLOWEST_POLL_MS = 100;
 const KILL_LIMIT_US = 5_000_000;
 
-/** A command in a session and process group of its own: it outlives us, and our successor adopts it by its pid file. */
+/**
+ * Runs a command in its own session and process group. It outlives this process, and the next one adopts it by its pid
+ * file.
+ */
 export function createCommandService(context: HostContext, options: CommandServiceOptions): ManagedService {
   return new CommandService(context, options);
 }
@@ -41,7 +44,7 @@ class CommandService implements ManagedService {
   readonly #options: CommandServiceOptions;
   readonly #listeners = new Set<() => void>();
   readonly #watch: ProcessWatch;
-  /** How the one that we started has ended; null of one that an earlier process of ours started. */
+  /** How the service ended; null while it runs, or if an earlier incarnation started it. */
   #ending: string | null = null;
 
   constructor(context: HostContext, options: CommandServiceOptions) {
@@ -59,7 +62,7 @@ class CommandService implements ManagedService {
         this.#watch.watch(remembered);
         return;
       }
-      // What its group left behind would hold the ports.
+      // Processes left over in the old group would still hold the ports.
       await this.#endGroup(remembered, 0);
     }
     removePidFile(this.#options.pidFile);
@@ -100,7 +103,7 @@ class CommandService implements ManagedService {
       throw startFailed(command, `its log ${logFile ?? "/dev/null"} cannot be opened`, error);
     });
     try {
-      // Our own preference over others is for failing over, not for what is managed.
+      // Quorate's raised scheduling priority is meant for failovers, so the service must not inherit it.
       const nicer = String(Math.max(0, -getPriority()));
       const script = ["sh", "-c", START_SCRIPT, "sh", pidFile, command, nicer];
       const [file, rest] = toolCommand(this.#context, script);
@@ -125,13 +128,13 @@ class CommandService implements ManagedService {
     }
   }
 
-  /** Waits until the started shell has written the pid file, a few milliseconds. */
+  /** Waits until the started shell has written the pid file, which takes a few milliseconds. */
   async #remembered(over: () => string, file: string): Promise<ProcessIdentity> {
     const { command, pidFile } = this.#options;
     const endUs = this.#context.nowUs() + START_LIMIT_MS * 1_000;
     for (;;) {
       const process = readPidFile(pidFile);
-      // Even one that has ended by now did start: that is for inspect to say.
+      // The start succeeded even if the process has already exited; `inspect` reports that.
       if (process !== undefined) return process;
       if (over() === "missing") throw toolMissing(file);
       if (over() !== "")
@@ -142,7 +145,9 @@ class CommandService implements ManagedService {
     }
   }
 
-  /** Resolves when no process of the group runs. Those that left it (a daemon's own session) are not ours to find. */
+  /**
+   * Resolves when no process of the group is running. Processes that left the group, such as daemons, are not tracked.
+   */
   async #endGroup(leader: ProcessIdentity, graceUs: number): Promise<void> {
     const startUs = this.#context.nowUs();
     let signal: NodeJS.Signals = "SIGTERM";
@@ -153,7 +158,7 @@ class CommandService implements ManagedService {
       if (waitedUs >= graceUs && signal === "SIGTERM") {
         signal = "SIGKILL";
       }
-      // SIGKILL again each time: a process may have been made in the moment of the signal.
+      // SIGKILL is repeated, because a process may have been forked just as the signal was sent.
       if (!signalled || signal === "SIGKILL") signalGroup(leader.pid, signal);
       signalled = true;
       if (waitedUs >= graceUs + KILL_LIMIT_US) {
@@ -164,7 +169,7 @@ class CommandService implements ManagedService {
         );
       }
       await pause(pauseMs);
-      // Timers come before what the kernel has to tell: a child that has ended is buried first, or it counts as there.
+      // Timers run before I/O events. Yielding lets Node reap an exited child, which would otherwise count as running.
       await turn();
       pauseMs = Math.min(pauseMs * 2, SLOWEST_POLL_MS);
     }
@@ -175,7 +180,7 @@ function signalGroup(processGroup: number, signal: NodeJS.Signals): void {
   try {
     process.kill(-processGroup, signal);
   } catch {
-    // Gone already: what was wanted.
+    // The group has already exited.
   }
 }
 

@@ -6,16 +6,16 @@ import type {
   ServiceState,
 } from "./managed-service.ts";
 
-/** The process of a fake service; outlives the driver, as the real one does. */
+/** The process of a fake service. Like a real one, it outlives the driver. */
 export class FakeServiceProcess {
   state: ServiceState = { kind: "stopped" };
   /** How often it was started. */
   starts = 0;
-  /** When set, starting ends in this failure at once. */
+  /** If set, every start fails at once with this message. */
   failing: string | undefined;
   readonly #listeners = new Set<() => void>();
 
-  /** It ends by itself. */
+  /** Simulates an unexpected exit. */
   crash(): void {
     if (this.state.kind !== "running") return;
     this.state = { kind: "failed", message: "it ended (command)" };
@@ -56,7 +56,7 @@ export function createFakeService(process: FakeServiceProcess): ManagedService {
   };
 }
 
-/** Ready are the targets for which `answers` says so. */
+/** A target is ready if `answers` returns true for it. */
 export function createFakeReadinessProbe(answers: (target: ReadinessTarget) => boolean): ReadinessProbe {
   return {
     async check(targets): Promise<Readiness> {

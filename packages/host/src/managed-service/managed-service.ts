@@ -1,8 +1,8 @@
 export type ServiceState =
   | { readonly kind: "stopped" }
-  /** `pid` is null where the service manager does not tell. */
+  /** `pid` is null if the service manager does not report it. */
   | { readonly kind: "running"; readonly pid: number | null }
-  /** It ended without being asked to. */
+  /** The service ended without being asked to. */
   | { readonly kind: "failed"; readonly message: string };
 
 export interface ReadinessTarget {
@@ -15,11 +15,14 @@ export type Readiness =
   /** The first target that does not answer, and why. */
   | { readonly ready: false; readonly target: ReadinessTarget; readonly message: string };
 
-/** What serves on the cluster address. Outlives us and is adopted by our successor. */
+/** The service that runs on the master. It outlives this process, and the next incarnation adopts it. */
 export interface ManagedService {
-  /** Starts it; does nothing while it runs. Does not wait for readiness. Throws SERVICE_FAILED, TOOL_MISSING. */
+  /** Starts the service unless it is running. Does not wait for readiness. Throws SERVICE_FAILED, TOOL_MISSING. */
   start(): Promise<void>;
-  /** Asks it to end, and after the grace makes it. Resolves when nothing of it runs. Throws SERVICE_FAILED. */
+  /**
+   * Asks the service to stop, and kills it after `graceUs`. Resolves when none of its processes runs. Throws
+   * SERVICE_FAILED.
+   */
   stop(graceUs: number): Promise<void>;
   inspect(): Promise<ServiceState>;
   /** Calls the listener when the service may have ended (adopted ones too), until the returned function is called. */
@@ -28,12 +31,12 @@ export interface ManagedService {
   close(): Promise<void>;
 }
 
-/** Asks whether something answers on every target. */
+/** Checks whether the service answers on every target. */
 export interface ReadinessProbe {
   /**
-   * One try on each target, all at once, at most `timeoutUs`: a TCP connection, then an HTTP GET. Whoever answers HTTP
-   * must answer below 500; any other answer, hanging up included, is ready too. Silence is not: a frozen service's
-   * connections are still accepted, by the kernel.
+   * Tries each target once, in parallel, for at most `timeoutUs`: a TCP connection, then an HTTP GET. An HTTP status
+   * must be below 500. Any non-HTTP reply, including a closed connection, also counts as ready. Silence does not,
+   * because the kernel still accepts connections for a frozen service.
    */
   check(targets: readonly ReadinessTarget[], timeoutUs: number): Promise<Readiness>;
 }

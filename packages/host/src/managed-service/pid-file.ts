@@ -2,8 +2,8 @@ import { readFileSync, rmSync } from "node:fs";
 import { parseStat, type ProcessIdentity, readBootId } from "./process-table.ts";
 
 /**
- * Started through this, a command writes its own pid file before it becomes the command: whatever happens to us in
- * between, there is no process of ours without a pid file. Arguments: pid file, command, how much nicer than we it is.
+ * This script writes its own pid file and then execs the command, so the service never runs without a pid file, even if
+ * Quorate dies in between. Its arguments are the pid file, the command and the nice increment.
  */
 export const START_SCRIPT = [
   "set -e",
@@ -14,7 +14,9 @@ export const START_SCRIPT = [
   'exec nice -n "$3" /bin/sh -c "$2"',
 ].join("\n");
 
-/** Who the pid file names; undefined when it isn't there, can't be read, or is of an earlier boot. */
+/**
+ * Returns the process that the pid file names, or undefined if the file is missing, unreadable or from an earlier boot.
+ */
 export function readPidFile(path: string): ProcessIdentity | undefined {
   let text = "";
   try {

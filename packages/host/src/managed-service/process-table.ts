@@ -1,8 +1,9 @@
 import { readdirSync, readFileSync } from "node:fs";
 
-// /proc answers at once: each read that is handed to a thread costs more than itself, and there are four to a file.
+// /proc is read synchronously. It never blocks, and an async read would take four trips through the thread pool per
+// file.
 
-/** One process as /proc tells it. A pid is given again; together with the start time and the boot it isn't. */
+/** Identifies one process. Pids are reused, but a pid together with its start time is unique within one boot. */
 export interface ProcessIdentity {
   readonly pid: number;
   /** Clock ticks since boot. */
@@ -14,7 +15,7 @@ interface ProcessRow extends ProcessIdentity {
   readonly processGroup: number;
 }
 
-/** Takes a line of /proc/PID/stat apart; the name in it may hold blanks and brackets. */
+/** Parses a line of /proc/PID/stat. The command name in it may contain spaces and parentheses. */
 export function parseStat(line: string): ProcessRow | undefined {
   const pid = Number.parseInt(line, 10);
   const fields = line.slice(line.lastIndexOf(")") + 2).split(" ");
@@ -32,19 +33,19 @@ function readRow(pid: number): ProcessRow | undefined {
   }
 }
 
-/** Whether that very process still runs; a zombie doesn't. */
+/** Whether this exact process is still running. A zombie is not. */
 export function isRunning(process: ProcessIdentity): boolean {
   const row = readRow(process.pid);
   return row !== undefined && row.startTicks === process.startTicks && !isOver(row.state);
 }
 
 /**
- * Whether anything of the process group still runs that this process leads or led. Only `thorough` tells zombies for whom
- * nobody waits from the living: that reads the whole table, on a big host for tens of milliseconds.
+ * Whether any process still runs in the group that `leader` leads or led. Unreaped zombies count as running unless
+ * `thorough` is set, which scans all of /proc and takes tens of milliseconds on a large host.
  */
 export function isGroupRunning(leader: ProcessIdentity, thorough: boolean): boolean {
   const holder = readRow(leader.pid);
-  // A number is not given again while a group has it.
+  // A pid is not reused while a process group has it as its id, so a reused pid means that the group is gone.
   if (holder !== undefined && holder.startTicks !== leader.startTicks) return false;
   if (holder !== undefined && !isOver(holder.state)) return true;
   try {

@@ -1,10 +1,10 @@
 import type { ChildProcess } from "node:child_process";
 import { isRunning, type ProcessIdentity } from "./process-table.ts";
 
-/** Processes that are not our children send no signal when they end; looking costs some 50 us. */
+/** A process that is not our child sends no signal when it exits, so it is polled. One poll costs about 50 us. */
 const LOOK_EVERY_MS = 200;
 
-/** Tells that a process has ended: our child at once, any other within 200 ms. */
+/** Reports a process's exit: at once for our own child, and within 200 ms for any other process. */
 export class ProcessWatch {
   readonly #ended: () => void;
   #timer: NodeJS.Timeout | undefined;
@@ -14,7 +14,10 @@ export class ProcessWatch {
     this.#ended = ended;
   }
 
-  /** From now on watches this one alone; none: nothing. `child`: what we started for it, which may be that process. */
+  /**
+   * Watches only this process from now on, or none if it is undefined. `child` is the process that was spawned for it,
+   * which may be the same.
+   */
   watch(process: ProcessIdentity | undefined, child?: ChildProcess): void {
     if (process?.pid === this.#process?.pid && process?.startTicks === this.#process?.startTicks) return;
     this.#process = process;
@@ -28,7 +31,7 @@ export class ProcessWatch {
 
   #lookLater(process: ProcessIdentity): void {
     this.#timer = setTimeout(() => this.#look(process), LOOK_EVERY_MS);
-    // Watching alone is no reason to stay alive.
+    // Polling alone must not keep Node running.
     this.#timer.unref();
   }
 

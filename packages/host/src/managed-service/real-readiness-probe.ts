@@ -15,7 +15,7 @@ export function createReadinessProbe(): ReadinessProbe {
   };
 }
 
-/** What is wrong; undefined when it is ready. Never throws. */
+/** Resolves with the problem, or with undefined if the target is ready. Never throws. */
 function checkOne(target: ReadinessTarget, timeoutMs: number): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = connect({ host: target.address, port: target.port });
@@ -44,13 +44,16 @@ function checkOne(target: ReadinessTarget, timeoutMs: number): Promise<string | 
       const verdict = judge(text);
       if (verdict !== "more") end(verdict);
     });
-    // Hanging up on our request is an answer too, of something that expects TLS or another language.
+    // Closing the connection counts as an answer, from a server that expects TLS or another protocol.
     socket.once("error", (error) => end(connected ? undefined : error.message));
     socket.once("close", () => end(undefined));
   });
 }
 
-/** From the first bytes of an answer: what is wrong, undefined when ready, "more" when too few. */
+/**
+ * Evaluates the first bytes of a reply. Returns the problem, undefined if the target is ready, or "more" if it needs
+ * more bytes.
+ */
 function judge(text: string): string | undefined {
   const status = /^HTTP\/1\.[01] (\d{3})/.exec(text);
   if (status !== null) return Number(status[1]) >= 500 ? `HTTP ${status[1]}` : undefined;

@@ -13,7 +13,10 @@ export interface UnitServiceOptions {
 
 const KILL_LIMIT_MS = 10_000;
 
-/** A systemd unit. systemd keeps it alive over our own crashes; it must not be enabled, or every node would run it. */
+/**
+ * Manages a systemd unit, which keeps running if Quorate crashes. The unit must not be enabled, or every node would run
+ * it.
+ */
 export function createUnitService(context: HostContext, options: UnitServiceOptions): ManagedService {
   return new UnitService(context, options.unit);
 }
@@ -33,7 +36,7 @@ class UnitService implements ManagedService {
   }
 
   async start(): Promise<void> {
-    // A unit that failed too often in a short time is refused otherwise; how often to try is the caller's to decide.
+    // Without this, systemd's start limit refuses a unit that failed too often. The caller decides how often to retry.
     await this.#systemctl(["reset-failed", this.#unit], 5_000, true);
     await this.#systemctl(["start", "--no-block", this.#unit], 5_000);
   }
@@ -100,7 +103,7 @@ class UnitService implements ManagedService {
   }
 }
 
-/** `systemctl show`'s lines of NAME=VALUE. */
+/** Parses the NAME=VALUE lines of `systemctl show`. */
 export function parseProperties(text: string): ReadonlyMap<string, string> {
   const properties = new Map<string, string>();
   for (const line of text.split("\n")) {

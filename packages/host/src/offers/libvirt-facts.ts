@@ -1,4 +1,4 @@
-/** Asks libvirt what the requirements need to know, with one virsh for many questions. */
+/** Queries libvirt for the facts that the requirements depend on, batching many commands into one virsh. */
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -82,7 +82,7 @@ export async function readEmulatorFacts(
   const platforms = new Map<string, Capabilities | null>();
   for (const [key, command] of commands) {
     platforms.set(key, capabilitiesOf(answers.get(command) ?? ""));
-    // This process renews the gates, and must not be kept from that.
+    // Yielding to the event loop keeps this work from delaying the gate renewals of the same process.
     await nextTurn();
   }
   return { platforms, incompatibleCpus: await incompatibleCpus(run, requirements) };
@@ -95,7 +95,9 @@ function flagsOf({ emulator, arch, virtType, machine }: Platform, emulatorFlag: 
     .join(" ");
 }
 
-/** libvirt prints these in one fixed form, and patterns take a hundredth of a parser's time. */
+/**
+ * libvirt prints these lists in a fixed format, and regular expressions are a hundred times faster than the XML parser.
+ */
 function capabilitiesOf(xml: string): Capabilities | null {
   if (!xml.startsWith("<domainCapabilities")) return null;
   const lists = {
@@ -133,7 +135,7 @@ async function incompatibleCpus(run: RunVirsh, requirements: readonly Requiremen
       );
     }
     const answers = await answersTo(run, [...commands.values()]);
-    // These are virsh's own words, which are English here.
+    // This message comes from virsh itself, which runs in the C locale.
     return new Set(
       [...commands].flatMap(([key, command]) =>
         answers.get(command)?.includes(" is incompatible ") ? key : [],

@@ -20,7 +20,7 @@ export function requirementKey(requirement: Requirement): string {
   return createHash("sha256").update(JSON.stringify(requirement)).digest("base64url").slice(0, 10);
 }
 
-/** The requirements of a stored definition, each once, by their keys. Throws QuorateError DEFINITION_BROKEN. */
+/** Returns the distinct requirements of a stored definition, by key. Throws QuorateError DEFINITION_BROKEN. */
 export function requirementsOf(xml: string): Map<string, Requirement> {
   const domain = parseDomain(xml, "the definition");
   const all = [platform, nics, disks, secrets, files, hugepages, pinnedCpus, listeners].flatMap((of) =>
@@ -148,14 +148,15 @@ function hugepages(domain: Element): Requirement[] {
   if (pages.length === 0) return [{ kind: "hugepages", name: "default", sizeKib: null, totalKib: memoryKib }];
   return pages.flatMap((page): Requirement[] => {
     const sizeKib = kibOf(attribute(page, "size"), attribute(page, "unit"));
-    // Ordinary pages may be named too. Of memory that is split among NUMA nodes, one page of each size is certain.
+    // Ordinary page sizes may be listed too. If memory is split among NUMA nodes, only one page of each size is known
+    // to be needed.
     if (sizeKib === null || sizeKib <= 64) return [];
     const isAll = pages.length === 1 && attribute(page, "nodeset") === "";
     return [{ kind: "hugepages", name: String(sizeKib), sizeKib, totalKib: isAll ? memoryKib : sizeKib }];
   });
 }
 
-/** Null for a unit that is no power of 1024 KiB. */
+/** Returns null unless the unit is KiB, MiB, GiB or TiB. */
 function kibOf(amount: string, unit: string): number | null {
   const factor = KIB_OF_UNIT[/^([kmgt])(ib)?$/i.exec(unit || "k")?.[1]?.toLowerCase() ?? ""];
   return factor === undefined || !/^\d+$/.test(amount) ? null : Number(amount) * factor;

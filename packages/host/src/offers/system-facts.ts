@@ -1,4 +1,4 @@
-/** Reads the host's own facts. Each comes from a child process, so that nothing here can block on a mount. */
+/** Reads facts about the host's system. Each comes from a child process, so that a hung mount cannot block this one. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { HostContext } from "../tools/host-context.ts";
 import { runTool, runToolOrThrow } from "../tools/run-tool.ts";
@@ -8,7 +8,10 @@ import type { KernelFacts, LinkFacts } from "./verdicts.ts";
 const LINKS_LIMIT_BYTES = 16_777_216;
 const FILES_LIMIT_MS = 2000;
 
-/** Secrets are found by their files: libvirt does not tell whether a private one has a value, and we want no value. */
+/**
+ * Secrets are found by their files, because libvirt does not say whether a private one has a value, and Quorate must
+ * not read values.
+ */
 const KERNEL_SCRIPT = `grep -sH . /sys/kernel/mm/hugepages/*/free_hugepages /sys/devices/system/cpu/online \
 /sys/devices/system/cpu/possible /proc/sys/net/ipv[46]/ip_nonlocal_bind
 grep -s ^Hugepagesize: /proc/meminfo
@@ -64,10 +67,10 @@ export async function readKernelFacts(context: HostContext): Promise<KernelFacts
   };
 }
 
-/** Finds out which paths exist. A mount that hangs costs one process, and leaves only the paths near it unknown. */
+/** Finds out which paths exist. A hung mount ties up one process, and leaves only the paths near it unknown. */
 export class FileProbe {
   readonly #context: HostContext;
-  /** The directories whose process has not ended yet. */
+  /** The directories whose probe process has not exited yet. */
   readonly #busy = new Set<string>();
 
   constructor(context: HostContext) {

@@ -1,4 +1,6 @@
-/** Decides from a host's facts whether it meets a requirement. A fact that is missing gives no verdict, never a lack. */
+/**
+ * Decides from a host's facts whether it meets a requirement. A missing fact gives no verdict, never a negative one.
+ */
 import { isIPv6, SocketAddress } from "node:net";
 import { assertNever, printable, quotedForShell } from "@quorate/contracts";
 import { hasBridge, type NetworkKind } from "../hypervisor/libvirt-networks.ts";
@@ -9,19 +11,19 @@ import type { Platform, Requirement, Verdict } from "./types.ts";
 export type Capabilities = Partial<Record<"firmware" | "display" | "TPM" | "CPU model", readonly string[]>>;
 
 export interface LibvirtFacts {
-  /** Null: libvirt has no such network. */
+  /** A value is null if libvirt has no such network. */
   readonly networks: ReadonlyMap<string, { kind: NetworkKind; bridge: string; portgroups: string[] } | null>;
   readonly activeNetworks: readonly string[];
   readonly activePools: readonly string[];
   readonly nwfilters: readonly string[];
-  /** Their UUIDs, by UUID and by usage. */
+  /** The UUID of each secret, keyed both by UUID and by usage. */
   readonly secrets: ReadonlyMap<string, string>;
 }
 
 export interface EmulatorFacts {
-  /** By `platformKey`. Null: libvirt refuses that platform. */
+  /** Keyed by `platformKey`. A value is null if libvirt refuses that platform. */
   readonly platforms: ReadonlyMap<string, Capabilities | null>;
-  /** By `cpuKey`: those that the host's CPU cannot provide. */
+  /** The `cpuKey` of each CPU model that the host cannot provide. */
   readonly incompatibleCpus: ReadonlySet<string>;
 }
 
@@ -71,7 +73,7 @@ function lacks(what: string, remedy: string): Verdict {
   return { has: false, what: printable(what), remedy: printable(remedy) };
 }
 
-/** Null: the facts do not tell. */
+/** Returns null if the facts are not enough to decide. */
 export function verdictOn(requirement: Requirement, facts: HostFacts): Verdict | null {
   const { libvirt, emulators, links, kernel } = facts;
   const { name } = requirement;
@@ -237,7 +239,7 @@ function onCpus(name: string, { onlineCpus, possibleCpus }: KernelFacts): Verdic
   );
 }
 
-/** From `0-3,^2,8`. */
+/** Parses a CPU list such as `0-3,^2,8`. */
 function cpusOf(list: string): Set<number> {
   const cpus = new Set<number>();
   for (const [, excluded, first, last] of list.matchAll(/(\^?)(\d+)(?:\s*-\s*(\d+))?/g)) {
@@ -302,7 +304,7 @@ function onPlatform(
       KVM: at({ virtType: "", machine: "" }),
       "machine type": at({ machine: "" }),
     };
-    // The requirement of the first stage that libvirt refuses names the cause; of the later ones nothing is known.
+    // The first stage that libvirt refuses is the cause. The later stages get no verdict.
     const isCause = kind in earlier && earlier[kind as keyof typeof earlier] !== null;
     return isCause ? PLATFORM_LACKS[kind](name) : null;
   }

@@ -6,24 +6,24 @@ import { runTool, toolEnvironment, toolFailed, toolMissing } from "../tools/run-
 import type { PowerDevice } from "./power-device.ts";
 import { readSecrets } from "./secrets-file.ts";
 
-/** What `action=status` ends with; anything else says nothing of the host. */
+/** The exit codes of `action=status`. Any other code says nothing about the host. */
 const ON = 0;
 const OFF = 2;
-/** With 2 ends a shell that does not understand its script, too, and Python that dislikes an argument. */
+/** Exit code 2 is not proof enough: a shell also uses it for a syntax error, and Python for a bad argument. */
 const SAYS_OFF = /^status: off$/im;
-/** An agent says its whole usage when it dislikes a parameter. */
+/** The output is truncated, because an agent prints its whole usage text when it rejects a parameter. */
 const SAID_MOST = 300;
 
-/** A power device driven by a program that speaks as Debian's fence-agents do. */
+/** Creates a power device driven by a program with the interface of Debian's fence-agents. */
 export function createFenceAgent(context: HostContext, config: PowerDeviceConfig): PowerDevice {
   const { agent, timeoutMs, parameters, secretsFile } = config;
   const call = async (action: "status" | "off", signal: AbortSignal) => {
     const secrets = secretsFile === null ? new Map<string, string>() : readSecrets(secretsFile);
     const lines = [["action", action], ...Object.entries(parameters), ...secrets];
     const input = lines.map(([key, value]) => `${key}=${value}\n`).join("");
-    // On its input, never as arguments: those every process of the host may read.
+    // The parameters go to standard input, because every process on the host can read command-line arguments.
     const answer = await runTool(context, [agent], { input, timeoutMs, signal, ownGroup: true });
-    // Before it is cut: a piece of a secret is one too.
+    // Secrets are redacted before truncation, which could otherwise leave part of one.
     const said = without(secrets, answer.errorOutput.trim() || answer.output.trim()).slice(0, SAID_MOST);
     const saysOff = answer.exitCode === OFF && SAYS_OFF.test(answer.output);
     return { exitCode: answer.exitCode, saysOff, words: `${action} ended with ${answer.exitCode}: ${said}` };
@@ -41,7 +41,7 @@ export function createFenceAgent(context: HostContext, config: PowerDeviceConfig
   };
 }
 
-/** What can be known on this host beforehand: the agent is there, and its secrets can be read. Null: nothing is wrong. */
+/** Checks in advance that the agent is installed and its secrets are readable. Returns null if both hold. */
 export function fenceAgentProblem({ agent, secretsFile }: PowerDeviceConfig): QuorateError | null {
   try {
     if (!isThere(agent)) return agentMissing(agent);

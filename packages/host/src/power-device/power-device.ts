@@ -1,7 +1,7 @@
-/** What switches one host off, and knows whether it is. */
+/** Switches one host off, and reports its power state. */
 export interface PowerDevice {
-  /** Throws QuorateError where the device does not say. */
+  /** Throws QuorateError if the device does not report the state. */
   isOff(signal: AbortSignal): Promise<boolean>;
-  /** Resolves when the device has taken the order; whether the host is off, `isOff` says. */
+  /** Resolves when the device has accepted the command. Only `isOff` confirms that the host is off. */
   switchOff(signal: AbortSignal): Promise<void>;
 }

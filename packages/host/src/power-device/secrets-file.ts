@@ -5,8 +5,8 @@ const LINE = /^([A-Za-z][A-Za-z0-9_-]{0,63})=(.*)$/;
 const MOST_BYTES = 65_536;
 
 /**
- * `key=value` lines for a fence agent. The file is this user's (root's) alone and no symbolic link. Throws
- * SECRETS_INVALID, whose words never repeat what stands in the file.
+ * Reads the `key=value` lines for a fence agent. The file must be private to this user (root), and not a symbolic link.
+ * Throws SECRETS_INVALID, whose message never quotes the file's content.
  */
 export function readSecrets(path: string): ReadonlyMap<string, string> {
   const text = readPrivate(path);

@@ -1,7 +1,7 @@
 import type { StorageEndpoint } from "../hypervisor/hypervisor.ts";
 import type { StorageProbe, StorageSight } from "./storage-probe.ts";
 
-/** The storages of a host that does not exist, by `address:port`; what is not named answers. */
+/** The storage servers that a fake host sees, by `address:port`. Any server that is not listed answers. */
 export class FakeStorages {
   readonly silent = new Set<string>();
   readonly refusing = new Set<string>();

@@ -5,7 +5,7 @@ import { PerlHelper } from "../tools/perl-helper.ts";
 import type { StorageProbe, StorageSight } from "./storage-probe.ts";
 import { STORAGE_PROBE_SOURCE } from "./storage-probe-source.ts";
 
-/** By a kept-open process of the probe's own user. */
+/** Probes through a long-lived helper process that runs as the probe's own user. */
 export function createRealStorageProbe(context: HostContext): StorageProbe {
   const helper = new PerlHelper(context, {
     source: STORAGE_PROBE_SOURCE,
@@ -13,7 +13,7 @@ export function createRealStorageProbe(context: HostContext): StorageProbe {
   });
   return {
     async look({ address, port }: StorageEndpoint, timeoutMs: number): Promise<StorageSight> {
-      // Dropped, its connection does not come about when nobody looks any more.
+      // On a timeout, `drop` closes the socket, so that the connection attempt does not go on.
       const answer = await helper.command("look", [address, String(port)], timeoutMs, "drop");
       if (answer === null) return { kind: "silent", message: `no answer within ${timeoutMs} ms` };
       if (answer.word === "answers") return { kind: "answers" };

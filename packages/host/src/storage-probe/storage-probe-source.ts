@@ -1,12 +1,14 @@
 /**
- * The program that knocks at storages. One process kept open (perl-base is on every Debian), because a socket's user is
- * that of the process that makes it, and ours is root's: it becomes the probe's user before it opens the first one.
+ * The helper program that probes storage servers. A socket belongs to the user of the process that creates it, and
+ * Quorate runs as root, so a separate long-lived process switches to the probe's user before it opens any. It is
+ * written in Perl because every Debian host has perl-base.
  *
- * Reads lines, answers each `look` with `answers ID`, `refused ID WORDS`, `silent ID WORDS` or `failed ID WORDS`:
- *   look ID ADDRESS PORT
- *   drop ID                  nobody waits for it any more: no answer
- * A connection is given up by an RST, the only other packet of its user that the gate lets pass; so the storage's
- * program never hears of it. Ends with its standard input.
+ * It reads one command per line:
+ * - `look ID ADDRESS PORT` replies `answers ID`, `refused ID MESSAGE`, `silent ID MESSAGE` or `failed ID MESSAGE`.
+ * - `drop ID` cancels a probe, without a reply.
+ *
+ * Each connection is aborted with an RST, the only packet besides SYN that the gate passes for this user, so the
+ * storage daemon never sees it. The helper exits when its standard input closes.
  */
 export const STORAGE_PROBE_SOURCE = String.raw`
 use strict;

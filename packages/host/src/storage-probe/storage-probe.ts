@@ -1,17 +1,17 @@
 import type { StorageEndpoint } from "../hypervisor/hypervisor.ts";
 
-/** `refused`: somebody is there, and no storage; `silent`: nobody answered in time, or no way leads there. */
+/** `refused`: the server is up, but nothing listens on the port. `silent`: there was no reply in time, or no route. */
 export type StorageSight =
   | { readonly kind: "answers" }
   | { readonly kind: "refused" | "silent"; readonly message: string };
 
 /**
- * Whether this host reaches a storage now: it knocks and goes away. It passes the machines' gate while that is shut, as
- * a user of its own of whom the gate lets through only what opens and what aborts a connection: not one byte for a
- * disk. Hence it says that something listens there, and not that a disk is whole.
+ * Checks whether this host can reach a storage server, by starting a TCP handshake and aborting it. The probe works
+ * while the VM gate is closed, because it has its own user, for which the gate passes only SYN and RST and never data.
+ * So it shows that something listens on the port, not that a disk is healthy.
  */
 export interface StorageProbe {
-  /** Throws TOOL_MISSING, NOT_ROOT, TOOL_FAILED: then nothing is known. */
+  /** Throws TOOL_MISSING, NOT_ROOT or TOOL_FAILED, none of which says anything about the storage. */
   look(endpoint: StorageEndpoint, timeoutMs: number): Promise<StorageSight>;
   close(): Promise<void>;
 }

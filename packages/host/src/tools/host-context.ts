@@ -3,13 +3,13 @@ export interface HostContext {
   /** Integer microseconds on CLOCK_MONOTONIC. */
   nowUs(): number;
   /**
-   * Put in front of every tool's command line: `["nsenter", "--net=/run/netns/a"]` makes a driver act in another
-   * network namespace. Empty in production.
+   * Prepended to every tool's command line: `["nsenter", "--net=/run/netns/a"]` makes a driver act in another network
+   * namespace. It is empty in production.
    */
   readonly commandPrefix?: readonly string[];
 }
 
-/** Integer microseconds on CLOCK_MONOTONIC, as every driver wants them. */
+/** Returns integer microseconds on CLOCK_MONOTONIC, the clock that every driver uses. */
 export function monotonicNowUs(): number {
   return Number(process.hrtime.bigint() / 1000n);
 }

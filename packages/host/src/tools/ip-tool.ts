@@ -5,9 +5,14 @@ import { ToolSession } from "./tool-session.ts";
 
 const ANSWER_TIMEOUT_MS = 1_000;
 
-/** One `ip -batch` kept open (0.1 ms a command instead of a process), shared by the drivers that ask the kernel. */
+/**
+ * One long-lived `ip -batch`, shared by the drivers that query the kernel. A command takes 0.1 ms instead of a process
+ * start.
+ */
 export interface IpTool {
-  /** Carries out one line of `ip`'s own language and returns its JSON, undefined when it says nothing. Throws. */
+  /**
+   * Runs one `ip` command and returns its parsed JSON, or undefined if it prints nothing. Throws if the command fails.
+   */
   command(line: string): Promise<unknown>;
   readonly context: HostContext;
   close(): Promise<void>;
@@ -35,7 +40,8 @@ export function createIpTool(context: HostContext): IpTool {
     async command(line) {
       let result = await attempt(line);
       if ("error" in result) {
-        // A long-lived ip remembers the index of a device that has been made anew under its old name.
+        // A long-lived `ip` caches the old index of a device that was recreated under the same name, so retry with a
+        // new process.
         await session.close();
         result = await attempt(line);
       }

@@ -10,12 +10,15 @@ export interface HelperAnswer {
 }
 
 export interface PerlHelperOptions {
-  /** Reads lines `VERB ID WORDS…`; answers each with `WORD ID TEXT`, of which `failed` is an error. */
+  /**
+   * The Perl program. It reads lines `VERB ID ARGS…` and replies to each with `STATUS ID TEXT`; the status `failed` is
+   * an error.
+   */
   readonly source: string;
   readonly arguments?: readonly string[];
-  /** Takes a line that is no answer, and says so. */
+  /** Receives every output line first, and returns true if it handled the line as an event rather than a reply. */
   hears?(words: readonly string[]): boolean;
-  /** The process ended, and with it all that it knew. */
+  /** Called when the process has exited and its state is lost. */
   ended?(): void;
 }
 
@@ -28,8 +31,9 @@ interface Pending {
 type Child = ChildProcessByStdio<Writable, Readable, null>;
 
 /**
- * A program in Perl for what Node cannot do, kept open over a pipe; started by the first command, and again by the next one
- * after it ended. Unlike a `ToolSession` it answers by number, so many commands are under way at once.
+ * A long-lived Perl process for what Node cannot do, driven over a pipe. The first command starts it, and the next
+ * command restarts it after an exit. Unlike in a `ToolSession`, replies carry the command's id, so many commands can be
+ * in flight at once.
  */
 export class PerlHelper {
   readonly #context: HostContext;
@@ -47,14 +51,15 @@ export class PerlHelper {
     return this.#child !== undefined;
   }
 
-  /** Commands without an answer yet. */
+  /** The number of commands that await a reply. */
   get underWay(): number {
     return this.#pending.size;
   }
 
   /**
-   * Without an answer in time the program is told `giveUp` of this command, and null comes back; where there is no such
-   * verb it is killed, so that it carries out nothing later. Throws TOOL_MISSING, TOOL_FAILED and what its words mean.
+   * Sends a command and waits for its reply. On a timeout, the verb `cancelVerb` is sent for the command and the result
+   * is null. Without that verb the process is killed, so that it cannot run the command later. Throws TOOL_MISSING, or
+   * the error that `toolFailed` derives from the helper's message.
    */
   command(verb: string, words: readonly string[], timeoutMs: number): Promise<HelperAnswer>;
   command(

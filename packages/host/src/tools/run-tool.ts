@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { QuorateError } from "@quorate/contracts";
 import type { HostContext } from "./host-context.ts";
 
-/** The Debian package that brings each tool we start. */
+/** The Debian package that provides each tool. */
 const PACKAGE_OF_TOOL: Readonly<Record<string, string>> = {
   bridge: "iproute2",
   ip: "iproute2",
@@ -22,17 +22,19 @@ const PACKAGE_OF_TOOL: Readonly<Record<string, string>> = {
 const DEFAULT_TIMEOUT_MS = 5_000;
 const DEFAULT_OUTPUT_LIMIT_BYTES = 1_048_576;
 
-/** What keeps our own processes small (`quorate node run` says it to them) would slow down a managed service. */
+/**
+ * `quorate node run` sets these variables to keep Quorate's processes small. They would slow down a managed service.
+ */
 const FOR_OUR_PROCESSES = new Set(["MALLOC_ARENA_MAX", "MALLOC_MMAP_THRESHOLD_", "UV_THREADPOOL_SIZE"]);
 
 export interface RunToolOptions {
   readonly input?: string;
   readonly timeoutMs?: number;
-  /** More than this on either stream ends the tool: TOOL_FAILED. */
+  /** The tool is killed with TOOL_FAILED if it prints more than this on either stream. */
   readonly outputLimitBytes?: number;
-  /** Kills the tool with everything that it has started, when its time is up or `signal` says so. */
+  /** Runs the tool in its own process group, so that a timeout or `signal` also kills its children. */
   readonly ownGroup?: boolean;
-  /** Ends the tool: TOOL_FAILED. */
+  /** Aborting this kills the tool with TOOL_FAILED. */
   readonly signal?: AbortSignal;
 }
 
@@ -43,8 +45,9 @@ export interface ToolResult {
 }
 
 /**
- * Daemons are often started without the folders that hold the administrator's tools. And whoever starts them by hand has a
- * terminal and a language: a tool that does not know the one says so amidst its answers, and translates them for the other.
+ * Returns the environment for tools. A daemon's PATH often lacks the sbin directories. A daemon started by hand
+ * inherits a terminal type and a locale: a tool would mix warnings about an unknown terminal into its output, and
+ * translate its messages.
  */
 export function toolEnvironment(): NodeJS.ProcessEnv {
   const path = process.env["PATH"] ?? "";
@@ -70,7 +73,7 @@ export function toolMissing(tool: string, cause?: unknown): QuorateError {
   return new QuorateError("TOOL_MISSING", `The tool "${tool}" is not installed.`, hint, { cause });
 }
 
-/** Gives the tool's own words a code and a remedy. */
+/** Turns a tool's error message into a QuorateError with a code and a remedy. */
 export function toolFailed(tool: string, words: string): QuorateError {
   const text = words.trim().slice(0, 2_000);
   if (/operation not permitted|must be root|permission denied/i.test(text)) {
@@ -98,8 +101,8 @@ export function interfaceMissing(device: string): QuorateError {
 }
 
 /**
- * Runs a tool to its end and collects what it says. Does not judge the exit code.
- * Throws TOOL_MISSING, and TOOL_FAILED when it doesn't end in time or says too much (it is killed then).
+ * Runs a tool to completion and collects its output. The caller checks the exit code.
+ * Throws TOOL_MISSING, or kills the tool and throws TOOL_FAILED if it times out or prints too much.
  */
 export function runTool(
   context: HostContext,
@@ -137,7 +140,7 @@ export function runTool(
       errorOutput += text;
       if (errorOutput.length > limit) tooMuch();
     });
-    // A tool that ends without reading its input is judged by its exit code, not by the broken pipe.
+    // A tool may exit without reading its input. Its exit code counts then, not the broken pipe.
     child.stdin.on("error", () => {});
     child.on("error", (error: NodeJS.ErrnoException) => {
       clearTimeout(timer);
@@ -155,7 +158,7 @@ export function runTool(
   });
 }
 
-/** What a tool started holds its pipes open: the tool alone killed, nothing would ever end here. */
+/** The tool's children hold its pipes open, so killing only the tool would never produce the `close` event. */
 function killGroup(pid: number | undefined): void {
   if (pid === undefined) return;
   try {
@@ -165,7 +168,7 @@ function killGroup(pid: number | undefined): void {
   }
 }
 
-/** As `runTool`, and throws TOOL_FAILED (or what its words mean) on any exit code but 0. */
+/** Like `runTool`, but throws the error of `toolFailed` on a non-zero exit code. */
 export async function runToolOrThrow(
   context: HostContext,
   command: readonly string[],
@@ -176,7 +179,7 @@ export async function runToolOrThrow(
   return result.output;
 }
 
-/** nsenter, ip and sh report a missing tool by exit code 127 or their own words, not by ENOENT. */
+/** nsenter, ip and sh report a missing tool by exit code 127 or an error message, not by ENOENT. */
 function isMissingUnderPrefix(
   context: HostContext,
   tool: string,

@@ -10,11 +10,11 @@ export function isWithin({ address, port }: StorageEndpoint, networks: readonly 
   });
 }
 
-/** Whether it can be held: an address with its prefix length, and ports. */
+/** Whether the network can be gated: it needs a valid address with a prefix length, and valid ports. */
 export function isStorageNetwork({ network, ports }: StorageNetwork): boolean {
   const [base = "", prefix = "", ...rest] = network.split("/");
   const longest = { 0: -1, 4: 32, 6: 128 }[isIP(base)] ?? -1;
-  // An IPv4 address in IPv6's spelling would be held for the wrong family.
+  // An IPv4-mapped IPv6 address would be gated in the wrong address family.
   const isSubnet = /^\d{1,3}$/.test(prefix) && Number(prefix) <= longest && !/%|^::ffff:/i.test(base);
   const isPort = (port: number): boolean => port >= 1 && port <= 65_535;
   const arePorts =
@@ -23,7 +23,7 @@ export function isStorageNetwork({ network, ports }: StorageNetwork): boolean {
   return isSubnet && rest.length === 0 && arePorts;
 }
 
-/** `3300,6800-7568` as first and last ports. */
+/** Parses a list such as `3300,6800-7568` into pairs of first and last port. */
 export function portRanges(ports: string): (readonly [number, number])[] {
   return ports.split(",").map((part) => {
     const [first = "", last = first] = part.split("-");

@@ -4,17 +4,18 @@ import type { HostContext } from "./host-context.ts";
 import { toolCommand, toolEnvironment, toolFailed, toolMissing } from "./run-tool.ts";
 
 export type SessionAnswer =
-  /** The tool has carried out the line, or said why not: its words, empty for silence. */
+  /** The tool has run or rejected the line. `text` is its output, which may be empty. */
   | { readonly kind: "answered"; readonly text: string }
-  /** No answer in time, or the tool ended: whether the line was carried out is unknown, and it will not be later. */
+  /** The tool timed out or exited. The line may have been run, but it will not be run later. */
   | { readonly kind: "lost"; readonly message: string; readonly timedOut: boolean };
 
 export interface ToolSessionOptions {
   readonly tool: string;
   readonly arguments: readonly string[];
   /**
-   * Where the tool's complaint about the unknown word `mark`, at the very end of its output, begins; undefined when
-   * it is not complete. By plain searching: a new regular expression per line would cost more than the tool.
+   * Returns the offset at which the tool's error about the unknown command `mark` begins, at the very end of the
+   * output, or undefined if that error is incomplete. Use a plain search: compiling a regular expression per line would
+   * cost more than the command.
    */
   complaintAt(text: string, mark: string): number | undefined;
 }
@@ -30,24 +31,24 @@ type Child = ChildProcessByStdio<Writable, Readable, null>;
 const OUTPUT_LIMIT_CHARACTERS = 4_194_304;
 
 /**
- * `nft -i` keeps every line it has ever read (220 bytes each, 380 MB a day at our pace) and walks through all of them at
- * the next: after 5,000 that is half of its work, more with cold caches. So the tool is ended after so many lines, when
- * idle, and started anew by the next one (some 5 ms, every two minutes).
+ * `nft -i` keeps every line that it has read (220 bytes each, 380 MB a day at the renewal rate) and walks through all
+ * of them for each new one. After 5,000 lines that is half of its work, and more with cold caches. So the idle tool is
+ * stopped after this many lines, and the next line restarts it (about 5 ms, every two minutes).
  */
 const LINES_PER_PROCESS = 500;
 
 /**
- * The first line of a process has at least this long. Whoever kills a tool that only starts slowly, on a busy or slow
- * host, would kill the next one too, and never get an answer.
+ * The minimum timeout for a process's first line. On a busy or slow host, a shorter one would kill every new process
+ * while it is still starting, and no line would ever be answered.
  */
 const START_MS = 2_000;
 
 /**
- * A tool that reads commands line by line, kept open over a pipe so that a command costs no process start.
+ * A long-lived tool that reads commands line by line from a pipe, so that a command needs no process start.
  *
- * None of them confirms a success, so every line is followed by a word that the tool does not know: its complaint
- * about that word proves that the line before has been carried out (one process, in order), and costs no kernel call.
- * One line at a time. A tool that doesn't answer in time is killed, so that nothing it still holds is carried out later.
+ * None of these tools confirms success, so every line is followed by a marker that is not a valid command. The tool
+ * runs lines in order, so its error about the marker proves that the previous line has completed, and it costs no
+ * kernel call. One line runs at a time. A tool that times out is killed, so that it cannot run a pending line later.
  */
 export class ToolSession {
   readonly #context: HostContext;
@@ -58,7 +59,10 @@ export class ToolSession {
   #sequence = 0;
   #linesOfProcess = 0;
   #starts = 0;
-  /** Tools that were too slow since one lasted to its end. Each doubles the limit: starting the next costs a busy host more. */
+  /**
+   * The number of timeouts since a process last reached its line limit. Each doubles the timeout, because a restart
+   * costs a busy host more than waiting.
+   */
   #kills = 0;
   #last: Promise<unknown> = Promise.resolve();
 
@@ -78,8 +82,8 @@ export class ToolSession {
   }
 
   /**
-   * Has the tool carry out one line. Lines wait for each other; the time limit counts from the line's own turn, and is longer while the tool starts.
-   * Throws TOOL_MISSING; every other trouble is an answer.
+   * Runs one line. Lines are queued; the timeout starts when the line is sent, and is longer while the tool starts.
+   * Throws TOOL_MISSING. A timeout or an exit of the tool is returned as `lost`.
    */
   execute(line: string, timeoutMs: number): Promise<SessionAnswer> {
     if (line.includes("\n")) throw new Error("one line at a time");
@@ -88,7 +92,7 @@ export class ToolSession {
     return turn;
   }
 
-  /** Ends the tool. A line being carried out is lost. */
+  /** Stops the tool. A line in progress is reported as `lost`. */
   async close(): Promise<void> {
     const child = this.#child;
     if (child === undefined) return;
@@ -116,7 +120,8 @@ export class ToolSession {
           true,
         );
       };
-      // If it is we who were late, the answer is there: it is read first.
+      // If this process was the one that stalled, the answer is already in the pipe, and `setImmediate` lets it be read
+      // first.
       const timer = setTimeout(() => setImmediate(giveUp), limitMs);
       const done = (): void => {
         clearTimeout(timer);
@@ -142,10 +147,10 @@ export class ToolSession {
     this.#starts += 1;
     this.#linesOfProcess = 0;
     const tool = this.#options.tool;
-    // Complaints and listings through one pipe, so that their order is the tool's own.
+    // Errors and listings share one pipe, so that they arrive in the order in which the tool wrote them.
     const script = 'exec "$0" "$@" 2>&1';
     const [file, rest] = toolCommand(this.#context, ["sh", "-c", script, tool, ...this.#options.arguments]);
-    // No home that could be made, so that the tool leaves no history of its lines.
+    // HOME cannot be a directory, so the tool writes no history file.
     const environment = { ...toolEnvironment(), HOME: "/dev/null" };
     const child = spawn(file, rest, { stdio: ["pipe", "pipe", "ignore"], env: environment });
     this.#child = child;

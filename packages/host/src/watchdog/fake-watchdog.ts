@@ -1,20 +1,20 @@
 import { QuorateError } from "@quorate/contracts";
 import type { Watchdog } from "./watchdog.ts";
 
-/** The watchdog of a host that does not exist. Outlives its drivers, and resets nothing. */
+/** The watchdog device of a fake host. It outlives its drivers, and never resets anything. */
 export class FakeWatchdogDevice {
   /** No driver is loaded. */
   isMissing = false;
-  /** It does not stop when it is told to. */
+  /** If set, the watchdog keeps running when it is disarmed. */
   isStubborn = false;
   isArmed = false;
   timeoutMs = 60_000;
   feeds = 0;
-  /** Who has it open. */
+  /** The driver that has the device open. */
   holder: Watchdog | null = null;
 }
 
-/** Proved by the suite that the real one passes. */
+/** This fake passes the same test suite as the real driver. */
 export function createFakeWatchdog(device: FakeWatchdogDevice): Watchdog {
   const holds = () => device.holder === watchdog;
   const missing = () => new QuorateError("WATCHDOG_MISSING", "There is none.", "Load its driver.");

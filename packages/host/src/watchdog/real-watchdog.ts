@@ -6,21 +6,27 @@ import { runTool } from "../tools/run-tool.ts";
 import type { Watchdog } from "./watchdog.ts";
 
 export interface RealWatchdogOptions {
-  /** Its character device. */
+  /** The path of the character device. */
   readonly device: string;
-  /** Whether the kernel's own will do. */
+  /** Whether the kernel's software watchdog is acceptable. */
   readonly softdog: boolean;
 }
 
-/** `/dev/watchdog`: the first one, under the number that it had before there were several. */
+/** The legacy device number of `/dev/watchdog`, which is an alias for the first watchdog. */
 const FIRST_MAJOR = 10;
 const FIRST_MINOR = 130;
 const SYSFS = "/sys/class/watchdog";
-/** In wdctl's table of what the driver can: only a "V" before the close stops it; the end of a process does not. */
+/**
+ * With this flag in wdctl's output, the watchdog stops only if "V" is written before the close, not when its process
+ * exits.
+ */
 const MAGIC_CLOSE = /^MAGICCLOSE /m;
 const SOFTDOG = "Software Watchdog";
 
-/** A watchdog of the Linux kernel's. Documentation/watchdog/watchdog-api.rst and ABI/testing/sysfs-class-watchdog. */
+/**
+ * Drives a Linux watchdog. See the kernel's Documentation/watchdog/watchdog-api.rst and
+ * ABI/testing/sysfs-class-watchdog.
+ */
 export function createRealWatchdog(context: HostContext, options: RealWatchdogOptions): Watchdog {
   return new RealWatchdog(context, options);
 }
@@ -55,7 +61,8 @@ class RealWatchdog implements Watchdog {
 
   async adopt(): Promise<number | null> {
     if (this.#file === null) {
-      // What is not there any more runs no more. One that runs is not judged: it is fed, or it bites.
+      // A missing device is not running. A running one is adopted without suitability checks, because it resets the
+      // host unless it is fed.
       if (!this.#isThere() || !this.#read().isActive) return null;
       this.#file = this.#open();
     }
@@ -67,7 +74,7 @@ class RealWatchdog implements Watchdog {
     const { device } = this.#options;
     if (this.#file === null) {
       const { isActive, timeoutMs: setMs } = this.#judge(this.#read());
-      // To set one that runs is to stop it for a moment, in which this process may be stopped too.
+      // Changing a running watchdog's timeout stops it for a moment, and this process could freeze in just that moment.
       if (isActive && setMs > timeoutMs) throw tooLong(device, setMs, timeoutMs);
       if (!isActive) await this.#set(timeoutMs);
       this.#file = this.#open();
@@ -132,7 +139,7 @@ class RealWatchdog implements Watchdog {
     }
   }
 
-  /** And asks what its driver can; the kernel tells that of none that is held. */
+  /** Sets the timeout and checks the driver's flags, which cannot be queried while the device is open. */
   async #set(timeoutMs: number): Promise<void> {
     const { device } = this.#options;
     const seconds = String(Math.floor(timeoutMs / 1000));
@@ -186,12 +193,12 @@ class RealWatchdog implements Watchdog {
     return statSync(this.#options.device, { throwIfNoEntry: false }) !== undefined;
   }
 
-  /** Where the kernel tells of it. */
+  /** Returns the device's directory in sysfs. */
   #directory(): string {
     const { device } = this.#options;
     try {
       const { rdev } = statSync(device);
-      // As glibc's major() and minor() take it apart; all that occurs here is below 4096 and 1048576.
+      // This decodes the number like glibc's major() and minor(), for majors below 4096 and minors below 1048576.
       const major = (rdev >> 8) & 0xfff;
       const minor = (rdev & 0xff) | ((rdev >> 12) & 0xfff00);
       if (major === FIRST_MAJOR && minor === FIRST_MINOR) return join(SYSFS, "watchdog0");

@@ -1,29 +1,30 @@
 import type { QuorateError } from "@quorate/contracts";
 
 /**
- * What resets this host when nobody has fed it for as long as its timeout. While it is armed it goes on whatever becomes of
- * this process; the end of the process that holds it feeds it once more, for the kernel closes the device.
+ * A device that resets this host if it is not fed within its timeout. Once armed, it keeps running whatever happens to
+ * this process. The exit of the process that holds it counts as one more feed, because the kernel closes the device.
  */
 export interface Watchdog {
-  /** What speaks against arming it, as far as the kernel tells without its being opened; null: nothing is known to. */
+  /** Returns a reason not to arm the watchdog, as far as that is known without opening the device, or else null. */
   problem(): QuorateError | null;
   /**
-   * Takes over one that runs and that nobody holds, as it is, and feeds it. Resolves with its timeout in milliseconds; null
-   * when none runs. Throws WATCHDOG_UNUSABLE when it is held by another process, or is not to be fed.
+   * Takes over a running watchdog that no process holds, without changing it, and feeds it. Resolves with its timeout
+   * in milliseconds, or null if it is not running. Throws WATCHDOG_UNUSABLE if another process holds it or it cannot be
+   * fed.
    */
   adopt(): Promise<number | null>;
   /**
-   * Arms it, or takes it over. Feeds it. Resolves with its timeout, never more than asked for, in milliseconds. Throws
-   * WATCHDOG_MISSING, or WATCHDOG_UNUSABLE when it can't be relied upon.
+   * Arms the watchdog or takes it over, and feeds it. Resolves with its timeout in milliseconds, which never exceeds
+   * `timeoutMs`. Throws WATCHDOG_MISSING, or WATCHDOG_UNUSABLE if it cannot be relied upon.
    */
   arm(timeoutMs: number): Promise<number>;
-  /** Written before it returns. Throws WATCHDOG_MISSING when it isn't armed by this process. */
+  /** Feeds the watchdog synchronously. Throws WATCHDOG_MISSING if this process has not armed it. */
   feed(): void;
   /**
-   * The kernel says that it has stopped. Nothing to do when it isn't armed by this process. Throws WATCHDOG_UNUSABLE when it
-   * runs on; then it is still held, and fed.
+   * Stops the watchdog and confirms that with the kernel. Does nothing if this process has not armed it. Throws
+   * WATCHDOG_UNUSABLE if it keeps running; the device is then still held, and has just been fed.
    */
   disarm(): void;
-  /** As the end of the process: what is armed stays armed. */
+  /** Closes the device as a process exit would: an armed watchdog stays armed. */
   close(): void;
 }
