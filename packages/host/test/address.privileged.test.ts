@@ -23,7 +23,7 @@ interface World {
   readonly carrier: Carrier;
   readonly monitor: LinkMonitor;
   pass(us: number): Promise<void>;
-  /** What somebody else may do. */
+  /** Removes the address, as another program might. */
   takeAway(ip: ClusterIp): void;
   setCarrier(up: boolean): void;
   remakeDevice(): void;
@@ -86,7 +86,7 @@ describe.each([
   });
   afterEach(() => world.end());
 
-  test.each([V4, V6])("$address is added, refreshed and removed, each as often as one likes", async (ip) => {
+  test.each([V4, V6])("adding, refreshing and removing $address are idempotent", async (ip) => {
     const { address } = world;
     expect(await address.inspect(ip)).toEqual({ present: false, devices: [], validSeconds: null });
     await address.add(ip, 30);
@@ -99,13 +99,13 @@ describe.each([
     expect(await address.inspect(ip)).toEqual({ present: false, devices: [], validSeconds: null });
   });
 
-  test("runs out when nobody refreshes it", async () => {
+  test("expires unless it is refreshed", async () => {
     await world.address.add(V4, 1);
     await world.pass(3_000_000);
     expect((await world.address.inspect(V4)).present).toBe(false);
   });
 
-  test("refreshing what somebody took away adds it again", async () => {
+  test("a refresh restores an address that another program removed", async () => {
     await world.address.add(V6, 30);
     world.takeAway(V6);
     expect((await world.address.inspect(V6)).present).toBe(false);
@@ -113,7 +113,7 @@ describe.each([
     expect((await world.address.inspect(V6)).present).toBe(true);
   });
 
-  test("a wrong prefix length is not the address, and adding corrects it", async () => {
+  test("an address with the wrong prefix length counts as absent, and adding corrects it", async () => {
     await world.address.add({ ...V4, prefixLength: 32 }, 30);
     expect(await world.address.inspect(V4)).toEqual({
       present: false,
@@ -125,7 +125,7 @@ describe.each([
     expect((await world.address.inspect({ ...V4, prefixLength: 32 })).present).toBe(false);
   });
 
-  test("a missing interface is named, with a remedy", async () => {
+  test("a missing interface is reported by name", async () => {
     const ip = { ...V4, device: "vmbr7" };
     await expect(world.address.add(ip, 30)).rejects.toMatchObject({ code: "INTERFACE_MISSING" });
     await expect(world.address.add({ ...V6, device: "vmbr7" }, 30)).rejects.toThrow(/"vmbr7" does not exist/);
@@ -134,7 +134,7 @@ describe.each([
     expect(await world.carrier.inspect("vmbr7")).toBe("missing");
   });
 
-  test("works on a device that was made anew under its name", async () => {
+  test("works on a device that was recreated under the same name", async () => {
     await world.address.add(V4, 30);
     world.remakeDevice();
     expect((await world.address.inspect(V4)).present).toBe(false);
@@ -143,7 +143,7 @@ describe.each([
     expect(await world.carrier.inspect("net0")).not.toBe("missing");
   });
 
-  test("tells the carrier, and changes of addresses and links at once", async () => {
+  test("reports the carrier, and address and link changes at once", async () => {
     const events: LinkEvent[] = [];
     const stop = world.monitor.listen((event) => events.push(event));
     await world.monitor.start();
@@ -169,12 +169,12 @@ describe.each([
 });
 
 describe("the real carrier", () => {
-  test("of a bridge is that of its ports which lead out of the host, not that of its guests", async () => {
+  test("of a bridge follows its uplink ports, not its guests' ports", async () => {
     const { cable, carrier, end } = realWorld();
     const ip = (...args: string[]) => cable.inHost("ip", "link", ...args);
     ip("add", "vmbr0", "type", "bridge");
     ip("set", "vmbr0", "up");
-    // Here the cable stands for a container's.
+    // Here the veth stands for a container's link.
     ip("set", "net0", "master", "vmbr0");
     await expect.poll(() => carrier.inspect("vmbr0")).toBe("up");
     ip("add", "eno1", "type", "ifb");
@@ -190,7 +190,7 @@ describe("the real carrier", () => {
 
 describe("the real address", () => {
   test.each([V4, V6])(
-    "$address that runs out while it is taken away is as good as taken away",
+    "removing $address succeeds if it expires at the same moment",
     async (ip) => {
       const world = realWorld();
       const tool = createIpTool(world.cable.context);
@@ -212,7 +212,7 @@ describe("the real address", () => {
     },
   );
 
-  test("taking the cluster address away leaves the host's own, even where it came later", async () => {
+  test("removing the cluster address keeps the host's own address, even one that was added later", async () => {
     const world = realWorld();
     try {
       await world.address.add(V4, 30);
@@ -224,7 +224,7 @@ describe("the real address", () => {
     }
   });
 
-  test("IPv6: no duplicate detection holds it back, nor when the cable was out for a while", async () => {
+  test("IPv6: duplicate detection does not delay the address, even after a loss of carrier", async () => {
     const world = realWorld();
     try {
       await world.address.add(V6, 30);
@@ -234,7 +234,7 @@ describe("the real address", () => {
       world.setCarrier(true);
       await expect.poll(() => world.carrier.inspect("net0")).toBe("up");
       expect((await world.address.inspect(V6)).present).toBe(true);
-      // And who gives it to another machine is told so by that machine's own detection.
+      // Another host that is given the address still detects the duplicate.
       world.cable.inPeer("ip", "addr", "add", "fd00:9::100/64", "dev", "net0");
       const other = () => world.cable.inPeer("ip", "-o", "addr", "show", "to", "fd00:9::100");
       await expect.poll(other, { timeout: 10_000 }).toContain("dadfailed");
@@ -243,7 +243,7 @@ describe("the real address", () => {
     }
   });
 
-  test("the same on a device that was made anew, and prepared beforehand", async () => {
+  test("keeps the host's own address on a device that was recreated after prepare", async () => {
     const world = realWorld();
     try {
       await world.address.prepare(V4);
@@ -281,7 +281,7 @@ describe("the real address", () => {
     }
   });
 
-  test("a monitor that was killed comes back and says so", async () => {
+  test("a killed monitor restarts and reports the restart", async () => {
     const world = realWorld();
     try {
       const events: LinkEvent[] = [];
@@ -296,7 +296,7 @@ describe("the real address", () => {
       await expect.poll(() => events, { timeout: 5_000 }).toContainEqual({ kind: "restarted" });
       world.setCarrier(false);
       const lost = (): boolean => events.some((event) => event.kind === "link" && !event.carrier);
-      // The kernel itself holds link events back, to one a second.
+      // The kernel limits link events to one per second.
       await expect.poll(lost, { timeout: 5_000 }).toBe(true);
     } finally {
       await world.end();
@@ -306,7 +306,7 @@ describe("the real address", () => {
   test("a monitor ends with the process that opened it", async () => {
     const world = realWorld();
     try {
-      // No event of duplicate detection may come to its help.
+      // An event from duplicate detection would end the monitor through its broken pipe, and hide a failure.
       world.cable.inHost("sh", "-c", "echo 1 > /proc/sys/net/ipv6/conf/net0/disable_ipv6");
       const program = `
         import { createRealLinkMonitor } from ${JSON.stringify(MONITOR_MODULE)};

@@ -20,14 +20,14 @@ interface World {
   readonly announcer: Announcer;
   readonly gate: Gate;
   nowUs(): number;
-  /** What the link was told, "ADDRESS" once per frame, in order. */
+  /** The announced address of each frame on the link, in order. */
   readonly heard: string[];
   foreignMac(): string;
-  /** Another machine takes the address, silently. */
+  /** Another host takes the address without announcing it. */
   foreignTakes(ip: ClusterIp): void;
-  /** It says so. */
+  /** The other host announces the address. */
   foreignAnnounces(ip: ClusterIp): Promise<void>;
-  /** Everything that was sent until now has been heard. */
+  /** Resolves when every frame sent so far has been captured. */
   settle(): Promise<void>;
   end(): Promise<void>;
 }
@@ -95,9 +95,12 @@ function macOf(listing: string): string {
   return /link\/ether ([0-9a-f:]+)/.exec(listing)?.[1] ?? "";
 }
 
-/** What arrives at the peer: gratuitous ARP, unsolicited NA, and the ping that ends a round. */
+/**
+ * Captures what arrives at the peer: gratuitous ARP, unsolicited neighbour advertisements, and the ping that ends a
+ * round.
+ */
 async function captureIn(cable: Cable, heard: string[]): Promise<ChildProcess> {
-  // By source address: with the filter's own word "inbound", tcpdump loses the first frame.
+  // The filter matches the source address, because with the keyword "inbound" tcpdump loses the first frame.
   const filter = `ether src ${macOf(cable.inHost("ip", "-o", "link", "show", "net0"))}`;
   const capture = spawn(
     "nsenter",
@@ -130,13 +133,13 @@ describe.each([
   });
   afterEach(() => world.end());
 
-  test.each([V4, V6])("tells the link who has $address", async (ip) => {
+  test.each([V4, V6])("announces $address on the link", async (ip) => {
     await world.announcer.announce(ip);
     await world.settle();
     expect(new Set(world.heard)).toEqual(new Set([ip.address]));
   });
 
-  test.each([V4, V6])("a shut gate keeps announcements of $address back", async (ip) => {
+  test.each([V4, V6])("a closed gate drops announcements of $address", async (ip) => {
     await world.gate.load([ip]);
     await world.announcer.announce(ip);
     await world.settle();
@@ -147,14 +150,14 @@ describe.each([
     await expect.poll(() => world.heard, { timeout: 10_000 }).toContain(ip.address);
   });
 
-  test.each([V4, V6])("a probe finds out whether another has $address", async (ip) => {
+  test.each([V4, V6])("a probe finds out whether another host has $address", async (ip) => {
     expect(await world.announcer.probe(ip, 100_000)).toEqual({ foreign: false });
     world.foreignTakes(ip);
     const expected = { foreign: true, address: ip.address, mac: world.foreignMac() };
     expect(await world.announcer.probe(ip, 2_000_000)).toEqual(expected);
   });
 
-  test.each([V4, V6])("hears another claim $address, while watching it", async (ip) => {
+  test.each([V4, V6])("reports another host's claim to $address while watching it", async (ip) => {
     const claims: ForeignClaim[] = [];
     world.announcer.listen((claim) => claims.push(claim));
     world.foreignTakes(ip);
@@ -168,7 +171,7 @@ describe.each([
     expect(claims).toEqual([]);
   });
 
-  test("our own announcements are no foreign claim", async () => {
+  test("its own announcements are not foreign claims", async () => {
     const claims: ForeignClaim[] = [];
     world.announcer.listen((claim) => claims.push(claim));
     await world.announcer.watch([V4, V6]);
@@ -178,7 +181,7 @@ describe.each([
     expect(claims).toEqual([]);
   });
 
-  test("a missing interface is named", async () => {
+  test("a missing interface is reported", async () => {
     const ip = { ...V4, device: "vmbr7" };
     await expect(world.announcer.announce(ip)).rejects.toMatchObject({ code: "INTERFACE_MISSING" });
     await expect(world.announcer.probe(ip, 10_000)).rejects.toMatchObject({ code: "INTERFACE_MISSING" });
@@ -192,7 +195,7 @@ describe("a router that was on the wrong side of a split", () => {
     cable.inPeer("ip", "neigh", "show", ip.address, "dev", "net0").includes(OLD_MASTER);
 
   test.each([V4, V6])(
-    "finds $address by the first announcement, though it remembers for hours",
+    "finds $address after the first announcement, although its cache lasts for hours",
     async (ip) => {
       const cable = new Cable();
       const announcer = createRealAnnouncer(cable.context);
@@ -228,8 +231,8 @@ describe("a router that was on the wrong side of a split", () => {
   );
 });
 
-describe("a host with two cards in one network", () => {
-  test("is no stranger to itself, though its other card answers for the address too", async () => {
+describe("a host with two NICs in one network", () => {
+  test("does not treat the replies of its other NIC as foreign claims", async () => {
     const cable = new Cable();
     const announcer = createRealAnnouncer(cable.context);
     try {
@@ -258,7 +261,7 @@ describe("a host with two cards in one network", () => {
   });
 });
 
-/** A gratuitous ARP for 10.9.0.100 out of net0, tagged for VLAN 7 or not at all. */
+/** Sends a gratuitous ARP for 10.9.0.100 from net0, either tagged for VLAN 7 or untagged. */
 const CLAIM = String.raw`
   use Socket; my ($tag) = @ARGV;
   socket(my $s, 17, SOCK_RAW, 0) or die; socket(my $i, AF_INET, SOCK_DGRAM, 0) or die;
@@ -268,8 +271,8 @@ const CLAIM = String.raw`
     . $mac . $ip . $mac . $ip;
   send($s, $frame, 0, pack("S n i S C C a8", 17, 0, $index, 0, 0, 6, "\xff" x 6)) or die $!;`;
 
-describe("a card with several networks on it", () => {
-  test("hears no claim of another VLAN, where the same address may be another's", async () => {
+describe("a NIC with several VLANs", () => {
+  test("ignores claims in another VLAN, where another host may use the same address", async () => {
     const cable = new Cable();
     const announcer = createRealAnnouncer(cable.context);
     try {

@@ -8,7 +8,7 @@ const CD = `<disk type="file" device="cdrom"><driver name="qemu" type="raw"/><so
 const NBD = `<disk type="network" device="disk"><driver name="qemu" type="raw"/>
 <source protocol="nbd" name="web1"><host name="10.99.0.1" port="10809"/></source><target dev="vda" bus="virtio"/></disk>`;
 
-/** As virt-install 4.1 writes it, without what nobody here reads. */
+/** A definition as virt-install 4.1 writes it, without the parts that Quorate does not read. */
 const installed = (parts: { os?: string; devices?: string; memory?: string } = {}) => `<domain type="kvm">
   <name>web1</name>
   <uuid>${UUID}</uuid>
@@ -50,14 +50,14 @@ describe("a definition by virt-install", () => {
     });
   });
 
-  it("is refused where the file has the installation's too", () => {
+  it("is refused if the file also holds the installation domain", () => {
     const both = messageOf(() => readDefinition(installed() + installed(), "web1.xml"));
     const line = installed().split("\n").length;
     expect(both).toContain(`web1.xml:${line}:1: a second <domain> begins here`);
     expect(both).toContain("--print-xml 2");
   });
 
-  it("has its memory in any unit that libvirt takes", () => {
+  it("may give its memory in any unit that libvirt accepts", () => {
     const mib = (amount: number, unit: string) =>
       readDefinition(installed({ memory: `<memory unit='${unit}'>${amount}</memory>` }), "f").memoryMib;
     const gib = [
@@ -78,14 +78,14 @@ describe("a definition by virt-install", () => {
   });
 });
 
-describe("its own arguments for QEMU", () => {
+describe("custom QEMU arguments", () => {
   const given = (prefix: string, tag: string) =>
     installed()
       .replace("<domain ", `<domain xmlns:${prefix}="http://libvirt.org/schemas/domain/qemu/1.0" `)
       .replace("</domain>", `<${tag}><${prefix}:arg value="-snapshot"/></${tag}></domain>`);
   const obstacles = (xml: string) => readDefinition(xml, "f").obstacles;
 
-  it("are seen whatever prefix a program gave them", () => {
+  it("are detected under any namespace prefix", () => {
     for (const prefix of ["qemu", "ns0"])
       expect(obstacles(given(prefix, `${prefix}:commandline`)), prefix).toEqual([
         expect.stringContaining("its own arguments for QEMU"),
@@ -96,11 +96,11 @@ describe("its own arguments for QEMU", () => {
   });
 });
 
-describe("what a machine has from one host alone", () => {
+describe("a VM's host-specific resources", () => {
   const noted = (parts: Parameters<typeof installed>[0]) =>
     readDefinition(installed(parts), "f", ["/srv/all"]).elsewhere;
 
-  it("is left out elsewhere where it is a medium, unless the definition says otherwise", () => {
+  it("include media, which are optional on another host unless the definition says otherwise", () => {
     expect(noted({ devices: CD })).toEqual(["a host without /srv/d.iso starts it without that medium (sda)"]);
     expect(noted({ devices: CD.replace("/srv/", "/srv/all/") })).toEqual([]);
     const needed = CD.replace("<source ", '<source startupPolicy="mandatory" ');
@@ -111,7 +111,7 @@ describe("what a machine has from one host alone", () => {
     expect(started("").match(/startupPolicy/g)).toBeNull();
   });
 
-  it("is not named for UEFI variables in a file or for a TPM, which are copied", () => {
+  it("do not include UEFI variables in a file or a TPM, which are copied", () => {
     const efi = '<os firmware="efi"><type arch="x86_64" machine="q35">hvm</type></os>';
     expect(noted({ os: efi })).toEqual([]);
     const onDevice = '<os firmware="efi"><nvram type="block"><source dev="/dev/sdb"/></nvram></os>';
@@ -120,11 +120,11 @@ describe("what a machine has from one host alone", () => {
     expect(noted({ devices: tpm })).toEqual([]);
     const emulated = installed({ devices: tpm }).replace('type="kvm"', 'type="qemu"');
     expect(prepareDefinition(emulated, { number: 1 })).toContain(":kvm</label>");
-    // Libvirt would throw the state away with the domain, which it forgets at each end.
+    // Libvirt would delete the TPM state whenever the transient domain stops.
     expect(prepareDefinition(installed({ devices: tpm }), { number: 1 })).toContain('persistent_state="yes"');
   });
 
-  it("is looked for elsewhere where it is a device or a folder", () => {
+  it("include devices and directories, which the other host must have too", () => {
     const usb = `<hostdev mode="subsystem" type="usb"><source><vendor id="0x0529"/><product id="0x0001"/></source></hostdev>`;
     const pci = `<hostdev mode="subsystem" type="pci"><source><address domain="0x0000" bus="0x03" slot="0x00" function="0x0"/></source></hostdev>`;
     const card = `<interface type="hostdev"><source><address type="pci" domain="0x0000" bus="0x07" slot="0x10" function="0x1"/></source></interface>`;
@@ -137,7 +137,7 @@ describe("what a machine has from one host alone", () => {
     ]);
   });
 
-  it("is an address that its display listens on", () => {
+  it("include the listen address of its display", () => {
     const display = (address: string) =>
       `<graphics type="vnc" port="-1" autoport="yes" listen="${address}"><listen type="address" address="${address}"/></graphics>`;
     expect(noted({ devices: display("10.0.0.4") })).toEqual([
@@ -147,16 +147,16 @@ describe("what a machine has from one host alone", () => {
       expect(noted({ devices: display(address) }), address).toEqual([]);
   });
 
-  it("matters to nobody where the machine waits for its host", () => {
+  it("are not listed if a local disk ties the VM to its host", () => {
     const disk = '<disk type="file"><source file="/var/lib/libvirt/images/a.raw"/><target dev="vdb"/></disk>';
     expect(noted({ devices: CD + disk })).toEqual([]);
   });
 });
 
-describe("what a definition leaves to libvirt", () => {
+describe("completing a definition", () => {
   const uuidOf = async () => UUID;
 
-  it("is a MAC address: the same one at each start", () => {
+  it("gives a NIC the same MAC address at each start", () => {
     const bare = installed().replace(/<mac [^>]*>/, "");
     const started = [1, 1, 2].map(
       (number) => /<mac address="([^"]+)"/.exec(prepareDefinition(bare, { number }))?.[1],
@@ -167,7 +167,7 @@ describe("what a definition leaves to libvirt", () => {
     expect(prepareDefinition(installed(), { number: 1 })).toContain("52:54:00:F5:11:79");
   });
 
-  it("is a UUID, and the address of a storage that is called by its name", async () => {
+  it("adds a UUID, and resolves the name of a storage server", async () => {
     for (const none of ["", "<uuid/>", "<uuid> </uuid>"]) {
       const bare = installed().replace(/<uuid>.*<\/uuid>/, none);
       expect(readDefinition(await completeDefinition(bare, "f", uuidOf), "f").uuid, none).toBe(UUID);
@@ -179,7 +179,7 @@ describe("what a definition leaves to libvirt", () => {
     expect(messageOf(() => readDefinition(unknown, "f"))).toContain('"no such host" cannot be cut off');
   });
 
-  it("is nothing else: what is whole stays as it is", async () => {
+  it("leaves a complete definition unchanged", async () => {
     const never = () => Promise.reject(new Error("asked"));
     expect(await completeDefinition(installed(), "f", never)).toBe(installed());
     for (const form of [

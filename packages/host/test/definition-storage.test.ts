@@ -21,14 +21,14 @@ describe("the name of a server", () => {
     ["tls='yes'", "localhost"],
     ["tls='yes' tlsHostname='san.example'", "san.example"],
     ["", undefined],
-  ])("stays for the certificate of NBD with %s", async (attributes, expected) => {
+  ])("is kept for the TLS certificate of NBD with %s", async (attributes, expected) => {
     const xml = await complete(domain(disk(nbd("localhost", "", attributes))));
     expect(isIP(read(xml).disks[0]?.endpoints[0]?.address ?? "")).not.toBe(0);
     expect(/tlsHostname="([^"]*)"/.exec(xml)?.[1]).toBe(expected);
   });
 
   it.each(["http", "https", "ftp", "ftps"])(
-    "stays for a CD over %s, which is no storage to hold",
+    "is kept for a CD over %s, which is not gated storage",
     async (protocol) => {
       const source = `<source protocol='${protocol}' name='/install.iso'><host name='localhost'/></source>`;
       const xml = domain(
@@ -45,7 +45,7 @@ describe("the data store of an image", () => {
     `<dataStore type='${type}'><format type='raw'/>${source}</dataStore>`;
   const withStore = (type: string, source: string) => domain(disk(nbd("10.0.9.1", store(type, source))));
 
-  it("is held on another server", () => {
+  it("is gated when it is on another server", () => {
     const { disks, obstacles } = read(withStore("network", nbd("10.0.9.2")));
     expect(disks.flatMap(({ endpoints }) => endpoints.map(({ address }) => address))).toEqual([
       "10.0.9.1",
@@ -77,20 +77,20 @@ it.each([
   expect([disks.map(({ kind }) => kind), obstacles.length]).toEqual([kinds, kinds.length]);
 });
 
-it("a CD from a storage pool may be missing on another host, which is said", () => {
+it("reports that a CD from a storage pool may be missing on another host", () => {
   const source = "<source file='/var/lib/iso/install.iso' pool='iso' volume='install.iso' pool_type='dir'/>";
   const xml = domain(`<disk type='file' device='cdrom'>${source}<target dev='sda'/></disk>`);
   expect(prepareDefinition(xml, { number: 1 })).toContain('startupPolicy="optional"');
   expect(read(xml).elsewhere).toEqual([expect.stringContaining("install.iso")]);
 });
 
-describe("the user of its own that a VM gets", () => {
+describe("a VM's own user", () => {
   const user = vmUser(vmNumber(UUID));
 
   it.each([
     ["<seclabel type='none'/>", 1, 1],
     ["<seclabel type='none' model='apparmor'/>", 2, 0],
-  ])("goes with %s", async (label, labels, warnings) => {
+  ])("can be combined with %s", async (label, labels, warnings) => {
     const xml = domain("", label);
     expect(prepareDefinition(xml, { number: 1 }).match(/<seclabel [^>]*model=/g)).toHaveLength(labels);
     expect(prepareDefinition(xml, { number: 1 }).match(/<seclabel /g)).toHaveLength(labels);
@@ -102,7 +102,7 @@ describe("the user of its own that a VM gets", () => {
     [{ isOnNfs: true, uid: user, mode: 0o600 }, []],
     [{ isOnNfs: true, uid: 64_055, mode: 0o666 }, []],
     [{ isOnNfs: false, uid: 64_055, mode: 0o600 }, []],
-  ])("is named where root_squash would keep it from a disk: %j", async (facts, expected) => {
+  ])("is named in a warning if root_squash would deny it a disk: %j", async (facts, expected) => {
     const xml = domain(disk("<source file='/srv/shared/vm1.raw'/>", "file"));
     const warnings = await ownUserWarnings(xml, read(xml), () => Promise.resolve(facts));
     expect(warnings).toEqual(expected.map((text): unknown => expect.stringContaining(text)));

@@ -30,11 +30,11 @@ describe("the size of a definition", () => {
     expect(refusal(withMetadata("x".repeat(room)))).toBe("read");
     const tooLarge = "DEFINITION_BROKEN f: it has 257 KiB; a definition may have 256 KiB at most.";
     expect(refusal(withMetadata("x".repeat(room + 1)))).toBe(tooLarge);
-    // Bytes, not characters.
+    // The limit counts bytes, not characters.
     expect(refusal(withMetadata("ä".repeat(room / 2 + 1)))).toBe(tooLarge);
     const tags = withMetadata("").split("<").length - 1;
     expect(refusal(withMetadata("<a/>".repeat(DEFINITION_LIMIT_TAGS - tags)))).toBe("read");
-    // No XML at all: it did not come to that.
+    // This is not XML, so the message proves that the parser never ran.
     expect(refusal("<".repeat(DEFINITION_LIMIT_TAGS + 1))).toContain("f: it has more than 4000 tags");
     const spaces = (count: number) => withMetadata("<a xmlns:b='c'/>".repeat(count));
     expect(refusal(spaces(DEFINITION_LIMIT_NAMESPACES))).toBe("read");
@@ -42,7 +42,7 @@ describe("the size of a definition", () => {
     expect(() => prepareDefinition("<".repeat(900_000), { number: 1 })).toThrow("256 KiB at most");
   });
 
-  it("takes no more than a part of a lease, however much is nested in it", () => {
+  it("keeps parsing well within a lease, however deep the nesting", () => {
     const depth = DEFINITION_LIMIT_TAGS / 2 - 40;
     const spaces = Array.from({ length: DEFINITION_LIMIT_NAMESPACES }, (_, index) => ` xmlns:b${index}='c'`);
     const opened = Array.from({ length: depth }, (_, index) => `<a${spaces[index] ?? " a='b' c='d'"}>`);
@@ -50,7 +50,8 @@ describe("the size of a definition", () => {
     const before = process.threadCpuUsage();
     expect(refusal(xml)).toBe("read");
     expect(refusal(withMetadata("<a/>".repeat(900_000)))).toContain("3516 KiB");
-    // 15 ms on two cores that do nothing else; a fifth of a token of a second is 200. Not by the clock: others run too.
+    // Parsing takes 15 ms on an idle computer, and the limit is a fifth of a one-second token. CPU time is measured
+    // rather than wall time, because other tests run in parallel.
     const { user, system } = process.threadCpuUsage(before);
     expect((user + system) / 1000).toBeLessThan(200);
   });
@@ -60,12 +61,12 @@ describe("the UUID of a definition", () => {
   const uuid = "0f3a5b7c-9d1e-4f20-8a4b-6c8dae0f1234";
   const withUuid = (text: string) => plain.replace(/<uuid>.*<.uuid>/, `<uuid>${text}</uuid>`);
 
-  it("is one, however it is written", () => {
+  it("is normalised, however it is written", () => {
     const forms = [uuid, uuid.toUpperCase(), uuid.replaceAll("-", ""), uuid.replace("-", ""), ` ${uuid}\n`];
     for (const form of forms) expect(readDefinition(withUuid(form), "f").uuid, form).toBe(uuid);
   });
 
-  it("is asked for where there is none, and named where it is none", () => {
+  it("is reported when it is missing or invalid", () => {
     expect(refusal(withUuid(""))).toMatch(/^DEFINITION_BROKEN f:1:\d+: vm1 has no UUID\.$/);
     expect(refusal(plain.replace(/<uuid>.*<.uuid>/, ""))).toContain("vm1 has no UUID");
     expect(refusal(withUuid("zzz"))).toMatch(/^DEFINITION_BROKEN f:1:\d+: "zzz" is not a UUID\.$/);
@@ -77,7 +78,7 @@ describe("a disk of a definition", () => {
     `<disk ${attributes}><source ${source}/><target dev='vda'/>${more}</disk>`;
   const read = (xml: string) => readDefinition(definitionOf("a", 1, xml), "f").disks[0];
 
-  it("is one machine's to write on, unless it says that it is shared or only read", () => {
+  it("has a single writer, unless it is shareable or read-only", () => {
     const network = (more: string, device = "disk") =>
       read(disk(`type='network' device='${device}'`, "protocol='nbd' name='a'", more))?.writing;
     expect(network("")).toBe("alone");
@@ -87,15 +88,15 @@ describe("a disk of a definition", () => {
     expect(read(disk("type='file'", "file='/a'", "<readonly/>"))).toBeUndefined();
   });
 
-  it("is called by its pool too where it is a volume", () => {
+  it("is named with its pool if it is a volume", () => {
     expect(read(disk("type='volume'", "pool='fast' volume='a.raw'"))?.source).toBe("fast/a.raw");
     expect(read(disk("type='block'", "dev='/dev/vg/a'"))?.source).toBe("/dev/vg/a");
     expect(read(disk("type='nvme'", "type='pci'"))?.source).toBe("?");
   });
 });
 
-describe("what a broken definition says of itself", () => {
-  it("is quoted, short, and cannot act on a terminal", () => {
+describe("text from a broken definition in an error message", () => {
+  it("is quoted, truncated and free of terminal control characters", () => {
     const esc = "\u001b[2J";
     const named = refusal(plain.replace("<name>vm1", `<name>${esc}${"n".repeat(200)}`));
     expect(named).toContain(`"\\u001b[2J${"n".repeat(76)}…" cannot be used as a VM's name`);

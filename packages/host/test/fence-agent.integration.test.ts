@@ -23,19 +23,19 @@ describe("a fence agent", () => {
     ["a shell that does not understand it", "#!/bin/sh\ncase x in\n"],
     ["a name that was never set", "#!/bin/sh\nset -u\necho $nothing\n"],
     ["Perl that misses a file", "#!/usr/bin/perl\nopen(F, '<', '/nowhere') or die 'no configuration';\n"],
-  ])("whose program fails with 2 (%s) says nothing of the host", async (_what, program) => {
+  ])("that crashes with exit code 2 (%s) does not report the host as off", async (_what, program) => {
     writeFileSync(fixture.agent, program);
     await expect(device().isOff(signal)).rejects.toMatchObject({ code: "TOOL_FAILED" });
   });
 
-  it("says whether the host is off, and switches it off; what it needs goes over its input alone", async () => {
+  it("reports the power state and switches the host off, with all parameters on standard input", async () => {
     expect(await device().isOff(signal)).toBe(false);
     await device().switchOff(signal);
     expect(await device().isOff(signal)).toBe(true);
     expect(fixture.calls()).toEqual(["status 0 hunter2=x", "off 0 hunter2=x", "status 0 hunter2=x"]);
   });
 
-  it("that fails says nothing of the host, and its words are told without the secrets", async () => {
+  it("that fails reports no power state, and its output is shown without the secrets", async () => {
     const asked = device({ trouble: "deaf" }).isOff(signal);
     await expect(asked).rejects.toMatchObject({ code: "TOOL_FAILED" });
     await expect(asked).rejects.toThrow("cannot log in with …");
@@ -44,7 +44,7 @@ describe("a fence agent", () => {
     });
   });
 
-  it("that hangs is killed with all that it has started, in time or when it is broken off", async () => {
+  it("that hangs is killed with its children, on a timeout or an abort", async () => {
     await expect(device({ trouble: "slow" }, 200).isOff(signal)).rejects.toThrow("did not end within 200 ms");
     const stopping = new AbortController();
     const asked = device({ trouble: "slow" }).isOff(stopping.signal);
@@ -73,7 +73,7 @@ describe("a fence agent", () => {
       "secrets:1 is not a key=value",
       () => writeFileSync(fixture.secretsFile, "action=on\n"),
     ],
-  ])("does not take a secrets file %s, and says so beforehand", async (_, words, spoil) => {
+  ])("refuses a secrets file %s, and reports that in advance", async (_, words, spoil) => {
     expect(fenceAgentProblem(fixture.config(2))).toBeNull();
     spoil();
     const problem = fenceAgentProblem(fixture.config(2));
@@ -84,7 +84,7 @@ describe("a fence agent", () => {
     expect(fixture.calls()).toEqual([]);
   });
 
-  it("that is not installed is said beforehand", () => {
+  it("that is not installed is reported in advance", () => {
     expect(fenceAgentProblem({ ...fixture.config(2), agent: "fence_nowhere" })).toMatchObject({
       code: "TOOL_MISSING",
       hint: expect.stringContaining("fence-agents"),

@@ -2,8 +2,9 @@ import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 /**
- * A real program that speaks as Debian's fence-agents do, for a host whose power is a file. Parameters: `plug` (that
- * file), `trouble` (deaf: says nothing of the host; stuck: takes orders and does nothing; slow: does not end).
+ * A real program with the interface of Debian's fence-agents. The host is on while the file `plug` exists. The
+ * parameter `trouble` selects a fault: `deaf` fails to log in, `stuck` accepts commands but does nothing, and `slow`
+ * never exits.
  */
 const AGENT = `#!/bin/sh
 while IFS='=' read -r key value; do
@@ -46,7 +47,7 @@ export class AgentFixture {
     return { node, agent, timeoutMs, parameters: { plug, ...parameters }, secretsFile };
   }
 
-  /** The actions asked for, how many arguments each came with, and the password. */
+  /** Returns one line per call: the action, the number of command-line arguments, and the password. */
   calls(): string[] {
     try {
       return readFileSync(`${this.plug}.calls`, "utf8").trim().split("\n");

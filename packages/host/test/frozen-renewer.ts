@@ -1,5 +1,6 @@
-// Run by gate-real.privileged.test.ts: renews once and stops itself (SIGSTOP) between calculating the timeout and committing it.
-// Arguments: network namespace, lease in microseconds, permit in microseconds. Prints the result as JSON.
+// Run by gate-real.privileged.test.ts. It renews once, and stops itself (SIGSTOP) between calculating the timeout and
+// committing it.
+// Arguments: network namespace, lease and permit in microseconds. It prints the result as JSON.
 import { createRealGate } from "../src/gate/real-gate.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
 

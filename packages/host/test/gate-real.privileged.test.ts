@@ -38,7 +38,7 @@ describe("the gate on this kernel", () => {
     return cable.peerGetsAnswer("10.9.0.100");
   };
 
-  /** The process's own child, as the tool that is kept open. */
+  /** Returns the pid of the long-lived nft, which is a child of this process. */
   const nftPid = (): number => {
     for (const pid of readFileSync(`/proc/self/task/${process.pid}/children`, "utf8").trim().split(" ")) {
       if (readFileSync(`/proc/${pid}/comm`, "utf8").trim() === "nft") return Number(pid);
@@ -46,7 +46,7 @@ describe("the gate on this kernel", () => {
     throw new Error("no nft is open");
   };
 
-  test("a process stopped between calculating and committing opens nothing when it goes on", async () => {
+  test("a process stopped between calculating and committing opens nothing when it resumes", async () => {
     await gate.close();
     for (const [leaseUs, refusal] of [
       ["5000000", "permit-expired"],
@@ -67,7 +67,7 @@ describe("the gate on this kernel", () => {
       expect(answers()).toBe(false);
       child.kill("SIGCONT");
       await ended;
-      // On a starved machine nft's answer may come too late as well: refused all the same.
+      // On an overloaded computer nft may time out instead, which is a refusal too.
       const outcome = JSON.parse(output) as { renewal: { outcome: string; refusal: string } };
       expect(outcome.renewal.outcome).toBe("refused");
       expect([refusal, "timed-out"]).toContain(outcome.renewal.refusal);
@@ -75,7 +75,7 @@ describe("the gate on this kernel", () => {
     }
   });
 
-  test("a stopped nft loses the renewal, not the node: it is replaced, and nothing opens later", async () => {
+  test("a stopped nft fails one renewal, is replaced, and opens nothing later", async () => {
     expect(await renewFor(gate, 1_000_000)).toMatchObject({ outcome: "open" });
     const stopped = nftPid();
     process.kill(stopped, "SIGSTOP");
@@ -87,7 +87,7 @@ describe("the gate on this kernel", () => {
     expect(gate.stats().toolStarts).toBe(2);
   });
 
-  test("a terminal that nft does not know is none of its answers", async () => {
+  test("nft's warning about an unknown terminal is not mistaken for a reply", async () => {
     await gate.close();
     vi.stubEnv("TERM", "xterm-kitty");
     try {
@@ -104,7 +104,7 @@ describe("the gate on this kernel", () => {
     expect(answers()).toBe(true);
   });
 
-  test("the answers stop before the lease ends, with all of ours gone", async () => {
+  test("replies stop before the lease ends, even after nft has been stopped", async () => {
     const leaseEndUs = monotonicNowUs() + 2_000_000;
     await gate.renew({ addresses: [VIP.address], leaseEndUs, permitUs: 200_000 });
     await gate.close();
@@ -133,7 +133,7 @@ describe("the gate on this kernel", () => {
     ["insert rule ip quorate output accept"],
     ["delete table arp quorate"],
     ["add chain ip quorate other"],
-  ])("sees what another did (%s), and load puts it right, shut", async (tampering) => {
+  ])("detects tampering (%s), and load repairs it with the gate closed", async (tampering) => {
     await renewFor(gate, 30_000_000);
     expect((await gate.inspect()).intact).toBe(true);
     await gate.shut();
@@ -152,7 +152,7 @@ describe("the gate on this kernel", () => {
     expect(answers()).toBe(false);
   });
 
-  test("others' tables do not matter, nor are they touched", async () => {
+  test("ignores other programs' tables, and does not change them", async () => {
     cable.inHost(
       "nft",
       "add table ip quorate_not; add chain ip quorate_not input { type filter hook input priority 0 ; }",
@@ -163,7 +163,7 @@ describe("the gate on this kernel", () => {
     expect(cable.inHost("nft", "list", "tables").trim()).toBe("table ip quorate_not");
   });
 
-  test("raw frames are held back again once a lost device is back", async () => {
+  test("raw frames are gated again once a lost device is back", async () => {
     expect((await gate.inspect()).holdsRawFrames).toBe(true);
     cable.inHost("ip", "link", "del", "net0");
     cable.inHost("ip", "link", "add", "net0", "type", "bridge");
@@ -171,7 +171,7 @@ describe("the gate on this kernel", () => {
     expect(await gate.inspect()).toMatchObject({ intact: true, holdsRawFrames: true });
   });
 
-  test("a missing device costs the guarantee for raw frames at most, until it is there", async () => {
+  test("a missing device leaves at most its raw frames ungated, until it appears", async () => {
     await gate.load([VIP, { address: "10.9.1.100", family: 4, device: "vmbr7" }]);
     expect((await gate.inspect()).intact).toBe(true);
     expect(await renewFor(gate, 5_000_000)).toMatchObject({ outcome: "open" });
@@ -181,13 +181,13 @@ describe("the gate on this kernel", () => {
     expect(answers()).toBe(true);
   });
 
-  test("a host with a shut gate reaches the address on another", async () => {
+  test("a host with a closed gate reaches the address on another host", async () => {
     cable.inHost("ip", "addr", "del", "10.9.0.100/24", "dev", "net0");
     cable.inPeer("ip", "addr", "add", "10.9.0.100/24", "dev", "net0");
     expect(cable.inHost("ping", "-n", "-c", "1", "-W", "1", "10.9.0.100")).toContain("1 received");
   });
 
-  test("a host with a shut gate learns from an announcement who has the address now", async () => {
+  test("a host with a closed gate learns the address's new holder from an announcement", async () => {
     cable.inHost("ip", "addr", "del", "10.9.0.100/24", "dev", "net0");
     cable.inPeer("ip", "addr", "add", "10.9.0.100/24", "dev", "net0");
     cable.inHost("ping", "-n", "-c", "1", "-W", "5", "10.9.0.100");
@@ -202,7 +202,7 @@ describe("the gate on this kernel", () => {
     await expect.poll(known, { timeout: 5_000 }).toContain(after);
   });
 
-  test("found tables that are not as they must be are replaced by a restarted process, shut", async () => {
+  test("a restarted process replaces modified tables, with the gate closed", async () => {
     await renewFor(gate, 30_000_000);
     cable.inHost("nft", "flush chain ip quorate input");
     const successor = createRealGate(cable.context);
@@ -212,13 +212,13 @@ describe("the gate on this kernel", () => {
   });
 });
 
-describe("without what it needs, the gate", () => {
+describe("without its prerequisites, the gate", () => {
   test("names the missing tool and the package", async () => {
     const gate = createRealGate({ nowUs: monotonicNowUs, commandPrefix: ["env", "-i", "PATH=/nonexistent"] });
     await expect(gate.load([VIP])).rejects.toMatchObject({ code: "TOOL_MISSING" });
   });
 
-  test("says that it needs root", async () => {
+  test("reports that it needs root", async () => {
     const commandPrefix = ["setpriv", "--reuid=65534", "--clear-groups", "--no-new-privs", "--inh-caps=-all"];
     const gate = createRealGate({ nowUs: monotonicNowUs, commandPrefix });
     await expect(gate.load([VIP])).rejects.toMatchObject({ code: "NOT_ROOT" });

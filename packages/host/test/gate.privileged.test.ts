@@ -10,17 +10,17 @@ const VIPS: readonly GateVip[] = [
   { address: "fd00:9::100", family: 6, device: "net0" },
 ];
 const ADDRESSES = VIPS.map((vip) => vip.address);
-/** Generous, and so are the leases: these tests share their machine. */
+/** The permit and the leases are long, because these tests run in parallel with others. */
 const PERMIT_US = 200_000;
 
 interface World {
   gate(options?: LeaseGateOptions): Gate;
   nowUs(): number;
-  /** Lets time go by. */
+  /** Advances time. */
   pass(us: number): Promise<void>;
-  /** Whether an outsider gets an answer from the address. */
+  /** Whether another host gets a reply from the address. */
   answers(address: string): boolean;
-  /** What another program may do to us. */
+  /** Flushes the ruleset, as another program might. */
   flushRuleset(): void;
   end(): Promise<void>;
 }
@@ -81,7 +81,7 @@ describe.each([
     return gate.renew({ addresses, leaseEndUs: world.nowUs() + us, permitUs: PERMIT_US });
   }
 
-  test("is shut once loaded, opens for a lease, and shuts by itself", async () => {
+  test("is closed once loaded, opens for a lease, and closes by itself", async () => {
     const gate = world.gate();
     await gate.load(VIPS);
     expect(ADDRESSES.map((address) => world.answers(address))).toEqual([false, false]);
@@ -99,7 +99,7 @@ describe.each([
     expect(gate.stats()).toMatchObject({ renewals: 1, refusals: 0, lateAcknowledgements: 0 });
   });
 
-  test("a renewal prolongs what is open, and opens again what has run out", async () => {
+  test("a renewal extends an open gate, and reopens a closed one", async () => {
     const gate = world.gate();
     await gate.load(VIPS);
     expect(await renewFor(gate, 1_000_000)).toMatchObject({ outcome: "open" });
@@ -111,7 +111,7 @@ describe.each([
     expect(world.answers("10.9.0.100")).toBe(true);
   });
 
-  test("a renewal shuts what it does not name, and can name nothing", async () => {
+  test("a renewal closes the addresses that it omits, and may omit all", async () => {
     const gate = world.gate();
     await gate.load(VIPS);
     await renewFor(gate, 10_000_000);
@@ -127,7 +127,7 @@ describe.each([
     await expect(renewFor(gate, 10_000_000, ["10.9.0.7"])).rejects.toMatchObject({ code: "USAGE" });
   });
 
-  test("shutting is confirmed", async () => {
+  test("closing is confirmed", async () => {
     const gate = world.gate();
     await gate.load(VIPS);
     await renewFor(gate, 10_000_000);
@@ -136,7 +136,7 @@ describe.each([
     expect(await gate.shut()).toEqual({ outcome: "confirmed" });
   });
 
-  test("a freeze longer than the permit, at the worst moment, ends refused and shut", async () => {
+  test("a freeze longer than the permit, just before the commit, is refused and leaves the gate closed", async () => {
     const gate = world.gate({ beforeCommit: () => world.pass(PERMIT_US + 20_000) });
     await gate.load(VIPS);
     expect(await renewFor(gate, 10_000_000)).toEqual({
@@ -148,7 +148,7 @@ describe.each([
     expect((await gate.inspect()).open).toEqual([]);
   });
 
-  test("a freeze of a renewal that found its permit made opens no longer than the lease", async () => {
+  test("a frozen renewal with a spare permit does not open beyond the lease", async () => {
     let freezeUs = 0;
     const gate = world.gate({
       beforeCommit: async () => {
@@ -172,7 +172,7 @@ describe.each([
     }
   });
 
-  test("a lease that passes while its renewal is under way is shut and counted", async () => {
+  test("a lease that ends during its renewal leaves the gate closed, and is counted", async () => {
     const gate = world.gate({ beforeCommit: () => world.pass(1_500_000) });
     await gate.load(VIPS);
     expect(await renewFor(gate, 1_500_000)).toMatchObject({ outcome: "refused", refusal: "lease-passed" });
@@ -190,7 +190,7 @@ describe.each([
     });
   });
 
-  test("shutting overtakes a renewal under way", async () => {
+  test("closing cancels a renewal in flight", async () => {
     let shutting: Promise<unknown> | undefined;
     const gate = world.gate({
       beforeCommit: () => {
@@ -203,7 +203,7 @@ describe.each([
     expect(world.answers("10.9.0.100")).toBe(false);
   });
 
-  test("a restarted process adopts the tables without a hole and without an opening", async () => {
+  test("a restarted process adopts the tables without closing or opening anything", async () => {
     const first = world.gate();
     await first.load(VIPS);
     const leaseEndUs = world.nowUs() + 5_000_000;
@@ -230,7 +230,7 @@ describe.each([
     expect((await gate.inspect()).intact).toBe(true);
   });
 
-  test("a flushed ruleset is seen, refuses renewals, and is written again shut", async () => {
+  test("a flushed ruleset is detected, refuses renewals, and is reloaded closed", async () => {
     const gate = world.gate();
     await gate.load(VIPS);
     await renewFor(gate, 10_000_000);
@@ -244,7 +244,7 @@ describe.each([
     expect(await renewFor(gate, 10_000_000)).toMatchObject({ outcome: "open" });
   });
 
-  test("unloading takes the tables away", async () => {
+  test("unloading removes the tables", async () => {
     const gate = world.gate();
     await gate.load(VIPS);
     await gate.unload();
@@ -252,7 +252,7 @@ describe.each([
     expect((await gate.inspect()).intact).toBe(false);
   });
 
-  test("words that are no address or device never reach nft", async () => {
+  test("invalid addresses and device names never reach nft", async () => {
     const gate = world.gate();
     const evil = { address: "10.9.0.1 }; flush ruleset", family: 4, device: "net0" } as const;
     await expect(gate.load([evil])).rejects.toMatchObject({ code: "CONFIG_INVALID" });
@@ -261,7 +261,7 @@ describe.each([
   });
 });
 
-test("renewals at a steady pace take one transaction each, and one out of time loses no more than M", async () => {
+test("steady renewals take one transaction each, and an irregular one closes at most M early", async () => {
   let nowUs = 1_000_000;
   let transactions = 0;
   const tables = new FakeTables(() => nowUs);
@@ -284,7 +284,8 @@ test("renewals at a steady pace take one transaction each, and one out of time l
   const paces = [0, 400_000, 400_000, 400_000, 450_000, 100_000, 100_000, 900_000, 900_000];
   const taken: number[] = [];
   for (const us of paces) taken.push(await renewAfter(us));
-  // Two without a pace yet, when it came too early for the permit kept, and when that had run out.
+  // A renewal takes two transactions before the interval is known, when it is too early for the spare permit, and when
+  // that has expired.
   expect(taken).toEqual([2, 2, 1, 1, 1, 2, 1, 2, 1]);
 });
 
@@ -307,7 +308,7 @@ test("renewals that take longer than half of M settle to one transaction too", a
   expect(taken).toEqual([2, 2, 1, 1, 1, 1]);
 });
 
-test("one that is prepared opens in one transaction, unless it was shut or took too long meanwhile", async () => {
+test("a prepared gate opens in one transaction, unless it was closed or the permit expired", async () => {
   let nowUs = 1_000_000;
   let transactions = 0;
   const gate = createFakeGate(
@@ -336,10 +337,10 @@ test("one that is prepared opens in one transaction, unless it was shut or took 
   expect(await open()).toBe(2);
 });
 
-test("what opened although its lease has passed by our clock is shut at once", async () => {
+test("a gate that opened after its lease ended on the local clock is closed at once", async () => {
   let nowUs = 1_000_000;
   let transactions = 0;
-  // A kernel whose clock stands still: the permit lives, the opening takes place, and the answer comes late.
+  // The kernel's clock is stopped, so the permit stays valid and the gate opens, but the acknowledgement is late.
   const tables = new FakeTables(() => 1_000_000);
   const gate = createFakeGate(
     { nowUs: () => nowUs },

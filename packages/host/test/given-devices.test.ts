@@ -9,7 +9,7 @@ const disk = `<disk type='network' device='disk'><source protocol='nbd' name='b'
 const given = (xml: string, devices: string) =>
   givenDevices(prepareDefinition(xml, { number: 7 }).replace("</devices>", `${devices}</devices>`), xml);
 
-it("what a machine was given while it runs is told, and what of it no gate holds", () => {
+it("reports hot-plugged devices, and whether they bypass the gates", () => {
   const plain = definitionOf("a", 1);
   expect(given(plain, "")).toEqual({ names: [], passesBy: false });
   expect(given(plain, disk)).toEqual({ names: ["disk vdb (nbd:b)"], passesBy: false });
@@ -20,7 +20,7 @@ it("what a machine was given while it runs is told, and what of it no gate holds
   expect(given(plain, "<hostdev mode='subsystem' type='usb'/>")).toMatchObject({ passesBy: true });
 });
 
-it("what its definition has is nothing that it was given, whatever libvirt calls it", () => {
+it("devices in the definition are not reported as hot-plugged, whatever libvirt names them", () => {
   const port = "<virtualport type='openvswitch'/>";
   const own = [nic("direct", "macvtap0"), nic("bridge", "vnet3", port), "<hostdev mode='subsystem'/>"].join(
     "",
@@ -30,7 +30,7 @@ it("what its definition has is nothing that it was given, whatever libvirt calls
   expect(given(xml, nic("direct", "macvtap1"))).toMatchObject({ passesBy: true });
 });
 
-it("a NIC on a libvirt network is not taken for one that was plugged in", () => {
+it("a NIC on a libvirt network is not mistaken for a hot-plugged one", () => {
   const source = "<source network='lan' bridge='vmbr0'/>";
   const xml = definitionOf("a", 1, nic("network", "", "<source network='lan'/>"));
   const live = prepareDefinition(definitionOf("a", 1), { number: 7 }).replace(
@@ -38,11 +38,11 @@ it("a NIC on a libvirt network is not taken for one that was plugged in", () => 
     `${nic("bridge", "vnet0", source)}</devices>`,
   );
   expect(givenDevices(live, xml)).toEqual({ names: [], passesBy: false });
-  // Defining it afterwards does not put the tap that it runs with behind the gate.
+  // Adding the NIC to the definition afterwards does not gate the tap that is already running.
   expect(givenDevices(live, xml, definitionOf("a", 1))).toMatchObject({ passesBy: true });
 });
 
-it("the storage of a disk that it was given is known to the gates", () => {
+it("the storage of a hot-plugged disk is known to the gates", () => {
   const xml = definitionOf("a", 1);
   const live = xml.replace("</devices>", `${disk}</devices>`);
   const running = runningDisks(xml, live) ?? "";

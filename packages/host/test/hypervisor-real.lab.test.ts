@@ -22,16 +22,16 @@ const UNREACHABLE = `<disk type='network' device='disk'><driver name='qemu' type
 
 const UUID = "00000000-0000-4000-8000-000000000001";
 /**
- * A boot sector that writes to its disk about 15 times a second by the BIOS, and says "." on its serial line for what
- * was taken and "E" for what was refused.
+ * A boot sector that writes to its disk through the BIOS about 15 times a second. On its serial line it prints "." for
+ * each successful write and "E" for each failed one.
  */
 const WRITER = bootSector(
   "31c08ed88ec08ed0bc007c88160082b80103bb007eb9020030f68a160082cd13b0457206ff06007eb02ebaf803eeb486b9010031d2cd15ebd6",
 );
 
 /**
- * In front of virsh: libvirtd takes a connection, stands still, is asked to destroy a machine, and dies. virsh says
- * then that it "failed to get domain".
+ * A wrapper for virsh, in which libvirtd accepts a connection, freezes, is asked to destroy a VM, and dies. virsh then
+ * prints "failed to get domain".
  */
 const DIES_WHEN_ASKED = `
 case " $* " in *" destroy "*) ;; *) exec "$@" ;; esac
@@ -46,7 +46,7 @@ until grep "failed to get domain" "$work/out" >&2; do sleep 0.02; done
 rm -r "$work"; exit 1
 `;
 
-/** Each tool that is started leaves its command line in the file. */
+/** Returns a context that appends each tool's command line to the file. */
 function logging(context: OwnLibvirtd["context"], file: string): OwnLibvirtd["context"] {
   const prefix = ["sh", "-c", 'echo "$*" >> "$0"; exec "$@"', file];
   return { ...context, commandPrefix: [...prefix, ...(context.commandPrefix ?? [])] };
@@ -110,7 +110,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
 
   hypervisorSuite(() => world);
 
-  it("tell what runs however much that is in all", async () => {
+  it("list the running VMs, however large their XML is in total", async () => {
     const long = (name: string, index: number) =>
       prepared(name, index).replace(
         "</name>",
@@ -123,7 +123,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     expect((await world.hypervisor.definitions()).map(({ name }) => name).sort()).toEqual(["a", "b", "kept"]);
   });
 
-  it("tell a guest's panic and its watchdog from a pause, whatever blanks the VM's name has", async () => {
+  it("distinguish a guest's panic and its watchdog from a pause, even with spaces in the VM's name", async () => {
     const name = "Home  Server 1";
     const hypervisor = driver();
     await new Promise((resolve) => hypervisor.onChange(resolve));
@@ -151,7 +151,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     expect(await world.there().inspect()).toEqual([{ name, state: "incoming-complete" }]);
   });
 
-  it("run each machine as its own user, and leave no process behind a destroyed one", async () => {
+  it("run each VM as its own user, and leave no process behind a destroyed one", async () => {
     const number = vmNumber(UUID);
     await world.hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number }));
     const user = async () => (await shell("ps -o uid= -C qemu-system-x86_64 || true")).trim();
@@ -186,7 +186,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     expect(await world.hypervisor.inspect()).toMatchObject([{ name: "a", state: "running" }]);
   });
 
-  it("stay off a bridge that somebody has taken them from", async () => {
+  it("do not reattach a tap that was deliberately taken off its bridge", async () => {
     await world.hypervisor.start("a", prepareDefinition(definitionOf("a", 1), { number: vmNumber(UUID) }));
     const tap = tapName(vmNumber(UUID), 0);
     await shell(`ip link set ${tap} nomaster`);
@@ -251,14 +251,14 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     expect(await world.hypervisor.snapshots("a")).toEqual([]);
   });
 
-  it("tell a libvirtd that is not there from a machine that is not", async () => {
+  it("distinguish a missing libvirtd from a missing VM", async () => {
     const nowhere = createRealHypervisor(own.context, { uri: `${URI}?socket=/run/nobody`, timeoutMs: 3000 });
     const answer = await nowhere.inspect().catch((error: unknown) => (error as { code: string }).code);
     expect(answer).toBe("HYPERVISOR_DOWN");
     await nowhere.close();
   });
 
-  it("are asked for the states without a new process each time, and not believed once libvirtd is gone", async () => {
+  it("report states without a new process each time, and fail once libvirtd is gone", async () => {
     const dying = await startLibvirtd();
     const log = join(tmpdir(), `tools-${process.pid}`);
     const hypervisor = createRealHypervisor(logging(dying.context, log), { uri: URI });
@@ -288,7 +288,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     expect(readFileSync(log, "utf8").match(/ shutdown a$/gm)).toHaveLength(2);
   });
 
-  it("take no machine for gone when libvirtd dies before it has answered", async () => {
+  it("do not report a VM as destroyed when libvirtd dies before answering", async () => {
     const dying = await startLibvirtd();
     const { context, insideContext, libvirtdPid } = dying;
     const prefix = ["sh", "-c", DIES_WHEN_ASKED, String(libvirtdPid)];
@@ -309,7 +309,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     }
   });
 
-  it("mean the machine of that name, not the domain of that number", async () => {
+  it("treat a numeric VM name as a name, not as a domain id", async () => {
     const { hypervisor } = world;
     const start = (name: string, index: number) => {
       const plain = definitionOf(name, index);
@@ -328,7 +328,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     expect(await hypervisor.inspect()).toEqual([{ name: "a", state: "running" }]);
   });
 
-  it("a guest whose connections were reset while it was paused goes on without having seen an error", async () => {
+  it("a guest whose connections were reset while it was paused continues without an I/O error", async () => {
     const { hypervisor } = world;
     await shell(`
       truncate -s 16M /run/disk.raw
@@ -348,7 +348,7 @@ describe("libvirt and QEMU", { timeout: 60_000 }, () => {
     await hypervisor.pause("a");
     await shell("ss -K dst 127.0.0.1 dport = 10810");
     const before = (await said()).length;
-    // Paused again by itself, it is resumed again; each time by the event.
+    // Whenever QEMU pauses the guest again, the lifecycle event resumes it.
     const resumePaused = async (): Promise<void> => {
       const [machine] = await hypervisor.inspect();
       if (machine?.state === "paused") await hypervisor.resume("a");

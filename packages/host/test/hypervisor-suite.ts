@@ -2,25 +2,25 @@ import { describe, expect, it } from "vitest";
 import { type Hypervisor, vmNumber, prepareDefinition } from "../src/index.ts";
 import type { MigrationTarget } from "../src/hypervisor/hypervisor.ts";
 
-/** A host with an own hypervisor, and what a test may do to it from outside. */
+/** A host with its own hypervisor, and the actions that a test can apply to it from outside. */
 export interface HypervisorWorld {
   readonly hypervisor: Hypervisor;
-  /** Another driver of the same host, as after a restart of our process. */
+  /** Returns another driver for the same host, as after a process restart. */
   another(): Hypervisor;
-  /** A definition of libvirt's own, started with the host. */
+  /** Defines a persistent domain with autostart, outside Quorate. */
   keep(name: string, xml: string): Promise<void>;
-  /** Somebody gives the running machine a second interface. */
+  /** Hot-plugs a second interface into the running VM. */
   plug(name: string): Promise<void>;
-  /** The host's network is restarted, which makes its bridge anew, while only this machine runs. */
+  /** Recreates the host's bridge, as a network restart does. Only this VM may be running. */
   remakeBridge(name: string): Promise<void>;
-  /** The guest's process ends by itself. */
+  /** Kills the guest's process. */
   endGuest(name: string): Promise<void>;
-  /** Libvirtd answers nobody until `resumeDaemon`. */
+  /** Makes libvirtd hang until `resumeDaemon`. */
   hangDaemon(): void;
   resumeDaemon(): void;
   /** A disk whose storage does not answer. */
   unreachableDisk: { xml: string; source: string };
-  /** Another host, and where it takes machines. */
+  /** The migration target. `there` returns a driver for that host. */
   readonly target: MigrationTarget;
   there(): Hypervisor;
 }
@@ -46,14 +46,14 @@ async function refusal(act: Promise<unknown>): Promise<string> {
   return "done";
 }
 
-/** What every hypervisor promises; the fake is trusted because it passes the same. */
+/** The contract of every hypervisor. The fake is trusted because it passes the same tests. */
 export function hypervisorSuite(world: () => HypervisorWorld): void {
   const states = async () => {
     const seen = await world().hypervisor.inspect();
     return seen.map(({ name, state }) => `${name} ${state}`);
   };
 
-  describe("machines", () => {
+  describe("VMs", () => {
     it("are started, paused, resumed and destroyed, each seen at once and by another driver too", async () => {
       const { hypervisor } = world();
       await hypervisor.start("a", prepared("a", 1));
@@ -68,7 +68,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
       expect(await refusal(hypervisor.destroy("a"))).toBe("done");
     });
 
-    it("are told apart by name and by UUID", async () => {
+    it("must have a unique name and a unique UUID", async () => {
       const { hypervisor } = world();
       await hypervisor.start("a", prepared("a", 1));
       expect(await refusal(hypervisor.start("a", prepared("a", 2)))).toBe("MACHINE_EXISTS");
@@ -77,7 +77,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
       await hypervisor.destroy("a");
     });
 
-    it("that are not there are neither paused nor resumed", async () => {
+    it("that do not exist cannot be paused or resumed", async () => {
       const { hypervisor } = world();
       expect(await refusal(hypervisor.pause("nobody"))).toBe("MACHINE_UNKNOWN");
       expect(await refusal(hypervisor.resume("nobody"))).toBe("MACHINE_UNKNOWN");
@@ -85,7 +85,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
       expect(await refusal(hypervisor.cancelMigration("nobody"))).toBe("done");
     });
 
-    it("can be started paused, and are announced whether they are there or not", async () => {
+    it("can be started paused, and announcing succeeds whether they exist or not", async () => {
       const { hypervisor } = world();
       await hypervisor.start("a", prepared("a", 1), { paused: true });
       expect(await hypervisor.inspect()).toMatchObject([{ name: "a", state: "paused", held: true }]);
@@ -96,14 +96,14 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
       expect(await hypervisor.migrationProgress("a")).toBeNull();
     });
 
-    it("that do not answer a shutdown are ended after the grace", async () => {
+    it("that ignore a shutdown are destroyed after the grace period", async () => {
       const { hypervisor } = world();
       await hypervisor.start("deaf", prepared("deaf", 3));
       expect(await hypervisor.shutDown("deaf", 300)).toBe(false);
       expect(await states()).toEqual([]);
     });
 
-    it("are not started from what is no definition, nor without their storage", async () => {
+    it("are not started from an invalid definition, or without their storage", async () => {
       const { hypervisor, unreachableDisk } = world();
       expect(await refusal(hypervisor.start("a", "<domain><name>a</name>"))).toBe("DEFINITION_BROKEN");
       const without = hypervisor.start("a", prepared("a", 1, unreachableDisk.xml));
@@ -112,8 +112,8 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     });
   });
 
-  describe("machines on the move", () => {
-    it("are gone here, and wait there for a word; once resumed they are like any other", async () => {
+  describe("live-migrated VMs", () => {
+    it("leave the source, wait paused on the target, and behave normally once resumed", async () => {
       const { hypervisor, there, target } = world();
       const other = there();
       const seen = async () => (await other.inspect()).map(({ name, state }) => `${name} ${state}`);
@@ -121,7 +121,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
       await hypervisor.migrate("a", target);
       expect(await hypervisor.inspect()).toEqual([]);
       expect(await seen()).toEqual(["a incoming-complete"]);
-      // Another life of our process there finds the same.
+      // A restarted process on the target sees the same state.
       expect(await there().inspect()).toEqual([{ name: "a", state: "incoming-complete" }]);
       await other.resume("a");
       expect(await seen()).toEqual(["a running"]);
@@ -131,7 +131,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
       await other.destroy("a");
     });
 
-    it("run on where they were when the other host does not take them", async () => {
+    it("keep running on the source when the target refuses them", async () => {
       const { hypervisor, there, target } = world();
       await there().start("a", prepared("a", 1));
       await hypervisor.start("a", prepared("a", 1));
@@ -143,7 +143,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     });
   });
 
-  it("tells of every change, a guest's own end included", async () => {
+  it("reports every change, including a guest that dies", async () => {
     const { hypervisor, endGuest } = world();
     let wake: () => void = () => {};
     let told = 0;
@@ -162,7 +162,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
         });
       }
     };
-    // It tells that it listens; what happens from then on is told too.
+    // The first callback shows that the listener is connected. Later changes are reported too.
     await until(async () => told > 0);
     await hypervisor.start("a", prepared("a", 1));
     await until(async () => (await states()).length === 1 && told > 1);
@@ -172,7 +172,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     await listener.close();
   });
 
-  it("says what a machine runs with now, and by a mark when to look again", async () => {
+  it("returns a VM's live XML, and a stamp that changes with it", async () => {
     const { hypervisor } = world();
     await hypervisor.start("a", prepared("a", 1));
     const interfaces = async () => {
@@ -189,7 +189,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     expect([await interfaces(), await hypervisor.liveMark("a")]).toEqual([null, null]);
   });
 
-  it("puts a machine back on its bridge when that was made anew, and leaves what is as it was", async () => {
+  it("reattaches a VM to a recreated bridge, and otherwise changes nothing", async () => {
     const { hypervisor, remakeBridge } = world();
     await hypervisor.start("a", prepared("a", 1));
     expect(await hypervisor.replug(["nobody", "a"])).toEqual([]);
@@ -199,7 +199,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     await hypervisor.destroy("a");
   });
 
-  it("knows what libvirt keeps, and takes its autostart away", async () => {
+  it("lists persistent domains, switches their autostart, and renames them", async () => {
     const { hypervisor, keep } = world();
     await keep("kept", definitionOf("kept", 9));
     const find = async () => (await hypervisor.definitions()).find(({ name }) => name === "kept");
@@ -219,7 +219,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     }
   });
 
-  it("knows what runs and is kept nowhere, too", async () => {
+  it("lists transient domains too", async () => {
     const { hypervisor } = world();
     await hypervisor.start("fleeting", prepared("fleeting", 8));
     const known = (await hypervisor.definitions()).find(({ name }) => name === "fleeting");
@@ -229,7 +229,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     expect((await hypervisor.definitions()).some(({ name }) => name === "fleeting")).toBe(false);
   });
 
-  it("says how much room there is", async () => {
+  it("reports the host's capacity", async () => {
     const { hypervisor } = world();
     const { memoryMib, vcpus } = await hypervisor.capacity();
     expect(memoryMib).toBeGreaterThan(100);
@@ -237,7 +237,7 @@ export function hypervisorSuite(world: () => HypervisorWorld): void {
     await hypervisor.warmUp();
   });
 
-  it("says that libvirt hangs, and goes on when it answers again", async () => {
+  it("reports that libvirt hangs, and recovers when it answers again", async () => {
     const { hypervisor, hangDaemon, resumeDaemon } = world();
     hangDaemon();
     expect(await refusal(hypervisor.inspect())).toBe("HYPERVISOR_DOWN");

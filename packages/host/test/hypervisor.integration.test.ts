@@ -73,7 +73,7 @@ const codeOf = (act: () => unknown): string => {
 describe("a definition", () => {
   const plain = definitionOf("vm1", 1, UNREACHABLE);
 
-  it("is read as far as we care", () => {
+  it("is parsed into the fields that Quorate uses", () => {
     const number = vmNumber("00000000-0000-4000-8000-000000000001");
     const image = {
       kind: "network",
@@ -92,7 +92,7 @@ describe("a definition", () => {
     });
   });
 
-  it("has disks below a mount that all hosts share, which are everywhere and which no gate holds", () => {
+  it("has shared, ungated disks below a shared mount", () => {
     const disk = (file: string) =>
       `<disk type='file' device='disk'><source file='${file}'/><target dev='vdb'/></disk>`;
     const read = (file: string) => {
@@ -109,7 +109,7 @@ describe("a definition", () => {
       expect(read(path).kind, path).toBe("local");
   });
 
-  it("names what no lease of a machine fences", () => {
+  it("lists what a VM's lease cannot fence", () => {
     const local = "<disk type='file' device='disk'><source file='/a.img'/><target dev='vdb'/></disk>";
     const direct = "<interface type='direct'><source dev='eth0'/></interface>";
     const virtualSwitch =
@@ -128,7 +128,7 @@ describe("a definition", () => {
     ]);
   });
 
-  it("is refused with the place and what to do", () => {
+  it("is refused with the position and the cause", () => {
     expect(codeOf(() => readDefinition("<domain>\n<name>x</nam></domain>", "f.xml"))).toMatch(
       /^DEFINITION_BROKEN f\.xml:2:\d+: /,
     );
@@ -144,13 +144,13 @@ describe("a definition", () => {
     );
   });
 
-  it("is started as a user of its own, on taps that the gate knows, whatever it said before", () => {
+  it("is started as the VM's own user and with gated taps, whatever it specified", () => {
     const own = "<seclabel type='static' model='dac'><label>+0:+0</label></seclabel></domain>";
     const number = vmNumber("00000000-0000-4000-8000-000000000001");
     const xml = prepareDefinition(plain.replace("</domain>", own), { number });
     expect(xml.match(/<seclabel/g)).toHaveLength(1);
     expect(xml).toContain(`<label>+${vmUser(number)}:+${vmUser(number)}</label>`);
-    // As virsh prints it of a running machine; a host without AppArmor would refuse it.
+    // virsh prints this label for a running VM, and a host without AppArmor would refuse it.
     const made =
       "<seclabel type='dynamic' model='apparmor' relabel='yes'><label>libvirt-1</label></seclabel></domain>";
     expect(prepareDefinition(plain.replace("</domain>", made), { number })).not.toContain("apparmor");
@@ -166,7 +166,7 @@ describe("a definition", () => {
         "path=",
       );
     expect(prepareDefinition(agent("/srv/a.sock"), { number })).toContain('path="/srv/a.sock"');
-    // Who runs a guest by KVM must be let into its device.
+    // A KVM guest needs the group that may open /dev/kvm.
     const byKvm = prepareDefinition(plain.replace("type='qemu'", "type='kvm'"), { number });
     expect(byKvm).toContain(`<label>+${vmUser(number)}:kvm</label>`);
     expect(xml).toContain(`<target dev="${tapName(number, 0)}"/>`);
@@ -174,7 +174,7 @@ describe("a definition", () => {
     expect(readDefinition(xml, "f")).toEqual(readDefinition(plain, "f"));
   });
 
-  it("is started so that its guest never sees an error of the network, unless it says how it wants it", () => {
+  it("is started so that storage errors pause the guest, unless it sets its own error policy", () => {
     const disk = (driver: string) => UNREACHABLE.replace("<source", `${driver}<source`);
     const started = (driver: string) => prepareDefinition(definitionOf("a", 1, disk(driver)), { number: 1 });
     const stop = 'error_policy="stop" rerror_policy="stop"/>';
@@ -185,7 +185,7 @@ describe("a definition", () => {
     );
   });
 
-  it("names the disks whose connections it does not name", () => {
+  it("lists the disks whose connections it does not name", () => {
     const ceph = UNREACHABLE.replace("nbd", "rbd");
     const nowhere = "<disk type='network'><source protocol='rbd' name='p/i'/><target dev='vdb'/></disk>";
     const based = UNREACHABLE.replace("vda", "vdc").replace(
@@ -200,8 +200,8 @@ describe("a definition", () => {
   });
 });
 
-describe("what libvirt says", () => {
-  it("of states: no process, no machine; what a migration left is told from what was paused", () => {
+describe("libvirt's output", () => {
+  it("on states omits domains without a process, and distinguishes a migration from a pause", () => {
     const text = ["a 1 1", "b 3 1", "c 3 2", "d 3 11", "e 5 1", "f 4 1", "g 6 1"]
       .map((each) => each.split(" "))
       .map(([name, state, reason]) => `Domain: '${name}'\n  state.state=${state}\n  state.reason=${reason}\n`)
@@ -216,13 +216,13 @@ describe("what libvirt says", () => {
     ]);
   });
 
-  it("in a virsh that stays open counts only when nothing else is said", () => {
+  it("in a long-lived virsh counts only if it contains nothing else", () => {
     const states = "Domain: 'a'\n  state.state=1\n  state.reason=1\n";
     const [asked, end] = ["virsh # domstats --state --list-active\n", "virsh # quorate_end_7\n"];
     const running = [{ name: "a", process: "running" }];
     expect(statesInSession(asked + states + end)).toEqual(running);
     expect(statesInSession(asked + end)).toEqual([]);
-    // One that was built without readline repeats nothing.
+    // A virsh that was built without readline does not echo commands.
     expect(statesInSession(`virsh # ${states}virsh # `)).toEqual(running);
     for (const unfinished of ["", "virsh # ", asked, asked + states])
       expect(statesInSession(unfinished)).toBeNull();
@@ -230,7 +230,7 @@ describe("what libvirt says", () => {
     expect(statesInSession(`${asked}error: Reconnected to the hypervisor\n${states}${end}`)).toBeNull();
   });
 
-  it("of jobs: who leaves, who arrives, who has arrived", async () => {
+  it("on jobs shows which VMs are leaving, are arriving or have arrived", async () => {
     const moved =
       "Job type:         Completed\nOperation:        Incoming migration\nTime elapsed:     2670         ms\n";
     const leaves = "Job type:         Unbounded\nOperation:        Outgoing migration\n";
@@ -247,7 +247,7 @@ describe("what libvirt says", () => {
     );
   });
 
-  it("tells a pause on purpose from a guest that stands still for a trouble", () => {
+  it("distinguishes a deliberate pause from one caused by a failure", () => {
     const block = (name: string, reason: number) =>
       `Domain: '${name}'\n  state.state=3\n  state.reason=${reason}\n\n`;
     expect(parseDomainStates(block("backup", 1) + block("dump", 4) + block("full disk", 5))).toEqual([
@@ -260,7 +260,7 @@ describe("what libvirt says", () => {
     ]);
   });
 
-  it("says how a machine ended", () => {
+  it("shows how a VM ended", () => {
     const event = (words: string) => endIn(`event 'lifecycle' for domain 'a': ${words}`);
     expect(event("Stopped Shutdown")).toEqual({ name: "a", how: "shut-down" });
     expect(event("Stopped Destroyed")).toEqual({ name: "a", how: "destroyed" });
@@ -272,13 +272,13 @@ describe("what libvirt says", () => {
     expect(endIn("listening")).toBeNull();
   });
 
-  it("names what runs apart from what is only defined", () => {
+  it("distinguishes running domains from inactive ones", () => {
     const running = "<domain type='qemu' id='3'>\n  <name>a</name>\n</domain>";
     const defined = "<domain type='qemu'>\n  <name>b</name>\n</domain>";
     expect([running, defined].map(nameOfRunning)).toEqual(["a", null]);
   });
 
-  it("of failures becomes a code and a remedy, in its own words", () => {
+  it("on failures becomes a code and a remedy, and keeps the original message", () => {
     const words =
       "failed to connect to the hypervisor\nFailed to connect socket to '/run/libvirt/libvirt-sock'";
     expect(meaningOf("list", words).code).toBe("HYPERVISOR_DOWN");
@@ -303,8 +303,8 @@ describe("what libvirt says", () => {
 });
 
 describe("a host that is being shut down", () => {
-  it("is given no machine any more", async () => {
-    // Says what systemd says then; anything else would be there to be found.
+  it("starts no more VMs", async () => {
+    // The stub answers as systemd would in that state, and lets every other tool succeed.
     const says = (state: string) => [
       "sh",
       "-c",
@@ -321,7 +321,7 @@ describe("a host that is being shut down", () => {
 });
 
 describe("libvirt", () => {
-  it("is absent only while its folder in /run is empty, or missing on the host itself", async ({
+  it("is absent only while its directory in /run is empty, or missing on the host itself", async ({
     onTestFinished,
   }) => {
     const run = mkdtempSync(join(tmpdir(), "quorate-run-"));
@@ -341,7 +341,7 @@ describe("libvirt", () => {
   });
 });
 
-describe("who is on the move", () => {
+describe("the migration tracker", () => {
   const none = { leaving: false, arriving: false, arrived: false };
   const nobody = async () => new Map();
   const asked = (jobs: Partial<typeof none>) => async (domains: readonly DomainProcess[]) =>
@@ -352,7 +352,7 @@ describe("who is on the move", () => {
     ask: Parameters<Moves["judge"]>[1],
   ) => (await moves.judge([{ name: "a", process }], ask)).map(({ state }) => state);
 
-  it("is asked of libvirt once in a life for those that run, and as long as one leaves", async () => {
+  it("queries running VMs once per incarnation, and again while one is migrating away", async () => {
     const moves = new Moves();
     expect(await stateIn(moves, "running", asked({ leaving: true }))).toEqual(["migrating"]);
     expect(await stateIn(moves, "running", asked({}))).toEqual(["running"]);
@@ -360,12 +360,12 @@ describe("who is on the move", () => {
     expect(await stateIn(moves, "running", never)).toEqual(["running"]);
   });
 
-  it("hides nobody when one whose QEMU hangs keeps libvirt from an answer", async () => {
+  it("still reports VMs when a hung QEMU blocks libvirt's answer", async () => {
     const moves = new Moves();
     expect(await stateIn(moves, "running", () => Promise.reject(new Error("hangs")))).toEqual(["running"]);
   });
 
-  it("does not forget that a copy came by a move when libvirt does, until it runs", async () => {
+  it("remembers that an instance arrived by migration until it runs, even if libvirt forgets", async () => {
     const moves = new Moves();
     expect(await stateIn(moves, "starting", nobody)).toEqual(["incoming"]);
     expect(await stateIn(moves, "between", asked({ arriving: true }))).toEqual(["incoming"]);
@@ -374,7 +374,7 @@ describe("who is on the move", () => {
     expect(await stateIn(moves, "paused", asked({}))).toEqual(["paused"]);
   });
 
-  it("has libvirt forget the arrival too, when a look finds the copy running before its resume has answered", async () => {
+  it("makes libvirt forget the arrival too, when a poll finds the instance running before resume has returned", async () => {
     const moves = new Moves();
     expect(await stateIn(moves, "paused", asked({ arrived: true }))).toEqual(["incoming-complete"]);
     await stateIn(moves, "running", () => Promise.reject(new Error("hangs")));
@@ -387,7 +387,7 @@ describe("who is on the move", () => {
     expect(commands).toEqual([expect.stringContaining("domjobinfo 'a' --completed; ")]);
   });
 
-  it("does not take a target for a source when its move ends between the two questions", async () => {
+  it("does not mistake a target for a source when the migration ends between the two queries", async () => {
     const moves = new Moves();
     expect(await stateIn(moves, "between", asked({ arriving: false, arrived: true }))).toEqual(["incoming"]);
     expect(await stateIn(moves, "paused", asked({}))).toEqual(["incoming-complete"]);
@@ -397,7 +397,7 @@ describe("who is on the move", () => {
     );
   });
 
-  it("is known of what this process moves itself, and doubted after a failure", async () => {
+  it("knows its own migrations without a query, and queries libvirt after one has failed", async () => {
     const moves = new Moves();
     await stateIn(moves, "running", asked({}));
     const failed = moves.carry("a", async () => {

@@ -63,7 +63,7 @@ describe("libvirt's networks, pools and secrets", { timeout: 120_000 }, () => {
     rmSync(work, { recursive: true, force: true });
   });
 
-  it("carry a VM of virt-install to a host with another bridge and no pool, live and by a new start", async () => {
+  it("let a virt-install VM migrate to, and restart on, a host with another bridge and no pool", async () => {
     const admin = "tgtadm --lld iscsi";
     await shell(
       0,

@@ -12,7 +12,7 @@ function told(devices: string): [string, string][] {
   return liveObstacles(xml, readDefinition(xml, "a", ["/srv/nfs"])).map(({ why, hint }) => [why, hint]);
 }
 
-it("a machine on a storage that every host reaches can go on elsewhere", () => {
+it("a VM on storage that every host reaches can be live-migrated", () => {
   expect(told(network)).toEqual([]);
 });
 
@@ -33,11 +33,11 @@ it.each([
     "virsh detach-device",
   ],
   ["<filesystem type='mount'/>", "it has a folder of this host", "quorate vm define --domain a"],
-])("what keeps it is named, with what to do: %s", (devices, why, hint) => {
+])("names the obstacle and its remedy: %s", (devices, why, hint) => {
   expect(told(devices)).toEqual([[expect.stringContaining(why), expect.stringContaining(hint)]]);
 });
 
-it("a guest that was given its host's processor as it is wants the same", () => {
+it("a guest with a passed-through host CPU needs the same CPU on the target", () => {
   const xml = definitionOf("a", 1);
   expect(needsSameProcessor(xml)).toBe(false);
   expect(needsSameProcessor(xml.replace("<devices>", "<cpu mode='host-passthrough'/><devices>"))).toBe(true);

@@ -22,7 +22,7 @@ import { createRealLockFile } from "../src/lock-file/real-lock-file.ts";
 
 interface World {
   lock(): LockFile;
-  /** What others put there. */
+  /** Writes the file, as another program might. */
   put(text: string): void;
   putLink(): void;
   putUntrusted(text: string): void;
@@ -47,7 +47,7 @@ function fakeWorld(): World {
 
 function realWorld(): World {
   const directory = mkdtempSync(path.join(tmpdir(), "quorate-lock-"));
-  // A file system of its own, sticky and open to all as /tmp is.
+  // The directory is its own file system, sticky and world-writable like /tmp.
   execFileSync("mount", ["-t", "tmpfs", "-o", "size=64k,mode=1777", "none", directory]);
   const where = path.join(directory, ".lock.vmmgr.service");
   return {
@@ -62,7 +62,7 @@ function realWorld(): World {
       try {
         writeFileSync(path.join(directory, "big"), Buffer.alloc(1_000_000));
       } catch {
-        // Full now, as wanted.
+        // The file system is now full, as intended.
       }
     },
     end: () => {
@@ -94,7 +94,7 @@ describe.each([
   });
 
   test.each(["", "relocated\n", "{", "12", "null", '{"term":-1,"node":1}', '{"node":1}'])(
-    "somebody else's text %j is present without a term",
+    "another program's text %j counts as present, without a term",
     async (text) => {
       world.put(text);
       expect(await world.lock().read()).toEqual({ kind: "foreign" });
@@ -111,14 +111,14 @@ describe.each([
     await expect(world.lock().remove()).rejects.toMatchObject(refused);
   });
 
-  test("another user's file counts for nothing", async () => {
+  test("another user's file is untrusted", async () => {
     world.putUntrusted('{"term":1,"node":1}');
     expect(await world.lock().read()).toEqual({ kind: "untrusted" });
     await world.lock().write({ term: 2, node: 1 });
     expect(await world.lock().read()).toMatchObject({ kind: "ours" });
   });
 
-  test("a full disk is named, and what stood there stays", async () => {
+  test("a full disk is reported, and the old content stays", async () => {
     await world.lock().write({ term: 1, node: 1 });
     world.fill();
     await expect(world.lock().write({ term: 2, node: 1 })).rejects.toMatchObject({ code: "DISK_FULL" });
@@ -133,13 +133,13 @@ describe("the real lock file", () => {
   });
   afterEach(() => rmSync(directory, { recursive: true }));
 
-  test("leaves nothing but itself, readable by others", async () => {
+  test("leaves no temporary file behind", async () => {
     await createRealLockFile(path.join(directory, "lock")).write({ term: 1, node: 1 });
     expect(readdirSync(directory)).toEqual(["lock"]);
     expect(readFileSync(path.join(directory, "lock"), "utf8")).toBe('{"term":1,"node":1}\n');
   });
 
-  test("a link where a folder should be is refused, unless only root can have made it", async () => {
+  test("a link in place of a directory is refused, unless only root can have created it", async () => {
     mkdirSync(path.join(directory, "real"));
     mkdirSync(path.join(directory, "open"));
     chmodSync(path.join(directory, "open"), 0o1777);
@@ -152,7 +152,7 @@ describe("the real lock file", () => {
     expect(existsSync(path.join(directory, "real", "lock"))).toBe(true);
   });
 
-  test("a missing folder, a folder in its place and a relative path are errors with a remedy", async () => {
+  test("a missing directory, a directory in its place and a relative path are configuration errors", async () => {
     const wrong = { code: "CONFIG_INVALID" };
     await expect(createRealLockFile(path.join(directory, "no", "lock")).read()).rejects.toMatchObject(wrong);
     mkdirSync(path.join(directory, "lock"));
@@ -163,12 +163,12 @@ describe("the real lock file", () => {
     await expect(createRealLockFile(`${directory}/../lock`).read()).rejects.toMatchObject(wrong);
   });
 
-  test("a named pipe in its place does not hold the reader up", async () => {
+  test("a named pipe in its place does not block the reader", async () => {
     execFileSync("mkfifo", [path.join(directory, "lock")]);
     expect(await createRealLockFile(path.join(directory, "lock")).read()).toEqual({ kind: "foreign" });
   });
 
-  test("a link exchanged for the file again and again is never followed", async () => {
+  test("a link that is repeatedly swapped in for the file is never followed", async () => {
     const where = path.join(directory, "lock");
     const victim = path.join(directory, "victim");
     writeFileSync(victim, "precious");

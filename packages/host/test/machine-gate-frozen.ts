@@ -1,4 +1,4 @@
-// Run by machine-gate-rounds.ts: opens one machine for one lease, says when it ends, and stops itself (SIGSTOP).
+// Run by `leaseRound`. It opens one VM's gate for one lease, prints the lease's end, and stops itself (SIGSTOP).
 // Arguments: network namespace, lease and permit in microseconds.
 import { createRealVmGate } from "../src/machine-gate/real-machine-gate.ts";
 import { monotonicNowUs } from "../src/tools/host-context.ts";

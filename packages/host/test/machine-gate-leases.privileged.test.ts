@@ -19,7 +19,7 @@ function open(world: MachineWorld, gate: VmGate) {
 describe.each([
   ["fake", fakeVmWorld],
   ["real", (): MachineWorld => new RealVmWorld()],
-] as const)("the %s gate, towards a server that nothing names", (_name, makeWorld) => {
+] as const)("the %s gate, towards a server that no definition names", (_name, makeWorld) => {
   let world: MachineWorld;
   let gate: VmGate;
   beforeEach(async () => {
@@ -125,7 +125,7 @@ describe("the gate on this kernel", () => {
     return join(directory, "file");
   };
 
-  test("reads neither the noted connections nor the rules of other tables", async () => {
+  test("reads neither the recorded connections nor the rules of other tables", async () => {
     const nft = (command: string) => world.cable.inHost("nft", command);
     nft("add element inet quorate_machines flow4 { 10.77.0.1 . 1 }");
     nft("add element inet quorate_machines flow6 { fd77::1 . 1 }");
@@ -152,7 +152,7 @@ describe("the gate on this kernel", () => {
     await next.shut(["alpha"]);
     expect((await next.inspect()).open).toEqual([]);
 
-    // Under another number it was never loaded.
+    // The VM was never loaded under this other number.
     await expect(load({ ...LEASED, number: 77 })).rejects.toMatchObject({ code: "TOOL_FAILED" });
     await expect(open(world, next)).rejects.toMatchObject({ code: "USAGE" });
   });
@@ -225,7 +225,7 @@ describe("the gate on this kernel", () => {
     expect(server.said).toEqual(["listening", "with", "last"]);
   });
 
-  test("lets people connect to a VM's display or serial port under the lease, and takes none of them for a server", async () => {
+  test("lets clients connect to a VM's display or serial port under the lease, and does not list them as servers", async () => {
     const display = world.talk([
       ...world.asUser(ALPHA_USER),
       ...node(`require("net").createServer((socket) => socket.on("error", () => {}).write("hello\\n"))
@@ -248,7 +248,7 @@ describe("the gate on this kernel", () => {
     }
   });
 
-  // The set-up installs QEMU and tgt only on x86-64.
+  // The setup installs QEMU and tgt only on x86-64.
   test.runIf(process.arch === "x64")(
     "stops QEMU's writes to an iSCSI portal that it was redirected to",
     async () => {

@@ -10,7 +10,7 @@ import { ALPHA, BETA, fakeVmWorld, type MachineWorld, RealVmWorld, STORAGE } fro
 
 const PERMIT_US = 200_000;
 const [WITHIN = { address: "", port: 0 }, ELSEWHERE = { address: "", port: 0 }] = STORAGE;
-/** Some lie in others, as they do when a configuration changes while machines run. */
+/** Some of these overlap, as happens when the configuration changes while VMs run. */
 const NETWORKS: readonly StorageNetwork[] = [
   { network: "10.9.0.0/24", ports: "3300,6800-7300" },
   { network: "10.9.0.0/16", ports: "6800-7568,10809" },
@@ -39,7 +39,7 @@ describe.each([
     return gate.renew({ open: openings, leaseEndUs: world.nowUs() + 60_000_000, permitUs: PERMIT_US });
   }
 
-  /** Who gets a connection: to a storage in the network, and to one elsewhere. */
+  /** Returns which users can connect to storage inside the network, and which to storage outside it. */
   async function connecting(): Promise<Record<string, string>> {
     const found = { within: "", elsewhere: "" };
     for (const [name, user] of Object.entries({
@@ -56,7 +56,7 @@ describe.each([
     if (world instanceof RealVmWorld) await world.server();
   }
 
-  test("lets machines in under their lease, and others always; who is confined reaches nothing else", async () => {
+  test("lets VMs in under their lease and other users always; a confined VM reaches nothing else", async () => {
     await withStorageListening();
     expect(await connecting()).toEqual({ within: "other ", elsewhere: "beta libvirts other " });
     await open(["alpha"]);
@@ -66,7 +66,7 @@ describe.each([
     expect(await gate.inspect()).toMatchObject({ intact: true, open: [{ vm: "alpha" }, { vm: "beta" }] });
   });
 
-  test("is made from one without networks, and back, while VMs would stay open", async () => {
+  test("gains and loses networks without closing any VM's gate", async () => {
     await withStorageListening();
     await gate.unload();
     await gate.load([ALPHA, BETA], [WITHIN]);
@@ -107,7 +107,7 @@ test.each([
   { network: "10.9.0.0", ports: "80" },
   { network: "::ffff:10.9.0.0/120", ports: "80" },
   { network: "10.9.0.0/24", ports: "90-80" },
-])("no such network reaches nft: %o", async (network) => {
+])("an invalid network never reaches nft: %o", async (network) => {
   const gate = fakeVmWorld().gate();
   await expect(gate.load(MACHINES, [], [network])).rejects.toMatchObject({ code: "CONFIG_INVALID" });
 });
@@ -119,7 +119,7 @@ describe("the gate on this kernel, where storage is a whole network", () => {
   });
   afterEach(() => world.end());
 
-  test("lets what others close be closed at the storage too", async () => {
+  test("lets other programs close their connections cleanly", async () => {
     await world.gate().load(MACHINES, [], NETWORKS);
     const server = await world.server();
     expect(await world.connects(OTHER, WITHIN)).toBe(true);
@@ -127,7 +127,7 @@ describe("the gate on this kernel, where storage is a whole network", () => {
     expect(await server.hear("closed")).toBe("closed 0");
   });
 
-  test("leaves a machine of libvirt's own what it is connected to, until it has ended", async () => {
+  test("lets an unmanaged VM keep its storage until it stops", async () => {
     const directory = mkdtempSync(join(tmpdir(), "quorate-processes-"));
     await world.server();
     const guest = await world.clientOf(LIBVIRT_USER, WITHIN);
@@ -149,7 +149,7 @@ describe("the gate on this kernel, where storage is a whole network", () => {
     }
   });
 
-  test("sees what another did, and puts it right", async () => {
+  test("detects tampering, and repairs it", async () => {
     const gate = world.gate();
     await gate.load(MACHINES, [], NETWORKS);
     for (const tampering of [

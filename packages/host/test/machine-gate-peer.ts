@@ -1,7 +1,8 @@
-// Both ends of a connection to a storage, for machine-gate-world.ts; orders come by standard input, a line each.
-// `server <port>`: reads from the first order on. Says: listening; read <bytes> <when>; closed <bytes>, per connection.
-// `client <address> <port>`: `write <bytes>` once, `stream <bytes>` again and again, `end`. Says: connected; wrote;
-// ended <error>.
+// Plays either end of a storage connection for `RealVmWorld`. It reads one command per line from standard input.
+// `server <port>` starts reading at its first command. It prints `listening`, `read <bytes> <time>` and `closed
+// <bytes>`.
+// `client <address> <port>` accepts `write <bytes>` (once), `stream <bytes>` (repeatedly) and `end`. It prints
+// `connected`, `wrote` and `ended <error>`.
 import { connect, createServer } from "node:net";
 import { createInterface } from "node:readline";
 
@@ -10,7 +11,7 @@ const say = (words: string): void => {
   process.stdout.write(`${words}\n`);
 };
 const orders = createInterface({ input: process.stdin });
-// Whoever gave the orders is gone.
+// The test process has exited.
 orders.once("close", () => process.exit());
 
 if (role === "server") {
@@ -50,7 +51,7 @@ if (role === "server") {
     } else if (verb === "end") {
       socket.end();
     } else {
-      // As fast as it is taken, a little at a time.
+      // Small chunks are written as fast as the socket accepts them.
       const go = (): void => {
         if (!socket.destroyed) socket.write(chunk, () => setImmediate(go));
       };

@@ -12,7 +12,7 @@ import { run } from "./namespaces.ts";
 const PERMIT_US = 200_000;
 const [STORAGE4 = { address: "", port: 0 }] = STORAGE;
 
-describe("the gate of machines on this kernel", () => {
+describe("the VM gate on this kernel", () => {
   let world: RealVmWorld;
   let gate: VmGate;
   beforeEach(async () => {
@@ -27,7 +27,7 @@ describe("the gate of machines on this kernel", () => {
     return gate.renew({ open: openings, leaseEndUs: monotonicNowUs() + us, permitUs });
   }
 
-  /** Frames that came out of the guest's card, or went into it, as its own kernel counts them. */
+  /** Returns the number of frames that the guest's NIC has received or sent. */
   function counted(machine: GatedVm, what: "rx_packets" | "tx_packets"): number {
     const guest = world.namespaceOf(machine, 0);
     const text = run("nsenter", `--net=/run/netns/${guest}`, "ip", "-s", "-j", "link", "show", "eth0");
@@ -35,14 +35,14 @@ describe("the gate of machines on this kernel", () => {
     return (what === "rx_packets" ? link?.stats64.rx.packets : link?.stats64.tx.packets) ?? -1;
   }
 
-  test("not one frame gets into a shut guest, broadcasts and the host's own included, nor out of it", async () => {
+  test("no frame enters or leaves a guest behind a closed gate, including broadcasts and the host's own", async () => {
     const guest = world.namespaceOf(UNKNOWN, 0);
     world.cable.inPeer("nft", "add table arp seen");
     world.cable.inPeer("nft", "add chain arp seen input { type filter hook input priority 0 ; }");
     world.cable.inPeer("nft", "add rule arp seen input arp saddr ip 10.9.0.14 counter");
     const before = counted(UNKNOWN, "rx_packets");
     const sent = counted(UNKNOWN, "tx_packets");
-    // The bridge itself begins to ask for groups, into every port.
+    // The bridge itself now sends multicast queries to every port.
     world.cable.inHost("ip", "link", "set", "br0", "type", "bridge", "mcast_querier", "1");
     expect(await world.hostReaches(UNKNOWN, 0)).toBe(false);
     expect(world.cable.peerSucceeds("ping", "-n", "-c", "2", "-W", "0.2", "10.9.0.14")).toBe(false);
@@ -56,7 +56,7 @@ describe("the gate of machines on this kernel", () => {
     expect(run("ip", "-n", guest, "neigh")).not.toContain("lladdr");
   });
 
-  test("guests of one host don't reach each other past a gate", async () => {
+  test("guests on one host cannot reach each other through a closed gate", async () => {
     const ping = ["ping", "-n", "-c", "1", "-W", "0.25", "10.9.0.13"];
     const fromAlpha = (): boolean => {
       try {
@@ -72,7 +72,7 @@ describe("the gate of machines on this kernel", () => {
     await expect.poll(fromAlpha).toBe(true);
   });
 
-  test("an orphan's bytes stay here also while the gate is open, and the storage hears that it is over", async () => {
+  test("an orphan's bytes are not delivered even while the gate is open, and the storage sees the connection end", async () => {
     await open(60_000_000);
     const wire = await world.wire(ALPHA, STORAGE4);
     await wire.writeMuch();
@@ -81,7 +81,7 @@ describe("the gate of machines on this kernel", () => {
     expect(await wire.arrivedAtTheEnd()).toBeLessThanOrEqual(arrived);
   });
 
-  test("a reset leaves other machines' connections alone", async () => {
+  test("a reset leaves other VMs' connections alone", async () => {
     await open(60_000_000);
     const server = await world.server();
     await world.client(ALPHA, STORAGE4);
@@ -97,7 +97,7 @@ describe("the gate of machines on this kernel", () => {
     expect(left).not.toContain(`uid:${vmUser(ALPHA.number)}`);
   });
 
-  test("a machine of libvirt's own keeps the storage that it was at first, until it has ended", async () => {
+  test("an unmanaged VM that was connected before the gate keeps its storage until it stops", async () => {
     const directory = mkdtempSync(join(tmpdir(), "quorate-processes-"));
     const [libvirts, another] = [64_055, 65_534];
     await gate.load([ALPHA, BETA], []);
@@ -114,7 +114,7 @@ describe("the gate of machines on this kernel", () => {
       const reachBoth = () =>
         Promise.all([world.connects(libvirts, STORAGE4), world.connects(another, STORAGE4)]);
       expect(await reachBoth()).toEqual([true, false]);
-      // Openings and shuts flush what is open; and no lease of ours is its affair.
+      // Renewing and closing both flush the set of open users, and must not cut the unmanaged VM off.
       const leaseEndUs = monotonicNowUs() + 60_000_000;
       const opening = { open: [{ vm: "alpha", network: true, storage: true }], leaseEndUs };
       expect(await successor.renew({ ...opening, permitUs: PERMIT_US })).toMatchObject({ outcome: "open" });
@@ -139,7 +139,7 @@ describe("the gate of machines on this kernel", () => {
     }
   });
 
-  test("renewals don't touch what flows, and two transactions suffice for fifty machines", async () => {
+  test("renewals of fifty VMs do not disturb traffic", async () => {
     const machines = Array.from({ length: 48 }, (_, index) => ({
       vm: `vm${index}`,
       number: 0x100 + index,
@@ -169,7 +169,7 @@ describe("the gate of machines on this kernel", () => {
       expect(renewal.outcome).toBe("open");
     }
     process.kill(pings.pid, "SIGINT");
-    // A single refused packet would have ended it.
+    // A single refused packet would have ended the connection.
     expect(client.said).toEqual(["connected"]);
     expect(await pings.hear("")).toBeDefined();
     await pings.closed();
@@ -184,7 +184,7 @@ describe("the gate of machines on this kernel", () => {
     ["add element inet quorate_machines user { 0 }"],
     ["insert rule bridge quorate_machines prerouting accept"],
     ["delete table bridge quorate_machines"],
-  ])("sees what another did (%s), and load puts it right, shut", async (tampering) => {
+  ])("detects tampering (%s), and load repairs it with the gate closed", async (tampering) => {
     expect((await gate.inspect()).intact).toBe(true);
     world.cable.inHost("nft", tampering);
     const seen = await gate.inspect();
@@ -194,7 +194,7 @@ describe("the gate of machines on this kernel", () => {
     expect(await gate.inspect()).toEqual({ intact: true, differences: [], open: [] });
   });
 
-  test("is adopted open where nft prints rules as 1.1 does, and seen through when they are others", async () => {
+  test("adopts open tables and still detects tampering when nft prints rules as 1.1 does", async () => {
     const directory = mkdtempSync(join(tmpdir(), "quorate-nft-"));
     const [old, now] = ["tcp flags rst / fin,syn,rst", "tcp flags \\& (fin | syn | rst) == rst"];
     const script = `#!/bin/sh\n[ "$1" = -f ] && exec /usr/sbin/nft "$@"\n/usr/sbin/nft "$@" 2>&1 | sed -u 's#${old}#${now}#'\n`;
@@ -218,7 +218,7 @@ describe("the gate of machines on this kernel", () => {
     }
   });
 
-  test("stands beside others' tables, and leaves them alone", async () => {
+  test("coexists with other tables, and leaves them alone", async () => {
     world.cable.inHost("nft", "add table ip quorate");
     expect((await gate.inspect()).intact).toBe(true);
     await gate.unload();
@@ -226,8 +226,8 @@ describe("the gate of machines on this kernel", () => {
   });
 });
 
-describe("without what it needs, the gate of machines", () => {
-  test("says that it needs root", async () => {
+describe("without its prerequisites, the VM gate", () => {
+  test("reports that it needs root", async () => {
     const commandPrefix = ["setpriv", "--reuid=65534", "--clear-groups", "--no-new-privs", "--inh-caps=-all"];
     const gate = createRealVmGate({ nowUs: monotonicNowUs, commandPrefix });
     await expect(gate.load([ALPHA], STORAGE)).rejects.toMatchObject({ code: "NOT_ROOT" });

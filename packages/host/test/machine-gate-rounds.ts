@@ -1,11 +1,11 @@
-// How long bytes still leave, how long a reset and a renewal take, on this kernel: one measurement each.
+// Measurements on the real kernel: how long bytes still leave after a freeze, and how long a reset and a renewal take.
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
 import { ALPHA, BETA, RealVmWorld, STORAGE } from "./machine-gate-world.ts";
 
 const LEASE_US = 1_500_000;
-/** What a token of one second makes of it. */
+/** The permit lifetime for a token of one second. */
 export const PERMIT_US = 50_000;
 const [STORAGE4 = { address: "", port: 0 }] = STORAGE;
 const FROZEN = fileURLToPath(new URL("./machine-gate-frozen.ts", import.meta.url));
@@ -14,7 +14,10 @@ function stateOf(pid: number): string {
   return readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.[0] ?? "";
 }
 
-/** When the last byte reached the storage and the last answer the guest, counted from the end of the lease. */
+/**
+ * Measures when the last byte reached the storage and the last reply reached the guest, relative to the end of the
+ * lease.
+ */
 export async function leaseRound(world: RealVmWorld): Promise<{ storageUs: number; networkUs: number }> {
   const server = await world.server();
   server.order("read");
@@ -40,7 +43,7 @@ export async function leaseRound(world: RealVmWorld): Promise<{ storageUs: numbe
   return { storageUs: Number(lastRead?.split(" ")[2]) - leaseEndUs, networkUs: pingUs - leaseEndUs };
 }
 
-/** How long it takes to have nothing left of a frozen process's connection with bytes queued. */
+/** Measures how long it takes to destroy a frozen process's connection with queued bytes. */
 export async function resetRound(world: RealVmWorld): Promise<number> {
   const gate = world.gate();
   await gate.load([ALPHA, BETA], STORAGE);
@@ -55,7 +58,7 @@ export async function resetRound(world: RealVmWorld): Promise<number> {
   return monotonicNowUs() - startedUs;
 }
 
-/** How long each renewal of 50 machines with two cards took. */
+/** Measures each renewal of 50 VMs with two NICs each. */
 export async function renewals(world: RealVmWorld, rounds: number): Promise<readonly number[]> {
   const gate = world.gate();
   const machines = Array.from({ length: 50 }, (_, index) => ({

@@ -4,7 +4,7 @@ import type { Readable, Writable } from "node:stream";
 
 type Child = ChildProcessByStdio<Writable, Readable, null>;
 
-/** A process of a test, whose lines are waited for. */
+/** A child process of a test, which takes commands and prints lines that the test can wait for. */
 export class Talker {
   readonly #child: Child;
   readonly #closed: Promise<unknown>;
@@ -26,7 +26,7 @@ export class Talker {
     return this.#said;
   }
 
-  /** nsenter and setpriv become the program: this is its own. */
+  /** The pid of the program itself, because nsenter and setpriv exec it. */
   get pid(): number {
     return this.#child.pid ?? 0;
   }
@@ -35,7 +35,7 @@ export class Talker {
     this.#child.stdin.write(`${line}\n`);
   }
 
-  /** The first line that begins so. */
+  /** Waits for the first output line with this prefix. */
   async hear(start: string): Promise<string> {
     for (;;) {
       const line = this.#said.find((each) => each.startsWith(start));
@@ -55,7 +55,7 @@ export class Talker {
     await this.closed();
   }
 
-  /** It has ended, and all that it said is heard. */
+  /** Resolves when the process has exited and all its output has been read. */
   closed(): Promise<unknown> {
     return this.#closed;
   }

@@ -18,21 +18,21 @@ export const STORAGE: readonly StorageEndpoint[] = [
 ];
 export const ALPHA: GatedVm = { vm: "alpha", number: 0xa, nicCount: 2 };
 export const BETA: GatedVm = { vm: "beta", number: 0xb, nicCount: 1 };
-/** A machine that has taps, and that no gate has heard of. */
+/** A VM that has taps, but is not loaded into the gate. */
 export const UNKNOWN: GatedVm = { vm: "unknown", number: 0xfff_ffff, nicCount: 1 };
 
-/** A connection of a machine's process to the storage. */
+/** A connection from a VM's process to the storage. */
 export interface Wire {
-  /** More than the storage takes as long as it does not read. */
+  /** Writes more than the storage can buffer while it is not reading. */
   writeMuch(): Promise<void>;
-  /** Ends the process; what it has written stays in the kernel. */
+  /** Kills the process. Its queued bytes stay in the kernel. */
   killProcess(): Promise<void>;
   freezeProcess(): void;
-  /** The process has nothing more to write. */
+  /** Makes the process close the connection normally. */
   endProcess(): void;
-  /** What the storage holds or has read. */
+  /** Returns the bytes that the storage has buffered or read. */
   arrived(): number;
-  /** The storage reads on, to the connection's end. */
+  /** Lets the storage read until the connection ends, and returns the total bytes. */
   arrivedAtTheEnd(): Promise<number>;
 }
 
@@ -40,9 +40,9 @@ export interface MachineWorld {
   gate(options?: LeaseGateOptions): VmGate;
   nowUs(): number;
   pass(us: number): Promise<void>;
-  /** Whether the guest's card and the outside reach each other. */
+  /** Whether the guest's NIC and the outside network reach each other. */
   guestReaches(machine: GatedVm, nic: number): Promise<boolean>;
-  /** Whether this host and the guest's card reach each other. */
+  /** Whether this host and the guest's NIC reach each other. */
   hostReaches(machine: GatedVm, nic: number): Promise<boolean>;
   /** Whether a process of that user gets a connection to the storage. */
   connects(user: number, storage: StorageEndpoint): Promise<boolean>;
@@ -88,7 +88,7 @@ export function fakeVmWorld(): MachineWorld {
   };
 }
 
-/** One host with a bridge and guests behind veths that are named as taps; the storage is in the peer. */
+/** One host with a bridge, and guests behind veths that are named like taps. The storage is in the peer namespace. */
 export class RealVmWorld implements MachineWorld {
   readonly cable = new Cable();
   readonly #guests = new Map<string, string>();
@@ -99,7 +99,7 @@ export class RealVmWorld implements MachineWorld {
 
   constructor() {
     const { cable } = this;
-    // Where users of machines can read it.
+    // The script is copied to where the VM users can read it.
     this.#script = join(this.#directory, "peer.ts");
     copyFileSync(new URL("./machine-gate-peer.ts", import.meta.url), this.#script);
     chmodSync(this.#directory, 0o755);
@@ -121,7 +121,7 @@ export class RealVmWorld implements MachineWorld {
     run("ip", "netns", "add", namespace);
     const peer = ["peer", "name", "eth0", "netns", namespace];
     run("ip", "-n", cable.host, "link", "add", tap, "type", "veth", ...peer);
-    // The tap's own announcements, as an interface of this host, pass by the bridge.
+    // Without a link-local address the tap sends no frames of its own, which would bypass the bridge.
     cable.inHost("ip", "link", "set", tap, "addrgenmode", "none");
     cable.inHost("ip", "link", "set", tap, "master", "br0", "up");
     run("ip", "-n", namespace, "link", "set", "eth0", "up");
@@ -194,7 +194,7 @@ export class RealVmWorld implements MachineWorld {
       writeMuch: async () => {
         client.order("write 8000000");
         await client.hear("wrote");
-        // Until the storage's window is closed, and the rest waits here.
+        // The write has stalled once the storage's TCP window is closed and the rest is queued on this side.
         while (!/timer:\(persist/.test(this.cable.inHost("ss", "-Htneo"))) await pauseMs(20);
       },
       killProcess: () => client.kill(),

@@ -19,7 +19,7 @@ const [STORAGE4 = { address: "", port: 0 }, STORAGE6 = { address: "", port: 0 }]
 describe.each([
   ["fake", fakeVmWorld],
   ["real", (): MachineWorld => new RealVmWorld()],
-] as const)("the %s gate of machines", (_name, makeWorld) => {
+] as const)("the %s VM gate", (_name, makeWorld) => {
   let world: MachineWorld;
   beforeEach(() => {
     world = makeWorld();
@@ -36,7 +36,7 @@ describe.each([
     return gate;
   }
 
-  /** What passes, as one word per path. */
+  /** Returns the names of the paths on which traffic passes. */
   async function passing(): Promise<string[]> {
     const paths: [string, Promise<boolean>][] = [
       ["alpha0", world.guestReaches(ALPHA, 0)],
@@ -62,7 +62,7 @@ describe.each([
     if (world instanceof RealVmWorld) await world.server();
   }
 
-  test("lets nothing pass once loaded, opens for a lease, and shuts by itself", async () => {
+  test("lets nothing pass once loaded, opens for a lease, and closes by itself", async () => {
     await withStorageListening();
     expect(await passing()).toHaveLength(11);
     const gate = await loaded();
@@ -81,7 +81,7 @@ describe.each([
     expect(gate.stats()).toMatchObject({ renewals: 1, refusals: 0, lateAcknowledgements: 0 });
   });
 
-  test("opens the network alone, or the storage alone, and of no other machine", async () => {
+  test("opens only the network or only the storage, and for no other VM", async () => {
     await withStorageListening();
     const gate = await loaded();
     const network = [{ vm: "alpha", network: true, storage: false }];
@@ -96,7 +96,7 @@ describe.each([
     expect(await passing()).toEqual([]);
   });
 
-  test("an endless opening outlasts the lease, a successor and a late answer, until a renewal gives it an end", async () => {
+  test("an endless opening survives the lease, a restart and a late acknowledgement, until a renewal limits it", async () => {
     await withStorageListening();
     const open = BOTH.map((each) => (each.vm === "alpha" ? { ...each, endless: true as const } : each));
     const gate = await loaded();
@@ -116,7 +116,7 @@ describe.each([
     expect(await passing()).toEqual([]);
   });
 
-  test("shuts some and keeps others open, or shuts all; both are read back", async () => {
+  test("closes some VMs or all, and confirms both", async () => {
     await withStorageListening();
     const gate = await loaded();
     await renewFor(gate, 60_000_000);
@@ -129,14 +129,14 @@ describe.each([
     expect(await passing()).toEqual([]);
   });
 
-  test("a freeze longer than the permit, at the worst moment, ends refused and shut", async () => {
+  test("a freeze longer than the permit, just before the commit, is refused and leaves the gate closed", async () => {
     const gate = await loaded({ beforeCommit: () => world.pass(PERMIT_US + 20_000) });
     expect(await renewFor(gate, 10_000_000)).toMatchObject({ outcome: "refused", refusal: "permit-expired" });
     expect((await gate.inspect()).open).toEqual([]);
     expect(await world.guestReaches(ALPHA, 0)).toBe(false);
   });
 
-  test("a lease that passes while its renewal is under way is shut and counted", async () => {
+  test("a lease that ends during its renewal leaves the gate closed, and is counted", async () => {
     const gate = await loaded({ beforeCommit: () => world.pass(1_500_000) });
     expect(await renewFor(gate, 1_500_000)).toMatchObject({ outcome: "refused", refusal: "lease-passed" });
     expect(gate.stats().lateAcknowledgements).toBe(1);
@@ -144,7 +144,7 @@ describe.each([
     expect(await renewFor(gate, PERMIT_US)).toMatchObject({ refusal: "lease-too-short" });
   });
 
-  test("shutting one machine overtakes the renewal of all that is under way", async () => {
+  test("closing one VM cancels the renewal in flight for all", async () => {
     let shutting: Promise<unknown> | undefined;
     const gate = await loaded({
       beforeCommit: () => {
@@ -156,13 +156,13 @@ describe.each([
     expect((await gate.inspect()).open).toEqual([]);
   });
 
-  test("a machine that is not held is refused", async () => {
+  test("a VM that is not loaded is refused", async () => {
     const gate = await loaded();
     const open = [{ vm: "unknown", network: true, storage: true }];
     await expect(renewFor(gate, 10_000_000, open)).rejects.toMatchObject({ code: "USAGE" });
   });
 
-  test("a changed list keeps open what is open", async () => {
+  test("loading a changed list closes nothing", async () => {
     await withStorageListening();
     const gate = await loaded();
     await renewFor(gate, 60_000_000, [{ vm: "alpha", network: true, storage: true }]);
@@ -179,7 +179,7 @@ describe.each([
     expect(await world.guestReaches(UNKNOWN, 0)).toBe(false);
   });
 
-  test("a restarted process adopts the tables with what is open in them, which runs out", async () => {
+  test("a restarted process adopts the tables with their open entries, which then expire", async () => {
     const first = await loaded();
     const leaseEndUs = world.nowUs() + 5_000_000;
     await first.renew({ open: BOTH, leaseEndUs, permitUs: PERMIT_US });
@@ -194,7 +194,7 @@ describe.each([
     expect(await world.guestReaches(BETA, 0)).toBe(false);
   });
 
-  test("a flushed ruleset is seen, refuses renewals, and is written again shut", async () => {
+  test("a flushed ruleset is detected, refuses renewals, and is reloaded closed", async () => {
     const gate = await loaded();
     await renewFor(gate, 60_000_000);
     world.flushRuleset();
@@ -208,7 +208,7 @@ describe.each([
     expect(await renewFor(gate, 10_000_000)).toMatchObject({ outcome: "open" });
   });
 
-  test("unloading takes the tables away", async () => {
+  test("unloading removes the tables", async () => {
     const gate = await loaded();
     await gate.unload();
     expect(await world.guestReaches(ALPHA, 0)).toBe(true);
@@ -239,7 +239,7 @@ describe.each([
     }
   });
 
-  test("without a reset, what a living process has queued would arrive once its gate is open again", async () => {
+  test("without a reset, a surviving process's queued bytes arrive once its gate reopens", async () => {
     const gate = await loaded();
     const open = [{ vm: "alpha", network: false, storage: true }];
     await renewFor(gate, 60_000_000, open);
@@ -252,7 +252,7 @@ describe.each([
     expect(await wire.arrivedAtTheEnd()).toBeGreaterThan(arrived);
   });
 
-  test("what is no machine, storage or number never reaches nft", async () => {
+  test("invalid VMs, storage addresses and numbers never reach nft", async () => {
     const gate = world.gate();
     const evil = { address: "10.9.0.2 . 1 }; flush ruleset", port: 80 };
     await expect(gate.load(MACHINES, [evil])).rejects.toMatchObject({ code: "CONFIG_INVALID" });

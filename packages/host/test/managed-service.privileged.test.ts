@@ -20,7 +20,7 @@ const CONTEXT = { nowUs: monotonicNowUs };
 
 interface World {
   service(): ManagedService;
-  /** The service ends by itself. */
+  /** Makes the service exit unexpectedly. */
   crash(): Promise<void>;
   end(): Promise<void>;
 }
@@ -65,7 +65,7 @@ describe.each([
   });
   afterEach(() => world.end());
 
-  test("starts once, and stops, however often one asks", async () => {
+  test("starting and stopping are idempotent", async () => {
     const service = world.service();
     expect(await service.inspect()).toEqual({ kind: "stopped" });
     await service.start();
@@ -92,7 +92,7 @@ describe.each([
     expect(await before.inspect()).toEqual({ kind: "stopped" });
   });
 
-  test("tells that it ended by itself, adopted or not, and can be started again", async () => {
+  test("reports an unexpected exit, adopted or not, and can be started again", async () => {
     const starter = world.service();
     await starter.start();
     await starter.close();
@@ -113,7 +113,7 @@ describe.each([
   });
 });
 
-/** Zombies, which wait for a busy init, do not run. */
+/** A zombie that a busy init has not reaped yet does not count as running. */
 function runs(pid: number): boolean {
   try {
     return parseStat(readFileSync(`/proc/${pid}/stat`, "utf8"))?.state !== "Z";
@@ -150,7 +150,7 @@ describe("a command as managed service", () => {
     await expect.poll(() => readFileSync(path.join(directory, "log"), "utf8")).toBe("hello world\n");
   });
 
-  test("does not inherit what keeps this process small", async () => {
+  test("does not inherit the variables that keep this process small", async () => {
     vi.stubEnv("MALLOC_ARENA_MAX", "1").stubEnv("UV_THREADPOOL_SIZE", "2");
     try {
       await command('echo "$MALLOC_ARENA_MAX.$UV_THREADPOOL_SIZE.$GREETING"; exec sleep 600').start();
@@ -160,7 +160,7 @@ describe("a command as managed service", () => {
     }
   });
 
-  test("does not inherit the preference that this process has over others", async () => {
+  test("does not inherit this process's raised priority", async () => {
     const before = getPriority();
     setPriority(-5);
     try {
@@ -168,14 +168,14 @@ describe("a command as managed service", () => {
       await service.start();
       const state = await service.inspect();
       const pid = state.kind === "running" ? (state.pid ?? undefined) : undefined;
-      // Its pid is known a moment before the shell is done with becoming the command.
+      // The pid is known just before the shell execs the command.
       await expect.poll(() => pid !== undefined && getPriority(pid)).toBe(0);
     } finally {
       setPriority(before);
     }
   });
 
-  test("one that ignores SIGTERM, and its children, are killed after the grace", async () => {
+  test("is killed with its children after the grace period if it ignores SIGTERM", async () => {
     const service = command(`trap "" TERM; sleep 600 & echo $!; while :; do sleep 600; done`);
     await service.start();
     await expect.poll(() => readFileSync(path.join(directory, "log"), "utf8")).toMatch(/\d/);
@@ -186,7 +186,7 @@ describe("a command as managed service", () => {
     expect(runs(child)).toBe(false);
   });
 
-  test("starts though the disk is read-only that its words would go to", async () => {
+  test("starts even if its log is on a read-only disk", async () => {
     const disk = mkdtempSync(path.join(tmpdir(), "quorate-disk-"));
     execFileSync("mount", ["-t", "tmpfs", "-o", "ro", "none", disk]);
     const service = createCommandService(CONTEXT, {
@@ -204,14 +204,14 @@ describe("a command as managed service", () => {
     }
   });
 
-  test("one that ends at SIGTERM does not wait for the grace", async () => {
+  test("stops without waiting for the grace period if it exits on SIGTERM", async () => {
     const service = command("exec sleep 600");
     await service.start();
     // The grace period is longer than the test may take.
     await service.stop(500_000_000);
   });
 
-  test("what a dead one left behind is ended before the next start", async () => {
+  test("has its leftover processes killed before the next start", async () => {
     const service = command("sleep 600 & echo $!");
     await service.start();
     await expect.poll(async () => (await service.inspect()).kind).toBe("failed");
@@ -222,7 +222,7 @@ describe("a command as managed service", () => {
     expect(runs(child)).toBe(false);
   });
 
-  test("a pid that was given to another process is not taken for ours, and not killed", async () => {
+  test("a reused pid is neither mistaken for the service nor killed", async () => {
     const other = spawn("sleep", ["600"], { detached: true, stdio: "ignore" });
     try {
       const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
@@ -239,13 +239,13 @@ describe("a command as managed service", () => {
     }
   });
 
-  test("a pid file of an earlier boot means nothing", async () => {
+  test("a pid file from an earlier boot is ignored", async () => {
     const stat = readFileSync(`/proc/${process.pid}/stat`, "utf8").trim();
     writeFileSync(path.join(directory, "pid"), `11111111-2222-3333-4444-555555555555\n${stat}\n`);
     expect(await command("exec sleep 600").inspect()).toEqual({ kind: "stopped" });
   });
 
-  test("a folder that is missing is an error with a remedy", async () => {
+  test("a missing directory makes the start fail", async () => {
     const service = createCommandService(CONTEXT, {
       command: "true",
       pidFile: path.join(directory, "no", "pid"),
@@ -268,7 +268,7 @@ describe("a command as managed service", () => {
     expect(await service.inspect()).toMatchObject({ kind: "running" });
   });
 
-  test("says how it ended", async () => {
+  test("reports how it ended", async () => {
     const service = command("exit 3");
     await service.start();
     await expect
@@ -297,7 +297,7 @@ describe("a systemd unit", () => {
   });
 
   test("without systemctl there is a clear error", async () => {
-    // A world in which nothing of systemd can be found.
+    // With this PATH, systemctl cannot be found.
     const context = { ...CONTEXT, commandPrefix: ["sh", "-c", 'PATH=/nonexistent; exec "$@"', "sh"] };
     const service = createUnitService(context, { unit: "vmmgr.service" });
     await expect(service.inspect()).rejects.toMatchObject({
@@ -332,7 +332,7 @@ describe("readiness", () => {
     ["\u0015\u0003\u0003\u0000\u0002", true],
     ["hang up", true],
     ["silent", false],
-  ])("of one who answers %j is %j", async (answer, ready) => {
+  ])("of a server that answers %j is %j", async (answer, ready) => {
     const target = { address: "127.0.0.1", port: await serve(answer) };
     expect((await createReadinessProbe().check([target], 300_000)).ready).toBe(ready);
   });

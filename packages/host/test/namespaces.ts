@@ -3,12 +3,15 @@ import { type HostContext, monotonicNowUs } from "../src/tools/host-context.ts";
 
 let counter = 0;
 
-/** Two hosts on one cable: `host` is where the driver under test acts, `peer` is the rest of the world. */
+/**
+ * Two network namespaces joined by a veth pair. The driver under test acts in `host`, and `peer` stands for the rest of
+ * the network.
+ */
 export class Cable {
   readonly host: string;
   readonly peer: string;
   readonly context: HostContext;
-  /** The device in both namespaces. */
+  /** The name of the device in both namespaces. */
   readonly device = "net0";
 
   constructor() {
@@ -53,7 +56,7 @@ export class Cable {
     return run("nsenter", `--net=/run/netns/${this.peer}`, ...command);
   }
 
-  /** Whether the command ends with 0 in the peer's namespace. */
+  /** Whether the command exits with 0 in the peer's namespace. */
   peerSucceeds(...command: string[]): boolean {
     try {
       this.inPeer(...command);

@@ -39,7 +39,7 @@ it.each(["10.0.9.1", "[fd00::1]"])("the XML that is suggested for a LUN at %s ca
   });
 });
 
-it("a disk in Ceph is not blamed where storage_network is set and something else is in the way", () => {
+it("a disk in Ceph is not blamed if storage_network is set and there is another obstacle", () => {
   const xml = withStorageNetworks(definitionOf("a", 1, RBD + HOSTDEV), [
     { network: "10.0.9.0/24", ports: "6789" },
   ]);

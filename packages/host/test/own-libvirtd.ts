@@ -8,8 +8,8 @@ import { monotonicNowUs } from "../src/tools/host-context.ts";
 import { runTool, runToolOrThrow } from "../src/tools/run-tool.ts";
 
 /**
- * In namespaces of its own: libvirtd with empty folders, nothing of the machine's. PID 1 of it reaps, and its end takes
- * every QEMU along.
+ * Runs libvirtd in its own namespaces with empty directories, isolated from the computer's libvirt. The script is PID 1
+ * there: it reaps children, and its exit kills every QEMU.
  */
 const SCRIPT = `
 set -eu
@@ -63,23 +63,23 @@ while :; do sleep 3600 & wait $! || true; done
 
 export interface OwnLibvirtd {
   readonly context: HostContext;
-  /** Among its processes too. */
+  /** Like `context`, but it also enters the PID namespace. */
   readonly insideContext: HostContext;
   readonly libvirtdPid: number;
-  /** Its first process, as it is called outside: names its network namespace. */
+  /** The outside pid of the namespace's first process, which identifies its network namespace. */
   readonly pid: number;
   end(): Promise<void>;
 }
 
 let counter = 0;
 
-/** Resolves when it answers. */
+/** Starts an isolated libvirtd, and resolves when it answers. */
 export async function startLibvirtd(): Promise<OwnLibvirtd> {
   counter += 1;
   const name = `own${counter}`;
   const work = mkdtempSync(join(tmpdir(), "own-libvirtd-"));
   const script = join(work, "run.sh");
-  // Libvirt takes a move to a host of the same UUID or name for one to itself.
+  // Libvirt treats a migration to a host with the same UUID or name as a migration to itself.
   const text = SCRIPT.replaceAll("$WORK", join(work, "root")).replaceAll("$UUID", randomUUID());
   writeFileSync(script, text.replaceAll("$NAME", name));
   await runTool({ nowUs: monotonicNowUs }, ["mkdir", "-p", join(work, "root")]);
@@ -99,7 +99,7 @@ export async function startLibvirtd(): Promise<OwnLibvirtd> {
   const inner = await innerPid(child);
   const context: HostContext = {
     nowUs: monotonicNowUs,
-    // Not its process namespace: nsenter would stay between us and what it started, which outlives it when killed.
+    // This omits the PID namespace, for which nsenter would fork: killing nsenter would then leave the tool running.
     commandPrefix: ["nsenter", "-t", String(inner), "-m", "-n"],
   };
   await answering(context);
@@ -121,7 +121,7 @@ export async function startLibvirtd(): Promise<OwnLibvirtd> {
   };
 }
 
-/** A cable between two: 10.77.0.1 and 10.77.0.2. */
+/** Joins two hosts by a veth pair, as 10.77.0.1 and 10.77.0.2. */
 export async function connect(first: OwnLibvirtd, second: OwnLibvirtd): Promise<void> {
   const here: HostContext = { nowUs: monotonicNowUs };
   const [one, two] = [String(first.pid), String(second.pid)];
@@ -136,7 +136,7 @@ export async function connect(first: OwnLibvirtd, second: OwnLibvirtd): Promise<
   }
 }
 
-/** The first process of the new namespace, as it is called out here. */
+/** Returns the outside pid of the new namespace's first process. */
 async function innerPid(child: ChildProcess): Promise<number> {
   await new Promise<void>((resolve, reject) => {
     child.stdout?.once("data", () => resolve());

@@ -1,6 +1,7 @@
 /**
- * Runs in a VM with Debian's kernel, which has the Open vSwitch datapath and VLAN filtering that this kernel may lack. One end
- * of a veth pair stands for a VM's tap, and the other for its guest. Each line says what was seen to hold.
+ * Runs in a VM with Debian's kernel, which has the Open vSwitch datapath and VLAN filtering that the test computer's
+ * may lack. One end of a veth pair stands for a VM's tap, and the other for its guest. It prints one line for each
+ * check that passed.
  */
 import { deepEqual, equal, match } from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -17,7 +18,7 @@ function run(script: string): string {
   return execFileSync("sh", ["-ec", script], { encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
 }
 
-/** An emulated VM may miss a tool's time limit. The failover-actuator tries again then, and so does this. */
+/** An emulated VM may exceed a tool's timeout. The failover-actuator retries in that case, and so does this test. */
 async function retried<Result>(act: () => Promise<Result>, tries = 5): Promise<Result> {
   try {
     return await act();

@@ -18,7 +18,7 @@ async function processorOf(title: string, model: number, flags: string) {
   return await hostProcessor(join(directory, "cpuinfo"));
 }
 
-it("takes a processor for alike if it is the same design and lacks no feature", async () => {
+it("accepts a processor that has the same design and lacks no feature", async () => {
   const own = await processorOf("Gold 6230", 85, "sse avx rtm");
   const fits = async (...other: Parameters<typeof processorOf>) =>
     processorDifference(own, await processorOf(...other)) === null;
@@ -27,7 +27,7 @@ it("takes a processor for alike if it is the same design and lacks no feature", 
   expect(await fits("Gold 6330", 106, "sse avx rtm")).toBe(false);
 });
 
-it("compares with a released version by the name alone, in the form that it has", async () => {
+it("compares with a released version by name only, in the released format", async () => {
   const own = await processorOf("Gold 6230", 85, "sse avx");
   expect(own.name).toBe("Gold 6230, features fc397b9e");
   expect(processorDifference(own, { name: own.name })).toBeNull();

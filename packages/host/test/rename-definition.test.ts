@@ -18,6 +18,6 @@ it.each([
   ['<os firmware="efi"/>', `<os firmware="efi">${PINNED.replace("old", "new")}</os>`],
   [`<os firmware="efi">${PINNED}</os>`, `<os firmware="efi">${PINNED.replace("old", "new")}</os>`],
   ['<os firmware="efi"><nvram>/own.fd</nvram></os>', '<os firmware="efi"><nvram>/own.fd</nvram></os>'],
-])("renames only a file that is named after the VM, where it may, with %s", (before, after) => {
+])("with movesVariables, renames only a file that is named after the VM: %s", (before, after) => {
   expect(renameDefinition(domain("old", before), "new", { movesVariables: true })).toBe(domain("new", after));
 });

@@ -49,7 +49,7 @@ const meaningOf = async (xml: string, mounts: string[] = []) =>
   readDefinition(await resolved(xml), "a.xml", mounts);
 
 describe("a NIC on a libvirt network", () => {
-  it("is stored as a gated bridge interface, and started on the network with a tap of ours", async () => {
+  it("is stored as a gated bridge interface, and started on the network with a gated tap", async () => {
     const stored = await resolved(onNetwork("network='lan' portgroup='web'"));
     const { nics, obstacles, elsewhere } = readDefinition(stored, "a");
     expect(nics[0]).toMatchObject({ kind: "bridge", source: "br1", gated: true });
@@ -62,7 +62,7 @@ describe("a NIC on a libvirt network", () => {
     expect(started).not.toContain("<vlan");
   });
 
-  it("is resolved anew when what was stored is defined again", async () => {
+  it("is resolved again when the stored definition is redefined", async () => {
     const stored = await resolved(onNetwork("network='lan'"));
     expect(await resolved(stored)).toBe(stored);
     expect(await resolved(withLibvirtNetworks(stored))).toBe(stored);
@@ -75,7 +75,7 @@ describe("a NIC on a libvirt network", () => {
   it.each([
     ["nat", /NAT network/],
     ["lonely", /isolated network/],
-  ])("is gated on the network %s, which is said to end at its host", async (name, words) => {
+  ])("is gated on the network %s, which is reported as host-local", async (name, words) => {
     const { obstacles, elsewhere } = await meaningOf(onNetwork(`network='${name}'`));
     expect(obstacles).toEqual([]);
     expect(elsewhere).toEqual([expect.stringMatching(words)]);
@@ -114,7 +114,7 @@ describe("a volume", () => {
     expect(obstacles).toEqual([]);
   });
 
-  it("takes its pool's initiator and secret along", async () => {
+  it("inherits its pool's initiator and secret", async () => {
     const stored = await resolved(onVolume("iscsi-direct", "unit:0:0:3"));
     expect(stored).toContain('<iqn name="iqn.2026-01.test:a"/>');
     expect(stored).toContain('<auth username="u"><secret usage="san" type="iscsi"/></auth>');
@@ -151,7 +151,7 @@ describe("a volume", () => {
     ]);
   });
 
-  it("that a running VM still names is not taken for another disk", async () => {
+  it("that a running VM still names is not mistaken for another disk", async () => {
     const live = onVolume("iscsi-direct", "unit:0:0:3");
     const stored = await resolved(live);
     expect([runningDisks(stored, live), followDisks(stored, live, stored)]).toEqual([null, null]);

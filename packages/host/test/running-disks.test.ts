@@ -9,7 +9,7 @@ const nbd = (name: string, port: number) =>
 ${host(port)}</source><target dev='vda' bus='virtio'/></disk>`;
 const DEFINED = definitionOf("a", 1, nbd("d", 10_810));
 
-/** As libvirt 9.0 prints them of a running domain. */
+/** Builds the XML of a running domain, as libvirt 9.0 prints it. */
 const live = (disk: string) => `<domain type='qemu' id='1'><name>a</name><devices>${disk}</devices></domain>`;
 const BASE = `<source protocol='nbd' name='d' tls='no' index='1'>${host(10_810)}</source>`;
 const STARTED =
@@ -34,21 +34,21 @@ const copied = (mirror: boolean) => {
 function followed(xml: string, running: string, ran: string | null = xml): string {
   const next = followDisks(xml, running, ran);
   if (next === null) throw new Error("nothing is followed");
-  // It has arrived: nothing is left to follow.
+  // A second pass must find nothing more to change.
   expect(followDisks(next, running, next)).toBeNull();
   return next;
 }
 
-describe("the definition of a machine whose disks were changed while it runs", () => {
-  it("is left alone as long as they are what it names", () => {
+describe("the definition of a VM whose disks were changed while it runs", () => {
+  it("is left alone as long as it names the current disks", () => {
     expect(followDisks(DEFINED, STARTED, DEFINED)).toBeNull();
     expect(followDisks(DEFINED, copied(true), DEFINED)).toBeNull();
-    // Of a running machine libvirt names the port that it took.
+    // For a running VM, libvirt prints the default port that it used.
     const plain = DEFINED.replace(" port='10810'", "");
     expect(followDisks(plain, STARTED.replace("10810", "10809"), plain)).toBeNull();
   });
 
-  it("names a snapshot's file, and the disk below it for the gate; merged, the disk again", () => {
+  it("names a snapshot's file with the disk below it, and only the disk after the merge", () => {
     const snapshot = followed(DEFINED, layered());
     expect(readDefinition(snapshot, "a")).toMatchObject({
       disks: [
@@ -62,7 +62,7 @@ describe("the definition of a machine whose disks were changed while it runs", (
     expect(snapshot).toContain('type="qcow2"');
     expect(snapshot).toContain('cache="none"');
     expect(snapshot).not.toContain("index=");
-    // While it is being merged the file is still what counts.
+    // During the merge, the snapshot file is still the top image.
     expect(followDisks(snapshot, COMMITTING, snapshot)).toBeNull();
     const merged = followed(snapshot, STARTED);
     expect(readDefinition(merged, "a")).toEqual(readDefinition(DEFINED, "a"));
@@ -76,16 +76,16 @@ describe("the definition of a machine whose disks were changed while it runs", (
     });
   });
 
-  it("keeps another disk that it was given for the next start", () => {
+  it("keeps a different disk that was defined for the next start", () => {
     const next = definitionOf("a", 1, nbd("new", 10_812));
     expect(followDisks(next, STARTED, DEFINED)).toBeNull();
     expect(followDisks(next, layered(), DEFINED)).toBeNull();
     expect(followDisks(next, STARTED, null)).toBeNull();
-    // The one that ran, named again by whoever does not know of the snapshot, is no other.
+    // Naming the original disk again, unaware of the snapshot, does not count as a change of disk.
     expect(followDisks(DEFINED, layered(), followed(DEFINED, layered()))).toContain(OVERLAY);
   });
 
-  it("written anew from an old file does not lose the snapshot of a stopped machine", () => {
+  it("keeps a stopped VM's snapshot when it is redefined from an old file", () => {
     const snapshot = followed(DEFINED, layered());
     expect(keepSnapshots(DEFINED.replace("32", "64"), snapshot)).toContain(OVERLAY);
     expect(keepSnapshots(DEFINED, DEFINED)).toBeNull();

@@ -23,23 +23,23 @@ const machine = (devices: string) =>
   definitionOf("a", 1).replace(/<interface [^]*?<.interface>/, TAP + devices);
 const obstacles = (xml: string) => readDefinition(xml, "f").obstacles;
 
-describe("a machine whose disks are in Ceph", () => {
+describe("a VM whose disks are in Ceph", () => {
   const whole = withStorageNetworks(machine(ceph(at("10.0.9.1") + at("fd00:9::1", 3300))), NETWORKS);
 
-  it("is held by its lease where its monitors are in the networks that are named", () => {
+  it("is fenced by its lease if its monitors are in the configured networks", () => {
     expect(obstacles(machine(ceph(at("10.0.9.1"))))).toHaveLength(1);
     expect(obstacles(whole)).toEqual([]);
     const [disk] = readDefinition(whole, "f").disks;
     expect(disk).toMatchObject({ networks: NETWORKS, endpoints: [{ port: 6789 }, { port: 3300 }] });
   });
 
-  it("is one that libvirt never hears of the networks for, and nobody looks up", async () => {
+  it("does not have its networks passed to libvirt or resolved as host names", async () => {
     expect(prepareDefinition(whole, { number: 1 })).not.toContain("10.0.9.0/24");
     expect(prepareDefinition(whole, { number: 1 })).toContain("10.0.9.1");
     expect(await completeDefinition(whole, "f", () => Promise.reject(new Error("it has one")))).toBe(whole);
   });
 
-  it("has one definition for one configuration, and its own back without any", () => {
+  it("has one definition per configuration, and its original one without networks", () => {
     expect(withStorageNetworks(whole, NETWORKS)).toBe(whole);
     const bare = withStorageNetworks(whole, []);
     expect(obstacles(bare)).toHaveLength(1);
@@ -55,13 +55,13 @@ describe("a machine whose disks are in Ceph", () => {
     ["no monitor is named", ceph("")],
     ["another disk's is elsewhere", ceph(at("10.0.9.1")) + ceph(at("10.0.8.1"), "vdb")],
     ["an interface passes by the gates", `${ceph(at("10.0.9.1"))}<interface type='direct'/>`],
-  ])("stays free to reach what it will where %s: a lease would not hold it", (_why, devices) => {
+  ])("stays unrestricted if %s, because a lease would not fence it", (_why, devices) => {
     const xml = withStorageNetworks(machine(devices), NETWORKS);
     expect(xml).not.toContain("10.0.9.0/24");
     expect(obstacles(xml).length).toBeGreaterThan(0);
   });
 
-  it("keeps its networks when a backup puts a file on top of its disk, and takes it away again", () => {
+  it("keeps its networks when a backup adds a snapshot file and merges it again", () => {
     const live = prepareDefinition(whole, { number: 1 });
     expect(runningDisks(whole, live)).toBeNull();
     const above = live

@@ -16,11 +16,11 @@ interface ProbeWorld {
   readonly silent: StorageEndpoint;
 }
 
-/** What every probe promises; the fake is trusted because it passes the same. */
+/** The contract of every probe. The fake is trusted because it passes the same tests. */
 function probeSuite(world: () => ProbeWorld): void {
-  it("tells a storage that answers from one that refuses and one that is silent, all at once", async () => {
+  it("distinguishes storage that answers, refuses or is silent, in concurrent probes", async () => {
     const { probe, refusing, silent } = world();
-    // The timeout is long, so that a busy machine does not make an answer look like silence.
+    // The timeout is long, so that a busy computer does not make an answer look like silence.
     const looks = [STORAGE4, STORAGE6, refusing, silent].map((each) => probe.look(each, 10 * TIMEOUT_MS));
     expect((await Promise.all(looks)).map(({ kind }) => kind)).toEqual([
       "answers",
@@ -30,7 +30,7 @@ function probeSuite(world: () => ProbeWorld): void {
     ]);
   });
 
-  it("says of a silent one how long it waited", async () => {
+  it("reports how long it waited for silent storage", async () => {
     const { probe, silent } = world();
     expect(await probe.look(silent, TIMEOUT_MS)).toMatchObject({
       message: expect.stringMatching(/300 ms|host/),
@@ -73,9 +73,9 @@ describe("the probe on this kernel", () => {
     probeSuite(open);
   });
 
-  describe("past a shut gate", () => {
+  describe("through a closed gate", () => {
     beforeAll(async () => {
-      // More than an opening, and acknowledgements: from now on.
+      // From now on, the peer counts packets that are larger than a SYN, and acknowledgements.
       const rule = "add rule inet seen input tcp dport 10809";
       world.cable.inPeer("nft", `${rule} meta length > 80 counter`);
       world.cable.inPeer("nft", `${rule} tcp flags ack / fin,syn,rst,ack counter`);
@@ -84,7 +84,7 @@ describe("the probe on this kernel", () => {
 
     probeSuite(open);
 
-    it("sends nothing but what opens and what aborts, and leaves no connection at either end", async () => {
+    it("sends only SYN and RST, and leaves no connection at either end", async () => {
       expect(await probe.look(STORAGE4, TIMEOUT_MS)).toEqual({ kind: "answers" });
       expect(await probe.look(STORAGE6, TIMEOUT_MS)).toEqual({ kind: "answers" });
       const seen = world.cable.inPeer("nft", "list", "table", "inet", "seen");
@@ -92,20 +92,20 @@ describe("the probe on this kernel", () => {
       const left = ["-Htn", "state", "connected"];
       expect(world.cable.inPeer("ss", ...left)).toBe("");
       expect(world.cable.inHost("ss", ...left)).toBe("");
-      // Not by its name, but by the kernel: whoever is this user cannot say a word to a storage.
+      // The kernel enforces this: no process of the probe's user can send data to the storage.
       expect(await world.connects(STORAGE_PROBE_USER, REFUSING)).toBe(false);
       const script = `exec 3<>/dev/tcp/${STORAGE4.address}/${STORAGE4.port}; echo word >&3; sleep 0.3`;
       world.cable.inHost("setpriv", `--reuid=${STORAGE_PROBE_USER}`, "--clear-groups", "bash", "-c", script);
       expect(world.cable.inPeer("nft", "list", "table", "inet", "seen")).toBe(seen);
     });
 
-    it("opens the gate to nobody else", async () => {
+    it("opens the gate to no other user", async () => {
       expect(await world.connects(0, STORAGE4)).toBe(false);
       expect(await world.connects(STORAGE_PROBE_USER + 1, STORAGE4)).toBe(false);
     });
   });
 
-  it("goes on after its process was killed", async () => {
+  it("recovers after its process was killed", async () => {
     expect(await probe.look(STORAGE4, TIMEOUT_MS)).toEqual({ kind: "answers" });
     const look = probe.look(SILENT, 5_000);
     await probe.close();
@@ -113,7 +113,7 @@ describe("the probe on this kernel", () => {
     expect(await probe.look(STORAGE4, TIMEOUT_MS)).toEqual({ kind: "answers" });
   });
 
-  it("does not look as anybody else when it cannot become its user", async () => {
+  it("fails instead of probing as another user when it cannot switch to its own", async () => {
     const commandPrefix = ["setpriv", "--reuid=65534", "--clear-groups", "--no-new-privs", "--inh-caps=-all"];
     const powerless = createRealStorageProbe({ nowUs: monotonicNowUs, commandPrefix });
     await expect(powerless.look(STORAGE4, TIMEOUT_MS)).rejects.toMatchObject({ code: "NOT_ROOT" });

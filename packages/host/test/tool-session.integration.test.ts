@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { monotonicNowUs } from "../src/tools/host-context.ts";
 import { ToolSession } from "../src/tools/tool-session.ts";
 
-/** Needs a while to start, and for the line `wait` far longer than any limit; says each line again. */
+/** A tool that starts slowly and echoes each line. For the line `wait` it takes far longer than any timeout. */
 const SLOW = `sleep 0.3; while read -r line; do [ "$line" != wait ] || sleep 3; echo "$line"; done`;
 
 let session: ToolSession;
@@ -30,10 +30,10 @@ it("gives a tool more time for its first line, and after one was too slow: the h
   expect(session.starts).toBe(2);
 });
 
-it("does not kill a tool whose answer came while we stood still", async () => {
+it("does not kill a tool whose answer arrived while this process was stalled", async () => {
   await session.execute("first", 100);
   const answer = session.execute("second", 100);
-  // Its line is written by then; timers come before the next reading.
+  // After this, the line has been written. Timers then fire before the next read.
   await new Promise((resolve) => setImmediate(resolve));
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
   expect(await answer).toEqual({ kind: "answered", text: "second\n" });

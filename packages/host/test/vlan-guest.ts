@@ -1,6 +1,6 @@
 /**
- * Runs in a machine of its own, whose kernel has what this one may lack: the cluster address on a VLAN of a bond. Each line
- * says what was seen to hold.
+ * Tests the cluster address on a VLAN of a bond. It runs in a VM, whose kernel has features that the test computer's
+ * may lack, and prints one line for each check that passed.
  */
 import { equal } from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -14,7 +14,7 @@ const VIP: ClusterIp = { address: "10.9.0.100", family: 4, device: DEVICE, prefi
 const FAR = ["nsenter", "--net=/run/netns/far"];
 const LIMIT_MS = 30_000;
 
-/** Two cards on one switch; what is said there is tagged. */
+/** Two bonded NICs on one switch, with traffic tagged for VLAN 7. */
 const NETWORK = `
 ip netns add far
 ip link add uplink type bond mode active-backup miimon 100
@@ -46,13 +46,16 @@ function succeeds(script: string): boolean {
   }
 }
 
-/** Whoever asks there has to find out by ARP first. */
+/** The neighbour cache is flushed, so that the ping depends on ARP. */
 function isAnswered(): boolean {
   run("ip -n far neigh flush dev switch.7");
   return succeeds(`${FAR.join(" ")} ping -n -c 1 -W 1 ${VIP.address}`);
 }
 
-/** What the announcer's helper says of a frame that it sends. By itself: this machine may need seconds to start it. */
+/**
+ * Returns the link helper's reply to an announcement. The helper is run directly, because this VM may need seconds to
+ * start it.
+ */
 function announced(): string {
   const input = `announce 1 ${DEVICE} ${VIP.address}\n`;
   return execFileSync("perl", ["-e", LINK_HELPER_SOURCE], { input, encoding: "utf8" }).trim();

@@ -1,6 +1,6 @@
 /**
- * Runs in a machine of its own, which has a watchdog of its kernel's: as a first process that is killed while it holds it,
- * and as the one after it. Each line says what was seen to hold.
+ * Runs twice in a VM that has the kernel's software watchdog: first as a process that is killed while it holds the
+ * watchdog, then as the next process. It prints one line for each check that passed.
  */
 import { rejects } from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -27,7 +27,7 @@ async function first(): Promise<void> {
   const hardwareAlone = createRealWatchdog(context, { device: "/dev/watchdog", softdog: false });
   await rejects(hardwareAlone.arm(5000), { code: "WATCHDOG_UNUSABLE" });
   say("refused");
-  // Longer than the next process takes to come up here.
+  // The timeout is longer than the next process needs to start in this VM.
   await make().arm(60_000);
   process.kill(process.pid, "SIGKILL");
 }
@@ -45,7 +45,7 @@ async function second(): Promise<void> {
     if (monotonicNowUs() < endUs) return;
     clearInterval(feeding);
     say("fed");
-    // Lives on, and feeds it no more.
+    // The process stays alive, but no longer feeds the watchdog.
     setInterval(() => {}, 1000);
   }, TIMEOUT_MS / 5);
 }

@@ -1,15 +1,15 @@
 import { deepEqual, equal, rejects, throws } from "node:assert/strict";
 import type { Watchdog } from "../src/watchdog/watchdog.ts";
 
-/** What is seen of the device without the driver. */
+/** The device's state, read without the driver. */
 export interface Sight {
   armed: boolean;
   timeoutMs: number;
 }
 
 /**
- * What every watchdog keeps to. Without a test runner: the real one is proved in a machine of its own, which it resets.
- * Throws where it does not; leaves the device disarmed.
+ * Checks the contract of every watchdog, and throws on a violation. It leaves the device disarmed. It uses no test
+ * runner, because the real watchdog is tested in a VM, which it resets.
  */
 export async function proveWatchdog(make: () => Watchdog, see: () => Sight): Promise<void> {
   const first = make();
@@ -28,7 +28,7 @@ export async function proveWatchdog(make: () => Watchdog, see: () => Sight): Pro
   first.disarm();
   equal(see().armed, false);
 
-  // The end of the process: it stays armed, and the next one takes it over as it is.
+  // After a process exit the watchdog stays armed, and the next process takes it over unchanged.
   await first.arm(6000);
   first.close();
   deepEqual(see(), { armed: true, timeoutMs: 6000 });

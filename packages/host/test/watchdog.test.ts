@@ -4,7 +4,7 @@ import { createFakeWatchdog, FakeWatchdogDevice } from "../src/watchdog/fake-wat
 import { monotonicNowUs } from "../src/tools/host-context.ts";
 import { proveWatchdog } from "./watchdog-suite.ts";
 
-it("a watchdog that does not exist does as the real one in packages/lab/test/own-kernel.extended.test.ts", async () => {
+it("the fake watchdog behaves like the real one in packages/lab/test/own-kernel.extended.test.ts", async () => {
   const device = new FakeWatchdogDevice();
   const see = () => ({ armed: device.isArmed, timeoutMs: device.timeoutMs });
   await proveWatchdog(() => createFakeWatchdog(device), see);
@@ -16,7 +16,7 @@ it("a watchdog that does not exist does as the real one in packages/lab/test/own
 it.each([
   ["is not there", "/dev/no-such-watchdog", "WATCHDOG_MISSING"],
   ["is another device", "/dev/null", "WATCHDOG_UNUSABLE"],
-])("one that %s is not armed, and is named", async (_, device, code) => {
+])("a device that %s is not armed, and is named in the error", async (_, device, code) => {
   const watchdog = createRealWatchdog({ nowUs: monotonicNowUs }, { device, softdog: true });
   await expect(watchdog.arm(5000)).rejects.toMatchObject({ code, message: expect.stringContaining(device) });
 });
