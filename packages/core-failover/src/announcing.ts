@@ -1,18 +1,21 @@
 import type { Timing } from "./config.ts";
 import type { AddressFacts, Turn } from "./state.ts";
 
-/** Quick ones first, then for as long as the address is ours. */
+/**
+ * Returns when announcement number `next` is due, counted from the start of the series. A quick burst comes first;
+ * after it, announcements repeat for as long as this node holds the address.
+ */
 export function announceAfterUs({ announceAtUs, announceAgainUs }: Timing, next: number): number {
   const [lastUs = 0] = announceAtUs.slice(-1);
   return announceAtUs[next] ?? lastUs + (next - announceAtUs.length + 1) * announceAgainUs;
 }
 
-/** Everybody who could hear it has been told several times. */
+/** Whether the initial burst of announcements is over and the periodic ones have begun. */
 export function isRepeating({ timing }: Turn, facts: AddressFacts | undefined): boolean {
   return (facts?.announce?.next ?? 0) > timing.announceAtUs.length;
 }
 
-/** Has the next of the repeated announcements sent at once. */
+/** Makes the next periodic announcement due now. It has no effect during the initial burst. */
 export function hasten({ timing, nowUs }: Turn, facts: AddressFacts): void {
   const { announce } = facts;
   if (announce === null || announce.next < timing.announceAtUs.length) return;

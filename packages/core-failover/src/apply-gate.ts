@@ -7,7 +7,8 @@ export function applyLoaded(turn: Turn, loadedFor: string): void {
   const { gate } = turn.state;
   clearTrouble(turn.state, "gate-shut", "shut-gate");
   const lost = gate.tables === "missing";
-  // What is open now is not known: tables found as they must be are adopted with what is open in them.
+  // The gate's state is unknown after a load, because tables that are already correct are adopted with whatever is open
+  // in them.
   Object.assign(gate, {
     tables: "intact",
     loadedFor,
@@ -38,7 +39,7 @@ export function applyRenewal(
   if (outcome.kind === "renewed") {
     count(turn, "gate_renewals");
     if (operation.overtaken) {
-      // It may have been committed before or after the shut: only the kernel knows.
+      // The renewal may have been committed before or after the close, so the gate's state is unknown.
       gate.open = "unknown";
       gate.readBackFor = null;
       return;

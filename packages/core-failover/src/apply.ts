@@ -22,7 +22,7 @@ const FILE_NAMES: Readonly<Record<FileName, string>> = {
   marker: "relocated marker file",
 };
 
-/** Takes the answer to one step. An answer to a step nobody waits for any more is dropped. */
+/** Applies the outcome of one step. The outcome of a step that is no longer in flight is ignored. */
 export function takeOutcome(turn: Turn, id: number, outcome: StepOutcome, verdict: Verdict): void {
   const { state } = turn;
   const landed = land(state, id);
@@ -71,7 +71,7 @@ export function takeOutcome(turn: Turn, id: number, outcome: StepOutcome, verdic
   }
 }
 
-/** So many looks at the gate must fail in a row before its tables are loaded anew. */
+/** The gate's tables are reloaded after this many consecutive failed inspections. */
 const LOOKS_BEFORE_DOUBT = 3;
 
 function applyFailure(turn: Turn, key: string, operation: FailoverOperation, error: StepError): void {
@@ -81,7 +81,7 @@ function applyFailure(turn: Turn, key: string, operation: FailoverOperation, err
   switch (step.kind) {
     case "load-gate":
     case "inspect-gate": {
-      // A busy machine lets one look fail; what was seen before is not worth less for it.
+      // One inspection may fail on a busy host. That does not invalidate the previous result.
       const failures = troubleOf(state, key, step.kind)?.failures ?? 0;
       const isDoubted = step.kind === "load-gate" || failures >= LOOKS_BEFORE_DOUBT;
       if (isDoubted && state.gate.tables === "intact") state.gate.tables = "unknown";
@@ -95,7 +95,7 @@ function applyFailure(turn: Turn, key: string, operation: FailoverOperation, err
       if (facts === undefined) break;
       facts.stale = step.kind !== "inspect-address";
       if (error.code !== "INTERFACE_MISSING") break;
-      // An address cannot be on a device that is not there.
+      // A missing device cannot carry the address.
       facts.lost ||= facts.seen === "present" && state.holding !== null;
       setSeen(facts, "absent", []);
       const carrier = state.carriers[step.ip.device];
@@ -103,7 +103,8 @@ function applyFailure(turn: Turn, key: string, operation: FailoverOperation, err
       break;
     }
     case "probe-address": {
-      // The question could not be asked. What keeps two of ours apart is the gate, not the probe: go on without.
+      // The probe could not be sent. The takeover continues without it, because the gate, not the probe, keeps two
+      // nodes from serving the address.
       const facts = state.addresses[step.ip.address];
       if (facts !== undefined && error.code !== "INTERFACE_MISSING" && isOfClaim(state, operation))
         facts.taken = true;
@@ -140,7 +141,9 @@ function setSeen(facts: AddressFacts, seen: AddressFacts["seen"], devices: strin
   if (seen !== "present") facts.validUntilUs = null;
 }
 
-/** `release`: why this node does not act as master; null: it does, or does not know yet. */
+/**
+ * `release` is the reason why this node does not act as master. It is null on a master and while the role is unknown.
+ */
 function applyDone(turn: Turn, operation: FailoverOperation, release: Reason | null): void {
   const { state, nowUs } = turn;
   const { step } = operation;
@@ -184,7 +187,7 @@ function applyDone(turn: Turn, operation: FailoverOperation, release: Reason | n
     }
     case "announce": {
       count(turn, "announcements");
-      // What is repeated for ever is no news.
+      // Periodic announcements never end, so they emit no event.
       if (isRepeating(turn, state.addresses[step.ip.address])) return;
       const { address, device } = step.ip;
       const message = `${address} was announced on ${device}.`;
@@ -247,7 +250,7 @@ function applyDone(turn: Turn, operation: FailoverOperation, release: Reason | n
       return;
     }
     case "cut-power":
-      // It shows at once, mostly: asked now, whenever that was done last.
+      // A power cut usually shows at once, so the device is polled now, however recent the last poll was.
       Object.assign(state.power, { cutAtUs: nowUs, askedAtUs: null });
       return;
     case "prepare-gate":
@@ -263,7 +266,7 @@ function applyDone(turn: Turn, operation: FailoverOperation, release: Reason | n
     case "inspect-service":
     case "ask-power":
     case "check-readiness":
-      // These answer with what they saw; a bare "done" says nothing.
+      // These steps have outcomes of their own. A plain "done" carries no information for them.
       return;
     default:
       assertNever(step);
@@ -288,7 +291,7 @@ function applyAddressSeen(turn: Turn, ip: ClusterIp, outcome: Outcome<"address-s
   }
 }
 
-/** A probe that began before this node stood for master says nothing about its mastership. */
+/** A probe that began before this node became a candidate does not count for this mastership. */
 function isOfClaim({ claim }: FailoverState, operation: FailoverOperation): boolean {
   return claim !== null && operation.startedAtUs >= claim.sinceUs;
 }
@@ -304,7 +307,7 @@ function applyProbed(turn: Turn, operation: FailoverOperation, outcome: Outcome<
     facts.foreign = null;
     return;
   }
-  // The master before us may still answer while this node only stands: it is asked again when it is elected.
+  // The previous master may still answer while this node is only a candidate. The probe is repeated after the election.
   if (turn.state.holding === null) return;
   if (facts.foreign?.mac !== outcome.foreignMac || !facts.foreign.onProbe) {
     const message = `${outcome.foreignMac} answers for ${address}: this node does not take the address yet, and checks again.`;
@@ -333,12 +336,12 @@ function applyCarrierSeen(turn: Turn, device: string, carrier: Carrier): void {
         : `The link of ${device} is ${carrier}.`;
     turn.say("CARRIER", message);
   }
-  // The filter of a device is bound to the device as it was: look and load anew.
+  // The filter is bound to the device that disappeared, so the tables must be reloaded for the new one.
   if (was === "missing") state.gate.loadedFor = "(device came back)";
   for (const address of Object.values(state.addresses)) {
     if (address.ip.device !== device) continue;
     if (was !== "unknown") address.stale = true;
-    // One that is not on this host is announced when its gate opens.
+    // An address that is absent from this host is announced later, when its gate opens.
     if (carrier !== "up" || address.seen === "absent") continue;
     if (address.announce === null || isRepeating(turn, address))
       address.announce = { fromUs: nowUs, next: 0 };

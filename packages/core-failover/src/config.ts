@@ -8,19 +8,19 @@ import {
   staleUsOf,
 } from "@quorate/contracts";
 
-/** What the actuator needs of the cluster's configuration. */
+/** The part of the cluster's configuration that the failover-actuator needs. */
 export interface FailoverConfig {
   nodeId: NodeId;
-  /** T, in microseconds. */
+  /** The token (T), in microseconds. */
   tokenUs: number;
   /** Sorted by address. */
   clusterIps: ClusterIp[];
   ports: number[];
-  /** Null: nothing is managed here. The identity differs whenever anything about the service does. */
+  /** The managed service, or null if there is none. `identity` changes whenever any of its settings changes. */
   service: { identity: string; startTimeoutUs: number; stopTimeoutUs: number } | null;
-  /** Where two hosts go on without each other by their power devices: the other one. */
+  /** The peer in a two-node cluster that is fenced by power devices. Null in any other cluster. */
   otherHost: NodeId | null;
-  /** Whether automation was off when this was read; counts only until the first grant says it better. */
+  /** Whether automatic failover was off when the configuration was read. The first grant overrides this. */
   disarmed: boolean;
 }
 
@@ -45,14 +45,17 @@ export function failoverConfigOf(config: ClusterConfig, nodeId: NodeId, disarmed
   };
 }
 
-/** Every duration that follows from the token, in microseconds. */
+/** All durations that derive from the token, in microseconds. */
 export type Timing = ReturnType<typeof derive>;
 
-/** The gate subtracts two kernel ticks, opens for less than one never, and needs time itself: another one. */
+/**
+ * The part of a lease that an opening uses up: the gate subtracts two kernel ticks, never opens for less than one, and
+ * needs one more to run.
+ */
 const OPENING_COST_US = 4 * KERNEL_TICK_US;
 export const SECOND_US = 1_000_000;
 
-/** Asked for in every turn, and nearly always of the same token. */
+/** Caches the last result, because every call of a core asks for it and the token rarely changes. */
 let last: Timing | null = null;
 
 export function timingOf(tokenUs: number): Timing {
@@ -64,37 +67,43 @@ function derive(tokenUs: number) {
   const validSeconds = Math.max(10, Math.ceil((tokenUs * 5) / SECOND_US));
   return {
     tokenUs,
-    /** M: how late a frozen command may open the gate at most; already subtracted from every opening. */
+    /**
+     * The lifetime of a permit (M): the longest delay after which a stalled command can still open the gate. It is
+     * subtracted from every opening.
+     */
     permitUs: permitUsOf(tokenUs),
-    /** A grant or any other local message older than this is dropped. */
+    /** A grant or any other local message that is older than this is dropped. */
     messageAgeLimitUs: staleUsOf(tokenUs),
     /**
-     * A renewal is worth its cost when it moves the closing time by this much: T/6, so with every grant of a calm
-     * master (T/4 apart). What is left then is what a killed process has to be back in (docs/adr/0015).
+     * A renewal is worth its cost when it postpones the gate's closing by this much. With T/6, every grant of a steady
+     * master (T/4 apart) causes one. A killed process must be back within the time that then remains (ADR 15).
      */
     renewGainUs: Math.round(tokenUs / 6),
-    /** With less than this left, even a small gain is taken: the evaluator may be restarting. */
+    /**
+     * When the gate closes sooner than this, even a small extension is made, because the quorum-evaluator may be
+     * restarting.
+     */
     renewUrgentBelowUs: Math.round(tokenUs / 2),
-    /** The most that the duplicate probe may delay taking the address. */
-    // A neighbour answers within a millisecond or two; T/20 is what the protocol allows.
+    /** The longest time by which the duplicate address probe may delay a takeover. */
+    // A neighbour answers within a millisecond or two. The protocol allows T/20.
     probeWaitUs: Math.min(20_000, Math.max(5_000, Math.round(tokenUs / 100))),
-    /** How often an address that another machine answers for is asked for again. */
+    /** The interval between probes for an address that another computer answers for. */
     probeAgainUs: Math.round(tokenUs / 5),
-    /** Announcements after the gate opened, counted from that moment. */
+    /** The times of the initial announcements, counted from the opening of the gate. */
     announceAtUs: [0, heartbeatUsOf(tokenUs), Math.round(tokenUs / 4), SECOND_US, 3 * SECOND_US],
     /**
-     * And from then on this often: a router that was on the wrong side of a split heard none of those, and keeps what it
-     * knows for hours.
+     * The interval between later announcements. A router on the other side of a partition misses the initial ones and
+     * keeps its cache entry for hours.
      */
     announceAgainUs: 8 * SECOND_US,
-    /** `valid_lft`: whole seconds, so it can only be clean-up. */
+    /** The address's `valid_lft`. It counts whole seconds, so it serves only for clean-up, not for safety. */
     validSeconds,
     refreshBelowUs: Math.round((validSeconds * SECOND_US * 3) / 5),
-    /** How often the tables are read back. That they were flushed shows with the next renewal already. */
+    /** The interval at which the tables are read back. A flush is noticed sooner, by the next renewal. */
     inspectGateUs: Math.max(5 * tokenUs, 5 * SECOND_US),
-    /** Addresses are told of by the kernel; this is the fallback. */
+    /** The kernel reports address changes itself. Polling at this interval is the fallback. */
     inspectLinkUs: Math.max(5 * tokenUs, 5 * SECOND_US),
-    /** The kernel tells of a lost carrier up to a second late: while the address is ours every second grant asks. */
+    /** The kernel reports a lost carrier up to a second late, so a master polls it with every second grant. */
     inspectCarrierHeldUs: Math.round(tokenUs * 0.6),
     inspectFileUs: Math.max(3 * tokenUs, 3 * SECOND_US),
     inspectServiceUs: Math.max(3 * tokenUs, 3 * SECOND_US),
@@ -106,9 +115,10 @@ function derive(tokenUs: number) {
 }
 
 /**
- * What a renewal goes by that leaves `leftUs` of the lease. Less than usual while a change of the token is in flight: the
- * token is the longer one already, and leases last by the shorter. Each of the `failures` in a row doubles the permit: on a busy
- * host an opening that ends sooner is better than none.
+ * Returns the parameters of a renewal when `leftUs` of the lease remains. They are smaller than usual while the token
+ * is being changed, because the token is already the longer one and leases still follow the shorter one. Each of the
+ * first two consecutive `failures` doubles the permit, up to a third of `leftUs`: on a busy host, an opening that ends
+ * sooner is better than none.
  */
 export function renewalOf(
   timing: Timing,
@@ -126,39 +136,43 @@ export function renewalOf(
 }
 
 /**
- * When what is said every T/2 is said again, counted from the last time: with a turn that comes anyway, as with every second
- * calm grant; without one a little later. All hosts then speak with the heartbeat, and one wake does for many messages.
+ * Returns when a message with a period of T/2 is repeated, counted from the last send. From `piggybackUs` on, it goes
+ * out with any call of the core, typically every second grant. At `timerUs` a timer sends it. All hosts therefore send
+ * in step with the heartbeat, and one wake-up handles many messages.
  */
 export function repeatUs(tokenUs: number): { ridingUs: number; aloneUs: number } {
   return { ridingUs: Math.round(tokenUs * 0.45), aloneUs: Math.round(tokenUs * 0.55) };
 }
 
-/** After this long without an answer, a service that once was ready is taken for hung and started anew. */
+/** A service that was ready once and has not answered for this long counts as hung and is restarted. */
 export function hungAfterUs(tokenUs: number): number {
   return Math.max(10 * SECOND_US, 10 * tokenUs);
 }
 
 /**
- * A start that has lasted so long is taken for hung and begun anew. Twice as long after each failure in a row, so that
- * whatever the service needs it gets in the end.
+ * A start that takes this long counts as hung and is repeated. The limit doubles with each consecutive failure, so that
+ * a slow service eventually gets enough time.
  */
 export function hungStartUs(startTimeoutUs: number, streak: number): number {
   return startTimeoutUs * 4 * 2 ** Math.min(streak, 6);
 }
 
-/** A service that failed this often within the window cannot serve here: hand over if anybody else can. */
+/**
+ * A service that fails this often within the window makes the node ineligible, so that it hands over if another node
+ * can serve.
+ */
 export const SERVICE_FAILURES_LIMIT = 3;
 export const SERVICE_FAILURES_WINDOW_US = 60 * SECOND_US;
 
-/** How long to wait before the start that follows the nth failure in a row. */
+/** Returns the delay before the next start after `streak` consecutive failures. */
 export function serviceBackOffUs(streak: number): number {
   return streak <= 1 ? 0 : backOffUs(SECOND_US / 2, 30 * SECOND_US, streak - 2);
 }
 
-/** A pause that has doubled so often, up to a limit. */
+/** Exponential back-off: `firstUs` doubled `doublings` times, capped at `mostUs`. */
 export function backOffUs(firstUs: number, mostUs: number, doublings: number): number {
   return Math.min(mostUs, firstUs * 2 ** Math.min(doublings, 12));
 }
 
-/** How long another machine's claim on the address is remembered. */
+/** How long another computer's claim to the address is remembered. */
 export const CLAIM_MEMORY_US = 10 * SECOND_US;

@@ -32,21 +32,23 @@ export type FailoverInput =
   | { kind: "tick" }
   | { kind: "grant"; grant: GrantMessage }
   | { kind: "done"; id: number; outcome: StepOutcome }
-  /** Something there may have changed: look again. Carries no truth. */
+  /** A hint that something may have changed. It triggers an inspection and is not trusted by itself. */
   | { kind: "changed"; what: "address"; address: string; change: "added" | "removed" }
   | { kind: "changed"; what: "link"; device: string }
   | { kind: "changed"; what: "service" | "everything" }
   | { kind: "foreign-claim"; address: string; mac: string }
-  /** CLOCK_BOOTTIME ran on without CLOCK_MONOTONIC: no lease given so far means anything. */
+  /** The host was suspended (CLOCK_BOOTTIME advanced without CLOCK_MONOTONIC), which voids all earlier leases. */
   | { kind: "clock-jumped"; jumpUs: number }
   | { kind: "config"; config: FailoverConfig }
-  /** End in good order: from now on no grant counts. See `isTakenDown`. */
+  /** Begins an orderly shutdown, during which no grant gives the master's role. See `isTakenDown`. */
   | { kind: "stop" };
 
 /**
- * One turn of the actuator: takes what came, compares what must be with what is, orders what is missing.
- * The given state is not changed. Promises (INV-1): the gate is opened only with a lease that runs, with the
- * tables in the kernel and never after a close of the same or a later name; on the way down the gate is first.
+ * The core for the cluster address and the managed service. It applies one input, compares the required state with the
+ * observed one, and orders the steps that are missing. It does not modify `before`.
+ *
+ * Guarantees (INV-1): the gate is opened only under a valid lease, with its tables in the kernel, and never after a
+ * close with the same or a later grant name. On release, the gate is closed first.
  */
 export function step(
   before: FailoverState,
@@ -78,8 +80,8 @@ export function step(
 }
 
 /**
- * Whether nothing of a mastership is left: gate shut, addresses, service and files gone. While automation is off
- * the service and its files stay as they are.
+ * Whether nothing of a mastership remains: the gate is closed, and the addresses, service and files are gone. While
+ * automatic failover is off, the service and its files may remain.
  */
 export function isTakenDown(state: FailoverState, nowUs: number): boolean {
   const isOfMastership = (key: string) => !key.startsWith("carrier:") && !key.startsWith("power:");
@@ -106,7 +108,7 @@ function take(turn: Turn, input: FailoverInput): void {
       return takeForeignClaim(turn, input.address, input.mac);
     case "clock-jumped": {
       state.voidUntilUs = nowUs;
-      // How long the kernel itself believes the lease to run is not known any more.
+      // After the jump it is unknown when the kernel will close the gate.
       state.gate.open = "unknown";
       state.gate.readBackFor = null;
       const message =
@@ -130,7 +132,7 @@ function takeChange(turn: Turn, input: FailoverInput & { kind: "changed" }): voi
   switch (input.what) {
     case "address": {
       const facts = state.addresses[input.address];
-      // What is as we know it already was most likely our own doing.
+      // A change that matches the known state was most likely made by this process.
       const known = input.change === "added" ? "present" : "absent";
       if (facts !== undefined && facts.seen !== known) facts.stale = true;
       return;
@@ -157,8 +159,9 @@ function takeChange(turn: Turn, input: FailoverInput & { kind: "changed" }): voi
 }
 
 /**
- * Another machine says that the address is its own: say again whose it is, at most every T/4. Behind a shut gate there is
- * nothing to say, but it is remembered: should somebody take the address away, it is asked for before it is put back.
+ * Handles another computer's claim to the address by announcing it again, at most every T/4. Behind a closed gate
+ * nothing is announced, but the claim is remembered: if the address is then removed from the interface, it is probed
+ * for before it is added again.
  */
 function takeForeignClaim(turn: Turn, address: string, mac: string): void {
   const { state, nowUs, timing } = turn;
@@ -179,7 +182,9 @@ function takeForeignClaim(turn: Turn, address: string, mac: string): void {
   if (!announcing) facts.announce = { fromUs: nowUs, next: 0 };
 }
 
-/** A mastership that was stood for goes on with what was found out meanwhile. */
+/**
+ * Tracks `state.claim`. A candidate that wins keeps the probe results of its candidacy; a new candidacy discards them.
+ */
 function noteClaim({ state, nowUs }: Turn, verdict: Verdict): void {
   const term = state.grant?.term ?? 0;
   if (verdict.kind !== "hold" && !(verdict.kind === "release" && verdict.standing)) state.claim = null;
@@ -199,11 +204,11 @@ function noteRole(turn: Turn, verdict: Verdict): void {
   if (verdict.kind === "hold") {
     if (holding === null) {
       state.holding = { term: verdict.term, relocated: false };
-      // Whoever answered while this node stood is asked again at once.
+      // An address that got an answer during the candidacy is probed again at once.
       for (const facts of Object.values(state.addresses)) if (!facts.taken) facts.probedAtUs = null;
       turn.say("ROLE_TAKEN", state.grant?.reason.message ?? "", { term: verdict.term });
     } else {
-      // The same mastership under a higher term (the master lifted it): nothing moves.
+      // The master may have raised its term. It is still the same mastership, so nothing is taken over again.
       holding.term = verdict.term;
     }
     return;
@@ -216,7 +221,7 @@ function noteRole(turn: Turn, verdict: Verdict): void {
   }
 }
 
-/** What is new in this report against the last one becomes an event. */
+/** Emits an event for each change of eligibility or problems since the last report. */
 function noteReported(turn: Turn, report: ReportMessage): void {
   const { reported } = turn.state;
   const { ok, code, message } = report.able;

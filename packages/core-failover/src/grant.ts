@@ -6,19 +6,19 @@ import type { FailoverState, Turn } from "./state.ts";
 import { count } from "./turn.ts";
 
 /**
- * What the newest grant asks for at this instant.
- * `pending`: we have just started and do not know yet; a lease given before may still run, so nothing is
- * opened, renewed or taken down.
+ * The role that the newest grant requires at this instant.
+ * `pending` means that the process has just started and has no grant yet. An earlier lease may still be valid, so
+ * nothing is opened, renewed or taken down.
  */
 export type Verdict =
   | { kind: "hold"; term: number; leaseEndUs: number; armed: boolean }
   | { kind: "pending" }
-  /** `standing`: this node asks for votes, and may be master in a moment. */
+  /** `standing` means that this node is a candidate and may be master in a moment. */
   | { kind: "release"; armed: boolean; standing: boolean; reason: Reason };
 
 /**
- * Whether a grant says nothing that a turn would act upon: the same will again, while nothing is under way or due.
- * Most grants are like that, and most of an idle node's CPU would go into turns for them.
+ * Whether a grant can skip the full step: it repeats the previous one, and nothing is in flight or due. Most grants are
+ * like that, and full steps for them would take most of an idle node's CPU time.
  */
 export function isUneventful(state: FailoverState, grant: GrantMessage, nowUs: number): boolean {
   const { grant: known, last, gate, config } = state;
@@ -51,8 +51,8 @@ export function isUneventful(state: FailoverState, grant: GrantMessage, nowUs: n
 }
 
 /**
- * The grant with a lease never longer than one token from its stamp: more cannot be meant. Bounded when it comes, by the
- * token of that moment: a shorter one that follows takes nothing back.
+ * Caps the grant's lease at one token after its timestamp, since no valid lease is longer. The cap is applied on
+ * arrival, with the token of that moment, so a later, shorter token does not shorten the lease.
  */
 export function bounded(grant: GrantMessage, tokenUs: number): GrantMessage {
   const longestUs = grant.stampUs + tokenUs;
@@ -85,7 +85,7 @@ export function judge(state: FailoverState, nowUs: number): Verdict {
     return release("CLOSED", `The quorum-evaluator ended this mastership. ${grant.reason.message}`);
   }
   if (grant.role !== "master") {
-    // What an evaluator said that has fallen silent since is not worth preparing for.
+    // A candidacy is not worth preparing for once the quorum-evaluator has been silent for a token.
     const standing = grant.standing === true && nowUs < grant.stampUs + config.tokenUs;
     return release("NOT_MASTER", `This node is ${grant.role}. ${grant.reason.message}`, standing);
   }
@@ -96,19 +96,20 @@ export function judge(state: FailoverState, nowUs: number): Verdict {
   return { kind: "hold", term: grant.term, leaseEndUs, armed };
 }
 
-/** Takes a grant from the bus, or drops it: too old, replayed, or of an earlier (term, generation). */
+/** Accepts a grant from the bus, or drops it if it is too old, replayed, or of an earlier (term, generation). */
 export function takeGrant(turn: Turn, grant: GrantMessage): void {
   const { state, nowUs, timing } = turn;
   if (nowUs - grant.stampUs > timing.messageAgeLimitUs || grant.stampUs <= state.voidUntilUs) {
     return count(turn, "grants_dropped_old");
   }
-  // A stamp of the future is another boot's, or not ours: the clock is shared by all services of the host.
+  // All services of a host share one clock, so a timestamp in the future comes from another boot or another host.
   if (grant.stampUs > nowUs) return count(turn, "grants_dropped_future");
   const known = state.grant;
   const name = { term: grant.term, generation: grant.generation };
   const closedAlready = compareGrantNames(name, state.closed) <= 0;
   const backwards = known !== null && compareGrantNames(name, known) < 0;
-  // A cluster that was made anew begins below what this host remembers: what opens nothing is heard all the same.
+  // A re-created cluster starts below the term that this host remembers, so a grant that opens nothing is accepted
+  // anyway.
   const opens = grant.role === "master";
   const beforeClosed = known === null && opens && compareGrantNames(name, state.closed) < 0;
   if (backwards || beforeClosed) {
@@ -121,7 +122,8 @@ export function takeGrant(turn: Turn, grant: GrantMessage): void {
   }
   state.refusedGrant = null;
   state.grant = bounded(grant, timing.tokenUs);
-  // A host that is back may have been on the other side of a split, together with a router that keeps what it heard there.
+  // A returning host may have been on the other side of a partition, with a router that still caches what it learnt
+  // there.
   if (known !== null && compareViews(grant.view, known.view) !== 0)
     for (const facts of Object.values(state.addresses)) hasten(turn, facts);
   if (grant.close && !closedAlready) {

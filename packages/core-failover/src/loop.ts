@@ -13,22 +13,25 @@ import type { Step, StepOutcome } from "./step.ts";
 
 export interface FailoverWorld extends LeaseWorld {
   readonly recorder: StepRecorder<FailoverState, Given<FailoverInput>>;
-  /** Begins what is to be done, and answers when it is done, or why not. */
+  /** Starts a step, and calls `answer` with its outcome or its failure. */
   begin(step: Step, answer: (outcome: StepOutcome) => void): void;
   publish(report: ReportMessage): void;
-  /** For people. */
+  /** Logs and publishes reasons and events for operators. */
   tell(reasons: readonly Reason[], events: readonly FailoverEvent[]): void;
 }
 
-/** Reading the other clock costs: not more often than this. */
+/** Reading the second clock is expensive, so the check for a suspend runs at most this often. */
 const SUSPENDED_CHECK_US = 20_000;
 
-/** Turns the core: every input is one turn; its steps are begun at once and answered when they are done. */
+/**
+ * Drives the core. Each input causes one call; the steps that it orders start at once, and their outcomes come back as
+ * inputs.
+ */
 export class FailoverLoop {
   readonly #world: FailoverWorld;
   #state: FailoverState;
   #report: ReportMessage | null = null;
-  /** Null: to be said again. */
+  /** The last published report. Null forces the next one to be published. */
   #published: ReportMessage | null = null;
   #reportedAtUs = 0;
   #suspendedCheckUs = 0;
@@ -59,13 +62,13 @@ export class FailoverLoop {
     this.#turn(input);
   }
 
-  /** Says it again: on a bus that has just come back, or when something is to be added to it. */
+  /** Publishes the report again, after the bus has reconnected or when the caller has something to add to it. */
   repeatReport(): void {
     this.#published = null;
     this.#tick();
   }
 
-  /** No turn begins any more. What is in the kernel stays. */
+  /** Stops calling the core. The kernel's state is left as it is. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -88,14 +91,14 @@ export class FailoverLoop {
     this.#world.wakeAfter(Math.min(result.wakeAtUs, repeatAtUs) - nowUs, this.#tick);
   }
 
-  /** On change at once, else as `repeatReportUs` has it. */
+  /** Publishes a changed report at once, and an unchanged one at the intervals of `repeatReportUs`. */
   #publish(isSame: boolean, nowUs: number): void {
     const { last } = this.#state;
     if (last === null) return;
-    // A whole turn has just made it; one that was passed over has left the old one.
+    // A full step has just built the report. A skipped step leaves the old one, which needs a new timestamp.
     const report = last.report.stampUs === nowUs ? last.report : { ...last.report, stampUs: nowUs };
     this.#report = report;
-    // Not knowing yet is not being unable: the last report stands, for a token.
+    // Unknown eligibility is not published as ineligibility. The previous report stays valid for a token.
     if (report.able.code === "STARTING") return;
     const { tokenUs } = this.#state.config;
     const known = this.#published;

@@ -63,7 +63,7 @@ function planCarriers(turn: Turn, verdict: Verdict): void {
   }
 }
 
-/** Others' claims matter while the addresses are ours. */
+/** Listens for other computers' claims to the addresses, but only while this node is master. */
 function planWatch(turn: Turn, verdict: Verdict): void {
   const { state } = turn;
   if (verdict.kind === "pending") return;
@@ -76,13 +76,15 @@ function planHeld(turn: Turn, facts: AddressFacts, verdict: Verdict & { kind: "h
   const { ip } = facts;
   clearTrouble(state, addressKey(ip.address), "remove-address");
   if (!facts.taken) {
-    // On the interface and open in the kernel: only a process of ours can have opened it. Go on with it.
+    // Only an earlier incarnation of this process can have opened the gate, so an address that is present behind it is
+    // adopted.
     if (facts.seen === "present" && isOpenFor(state, ip.address, nowUs)) {
       facts.taken = true;
       turn.say("ADOPTED", `${ip.address} was already in use on this node and stays.`);
     } else {
       planProbe(turn, facts);
-      // Behind a gate that a predecessor may have left open it stays until that is known: it may be in service.
+      // While the gate's state is unknown the address stays, because an earlier incarnation may have left it in
+      // service.
       const isForeign = facts.foreign?.onProbe === true && facts.seen === "present";
       if (isForeign && gateNow(state, nowUs) !== "unknown") remove(turn, facts);
       return;
@@ -96,8 +98,8 @@ function planHeld(turn: Turn, facts: AddressFacts, verdict: Verdict & { kind: "h
     case "wrong":
       return remove(turn, facts);
     case "absent":
-      // Somebody took it away while another machine claims it, or in a life that has never asked and found it here: it is asked
-      // for again, like the first time.
+      // The address was removed while another computer claims it, or it was adopted without a probe. It is probed for
+      // as in a first takeover.
       if (facts.foreign !== null || facts.probedAtUs === null) {
         facts.taken = false;
         return planProbe(turn, facts);
@@ -120,7 +122,7 @@ function planLifetime(turn: Turn, { ip, validUntilUs }: AddressFacts): void {
 function planAnnounce(turn: Turn, facts: AddressFacts): void {
   const { state, nowUs, timing } = turn;
   if (!isOpenFor(state, facts.ip.address, nowUs)) return;
-  // A predecessor may have opened the gate and died before it announced anything.
+  // An earlier incarnation may have opened the gate and died before it announced the address.
   facts.announce ??= { fromUs: nowUs, next: 0 };
   const dueAtUs = facts.announce.fromUs + announceAfterUs(timing, facts.announce.next);
   if (dueAtUs > nowUs) return wakeAt(turn, dueAtUs);
@@ -131,14 +133,17 @@ function planAnnounce(turn: Turn, facts: AddressFacts): void {
 function planProbe(turn: Turn, { ip, seen, probedAtUs, foreign }: AddressFacts): void {
   const { state, timing } = turn;
   if (state.carriers[ip.device]?.seen === "missing") return;
-  // Not looked yet: it may be in service already, left by our predecessor.
+  // The probe waits for the first inspections, because an earlier incarnation may have left the address in service.
   if (seen === "unknown" || (state.gate.tables === "intact" && state.gate.open === "unknown")) return;
   const wasAnswered = probedAtUs !== null && foreign?.onProbe === true;
   if (wasAnswered && waitsUntil(turn, probedAtUs + timing.probeAgainUs)) return;
   orderStep(turn, `probe:${ip.address}`, { kind: "probe-address", ip, waitUs: timing.probeWaitUs });
 }
 
-/** The lock comes first; one that cannot be written is reported and does not keep the address away. */
+/**
+ * The lock file is written before the address is added. If that fails, the failure is reported and the address is added
+ * anyway.
+ */
 function isLockSettled(turn: Turn, verdict: Verdict & { kind: "hold" }): boolean {
   if (!verdict.armed) return true;
   const { state } = turn;
@@ -159,19 +164,19 @@ function forget(turn: Turn, facts: AddressFacts): void {
   clearTrouble(turn.state, `announce:${facts.ip.address}`, "announce");
 }
 
-/** The question takes as long as the votes: asked meanwhile, it holds nothing up when they are there. */
+/** Probes during the election. The probe takes about as long as the votes, so it adds no delay to the takeover. */
 function planStanding(turn: Turn, facts: AddressFacts): void {
   if (facts.probedAtUs === null) planProbe(turn, facts);
 }
 
-/** Gate first: nothing leaves the interface before the kernel is shut, or cannot be shut by us. */
+/** The gate comes first: an address is removed only after the gate is closed or closing it has failed. */
 function planReleased(turn: Turn, facts: AddressFacts): void {
   forget(turn, facts);
   if (facts.seen !== "present" && facts.seen !== "wrong") return dropIfForgotten(turn, facts);
   if (isGateOutOfTheWay(turn.state, turn.nowUs)) remove(turn, facts);
 }
 
-/** No longer in the configuration, while others still are: its own gate shuts with the next renewal. */
+/** Removes an address that is no longer configured while others still are. The next renewal closes its gate first. */
 function planGone(turn: Turn, facts: AddressFacts): void {
   forget(turn, facts);
   if (facts.seen === "absent") return dropIfForgotten(turn, facts);

@@ -5,7 +5,7 @@ import { areAddressesGone, type FailoverState, lookDue, type Turn } from "./stat
 import type { FileName, FileState } from "./step.ts";
 import { clearTrouble, hasFailed, orderStep } from "./turn.ts";
 
-/** Whether the address does its work here: only then does what follows it in the order begin. */
+/** Whether this node serves a cluster address, or none is configured. The later stages of a takeover wait for this. */
 export function isInFront(state: FailoverState, nowUs: number): boolean {
   const { clusterIps } = state.config;
   const isAnswered = ({ address }: ClusterIp) =>
@@ -28,13 +28,13 @@ export function planFiles(turn: Turn, verdict: Verdict): void {
     case "pending":
       return;
     case "release":
-      // Last of all, as they came first: while they lie here, something of the mastership may be left.
+      // The files are written first and removed last: while they exist, part of the mastership may remain.
       if (!verdict.armed || !isServiceGone(turn.state) || !areAddressesGone(turn.state)) return;
       planRemoval(turn, "marker");
       planRemoval(turn, "lock");
       return;
     case "hold":
-      // Automation is off: the files belong to the service, which stays as it is.
+      // While automatic failover is off the service is left as it is, and so are its files.
       if (!verdict.armed) return;
       planLock(turn, verdict.term);
       planMove(turn, verdict.term);
@@ -50,13 +50,13 @@ function planRemoval(turn: Turn, file: FileName): void {
 function planLock(turn: Turn, term: number): void {
   const { seen } = turn.state.files.lock;
   const node = turn.state.config.nodeId;
-  // Somebody else's (the managed service's own) counts as held and is left alone.
+  // A foreign lock file, such as the managed service's own, counts as held and is left alone.
   if (seen === null || seen.kind === "foreign") return;
   if (seen.kind === "ours" && seen.node === node && seen.term === term) return;
   orderStep(turn, "lock", { kind: "write-file", file: "lock", term, node });
 }
 
-/** Absent, or of an older term: what ran elsewhere has not been moved here yet. */
+/** A marker that is absent or of an older term means that this mastership's relocation has not been done yet. */
 function isMarkerMissing(seen: FileState, term: number): boolean {
   return seen.kind === "absent" || (seen.kind === "ours" && seen.term < term);
 }
@@ -66,7 +66,7 @@ function planMove(turn: Turn, term: number): void {
   const { holding } = state;
   if (holding === null || !isInFront(state, nowUs)) return;
   const { seen } = state.files.marker;
-  // Unreadable (a symbolic link, say): take it as missing, but leave the file alone.
+  // An unreadable marker, such as a symbolic link, counts as missing but is not overwritten.
   const isMissing = seen === null ? hasFailed(state, "marker", "inspect-file") : isMarkerMissing(seen, term);
   if (holding.relocated) {
     if (isMissing && seen !== null)
@@ -78,7 +78,7 @@ function planMove(turn: Turn, term: number): void {
   }
 }
 
-/** The move is done, or was found done; a marker that cannot be written is reported and holds nothing up. */
+/** Whether the relocation is done and marked. A marker that cannot be written is reported and blocks nothing. */
 export function isMoveSettled(state: FailoverState, term: number): boolean {
   if (state.holding?.relocated !== true) return false;
   const { seen } = state.files.marker;

@@ -16,13 +16,13 @@ import {
 import { compareGrantNames } from "./step.ts";
 import { clearTrouble, isEmpty, orderStep, troubleOf, wakeAt } from "./turn.ts";
 
-/** The gate as it must be by now: what was open until the past has been shut by the kernel. */
+/** Returns the gate's state at `nowUs`. An opening whose end has passed has been closed by the kernel. */
 export function gateNow(state: FailoverState, nowUs: number): "unknown" | "shut" | "open" {
   if (isEmpty(state.addresses)) return "shut";
   if (state.gate.tables !== "intact") return "unknown";
   const lapsed = state.gate.open === "open" && nowUs > state.gate.openUntilUs;
   const known = lapsed ? "shut" : state.gate.open;
-  // An opening under way may have been committed already.
+  // A renewal in flight may already have been committed.
   const operation = state.operations["gate"];
   const settled = operation?.overtaken === true && state.operations["gate-shut"] === undefined;
   if (known === "shut" && operation?.step.kind === "renew-gate" && !settled) return "unknown";
@@ -33,12 +33,14 @@ export function isOpenFor(state: FailoverState, address: string, nowUs: number):
   return gateNow(state, nowUs) === "open" && state.gate.openAddresses.includes(address);
 }
 
-/** The tables are not there and could not be put there: whatever is on the interface is unguarded. */
+/**
+ * Whether the tables are not intact and loading them has failed, so that no gate guards an address on the interface.
+ */
 export function isUnguarded(state: FailoverState): boolean {
   return state.gate.tables !== "intact" && troubleOf(state, "gate", "load-gate") !== undefined;
 }
 
-/** Whether everything behind the gate may be taken down: it is shut, or shutting it has failed. */
+/** Whether the address and the service may be taken down: the gate is closed, or loading or closing it has failed. */
 export function isGateOutOfTheWay(state: FailoverState, nowUs: number): boolean {
   return (
     gateNow(state, nowUs) === "shut" ||
@@ -55,7 +57,7 @@ export function planGate(turn: Turn, verdict: Verdict): void {
 
   const ips = guardedIps(state);
   if (ips.length === 0) {
-    // Nothing to hold: a close is true as soon as it is written down.
+    // Without addresses there is no gate, so a close is confirmed as soon as it is persisted.
     gate.readBackFor = state.closed;
     if (gate.loadedFor !== "") orderStep(turn, "gate", { kind: "load-gate", ips });
     confirmClose(turn);
@@ -73,15 +75,15 @@ export function planGate(turn: Turn, verdict: Verdict): void {
   switch (verdict.kind) {
     case "release":
       planClose(turn);
-      // Nobody asks any more whether it could be opened.
+      // A failed renewal no longer matters once the role is released.
       clearTrouble(state, "gate", "renew-gate");
       if (verdict.standing) planPrepared(turn);
       else clearTrouble(state, "gate", "prepare-gate");
       break;
     case "hold":
-      // A shut that failed before says nothing about the next one.
+      // An earlier failure to close must not let the next release skip its wait for the gate.
       clearTrouble(state, "gate-shut", "shut-gate");
-      // What could not be made ahead is made now, or fails again by that name.
+      // If no permit could be prepared, the renewal creates one itself and reports its own failure.
       clearTrouble(state, "gate", "prepare-gate");
       planRenew(turn, verdict.leaseEndUs);
       break;
@@ -113,7 +115,7 @@ function planPersistClosed(turn: Turn): void {
   }
 }
 
-/** A close is confirmed when it is written down and the kernel was read back as shut since. */
+/** A close is confirmed once it is persisted and the gate has since been read back from the kernel as closed. */
 function confirmClose(turn: Turn): void {
   const { state } = turn;
   const { closed, closedPersisted, gate, shutConfirmed: closeConfirmed } = state;
@@ -137,7 +139,10 @@ function planClose(turn: Turn): void {
   if (operation !== undefined) operation.overtaken = true;
 }
 
-/** The votes take about as long as a permit lives. What comes too late costs nothing: then another one is made. */
+/**
+ * Creates a permit during the election, which takes about as long as a permit lives. If it expires, the renewal creates
+ * another.
+ */
 function planPrepared(turn: Turn): void {
   const { state, nowUs, timing } = turn;
   const { claim, operations } = state;
@@ -149,13 +154,14 @@ function planPrepared(turn: Turn): void {
 function planRenew(turn: Turn, leaseEndUs: number): void {
   const { state, nowUs, timing } = turn;
   const { gate } = state;
-  // A shut under way goes first, or it could shut what this opens.
+  // A close in flight must finish first, or it could close what this renewal opens.
   if (state.operations["gate-shut"] !== undefined) return;
   const mine = sortedAddresses(state).filter(
     (facts) =>
       facts.taken &&
       isConfigured(state, facts.ip.address) &&
-      // While it is put on, not after: an open gate without the address lets nothing through that was not meant.
+      // The gate opens while the address is being added, not afterwards. Without the address it passes nothing
+      // unintended.
       (facts.seen === "present" || isBeingPutOn(state, facts) || isOpenFor(state, facts.ip.address, nowUs)),
   );
   const addresses = mine.map(({ ip }) => ip.address);
@@ -167,7 +173,7 @@ function planRenew(turn: Turn, leaseEndUs: number): void {
     return;
   }
   const renewal = renewalOf(timing, leaseEndUs - nowUs, troubleOf(state, "gate", "renew-gate")?.failures);
-  // Shorter leases cannot be opened: the permit and the kernel's ticks use them up.
+  // A shorter lease cannot open the gate, because the permit and the kernel's ticks use it up.
   if (leaseEndUs - nowUs <= renewal.minimumUs) return;
   const gainUs = leaseEndUs - gate.openUntilUs;
   const wanted =
@@ -183,7 +189,10 @@ function planRenew(turn: Turn, leaseEndUs: number): void {
   orderStep(turn, "gate", { kind: "renew-gate", addresses, leaseEndUs, permitUs: renewal.permitUs });
 }
 
-/** Also while its lock file is being written; not where it could not be put on. */
+/**
+ * Whether the address is being added or about to be, as while the lock file is written. False after adding it has
+ * failed.
+ */
 function isBeingPutOn(state: FailoverState, { ip, seen, foreign }: AddressFacts): boolean {
   return (
     seen === "absent" &&
@@ -192,7 +201,10 @@ function isBeingPutOn(state: FailoverState, { ip, seen, foreign }: AddressFacts)
   );
 }
 
-/** Found open after a restart, before we have looked at the interface: ours, most likely. */
+/**
+ * Whether an address whose gate was found open after a restart is probably still in service here: it is configured, and
+ * is present or not yet inspected.
+ */
 function canAdopt(state: FailoverState, address: string): boolean {
   const facts = state.addresses[address];
   return isConfigured(state, address) && (facts?.seen === "unknown" || facts?.seen === "present");

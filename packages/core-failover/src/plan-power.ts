@@ -3,15 +3,15 @@ import type { FailoverState, Turn } from "./state.ts";
 import { orderStep, wakeAt } from "./turn.ts";
 import { SECOND_US } from "./config.ts";
 
-/** How long an answer is gone by while one is waited for: boards of servers are slow, and some bear few sessions. */
+/** The polling interval while a proof is wanted. BMCs are slow, and some allow only a few sessions. */
 const ASK_AGAIN_US = SECOND_US;
-/** An order that has not shown by then is given again. */
+/** A power cut that has had no visible effect after this long is ordered again. */
 const CUT_AGAIN_US = 15 * SECOND_US;
-/** While both hosts are well: a device that does not answer is known before it is needed. */
+/** The polling interval while no proof is wanted, so that a dead device is noticed before it is needed. */
 const LOOK_EVERY_US = 300 * SECOND_US;
 const LOOK_AGAIN_US = 30 * SECOND_US;
 
-/** Has the other host proved off, or switched off, for as long as the quorum-evaluator asks for it. */
+/** Polls or cuts the other host's power for as long as the quorum-evaluator asks for proof that it is off. */
 export function planPower(turn: Turn): void {
   const { state, nowUs } = turn;
   const wanted = wantedProof(state, nowUs);
@@ -36,7 +36,7 @@ function ask(turn: Turn, node: NodeId, periodUs: number): void {
   orderStep(turn, `power:${node}`, { kind: "ask-power", node });
 }
 
-/** An evaluator that has fallen silent wants nobody's power cut. */
+/** A request for proof expires after a token, so that no power is cut for a quorum-evaluator that has gone silent. */
 function wantedProof({ grant, stopping, config }: FailoverState, nowUs: number) {
   if (stopping || grant?.proveOff === undefined || nowUs >= grant.stampUs + config.tokenUs) return null;
   return grant.proveOff;

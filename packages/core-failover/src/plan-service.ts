@@ -38,13 +38,13 @@ export function planService(turn: Turn, verdict: Verdict): void {
     case "hold":
       clearTrouble(state, "service", "stop-service");
       if (verdict.armed) planWanted(turn, verdict.term);
-      // Nothing is started or restarted while automation is off; whether it answers is still told.
+      // While automatic failover is off nothing is started or restarted, but readiness is still reported.
       else if (service.seen === "running") planReadiness(turn);
       return;
     case "release":
       forgetStart(service);
       clearTrouble(state, "service", "start-service");
-      // One that failed may have left processes behind.
+      // A failed service may have left processes behind, so it is stopped too.
       if (verdict.armed && isLeft(service) && isGateOutOfTheWay(state, turn.nowUs)) {
         orderStep(turn, "service", { kind: "stop-service", graceUs: config.service.stopTimeoutUs });
       }
@@ -54,7 +54,7 @@ export function planService(turn: Turn, verdict: Verdict): void {
 function planWanted(turn: Turn, term: number): void {
   const { state, nowUs } = turn;
   const { service } = state;
-  // On its way out: it must be gone before it can be started.
+  // A service that is being stopped must end before it can be started again.
   if (state.operations["service"]?.step.kind === "stop-service") return;
   if (service.seen === "running") {
     if (service.startedAtUs === null) {
@@ -83,7 +83,7 @@ function planReadiness(turn: Turn): void {
   const { service } = state;
   const targets = readinessTargets(state.config);
   if (targets.length === 0) return noteReadiness(turn, true, "");
-  // Behind a shut gate nothing answers, whatever the service does.
+  // Behind a closed gate the check would fail whatever the service does.
   if (!isInFront(state, nowUs)) return;
   const sinceUs = nowUs - (service.startedAtUs ?? nowUs);
   const startingUs = Math.min(Math.max(Math.round(sinceUs / 10), 20_000), Math.round(timing.tokenUs / 5));
@@ -92,7 +92,7 @@ function planReadiness(turn: Turn): void {
   orderStep(turn, "readiness", { kind: "check-readiness", targets, timeoutUs: timing.readinessTimeoutUs });
 }
 
-/** It runs, and does not answer: too long since its start, or since it last did. */
+/** Restarts a running service that has not answered for too long since its start or its last answer. */
 function planHung(turn: Turn): void {
   const { state, nowUs } = turn;
   const { service, config } = state;
@@ -102,7 +102,7 @@ function planHung(turn: Turn): void {
   const { startTimeoutUs, stopTimeoutUs } = config.service;
   const limitUs = neverReady ? startTimeoutUs : hungAfterUs(config.tokenUs);
   if (fromUs + limitUs > nowUs) return wakeAt(turn, fromUs + limitUs);
-  // Behind a shut gate it had no chance to answer: its time starts anew when the gate opens.
+  // The service could not answer behind a closed gate, so its timeout starts again.
   if (!isInFront(state, nowUs)) {
     service.lastReadyAtUs = neverReady ? null : nowUs;
     if (neverReady) service.startedAtUs = nowUs;
@@ -118,7 +118,7 @@ function planHung(turn: Turn): void {
   noteServiceFailure(turn, service.message === "" ? what : `${what}: ${service.message}`, neverReady);
 }
 
-/** A start that merely lasts is no failure: it goes on here, unless another host can take the role and does better. */
+/** A slow start is not a failure. It continues here unless another node can take over as master. */
 function noteSlowStart(turn: Turn, limitUs: number): void {
   turn.state.service.slow = true;
   const message = `The managed service has not answered within ${seconds(limitUs)} of its start (start_timeout). It goes on starting.`;

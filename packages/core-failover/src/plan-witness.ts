@@ -2,9 +2,9 @@ import type { ClusterIp } from "@quorate/contracts";
 import type { FailoverState, Turn } from "./state.ts";
 import { hasFailed, orderStep, sortedKeys, wakeAt } from "./turn.ts";
 
-/** In tokens: silent for so long, he is out of reach. */
+/** A ping target that has been silent for this many tokens counts as unreachable. */
 const SILENT_TOKENS = 1;
-/** Who has the role is slower to give it up: if he is gone for all, the others know it by then. */
+/** The master waits longer, so that if the target is down for all hosts, the others have noticed by then. */
 const SILENT_HELD_TOKENS = 1.5;
 const ASK_TOKENS = 0.25;
 
@@ -14,7 +14,7 @@ function stepKey(key: string): string {
 
 export function planWitnesses(turn: Turn): void {
   const { state, nowUs, timing } = turn;
-  // A router takes its time for that; nothing waits for it.
+  // A router may be slow to answer. The long timeout delays nothing else.
   const answerUs = Math.round(timing.tokenUs / 10);
   for (const key of sortedKeys(state.witnesses)) {
     const facts = state.witnesses[key];
@@ -33,7 +33,10 @@ export function applyAnswer(turn: Turn, ip: ClusterIp, isThere: boolean): void {
   if (facts !== undefined && isThere) facts.heardAtUs = turn.nowUs;
 }
 
-/** The witness that does not answer this host any more; null when all do, or when he cannot be asked. */
+/**
+ * Returns a ping target that no longer answers this host, or null. A target is skipped if the request could not be
+ * sent.
+ */
 export function silentWitness(state: FailoverState, nowUs: number): ClusterIp | null {
   const tokens = state.holding === null ? SILENT_TOKENS : SILENT_HELD_TOKENS;
   for (const key of sortedKeys(state.witnesses)) {

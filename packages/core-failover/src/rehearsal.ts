@@ -17,10 +17,12 @@ const GRANT_EVERY_TURNS = 10;
 const MASTERSHIPS = 3;
 
 /**
- * Takes an address over and gives it back, three times, on a kernel that exists only here, in slices of a millisecond
- * or less; returns the names of the events met, which `tell` is given. Touches nothing outside itself. Why: as with the evaluator's
- * rehearsal, functions are compiled when they are first called, and a node may wait for months for its first take-over.
- * The first one here costs 14 to 22 ms of CPU, the third 5 to 10.
+ * Warms up the takeover code: takes an address over and releases it three times against an in-memory fake host,
+ * yielding at least every millisecond. It passes each event to `onEvent`, returns the events' names, and has no other
+ * side effects.
+ *
+ * V8 compiles a function on its first call, and a node may wait months for its first takeover. The first takeover here
+ * costs 14 to 22 ms of CPU time, the third 5 to 10 ms. The quorum-evaluator warms up for the same reason.
  */
 export function* warmUpTakeOvers(tell: Tell = () => {}): Generator<void, ReadonlySet<string>> {
   const events = new Set<string>();

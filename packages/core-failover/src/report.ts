@@ -12,18 +12,19 @@ type Able = ReportMessage["able"];
 type Guarantees = ReportMessage["guarantees"];
 
 /**
- * When a report that says nothing new is said again, counted from the last one: with a turn that comes anyway, as with
- * each grant of a calm master, from T/5 on; without one after 0.6 T. After T the evaluator takes the actuator for dead. One
- * that was frozen drops what is older than T/5, so its first grant must bring a new report then.
+ * Returns when an unchanged report is repeated, counted from the last one. From T/5 on it goes out with any call of the
+ * core, such as each grant of a steady master; at 0.6 T a timer sends it. After T the quorum-evaluator considers the
+ * actuator dead. A quorum-evaluator that was frozen drops messages older than T/5, so its first grant must cause a new
+ * report.
  */
 export function repeatReportUs(tokenUs: number): { ridingUs: number; aloneUs: number } {
   return { ridingUs: Math.round(tokenUs / 5), aloneUs: Math.round(tokenUs * 0.6) };
 }
 
-/** What is, in the form the other services and people read. */
+/** Builds the report of the current state that other services and operators read. */
 export function reportOf(state: FailoverState, verdict: Verdict, nowUs: number): ReportMessage {
   const able = ableOf(state, verdict, nowUs);
-  // A predecessor's close counts: the evaluator must not fall behind it.
+  // A close that an earlier incarnation accepted counts too, because the quorum-evaluator must not fall behind it.
   const isNewest = compareGrantNames(state.grant, state.closed) >= 0;
   const newest = isNewest ? state.grant : state.closed;
   const heard = isNewest || state.grant === null ? null : state.grant;
@@ -59,7 +60,7 @@ function ableOf(state: FailoverState, verdict: Verdict, nowUs: number): Able {
   for (const { device } of state.config.clusterIps) {
     const carrier = state.carriers[device];
     const seen = carrier?.seen;
-    // Who claims to be able before he has looked is handed a mastership that he may not be able to serve.
+    // A node that claimed eligibility before this check could be handed a mastership that it cannot serve.
     if (carrier?.inspectedAtUs === null && !hasFailed(state, `carrier:${device}`, "inspect-carrier")) {
       return no("STARTING", `The network interface ${device} has not been checked yet.`);
     }
@@ -88,7 +89,7 @@ function ableOf(state: FailoverState, verdict: Verdict, nowUs: number): Able {
   if (state.service.slow && armed) return no("SERVICE_SLOW", slowStart(state));
   const operation = state.operations["service"];
   const stoppingUs = operation?.step.kind === "stop-service" ? nowUs - operation.startedAtUs : 0;
-  // It can be started only when it has ended: whoever else is there serves sooner.
+  // The service can be restarted only after it has stopped, so any other node would serve sooner.
   if (verdict.kind !== "hold" && stoppingUs > state.config.tokenUs) {
     const limit = `${(state.config.service?.stopTimeoutUs ?? 0) / 1_000_000} s`;
     const message = `The managed service is still being stopped on this node. After ${limit} it is killed (stop_timeout).`;
@@ -97,14 +98,17 @@ function ableOf(state: FailoverState, verdict: Verdict, nowUs: number): Able {
   return ABLE;
 }
 
-/** Names the limit that struck: what the probe says last is not the cause. */
+/** Names the timeout that was exceeded, because the readiness check's last message is not the cause. */
 function slowStart({ service, config }: FailoverState): string {
   const limit = `${(config.service?.startTimeoutUs ?? 0) / 1_000_000} s`;
   const last = service.message === "" ? "" : ` (${service.message})`;
   return `The managed service is still starting on this node and has taken longer than the ${limit} of start_timeout${last}.`;
 }
 
-/** Held: nothing but what the mastership gives. Not held: gate shut and addresses gone, both seen. */
+/**
+ * Returns the term under which this node holds only what its role allows, or null. A master always does; any other node
+ * does once its gate is known to be closed and its addresses to be gone.
+ */
 function cleanUnderTerm(state: FailoverState, verdict: Verdict, nowUs: number): number | null {
   if (state.grant === null || verdict.kind === "pending") return null;
   if (verdict.kind === "hold") return state.grant.term;
@@ -130,7 +134,7 @@ function serviceOf(state: FailoverState, verdict: Verdict): ReportMessage["servi
   return wanted && (service.unable || service.failures.length > 0) ? "failing" : "stopped";
 }
 
-/** What makes a node unable and is its network's fault is a problem as well. */
+/** Remedies for the network faults that make a node ineligible. These faults are also reported as problems. */
 const NETWORK_REMEDIES = new Map([
   ["NO_CARRIER", "Check the cable, the switch port and the name of the device (CloudIpDev)."],
   ["INTERFACE_MISSING", "Create the interface, or correct CloudIpDev: quorate config apply FILE"],
@@ -198,7 +202,9 @@ function problemsOf(state: FailoverState, verdict: Verdict, able: Able, nowUs: n
   return problems;
 }
 
-/** The list of the last report where it says the same, as it nearly always does: reports are compared after each turn. */
+/**
+ * Reuses the last report's list if it is equal, as it nearly always is, because reports are compared after every step.
+ */
 function orKnown(fresh: Guarantees, known: Guarantees | undefined): Guarantees {
   const isSame = known?.every(
     ({ inForce, detail }, index) => inForce === fresh[index]?.inForce && detail === fresh[index].detail,

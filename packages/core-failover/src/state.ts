@@ -21,20 +21,20 @@ import {
   wakeAt,
 } from "./turn.ts";
 
-/** What is known of the kernel's filter. Old knowledge is `unknown`, never a guess. */
+/** What is known of the kernel's packet filter. Outdated knowledge becomes `unknown`, never a guess. */
 export interface GateFacts {
   tables: "unknown" | "intact" | "missing";
-  /** The addresses the tables hold, as one string. */
+  /** The addresses that the tables were loaded for, as `ipsKey` joins them. */
   loadedFor: string;
   open: "unknown" | "shut" | "open";
-  /** The kernel has shut by then, whatever happens to us. */
+  /** The kernel closes the gate by this time, whatever happens to this process. */
   openUntilUs: number;
   openAddresses: string[];
   inspectedAtUs: number | null;
-  /** A renewal found nothing to renew: either the tables are gone or its permit expired. Look. */
+  /** A renewal found nothing to renew, so the tables must be inspected: they are gone, or its permit expired. */
   suspect: boolean;
   holdsRawFrames: boolean;
-  /** The newest close for which the kernel was read back as shut. */
+  /** The newest close for which the gate was read back from the kernel as closed. */
   readBackFor: GrantName | null;
 }
 
@@ -45,14 +45,17 @@ export interface AddressFacts {
   validUntilUs: number | null;
   inspectedAtUs: number | null;
   stale: boolean;
-  /** Somebody else removed it while this node was master. */
+  /** Something else removed the address while this node was master. */
   lost: boolean;
-  /** Nobody else answered for it since this node stood for master: as master it may put it on and open it. */
+  /**
+   * No other computer answered for the address since this node became a candidate, so as master it may add it and open
+   * its gate.
+   */
   taken: boolean;
   probedAtUs: number | null;
-  /** Who else answered or claimed it last. */
+  /** The other computer that last answered for the address or claimed it. */
   foreign: { mac: string; atUs: number; onProbe: boolean } | null;
-  /** Announcements run from here; null when none are due. */
+  /** The start of the current series of announcements and the number of the next one. Null when none is due. */
   announce: { fromUs: number; next: number } | null;
 }
 
@@ -65,7 +68,7 @@ export interface CarrierFacts {
 export interface FileFacts {
   seen: FileState | null;
   inspectedAtUs: number | null;
-  /** Somebody else removed ours. */
+  /** Something else removed or replaced the file that this node wrote. */
   lost: boolean;
 }
 
@@ -73,38 +76,38 @@ export interface ServiceFacts {
   seen: "unknown" | "stopped" | "running" | "failed";
   inspectedAtUs: number | null;
   stale: boolean;
-  /** When it was last started or found running while it should run; null when it should not, or has ended. */
+  /** When the service was last started or adopted. Null if it should not run or has ended. */
   startedAtUs: number | null;
   ready: boolean;
   lastReadyAtUs: number | null;
   checkedAtUs: number | null;
-  /** Within the window, oldest first. */
+  /** The times of the failures within SERVICE_FAILURES_WINDOW_US, oldest first. */
   failures: readonly number[];
   streak: number;
-  /** It cannot serve here (see SERVICE_FAILURES_LIMIT). */
+  /** The service does not work on this node (see SERVICE_FAILURES_LIMIT). */
   unable: boolean;
-  /** Its start lasts longer than start_timeout allows, and goes on. */
+  /** The start has exceeded `start_timeout` and is still going on. */
   slow: boolean;
   restartAtUs: number;
-  /** Nothing of it can be left: it was stopped and not started since. */
+  /** The service was stopped and not started since, so none of its processes can be left. */
   sweptUp: boolean;
   message: string;
 }
 
-/** What is known of the power of the other one of two hosts. */
+/** What is known of the other host's power in a two-node cluster. */
 export interface PowerFacts {
   askedAtUs: number | null;
   answered: boolean;
-  /** When the question was put to which its device said off; null: it has not, since this was asked for. */
+  /** The start time of the last poll, if it answered "off". Null otherwise, and while no proof is wanted. */
   offAskedAtUs: number | null;
   cutAtUs: number | null;
 }
 
-/** All that is remembered between two turns. Opaque outside of this package; plain data, safe to clone. */
+/** The core's whole state between two calls. It is plain data, safe to clone, and opaque outside this package. */
 export interface FailoverState extends OrderBook<Step> {
   config: FailoverConfig;
   startedAtUs: number;
-  /** Asked to end in good order: whatever is held is taken down. */
+  /** An orderly shutdown was requested, so everything that this node holds is taken down. */
   stopping: boolean;
   /** The newest grant accepted. */
   grant: GrantMessage | null;
@@ -112,44 +115,45 @@ export interface FailoverState extends OrderBook<Step> {
   closed: GrantName | null;
   closedPersisted: GrantName | null;
   shutConfirmed: GrantName | null;
-  /** Grants stamped up to here are void: before our start, or before the clocks jumped. */
+  /** Grants stamped up to this time are void, because they predate the process's start or a clock jump. */
   voidUntilUs: number;
   /**
-   * Since when, and in which term, this node stands for master or is it; null when neither. By then the promise to the
-   * master before it was over, and his gate shut: whoever answers for an address now is no node of the cluster.
+   * Since when, and in which term, this node has been a candidate or master; null when it is neither. By `sinceUs` the
+   * promise to the previous master had expired and its gate was closed, so a computer that answers for an address after
+   * that is not a node of the cluster.
    */
   claim: { term: number; sinceUs: number; prepared: boolean } | null;
-  /** In which term this node acts as master; null when it does not. */
+  /** The term in which this node acts as master. Null when it does not. */
   holding: { term: number; relocated: boolean } | null;
   gate: GateFacts;
-  /** By address: every configured one, and those of an older configuration until they are gone. */
+  /** Keyed by address. It holds every configured address, and those of an older configuration until they are gone. */
   addresses: Record<string, AddressFacts>;
-  /** By device. */
+  /** Keyed by device. */
   carriers: Record<string, CarrierFacts>;
-  /** By address and device. */
+  /** Keyed by address and device. */
   witnesses: Record<string, WitnessFacts>;
   files: { lock: FileFacts; marker: FileFacts };
   service: ServiceFacts;
   power: PowerFacts;
-  /** The addresses whose claims are listened for, as one string. */
+  /** The addresses that are watched for foreign claims, as `ipsKey` joins them. */
   watching: string;
-  /** The newest grant that was refused as older than what is known; a stuck evaluator shows here. */
+  /** The last grant that was refused as outdated. It reveals a quorum-evaluator that is stuck. */
   refusedGrant: { name: GrantName; atUs: number } | null;
-  /** The last whole turn: until `rideAtUs` a grant that says nothing new needs none. */
+  /** The result of the last full step. Until `piggybackAtUs`, a grant that changes nothing needs no full step. */
   last: { report: ReportMessage; wakeAtUs: number; rideAtUs: number } | null;
-  /** What the last report said, to tell what is new in the next. */
+  /** What the last report contained, so that changes can be emitted as events. */
   reported: { able: boolean | null; problems: Record<string, Reason> };
 }
 
 type Name = EventName<"failover">;
 
-/** Something happened that the registry of events knows: for the bus, the log and people. */
+/** An event from the registry in `contracts`. It is published on the bus and logged. */
 export type FailoverEvent = {
   [Each in Name]: {
     name: Each;
     old: EventData<"failover", Each> extends { old: infer Old } ? Old : never;
     new: EventData<"failover", Each> extends { new: infer New } ? New : never;
-    /** Holds the event's facts too. */
+    /** The reason also carries the event's facts. */
     reason: Reason;
   };
 }[Name];
@@ -220,12 +224,12 @@ export function createFailoverState(
 }
 
 /**
- * Takes a new configuration; addresses no longer in it stay known until they are gone. Another service answers for
- * nothing that the one before did: what failed was most likely what the operator has just put right.
+ * Applies a new configuration. Addresses that it no longer lists are tracked until they are gone. A changed service
+ * starts with no failures, because the operator has most likely just fixed their cause.
  */
 export function adoptConfig(state: FailoverState, config: FailoverConfig, nowUs: number): void {
   if (state.config.service?.identity !== config.service?.identity) {
-    // What is under way may still tell of the one before: then look once more.
+    // An inspection in flight may still describe the previous service, so another one is requested.
     state.service = { ...unknownService(), stale: true };
     clearTrouble(state, "service", "start-service");
     clearTrouble(state, "service", "stop-service");
@@ -272,12 +276,12 @@ export function sortedAddresses(state: FailoverState): AddressFacts[] {
   return all.length < 2 ? all : all.sort((left, right) => (left.ip.address < right.ip.address ? -1 : 1));
 }
 
-/** What the tables must hold: the configured addresses and those not yet gone. */
+/** Returns the addresses that the tables must cover: the configured ones and those that are not yet gone. */
 export function guardedIps(state: FailoverState): ClusterIp[] {
   return sortedAddresses(state).map(({ ip }) => ip);
 }
 
-/** What is done to an address on its interface goes one after the other under this key. */
+/** The operation key that serialises all changes to one address on its interface. */
 export function addressKey(address: string): string {
   return `address:${address}`;
 }
@@ -293,13 +297,13 @@ export type FailoverOperation = Flight<Step>;
 export type FailoverEffect = OrderedStep<Step> | { kind: "event"; event: FailoverEvent };
 
 export class Turn extends CoreTurn<FailoverState, FailoverEffect> {
-  /** From then on something may be done with a turn that comes anyway. */
+  /** The earliest time at which periodic work may piggyback on a call that happens anyway. */
   rideAtUs = Number.MAX_SAFE_INTEGER;
 }
 
 /**
- * Copies what a turn changes in place; what is only ever replaced (grants, steps, lists) is shared.
- * A tenth of the cost of structuredClone, which was a fifth of this service's CPU.
+ * Copies the parts that a step modifies in place. Values that are only ever replaced (grants, steps, lists) are shared.
+ * This costs a tenth of structuredClone, which would take a fifth of the service's CPU time.
  */
 export function copyState(state: FailoverState): FailoverState {
   const addresses = copyEach(state.addresses);
@@ -326,14 +330,14 @@ export function tell(turn: Turn, event: FailoverEvent): void {
   turn.effects.push({ kind: "event", event });
 }
 
-/** As `say`, of a reason that is whole already. */
+/** Like `recordReason`, for a reason that is already built. */
 export function note(turn: Turn, reason: Reason): void {
   turn.reasons.push(reason);
 }
 
 /**
- * Whether a look taken at `atUs` is older than `periodUs`; arranges to be called when it will be. Up to T/2 early,
- * so that looks fall on turns that a grant brings anyway: waking up is most of what an idle process costs.
+ * Whether a poll that was last made at `atUs` is due again; if not, schedules a wake-up for it. A poll may run up to
+ * T/2 early, so that it coincides with a grant: wake-ups are most of the cost of an idle process.
  */
 export function lookDue(turn: Turn, atUs: number | null, periodUs: number): boolean {
   const earlyUs = Math.min(turn.timing.tokenUs / 2, periodUs / 4);

@@ -1,6 +1,6 @@
 import type { ClusterIp, NodeId } from "@quorate/contracts";
 
-/** Names one state of the evaluator's will; never goes back. */
+/** Identifies one decision of the quorum-evaluator. Grant names only ever increase. */
 export interface GrantName {
   term: number;
   generation: number;
@@ -11,22 +11,22 @@ export function compareGrantNames(left: GrantName | null, right: GrantName | nul
   return left.term - right.term || left.generation - right.generation;
 }
 
-/** The two small files: the service's lock and the `relocated` marker. */
+/** The two files that a master writes: the managed service's lock file and the `relocated` marker. */
 export type FileName = "lock" | "marker";
 
-/** One thing for the shell to do. It answers each with one outcome, in any order. */
+/** An operation for the shell to perform. The shell returns one outcome for each, in any order. */
 export type Step =
   | { kind: "load-gate"; ips: ClusterIp[] }
   | { kind: "renew-gate"; addresses: string[]; leaseEndUs: number; permitUs: number }
-  /** Opens nothing: has the permit made that the next renewal needs. */
+  /** Creates the permit that the next renewal needs. It opens nothing. */
   | { kind: "prepare-gate"; permitUs: number }
   | { kind: "shut-gate" }
   | { kind: "inspect-gate" }
-  /** So that a restarted actuator keeps a close. */
+  /** Stores a close, so that it survives a restart of the failover-actuator. */
   | { kind: "persist-closed"; closed: GrantName }
   | { kind: "inspect-address"; ip: ClusterIp }
   | { kind: "probe-address"; ip: ClusterIp; waitUs: number }
-  /** Whether this other machine is there. */
+  /** Checks whether the ping target answers. */
   | { kind: "ask-witness"; ip: ClusterIp; waitUs: number }
   | { kind: "add-address"; ip: ClusterIp; validSeconds: number }
   | { kind: "refresh-address"; ip: ClusterIp; validSeconds: number }
@@ -37,17 +37,20 @@ export type Step =
   | { kind: "inspect-file"; file: FileName }
   | { kind: "write-file"; file: FileName; term: number; node: number }
   | { kind: "remove-file"; file: FileName }
-  /** Waits until what the dead ran was ordered to start elsewhere, for two tokens at most; the marker follows. */
+  /**
+   * Waits until the VMs of failed hosts have been ordered to start elsewhere, for two tokens at most. The marker is
+   * written afterwards.
+   */
   | { kind: "relocate"; term: number }
   | { kind: "inspect-service" }
   | { kind: "start-service" }
   | { kind: "stop-service"; graceUs: number }
-  /** Whether the power device of this host says that it is off. */
+  /** Asks that node's power device whether it is off. */
   | { kind: "ask-power"; node: NodeId }
   | { kind: "cut-power"; node: NodeId }
   | { kind: "check-readiness"; targets: { address: string; port: number }[]; timeoutUs: number };
 
-/** A QuorateError as data. */
+/** A QuorateError as plain data. */
 export interface StepError {
   code: string;
   message: string;
@@ -85,7 +88,7 @@ export type StepOutcome =
       holdsRawFrames: boolean;
     }
   | { kind: "address-seen"; present: boolean; devices: string[]; validSeconds: number | null }
-  /** The MAC of whoever answered; null when nobody did. */
+  /** `foreignMac` is the MAC address that answered, or null if none did. */
   | { kind: "probed"; foreignMac: string | null }
   | { kind: "witness-asked"; isThere: boolean }
   | { kind: "carrier-seen"; carrier: Carrier }

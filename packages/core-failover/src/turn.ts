@@ -2,7 +2,10 @@ import { issuedBy, type Issuer, type Reason, type Stepped } from "@quorate/contr
 import { backOffUs, type Timing, timingOf } from "./config.ts";
 import type { StepError } from "./step.ts";
 
-/** One call of a core's step: a private copy of its state, and what comes out of it. */
+/**
+ * The context of one call of a core: a private copy of its state, the clock, and the effects and reasons collected so
+ * far.
+ */
 export class CoreTurn<State extends { config: { tokenUs: number } }, Effect> {
   readonly state: State;
   readonly nowUs: number;
@@ -17,7 +20,7 @@ export class CoreTurn<State extends { config: { tokenUs: number } }, Effect> {
     this.timing = timingOf(state.config.tokenUs);
   }
 
-  /** A decision that is no event of its own. `by`: the operator who is behind it. */
+  /** Records a decision that has no event of its own. `by` is the operator who caused it. */
   say(code: string, message: string, facts?: Reason["facts"], by?: Issuer | null): void {
     this.reasons.push(issuedBy(facts === undefined ? { code, message } : { code, message, facts }, by));
   }
@@ -27,11 +30,11 @@ export class CoreTurn<State extends { config: { tokenUs: number } }, Effect> {
   }
 }
 
-/** For the shell, which answers each once with `done`, in any order. */
+/** A step for the shell, which answers each exactly once with a `done` input, in any order. */
 export interface OrderedStep<Step> {
   kind: "step";
   id: number;
-  /** Steps of one key are never under way together; different keys may run side by side. */
+  /** Steps with the same key are never in flight together. Steps with different keys may run concurrently. */
   key: string;
   step: Step;
 }
@@ -40,7 +43,7 @@ export interface Flight<Step> {
   id: number;
   step: Step;
   startedAtUs: number;
-  /** A shut was ordered after it began: what it says about a gate being open does not count. */
+  /** A close was ordered after this operation began, so its outcome does not prove that a gate is open. */
   overtaken: boolean;
 }
 
@@ -50,14 +53,14 @@ export interface Trouble {
   error: StepError;
 }
 
-/** What a core remembers of the steps that it has ordered. */
+/** A core's bookkeeping of the steps that it has ordered. */
 export interface OrderBook<Step> {
   nextStepId: number;
-  /** By key. */
+  /** The operations in flight, by key. */
   operations: Record<string, Flight<Step>>;
-  /** By key and kind of step. */
+  /** The steps whose last attempt failed, by `key/kind`. */
   troubles: Record<string, Trouble>;
-  /** Replaced, never changed. */
+  /** This object is replaced and never modified, so copies of the state can share it. */
   counters: Record<string, number>;
 }
 
@@ -81,18 +84,23 @@ export function copyEach<Value extends object>(record: Record<string, Value>): R
   return copy;
 }
 
-/** Asks to be called again at `atUs` at the latest. What is past was dealt with in this turn. */
+/**
+ * Requests another call at `atUs` at the latest. A time that has passed is ignored, because this call has handled it.
+ */
 export function wakeAt(turn: { nowUs: number; wakeAtUs: number }, atUs: number): void {
   if (atUs > turn.nowUs) turn.wakeAtUs = Math.min(turn.wakeAtUs, atUs);
 }
 
-/** Whether `atUs` is still to come; then it asks to be called again. */
+/** Whether `atUs` is in the future. If so, it also requests a call for that time. */
 export function waitsUntil(turn: { nowUs: number; wakeAtUs: number }, atUs: number): boolean {
   wakeAt(turn, atUs);
   return turn.nowUs < atUs;
 }
 
-/** Orders a step unless one of its key is under way, or it failed lately. Says whether it was ordered. */
+/**
+ * Orders a step unless another with the same key is in flight or this one is in back-off. Returns whether it was
+ * ordered.
+ */
 export function orderStep<Step extends Named>(
   turn: OrderingTurn<Step>,
   key: string,
@@ -109,12 +117,12 @@ export function orderStep<Step extends Named>(
   return true;
 }
 
-/** Takes the step off the book that was answered by this id; null: nobody waits for the answer any more. */
+/** Removes the operation with this id from those in flight and returns it. Returns null if there is none. */
 export function land<Step extends Named>(
   book: OrderBook<Step>,
   id: number,
 ): { key: string; operation: Flight<Step> } | null {
-  // Made anew: an object from which a key was deleted is slow to read and to copy.
+  // The object is rebuilt, because V8 is slow to read and copy an object from which a key was deleted.
   const others: OrderBook<Step>["operations"] = {};
   let landed = null;
   for (const key in book.operations) {
@@ -126,7 +134,9 @@ export function land<Step extends Named>(
   return landed;
 }
 
-/** Each failure in a row doubles the wait until it is tried again; the first one is told. */
+/**
+ * Notes a failed step. Each consecutive failure doubles the back-off, and only the first one is recorded as a reason.
+ */
 export function noteTrouble<Step extends Named>(
   turn: OrderingTurn<Step>,
   key: string,
@@ -148,7 +158,7 @@ export function troubleOf<Step extends Named>(
   return isEmpty(troubles) ? undefined : troubles[`${key}/${kind}`];
 }
 
-/** Whether that step failed when it was tried last. */
+/** Whether the last attempt at this step failed. */
 export function hasFailed<Step extends Named>(book: OrderBook<Step>, key: string, kind: Step["kind"]) {
   return troubleOf(book, key, kind) !== undefined;
 }
@@ -161,13 +171,19 @@ export function clearTrouble<Step extends Named>(
   if (!isEmpty(troubles)) delete troubles[`${key}/${kind}`];
 }
 
-/** Troubles are asked for a dozen times in a turn. Mostly there are none, and to put a name together costs most. */
+/**
+ * A fast path: failures are looked up a dozen times per call, there are usually none, and building the key is the main
+ * cost.
+ */
 export function isEmpty(record: Record<string, unknown>): boolean {
   for (const key in record) if (record[key] !== undefined) return false;
   return true;
 }
 
-/** In an order that does not depend on how the record came about. To sort costs even where there is nothing to sort. */
+/**
+ * Returns the keys in an order that does not depend on insertion. It skips `sort`, which is costly even for a single
+ * key.
+ */
 export function sortedKeys(record: Record<string, unknown>): string[] {
   const keys = Object.keys(record);
   return keys.length < 2 ? keys : keys.sort();

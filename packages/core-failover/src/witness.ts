@@ -1,19 +1,20 @@
 import type { ClusterIp } from "@quorate/contracts";
 import type { FailoverConfig } from "./config.ts";
 
-/*
- * A witness is somebody else on the network of a cluster address, a gateway mostly, who is asked by ARP or NDP whether he
- * is there. To a host that he does not answer the address is of no use. Between two hosts only he can tell whose port failed.
+/**
+ * A ping target (`witness` in `cluster_ip`) is another device on a cluster address's network, usually the gateway, that
+ * is polled by ARP or NDP. A host that gets no answer from it cannot usefully serve the address. With only two hosts,
+ * it is the only way to tell whose network port has failed.
  */
 
 export interface WitnessFacts {
   readonly ip: ClusterIp;
-  /** When he answered last, or this host began to ask. */
+  /** When the target last answered, or when this host began to poll it. */
   heardAtUs: number;
   askedAtUs: number | null;
 }
 
-/** Those of this configuration; what is known of one that stays is kept. */
+/** Returns the ping targets of this configuration, retaining what is known of those that were there before. */
 export function witnessesOf(
   known: Readonly<Record<string, WitnessFacts>>,
   { clusterIps }: FailoverConfig,

@@ -3,7 +3,10 @@ interface QueuedEvent {
   readonly act: () => void;
 }
 
-/** What is still to happen, in the order of its true time; what is due at the same time in the order it came. */
+/**
+ * Future events, ordered by simulated time. Events that are due at the same time stay in the order in which they were
+ * added.
+ */
 export class EventQueue {
   readonly #events: QueuedEvent[] = [];
 
@@ -17,7 +20,7 @@ export class EventQueue {
     this.#events.splice(low, 0, { atUs, act });
   }
 
-  /** Takes the first event that is due by then; null when there is none. */
+  /** Removes and returns the first event that is due by `endUs`, or null if there is none. */
   takeUntil(endUs: number): QueuedEvent | null {
     const [first] = this.#events;
     if (first === undefined || first.atUs > endUs) return null;

@@ -137,7 +137,7 @@ function randomDelays(world: World, seed: number): void {
   let value = seed;
   world.delayUs = () => {
     value = (value * 1_103_515_245 + 12_345) % 2_147_483_648;
-    // Mostly quick, sometimes longer than the permit lives.
+    // Most operations are quick, and some take longer than a permit lives.
     return value % 16 === 0 ? value % 120_000 : value % 2_000;
   };
 }
@@ -160,8 +160,8 @@ function isSettled(world: World, asMaster: boolean): boolean {
   return world.interface.size === 0 && world.service !== "running" && world.disk.size === 0;
 }
 
-describe("whatever comes in whatever order", () => {
-  it("opens only with a lease and tables, never after a close; goes down gate first; converges once healed", () => {
+describe("under any sequence of inputs and faults, the core", () => {
+  it("opens only with a lease and tables, never after a close; closes the gate first; converges once healed", () => {
     fc.assert(
       fc.property(
         fc.array(act, { maxLength: 60, size: "max" }),
@@ -174,7 +174,7 @@ describe("whatever comes in whatever order", () => {
           for (const each of acts) perform(world, name, each);
           heal(world);
           name.term += 1;
-          // The longest pause before a start of the service is 30 s.
+          // The longest back-off before a start of the service is 30 s.
           let seconds = 0;
           do {
             granting(world, 1_000_000, { ...name, role: asMaster ? "master" : "slave" });
@@ -203,7 +203,7 @@ describe("whatever comes in whatever order", () => {
     );
   });
 
-  it("stays silent after a freeze longer than the lease until a new grant comes", () => {
+  it("keeps the address silent after a freeze longer than the lease, until a new grant arrives", () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 1_500_000 }), fc.nat(1_000_000), (beforeUs, seed) => {
         const world = new World();
@@ -212,7 +212,7 @@ describe("whatever comes in whatever order", () => {
         const last = world.delivered.at(-1);
         world.freeze(2_000_000);
         expect(world.answers(VIP.address)).toBe(false);
-        // Thawed: what waited in the socket is read first.
+        // After the freeze, the process first reads the grant that was waiting in its socket.
         if (last !== undefined) world.input({ kind: "grant", grant: last });
         for (let each = 0; each < 50; each++) {
           world.run(20_000);

@@ -10,7 +10,7 @@ import {
 import { CONFIG, grantOf, granting, master, VIP, World } from "./world.ts";
 
 describe("becoming master", () => {
-  it("goes lock, address, gate, announcement, move, service, and ends ready", () => {
+  it("takes over in the order lock, address, gate, announcement, relocation, service, and ends ready", () => {
     const world = new World();
     world.run(50_000);
     const from = world.log.length;
@@ -55,19 +55,19 @@ describe("becoming master", () => {
     expect(world.report?.able.ok).toBe(true);
   });
 
-  it("goes on to announce every 8 s, and says nothing of it", () => {
+  it("keeps announcing every 8 s, without events", () => {
     const world = new World();
     world.run(50_000);
     granting(world, 5_000_000);
     const told = world.events.filter((name) => name === "address_announced").length;
     const from = world.log.length;
     granting(world, 24_000_000);
-    // Both addresses at 11, 19 and 27 s.
+    // Both addresses are announced at 11, 19 and 27 s.
     expect(world.log.slice(from).filter((each) => each.kind === "announce").length).toBe(6);
     expect(world.events.filter((name) => name === "address_announced").length).toBe(told);
   });
 
-  it("announces at once when a host is back: a router may have been cut off with it", () => {
+  it("announces at once when a host returns, because a router may have been cut off with it", () => {
     const world = new World();
     world.run(50_000);
     granting(world, 13_000_000);
@@ -81,7 +81,7 @@ describe("becoming master", () => {
     expect(announced()).toBe(4);
   });
 
-  it("renews the gate when a sixth of a token is gained: not with every grant of a restless master", () => {
+  it("renews the gate only when that gains a sixth of a token, however often grants arrive", () => {
     const world = master();
     const before = world.log.filter((each) => each.kind === "renew-gate").length;
     granting(world, 10_000_000);
@@ -90,7 +90,7 @@ describe("becoming master", () => {
     expect(renewals).toBeLessThanOrEqual(55);
   });
 
-  it("skips the move when the marker of this term is there", () => {
+  it("skips the relocation when the marker of this term exists", () => {
     const world = master();
     world.service = "stopped";
     const from = world.log.length;
@@ -98,14 +98,14 @@ describe("becoming master", () => {
     granting(world, 1_000_000);
     expect(world.log.slice(from).some((each) => each.kind === "relocate")).toBe(false);
     expect(world.report?.service).toBe("ready");
-    // The next mastership is a move again.
+    // The next mastership relocates again.
     granting(world, 500_000, { term: 2, role: "slave" });
     granting(world, 1_000_000, { term: 3 });
     expect(world.log.filter((each) => each.kind === "relocate").length).toBe(2);
     expect(world.disk.get("marker")?.term).toBe(3);
   });
 
-  it("does not take an address that another machine answers for, and takes it when that one is gone", () => {
+  it("does not take an address that another computer answers for, until that one is gone", () => {
     const world = new World();
     world.foreign = true;
     granting(world, 2_000_000);
@@ -119,7 +119,7 @@ describe("becoming master", () => {
   });
 });
 
-test("an address that a predecessor may have left in service stays while its gate is not known, whoever else claims it", () => {
+test("an address that an earlier incarnation may have left in service stays while its gate is unknown, despite a foreign claim", () => {
   let state = createFailoverState(CONFIG, 0, null);
   const ordered: OrderedStep<Step>[] = [];
   const give = (nowUs: number, input: FailoverInput) => {
@@ -146,7 +146,7 @@ test("an address that a predecessor may have left in service stays while its gat
 });
 
 describe("losing the role", () => {
-  it("shuts the gate first, then takes address and service away, the files last", () => {
+  it("closes the gate first, then removes the address and the service, and the files last", () => {
     const world = master();
     const from = world.log.length;
     granting(world, 500_000, { term: 2, role: "slave" });
@@ -166,7 +166,7 @@ describe("losing the role", () => {
     expect(world.violations).toEqual([]);
   });
 
-  it("confirms a close within a few operations and never opens under that name again", () => {
+  it("confirms a close within a few operations and never opens under that grant name again", () => {
     const world = master();
     const fromUs = world.nowUs;
     world.input({
@@ -188,7 +188,7 @@ describe("losing the role", () => {
     expect(world.violations).toEqual([]);
   });
 
-  it("complains no more that its gate could not be kept open", () => {
+  it("stops reporting a failed renewal", () => {
     const world = master();
     world.broken.add("renew-gate");
     granting(world, 300_000);
@@ -197,7 +197,7 @@ describe("losing the role", () => {
     expect(world.report?.problems).toEqual([]);
   });
 
-  it("without grants falls silent within the lease and cleans up", () => {
+  it("without grants, stops answering within the lease and cleans up", () => {
     const world = master();
     world.run(900_000);
     expect(world.answers(VIP.address)).toBe(false);
@@ -216,7 +216,7 @@ describe("losing the role", () => {
     expect(world.answers(VIP.address)).toBe(true);
   });
 
-  it("takes no grant that is old, of the future, or of an earlier name", () => {
+  it("refuses a grant that is too old, from the future, or of an earlier term", () => {
     const world = new World();
     world.run(300_000);
     world.input({ kind: "grant", grant: grantOf(world.nowUs, { ageUs: 200_001 }) });
@@ -231,7 +231,7 @@ describe("losing the role", () => {
 });
 
 describe("a restart of the process", () => {
-  it("adopts what it finds without a gap, a probe, a second start or a move", () => {
+  it("adopts what it finds without a gap, a probe, a second start or a relocation", () => {
     const world = master();
     world.alive = false;
     world.freeze(300_000);
@@ -250,7 +250,7 @@ describe("a restart of the process", () => {
     expect(world.report?.service).toBe("ready");
   });
 
-  it("does not claim to be able before it has looked whether the interface is there", () => {
+  it("does not report itself eligible before it has checked the interface", () => {
     const world = new World();
     world.carrier = "missing";
     world.run(50_000);
@@ -301,7 +301,7 @@ describe("disarmed", () => {
 });
 
 describe("configuration", () => {
-  it("forgets what the managed service failed at when that is another one now, and starts it at once", () => {
+  it("forgets the managed service's failures when its settings change, and starts it at once", () => {
     const world = new World();
     world.broken.add("start-service");
     granting(world, 10_000_000);
@@ -319,7 +319,7 @@ describe("configuration", () => {
     expect(world.report).toMatchObject({ service: "ready", problems: [] });
   });
 
-  it("holds nothing against a service that is managed no more", () => {
+  it("forgets the failures of a service that is no longer managed", () => {
     const world = new World();
     world.broken.add("start-service");
     granting(world, 10_000_000);
@@ -327,7 +327,7 @@ describe("configuration", () => {
     expect(world.report).toMatchObject({ service: "none", able: { ok: true }, problems: [] });
   });
 
-  it("puts an address on the interface that a corrected file names, and does not say that it had been removed", () => {
+  it("adds an address to the interface that a corrected configuration names, and reports no repair", () => {
     const world = new World();
     world.carrier = "missing";
     granting(world, 2_000_000);
@@ -341,7 +341,7 @@ describe("configuration", () => {
     expect(world.events.slice(events)).not.toContain("repaired");
   });
 
-  it("moves an address to the interface that a new file names, and does not say that somebody removed it", () => {
+  it("moves an address to the interface that a new configuration names, and reports no repair", () => {
     const world = master();
     const clusterIps = CONFIG.clusterIps.map((ip) => ({ ...ip, device: "vmbr1" }));
     world.input({ kind: "config", config: { ...CONFIG, clusterIps } });
@@ -351,7 +351,7 @@ describe("configuration", () => {
     expect(world.events).not.toContain("repaired");
   });
 
-  it("lets go of an address that left the configuration, and keeps it guarded until it is gone", () => {
+  it("removes an address that left the configuration, and keeps it behind the gate until it is gone", () => {
     const world = master();
     world.config = { ...CONFIG, clusterIps: [VIP] };
     world.input({ kind: "config", config: world.config });

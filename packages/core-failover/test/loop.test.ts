@@ -11,7 +11,7 @@ import { CONFIG } from "./world.ts";
 
 let nowUs: number;
 let stoodStillUs: number;
-/** What the cores were given. */
+/** The kinds of input that the cores received. */
 let given: string[];
 
 const recorder = {
@@ -83,7 +83,7 @@ beforeEach(() => {
   given = [];
 });
 
-it("hears that the kernel stood still before anything else is taken in", () => {
+it("the failover loop reports a suspend to its core before any other input", () => {
   const loop = failoverLoop();
   loop.input({ kind: "tick" });
   stoodStillUs = 500_000;
@@ -92,7 +92,7 @@ it("hears that the kernel stood still before anything else is taken in", () => {
   expect(given).toEqual(["tick", "clock-jumped", "changed"]);
 });
 
-it("the machines' hears it too", () => {
+it("the VM loop reports a suspend to its core before any other input", () => {
   const loop = vmsLoop();
   loop.start();
   stoodStillUs = 500_000;
@@ -101,7 +101,7 @@ it("the machines' hears it too", () => {
   expect(given).toEqual(["tick", "clock-jumped", "changed"]);
 });
 
-it("takes nothing in once it has stopped; whoever waits for a move is let go", () => {
+it("a stopped loop takes no input, and releases the callers that wait for a relocation", () => {
   const [loop, ofVms] = [failoverLoop(), vmsLoop()];
   let isDone = false;
   ofVms.whenRelocated(3, () => {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { granting, VIP, World } from "./world.ts";
 
-describe("what this host remembers of an older cluster", () => {
-  it("keeps its masters' grants out, and lets a slave be one", () => {
+describe("a close that this host stored in an older cluster", () => {
+  it("blocks master grants of lower terms, but not slave grants", () => {
     const world = new World();
     world.closedOnDisk = { term: 8, generation: 3 };
     world.restart();

@@ -11,7 +11,7 @@ function paired(): World {
   return world;
 }
 
-/** As an evaluator says it again and again. */
+/** Repeats a grant with this request for proof, as the quorum-evaluator does. */
 function wanting(world: World, proveOff: GrantMessage["proveOff"], seconds: number): void {
   for (let told = 0; told < seconds * 4; told += 1) {
     world.input({
@@ -35,8 +35,8 @@ function steps(world: World, kind: string): number {
   return world.log.filter((step) => step.kind === kind).length;
 }
 
-describe("the power of the other one of two hosts", () => {
-  it("is asked for about every five minutes while all is well, sooner where its device fails, and said", () => {
+describe("the other host's power in a two-node cluster", () => {
+  it("is polled about every five minutes, and sooner when its device fails, which is reported", () => {
     const world = paired();
     wanting(world, undefined, 290);
     expect(steps(world, "ask-power")).toBe(1);
@@ -49,7 +49,7 @@ describe("the power of the other one of two hosts", () => {
     expect(steps(world, "cut-power")).toBe(0);
   });
 
-  it("is cut only when that is asked for, and the answer says when the question was put", () => {
+  it("is cut only on request, and the proof carries the time of the poll", () => {
     const world = paired();
     wanting(world, { node: 2, cut: false }, 5);
     expect([steps(world, "cut-power"), world.report?.provedOff]).toEqual([0, undefined]);
@@ -60,7 +60,7 @@ describe("the power of the other one of two hosts", () => {
     expect(world.report?.provedOff?.askedAtUs).toBeGreaterThan(cutAtUs);
   });
 
-  it("is left alone when the evaluator falls silent", () => {
+  it("is left alone when the quorum-evaluator goes silent", () => {
     const world = paired();
     world.broken.add("cut-power");
     wanting(world, { node: 2, cut: true }, 1);

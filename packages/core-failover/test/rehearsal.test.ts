@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { warmUpRestart, warmUpTakeOvers } from "../src/index.ts";
 
-test("the rehearsal takes the address over and gives it back", () => {
+test("the warm-up takes the address over and releases it", () => {
   const warmUp = warmUpTakeOvers();
   let turn = warmUp.next();
   while (turn.done !== true) turn = warmUp.next();
@@ -9,6 +9,6 @@ test("the rehearsal takes the address over and gives it back", () => {
   expect([...turn.value].filter((name) => wanted.includes(name)).sort()).toEqual(wanted.sort());
 });
 
-test("the rehearsal of a restart renews the gates that it finds open", () => {
+test("the warm-up for a restart renews the gates that it finds open", () => {
   expect(warmUpRestart()).toBeGreaterThan(3);
 });

@@ -6,7 +6,7 @@ function removeAddress(world: World): void {
   world.input({ kind: "changed", what: "address", address: VIP.address, change: "removed" });
 }
 
-/** Another machine has it, and says so. */
+/** Another computer has the address and announces it. */
 function claimAddress(world: World): void {
   world.foreign = true;
   world.input({ kind: "foreign-claim", address: VIP.address, mac: "02:00:00:00:00:01" });
@@ -24,7 +24,7 @@ describe("repair", () => {
     expect(world.events.filter((name) => name === "repaired").length).toBe(1);
   });
 
-  it("asks first for a removed address that another machine claims, and takes it when that one is gone", () => {
+  it("probes first for a removed address that another computer claims, and takes it when that one is gone", () => {
     const world = master();
     claimAddress(world);
     removeAddress(world);
@@ -35,7 +35,7 @@ describe("repair", () => {
     expect(world.answers(VIP.address)).toBe(true);
   });
 
-  it("remembers a claim that comes while its gate is shut, and asks before it puts a removed address back", () => {
+  it("remembers a claim that arrives while its gate is closed, and probes before it restores a removed address", () => {
     const world = master();
     world.broken.add("renew-gate");
     granting(world, 1_500_000);
@@ -47,7 +47,7 @@ describe("repair", () => {
     expect([...world.interface.keys()]).not.toContain(VIP.address);
   });
 
-  it("asks before it puts a removed address back that it has only found: who claims it may have said so before its time", () => {
+  it("probes before it restores an adopted address, because it may have missed an earlier claim", () => {
     const world = master();
     world.restart();
     granting(world, 300_000);
@@ -58,9 +58,9 @@ describe("repair", () => {
     expect([...world.interface.keys()]).not.toContain(VIP.address);
   });
 
-  it("announces an address behind a gate that its predecessor opened, who may have died before it said so", () => {
+  it("announces an address behind a gate that an earlier incarnation opened and may not have announced", () => {
     const world = master();
-    // News of the link would have it announced too.
+    // The carrier inspection is disabled, because its result would trigger an announcement too.
     world.broken.add("inspect-carrier");
     world.restart();
     const from = world.log.length;
@@ -69,7 +69,7 @@ describe("repair", () => {
     expect(world.log.slice(from).some((each) => each.kind === "announce")).toBe(true);
   });
 
-  it("loads flushed tables again; when it cannot, takes the address away until it can", () => {
+  it("reloads flushed tables, and removes the address for as long as that fails", () => {
     const world = master();
     world.tables = false;
     world.open.clear();
@@ -100,7 +100,7 @@ describe("repair", () => {
     expect(world.log.filter((each) => each.kind === "relocate").length).toBe(1);
   });
 
-  it("is unable after three failures in a minute, keeps trying, and recovers", () => {
+  it("is ineligible after three service failures in a minute, keeps trying, and recovers", () => {
     const world = master();
     for (let failure = 0; failure < 3; failure++) {
       world.service = "failed";
@@ -122,14 +122,14 @@ describe("repair", () => {
     expect(world.report).toMatchObject({ service: "stopping", able: { ok: true } });
     granting(world, tokenUs, { term: 2, role: "slave" });
     expect(world.report?.able).toMatchObject({ ok: false, code: "SERVICE_STOPPING" });
-    // Nobody else could: it does not give away what it has won.
+    // If it is elected anyway, no other node was eligible, so it does not give the role away.
     granting(world, tokenUs, { term: 3, role: "master" });
     expect(world.report).toMatchObject({ service: "stopping", able: { ok: true } });
     granting(world, 20 * tokenUs, { term: 3, role: "master" });
     expect(world.report).toMatchObject({ service: "ready", able: { ok: true } });
   });
 
-  describe("that does not answer after its start", () => {
+  describe("a service that does not answer after its start", () => {
     const startsOf = (world: World) => world.log.filter((each) => each.kind === "start-service").length;
     const slow = (us: number) => {
       const world = new World();
@@ -140,7 +140,7 @@ describe("repair", () => {
       return world;
     };
 
-    it("goes on starting beyond start_timeout, which is named, and serves when it is ready", () => {
+    it("keeps starting beyond start_timeout, which is reported, and serves when it is ready", () => {
       const world = slow(30_000_000);
       expect(world.report).toMatchObject({ service: "starting", able: { ok: false, code: "SERVICE_SLOW" } });
       const said = world.report?.problems.find(({ code }) => code === "SERVICE_SLOW");
@@ -152,7 +152,7 @@ describe("repair", () => {
       expect(startsOf(world)).toBe(1);
     });
 
-    it("is taken for hung after four times that, and started anew with twice the time", () => {
+    it("counts as hung after four times start_timeout, and is restarted with twice the time", () => {
       const world = slow(33_000_000);
       expect(startsOf(world)).toBe(2);
       granting(world, 75_000_000);
@@ -162,7 +162,7 @@ describe("repair", () => {
     });
   });
 
-  it("says at once when carrier or device are gone", () => {
+  it("reports at once when the carrier or the device is gone", () => {
     const world = master();
     world.carrier = "down";
     world.input({ kind: "changed", what: "link", device: "vmbr0" });

@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
 import { granting, VIP, World } from "./world.ts";
 
-describe("standing for master", () => {
+describe("a candidate for master", () => {
   const stand = (world: World) => granting(world, 30_000, { term: 2, role: "slave", standing: true });
   const probes = (world: World) => world.log.filter(({ kind }) => kind === "probe-address").length;
 
-  it("asks for the addresses meanwhile, once, and takes them without asking again", () => {
+  it("probes for the addresses once during the election, and takes them without another probe", () => {
     const world = new World();
     granting(world, 50_000, { role: "slave" });
     stand(world);
@@ -16,7 +16,7 @@ describe("standing for master", () => {
     expect(world.answers(VIP.address)).toBe(true);
   });
 
-  it("has a permit made meanwhile, once", () => {
+  it("prepares one permit per candidacy", () => {
     const world = new World();
     granting(world, 50_000, { role: "slave" });
     stand(world);
@@ -27,7 +27,7 @@ describe("standing for master", () => {
     expect(world.log.filter(({ kind }) => kind === "prepare-gate").length).toBe(2);
   });
 
-  it("complains no more of a permit that could not be made when it was not elected", () => {
+  it("stops reporting a failed permit when it loses the election", () => {
     const world = new World();
     granting(world, 50_000, { role: "slave" });
     world.broken.add("prepare-gate");
@@ -37,7 +37,7 @@ describe("standing for master", () => {
     expect(world.report?.problems).toEqual([]);
   });
 
-  it("says nothing of who answers before the votes are counted, and asks again when it is elected", () => {
+  it("does not report an answer to its probe during the election, and probes again once elected", () => {
     const world = new World();
     granting(world, 50_000, { role: "slave" });
     world.foreign = true;
@@ -49,7 +49,7 @@ describe("standing for master", () => {
     expect(world.answers(VIP.address)).toBe(true);
   });
 
-  it("forgets what it was told when it was not elected", () => {
+  it("discards its probe results when it loses the election", () => {
     const world = new World();
     granting(world, 50_000, { role: "slave" });
     stand(world);

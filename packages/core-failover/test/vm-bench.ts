@@ -19,7 +19,7 @@ const TOKEN_US = 1_000_000;
 const START_US = 100_000_000;
 export const OURS: PlacementName = { term: 1, number: 10 };
 
-/** One host whose steps are answered by hand, or at once by kind. */
+/** Drives one host's core. Its steps succeed at once, unless their kind is held or set to fail. */
 export class Bench {
   nowUs = START_US;
   wakeAtUs = START_US;
@@ -31,7 +31,7 @@ export class Bench {
   messages: string[] = [];
   told: Reason[] = [];
   clean: number | null = null;
-  /** What the hypervisor and the kernel say when they are asked. */
+  /** What the fake hypervisor and kernel report when they are inspected. */
   copies: {
     vm: string;
     state: "running" | "paused" | "incoming-complete";
@@ -40,11 +40,11 @@ export class Bench {
   }[] = [];
   ends: Record<string, InstanceEnd> = {};
   open: { vm: string; network: boolean; storage: boolean; remainingUs: number }[] = [];
-  /** What an earlier life left armed. */
+  /** The timeout of the watchdog that an earlier incarnation left armed. */
   armedUs: number | null = null;
-  /** Kinds that are left without an answer. */
+  /** The kinds of step that get no outcome for now. */
   readonly held = new Set<VmStep["kind"]>();
-  /** Kinds that fail. */
+  /** The kinds of step that fail. */
   readonly failing = new Set<VmStep["kind"]>();
   number = 0;
   term = 1;
@@ -77,7 +77,7 @@ export class Bench {
     }
   }
 
-  /** Lets time go on with grants every T/10, answering what is asked. */
+  /** Advances the clock, with a grant every T/10, and completes the steps that are ordered. */
   run(us: number, grants: "lease" | "none" | "out" = "lease"): void {
     const endUs = this.nowUs + us;
     while (this.nowUs < endUs) {
@@ -88,7 +88,7 @@ export class Bench {
     }
   }
 
-  /** A host that is out knows of the view that removed it. */
+  /** Sends a grant. One for a host that is out carries the view that removed it. */
   grant(kind: "lease" | "out"): void {
     const nodeLeaseEndUs = kind === "lease" ? this.nowUs + 990_000 : 0;
     const grant = {
@@ -175,7 +175,7 @@ export function recordAt(placement: PlacementName): VmRecord {
   return { ...recordOf("a"), placement, revision: 1, released: null };
 }
 
-/** A host on which the machine runs under a lease. */
+/** Returns a host on which the VM runs under a lease. */
 export function running(): Bench {
   const bench = new Bench();
   bench.run(1_200_000);

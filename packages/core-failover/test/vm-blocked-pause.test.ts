@@ -3,7 +3,7 @@ import { type Bench, run, running } from "./vm-bench.ts";
 
 const VIEW = { term: 1, number: 2 };
 
-/** The host was removed, and the master says that the VM is still its own. */
+/** Removes the host from the view, and has the master confirm that the VM is still its own. */
 function removed(bench: Bench): void {
   bench.run(1_200_000, "none");
   bench.run(200_000, "out");

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { type Bench, running } from "./vm-bench.ts";
 
-/** QEMU has paused it for an error of its disk, and libvirt says so. */
+/** Simulates QEMU pausing the VM for a disk error, and libvirt's notification of it. */
 function diskError(bench: Bench): void {
   bench.copies = [{ vm: "a", state: "paused" }];
   bench.input({ kind: "changed" });
@@ -9,14 +9,14 @@ function diskError(bench: Bench): void {
 
 const resumes = (bench: Bench) => bench.kinds().filter((kind) => kind === "resume-copy").length;
 
-/** Answers the step that was left without an answer, as it was before anything else happened. */
+/** Completes a held step with an outcome that has become outdated. */
 function answerLate(bench: Bench, outcome: Parameters<Bench["input"]>[0] & { kind: "done" }): void {
   bench.held.clear();
   bench.steps = bench.steps.filter(({ id }) => id !== outcome.id);
   bench.input(outcome);
 }
 
-it("a host repeats its report with every second calm grant, and needs no wake of its own", () => {
+it("a host repeats its report with every second grant, and needs no timer for it", () => {
   const bench = running();
   bench.reports = [];
   for (let grant = 0; grant < 8; grant += 1) {
@@ -25,11 +25,11 @@ it("a host repeats its report with every second calm grant, and needs no wake of
     if (grant > 1) expect(bench.wakeAtUs).toBeGreaterThan(bench.nowUs + 252_000);
   }
   expect(bench.reports).toHaveLength(4);
-  // Where receivers look for it, to read the rest only once.
+  // The sequence number comes last, so that receivers can skip parsing a report whose rest is unchanged.
   expect(JSON.stringify(bench.reports[0])).toMatch(/,"sequence":\d+\}$/);
 });
 
-it("a renewal that the host's own shut has voided is no failure", () => {
+it("a renewal that the host's own close has voided is not a failure", () => {
   const bench = running();
   bench.held.add("renew-gates");
   bench.run(300_000);
@@ -42,8 +42,8 @@ it("a renewal that the host's own shut has voided is no failure", () => {
   expect(bench.reasons).not.toContain("TOOL_FAILED");
 });
 
-describe("a guest that its disk pauses on a busy host", () => {
-  it("is resumed at once, though that happened while the copies were looked at", () => {
+describe("a guest that is paused for a disk error on a busy host", () => {
+  it("is resumed at once, even if the pause happened during an inspection", () => {
     const bench = running();
     bench.held.add("inspect-copies");
     bench.input({ kind: "changed" });
@@ -56,7 +56,7 @@ describe("a guest that its disk pauses on a busy host", () => {
     expect(bench.reasons).toContain("VM_DISK_PAUSE");
   });
 
-  it("or before the answer to its last resume", () => {
+  it("is resumed even if the pause happened before its last resume completed", () => {
     const bench = running();
     bench.held.add("resume-copy");
     diskError(bench);
@@ -69,7 +69,7 @@ describe("a guest that its disk pauses on a busy host", () => {
     expect(resumes(bench)).toBe(1);
   });
 
-  it("waits no longer for that because it was cut off often", () => {
+  it("gets no back-off for pauses that were caused by gaps in its gate", () => {
     const bench = running();
     for (let round = 1; round <= 8; round += 1) {
       bench.failing.add("renew-gates");
@@ -84,7 +84,7 @@ describe("a guest that its disk pauses on a busy host", () => {
 });
 
 describe("gates whose renewal comes too late", () => {
-  it("are tried with a longer permit", () => {
+  it("are retried with a longer permit", () => {
     const bench = running();
     bench.failing.add("renew-gates");
     bench.run(600_000);
@@ -92,7 +92,7 @@ describe("gates whose renewal comes too late", () => {
     expect(permits.slice(0, 4)).toEqual([50, 100, 200, 200]);
   });
 
-  it("are told of when they ran out meanwhile, and only then", () => {
+  it("are reported only if they expired meanwhile", () => {
     const bench = running();
     for (const failingUs of [300_000, 1_000_000]) {
       expect(bench.reasons).not.toContain("VM_GATE_LATE");

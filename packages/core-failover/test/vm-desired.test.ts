@@ -33,7 +33,7 @@ function give(desk: Desk, ...changed: DesiredVm[]): void {
   desk.input({ kind: "desired", changed, isComplete: false, term: desk.term });
 }
 
-/** The record of the host that starts the VM after its keeper, node 2, has died. */
+/** Returns the record of the host that starts the VM after its record holder, node 2, has died. */
 function placedAfterFailover(kept: ReturnType<typeof at>, entry: DesiredVm | undefined) {
   const desk = new Desk();
   for (const node of [1, 3])
@@ -49,7 +49,7 @@ function placedAfterFailover(kept: ReturnType<typeof at>, entry: DesiredVm | und
 }
 
 describe("the master", () => {
-  it("starts nothing before it has read the records of its term, and then heeds a stop that the owner never got", () => {
+  it("starts nothing before it has read the records of its term, and then obeys a stop that the owner never received", () => {
     const desk = new Desk();
     desk.input({ kind: "desired", changed: [], isComplete: true, term: 0 });
     desk.fence(2);
@@ -93,7 +93,7 @@ describe("the master", () => {
     expect(desk.runsAt()).toHaveLength(1);
   });
 
-  it("destroys what is left of a forgotten VM whose name was given to a new one", () => {
+  it("destroys the instance of a forgotten VM whose name was given to a new one", () => {
     const desk = standing();
     desk.fence(2);
     give(desk, created({ wanted: "stopped" }, [], at(2), command({ wanted: "undefined" })));
@@ -108,14 +108,14 @@ describe("the master", () => {
     const taken = followingRecord(at(2), undefined, () => false) ?? undefined;
     const entry = hasEntry ? taken : undefined;
     const unheard = placedAfterFailover(at(2), entry);
-    // The old host is back and confirms the stop, while nobody hears the host with the newer placement.
+    // The old host is back and confirms the stop, while the host with the newer placement is not heard.
     const done = at(2, { applied: 1, revision: 2, wanted: "stopped" });
     const stop = followingRecord(done, command({ wanted: "stopped" }, at(2), entry), () => false);
     expect(stop?.isConfirmed).toBe(true);
     expect(stop && withDesired(unheard, stop).record.wanted).toBe("stopped");
   });
 
-  it("places a VM so that what an earlier version has written since the last command stands", () => {
+  it("places a VM so that an earlier version's changes since the last command are retained", () => {
     const entry = followingRecord(at(2, { applied: 1, prio: 3 }), command({ prio: 3 }), () => false);
     const placed = placedAfterFailover(at(2, { revision: 5, prio: 9 }), entry ?? undefined);
     expect(entry && withDesired(placed, entry).record.prio).toBe(9);
@@ -149,7 +149,7 @@ describe("a forgotten VM whose host is silent", () => {
 });
 
 describe("a record", () => {
-  it("of a newer placement does not undo a stop that the previous keeper has confirmed", () => {
+  it("of a newer placement does not undo a stop that the previous owner has confirmed", () => {
     const before = at(2, { applied: 4 });
     const done = at(2, { applied: 5, revision: 2, wanted: "stopped" });
     const stop = followingRecord(done, command({ wanted: "stopped" }, before), () => false);
@@ -158,7 +158,7 @@ describe("a record", () => {
     expect(stop && withDesired(unheard, stop).record.wanted).toBe("stopped");
   });
 
-  it("keeps a snapshot that a new definition does not know, and takes the policies", () => {
+  it("keeps a snapshot that a new definition lacks, and takes the new policies", () => {
     const desired = command({ definition: "new", storage: "shared", snapshot: null, prio: 3 });
     const onSnapshot = at(2, { revision: 2, definition: "top", storage: "local", snapshot: "/top.qcow2" });
     expect(withDesired(onSnapshot, desired).record).toMatchObject({
@@ -168,12 +168,12 @@ describe("a record", () => {
     });
   });
 
-  it("is still fenced by what runs when the next definition could be cut off", () => {
+  it("stays ungated for the running instance when the next definition is gated", () => {
     const desired = command({ definition: "new", gated: true }, at(2, { gated: false }));
     expect(withDesired(at(2, { gated: false }), desired).record.started?.gated).toBe(false);
   });
 
-  it("is changed by its keeper alone, and by the master once the keeper has left the cluster", () => {
+  it("is changed only by its holder, or by the master once the holder has left the cluster", () => {
     const desired = command({ wanted: "stopped" });
     expect([1, 2, 3].map((node) => recordChange(at(2), desired, writer(node)) !== null)).toEqual([
       false,

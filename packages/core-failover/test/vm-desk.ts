@@ -20,16 +20,16 @@ export const TOKEN_US = 1_000_000;
 export const SETTLE_US = 300_000;
 export const START_US = 500_000_000;
 
-/** The master, node 1 of three, and hosts that answer when they are told to. */
+/** Drives the relocator as the master, node 1 of three, with fake hosts that report only when the test asks them to. */
 export class Desk {
   nowUs = START_US;
   wakeAtUs = START_US;
   state: RelocatorState;
   statements = new Map<NodeId, VmAssignment>();
   effects: string[] = [];
-  /** Of power devices. */
+  /** The power-off requests that were sent to power devices. */
   asked: { node: NodeId; attempt: number }[] = [];
-  /** The same, for their hosts' state alone. */
+  /** The requests that only asked a power device for its host's state. */
   askedForStatus: { node: NodeId; attempt: number }[] = [];
   codes: string[] = [];
   messages: string[] = [];
@@ -60,7 +60,7 @@ export class Desk {
     for (const node of [1, 2, 3]) this.hosts.set(node, { copies: [], records: [], change: {} });
   }
 
-  /** The host is a member again. */
+  /** Readmits the host as a member. */
   back(node: NodeId): void {
     this.#view += 1;
     this.members = [...this.members, node].sort((left, right) => left - right);
@@ -100,7 +100,7 @@ export class Desk {
     });
   }
 
-  /** The host says what it has, having adopted the newest statement to it. */
+  /** Sends the host's report, which acknowledges the newest assignment to it. */
   answer(node: NodeId): void {
     const host = this.hosts.get(node);
     const statement = this.statements.get(node);
@@ -127,7 +127,7 @@ export class Desk {
     });
   }
 
-  /** Time goes on, these hosts answering. */
+  /** Advances the clock while these hosts report. */
   go(nodes: NodeId[], us = 1_000_000): void {
     const endUs = this.nowUs + us;
     while (this.nowUs < endUs) {
@@ -172,7 +172,7 @@ export function copy(change: Partial<InstanceReport> = {}): InstanceReport {
   return { vm: "a", state: "running", placement: OLD, confirmed: true, wasOut: false, ...change };
 }
 
-/** Node 2 has run the machine since the last master's time. */
+/** Returns a cluster in which node 2 has been running the VM since before this master's term. */
 export function standing(change: Partial<VmRecord> = {}, config: Partial<RelocatorConfig> = {}): Desk {
   const desk = new Desk(config);
   desk.hosts.set(2, { copies: [copy()], records: [record(change)], change: {} });

@@ -3,7 +3,7 @@ import type { InstanceFailure } from "../src/index.ts";
 import { Bench, OURS, recordAt, running } from "./vm-bench.ts";
 import { copy, type Desk, record, standing, TOKEN_US } from "./vm-desk.ts";
 
-/** Its host says that the machine it was given last is over, and why. */
+/** Has the host report that its last placement of the VM ended with this code. */
 function ends(desk: Desk, node: number, code: string): void {
   const order = desk.orderTo(node);
   const placement = order?.kind === "run" ? order.placement : record().placement;
@@ -20,8 +20,8 @@ function runs(desk: Desk, node: number): void {
   desk.hosts.set(node, { copies: [copy({ placement })], records: [record({ placement })], change: {} });
 }
 
-describe("a machine whose process was killed", () => {
-  it("runs again where it was, and elsewhere when that does not last", () => {
+describe("a VM whose process was killed", () => {
+  it("is restarted on the same host, and elsewhere if it ends again soon", () => {
     const desk = standing();
     ends(desk, 2, "VM_ENDED");
     expect(desk.runsAt()).toEqual([2]);
@@ -32,7 +32,7 @@ describe("a machine whose process was killed", () => {
     expect([1, 3]).toContain(next);
   });
 
-  it("runs again where it was each time that it had run for long", () => {
+  it("is restarted on the same host whenever it had run for a long time", () => {
     const desk = standing();
     for (let times = 0; times < 3; times += 1) {
       ends(desk, 2, "VM_ENDED");
@@ -63,7 +63,7 @@ describe("a machine whose process was killed", () => {
     expect(desk.state.masterState?.table["a"]?.ends).toBeUndefined();
   });
 
-  it("stays away from a host that takes nothing any more", () => {
+  it("is not restarted on a drained host", () => {
     const desk = standing();
     const { policy } = desk.state.config;
     desk.input({ kind: "config", config: { ...desk.state.config, policy: { ...policy, blocked: [2] } } });
@@ -72,14 +72,14 @@ describe("a machine whose process was killed", () => {
   });
 });
 
-describe("the end of a machine", () => {
+describe("the end of a VM", () => {
   it.each([
     ["shut-down", "VM_SHUT_DOWN", "quorate vm stop a"],
     ["destroyed", "VM_ENDED", "virsh destroy"],
     ["saved", "VM_SHUT_DOWN", "without the saved state"],
     ["panicked", "VM_ENDED", "its guest panicked"],
     ["died", "VM_ENDED", "crashed or was killed"],
-  ] as const)("that was %s is told so", (how, code, words) => {
+  ] as const)("that was %s is reported as such", (how, code, words) => {
     const bench = running();
     bench.copies = [];
     bench.ends = { a: how };
@@ -90,8 +90,8 @@ describe("the end of a machine", () => {
   });
 });
 
-describe("a machine that is to be stopped and is started by hand", () => {
-  it("keeps its host from no return to the view", () => {
+describe("a stopped VM that is started outside Quorate", () => {
+  it("does not block its host's readmission", () => {
     const over = { ...recordAt(OURS), wanted: "stopped" as const, released: { to: null } };
     const bench = new Bench([over], 2);
     bench.copies = [{ vm: "a", state: "running" }];
@@ -107,7 +107,7 @@ describe("a machine that is to be stopped and is started by hand", () => {
     expect(desk.orderTo(3)).toBeUndefined();
     desk.hosts.set(2, { copies: [], records: [record({ released: { to: null }, revision: 2 })], change: {} });
     desk.go([1, 2, 3], 2 * TOKEN_US);
-    // It is wanted under care: a second one is started nowhere before this one is gone.
+    // The VM should now run, so no second instance is started before this one is gone.
     expect(desk.orderTo(3)).toMatchObject({ kind: "destroy" });
     expect(desk.runsAt()).toEqual([]);
   });

@@ -10,7 +10,7 @@ function fails(bench: Bench, pausedBy: "panic" | "watchdog"): void {
 describe.each(["panic", "watchdog"] as const)("a guest that was paused by its %s", (pausedBy) => {
   const reported = [{ state: "paused", held: true, pausedBy }];
 
-  it("is named once, and not resumed", () => {
+  it("is reported once, and not resumed", () => {
     const bench = running();
     bench.reasons = [];
     fails(bench, pausedBy);
@@ -41,7 +41,7 @@ describe.each(["panic", "watchdog"] as const)("a guest that was paused by its %s
     ]);
   });
 
-  it("is ended without being asked to shut down when it is to be stopped", () => {
+  it("is destroyed without a shutdown request when it is to be stopped", () => {
     const bench = running();
     fails(bench, pausedBy);
     for (let times = 0; times < 5; times += 1) {

@@ -3,7 +3,7 @@ import type { VmOrder, VmRecord, VmAssignment } from "../src/index.ts";
 import { Bench, OURS, recordAt, run, running } from "./vm-bench.ts";
 import { recordOf } from "./vm-model.ts";
 
-describe("a host of virtual machines", () => {
+describe("a VM host", () => {
   it("claims on disk, resets connections, opens the storage, starts, and opens the network last", () => {
     const bench = new Bench();
     bench.run(1_200_000);
@@ -21,7 +21,7 @@ describe("a host of virtual machines", () => {
     expect(openings[1]).toEqual([{ vm: "a", network: true, storage: true }]);
   });
 
-  it("has a machine from when its gate may be open, and not only from its start", () => {
+  it("reports an instance as soon as its gate may be open, before it is started", () => {
     const bench = new Bench();
     bench.run(1_200_000);
     bench.failing.add("renew-gates");
@@ -31,7 +31,7 @@ describe("a host of virtual machines", () => {
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ vm: "a", state: "starting", placement: OURS }]);
   });
 
-  it("complains no more of a gate that came too late once the machine is stopped", () => {
+  it("forgets a failed renewal once the VM is stopped", () => {
     const bench = running();
     bench.failing.add("renew-gates");
     bench.run(300_000);
@@ -42,7 +42,7 @@ describe("a host of virtual machines", () => {
     expect(bench.state.troubles).toEqual({});
   });
 
-  it("keeps a wish that it was told after the master had read its record, when the order comes", () => {
+  it("retains a change of desired state that was made after the master read its record", () => {
     const bench = new Bench();
     bench.run(1_200_000);
     bench.input({ kind: "define", record: recordOf("a") });
@@ -54,7 +54,7 @@ describe("a host of virtual machines", () => {
     expect(bench.state.vms["a"]?.record).toMatchObject({ placement: OURS, wanted: "stopped", revision: 2 });
   });
 
-  it("tells what an operator orders, and who that is; of what it writes down by itself nothing", () => {
+  it("records an operator's commands and their issuer, but not its own changes to a record", () => {
     const bench = running();
     const record = bench.state.vms["a"]?.record;
     if (record == null) throw new Error("there is none");
@@ -68,14 +68,14 @@ describe("a host of virtual machines", () => {
     expect(define({ wanted: "stopped" }, { by })).toEqual([
       { code: "VM_ORDERED", vm: "a", wanted: "stopped", by: "anna", byHost: "alpha", command: by.command },
     ]);
-    // By a version that doesn't say who.
+    // An older version does not name the issuer.
     expect(define({ wanted: "running" }, { by: null })).toEqual([
       { code: "VM_ORDERED", vm: "a", wanted: "running" },
     ]);
     expect(define({ prio: 7 }, { by })).toMatchObject([{ code: "VM_EDITED", by: "anna" }]);
   });
 
-  it("takes a new record back, and none that a master has spoken of", () => {
+  it("withdraws a new record, but not one that a master has placed", () => {
     const bench = new Bench();
     bench.run(1_200_000);
     const withdraw = () => bench.input({ kind: "withdraw", vm: "a", definition: recordOf("a").definition });
@@ -107,7 +107,7 @@ describe("a host of virtual machines", () => {
     ...change,
   });
 
-  it("takes in what another host gave up, newer than that one's word, and starts it under a new placement alone", () => {
+  it("succeeds the record of a VM that another host gave up, and starts it only under a new placement", () => {
     const bench = new Bench();
     bench.run(1_200_000);
     bench.input({ kind: "define", record: recordOf("a"), after: given() });
@@ -125,16 +125,16 @@ describe("a host of virtual machines", () => {
 
   it.each([
     ["was not given up", given({ wanted: "stopped" })],
-    ["is not over there", given({ released: null })],
-    ["was moved on", given({ released: { to: OURS } })],
-  ])("takes in nothing that %s", (_what, after) => {
+    ["is not released there", given({ released: null })],
+    ["was migrated away", given({ released: { to: OURS } })],
+  ])("does not succeed the record of a VM that %s", (_what, after) => {
     const bench = new Bench();
     bench.run(1_200_000);
     bench.input({ kind: "define", record: recordOf("a"), after });
     expect(bench.state.vms["a"]?.record ?? null).toBeNull();
   });
 
-  it("does not take in what it was told to run meanwhile", () => {
+  it("does not succeed the record of a VM that it was ordered to run meanwhile", () => {
     const bench = running();
     bench.input({
       kind: "define",
@@ -144,7 +144,7 @@ describe("a host of virtual machines", () => {
     expect(bench.state.vms["a"]?.record).toMatchObject({ placement: OURS, released: null });
   });
 
-  it("waits with a start for as long as it was told, from the receipt on its own clock", () => {
+  it("delays a start by the order's wait, measured from receipt on its own clock", () => {
     const bench = new Bench();
     bench.run(1_200_000);
     bench.say([run(OURS, 700_000)]);
@@ -154,7 +154,7 @@ describe("a host of virtual machines", () => {
     expect(bench.kinds()).toContain("start-copy");
   });
 
-  it("shuts and pauses when the lease lapses, and resumes only on a word that came after it", () => {
+  it("closes the gate and pauses when the lease lapses, and resumes only on a later confirmation", () => {
     const bench = running();
     bench.run(1_200_000, "none");
     expect(bench.kinds().slice(-2)).toEqual(["pause-copy", "reset-storage"]);
@@ -167,7 +167,7 @@ describe("a host of virtual machines", () => {
     expect(bench.kinds()).toContain("resume-copy");
   });
 
-  it("counts what it slept through: a fresh lease after a freeze brings no old word back", () => {
+  it("notices a lapse during a freeze, so that a fresh lease does not revive an old confirmation", () => {
     const bench = running();
     bench.nowUs += 3_000_000;
     bench.grant("lease");
@@ -178,12 +178,12 @@ describe("a host of virtual machines", () => {
   });
 
   it.each([
-    ["for another life", { incarnation: 7 }],
+    ["for another incarnation", { incarnation: 7 }],
     ["of a term that is over", { term: 0 }],
     ["older than the adopted one", { number: -1 }],
     ["an older list of members", { view: { term: 1, number: 0 } }],
     ["for another host", { to: 2 }],
-  ] satisfies [string, Partial<VmAssignment>][])("refuses a statement %s", (_what, change) => {
+  ] satisfies [string, Partial<VmAssignment>][])("refuses an assignment %s", (_what, change) => {
     const bench = new Bench();
     bench.run(1_200_000);
     bench.say([]);
@@ -195,7 +195,7 @@ describe("a host of virtual machines", () => {
     expect(bench.kinds()).not.toContain("start-copy");
   });
 
-  it("says that it has none only when the copy is gone, its connections too, what it sent is over, and the disk knows", () => {
+  it("reports no instance only when it is destroyed, its connections are reset, its writes have settled and the release is stored", () => {
     const bench = running();
     bench.held.add("save-records");
     bench.say([{ kind: "destroy", vm: "a", owner: 2, forget: false }]);
@@ -211,7 +211,7 @@ describe("a host of virtual machines", () => {
     expect(bench.reports.at(-1)?.records[0]?.released).toEqual({ to: null });
   });
 
-  it("takes what somebody starts under a name whose placement is over for no copy of its own, and destroys it on a word alone", () => {
+  it("does not adopt an instance that was started outside Quorate after a release, and destroys it only on an order", () => {
     const bench = running();
     bench.copies = [];
     bench.say([{ kind: "stop", vm: "a", placement: OURS }]);
@@ -229,7 +229,7 @@ describe("a host of virtual machines", () => {
     expect(bench.kinds()).toContain("destroy-copy");
   });
 
-  it("keeps the gates over a crash of its process: open gates prove that the lease never lapsed", () => {
+  it("keeps the gates open across a crash of its process, because open gates prove that the lease never lapsed", () => {
     const bench = new Bench([recordAt(OURS)], 2);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.open = [{ vm: "a", network: true, storage: true, remainingUs: 600_000 }];
@@ -239,7 +239,7 @@ describe("a host of virtual machines", () => {
     expect(bench.kinds()).not.toContain("shut-gates");
   });
 
-  it("suspends what it finds running behind a shut gate after a crash", () => {
+  it("pauses a VM that it finds running behind a closed gate after a crash", () => {
     const bench = new Bench([recordAt(OURS)], 2);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.run(1_500_000);
@@ -248,9 +248,9 @@ describe("a host of virtual machines", () => {
     expect(bench.reports.at(-1)?.copies[0]).toMatchObject({ confirmed: false, wasOut: true });
   });
 
-  it("resets connections again when a copy stops that ran on behind a shut gate", () => {
+  it("resets connections again when an instance stops that kept running behind a closed gate", () => {
     const bench = running();
-    // The gate runs out while the lease goes on; the reset is done, and the lease ends before the gate opens again.
+    // The gate expires while the lease is valid. The reset completes, and the lease ends before the gate opens again.
     bench.held.add("renew-gates");
     bench.run(1_200_000);
     expect(bench.kinds()).toContain("reset-storage");
@@ -259,7 +259,7 @@ describe("a host of virtual machines", () => {
     expect(bench.kinds()).toEqual(["save-records", "pause-copy", "reset-storage"]);
   });
 
-  it("resets connections again when a copy ends that was paused: anybody can have resumed it meanwhile", () => {
+  it("resets connections again when a paused instance ends, because it may have been resumed meanwhile", () => {
     const bench = running();
     bench.run(1_200_000, "none");
     expect(bench.kinds()).toContain("reset-storage");
@@ -286,7 +286,7 @@ describe("a host of virtual machines", () => {
     expect(bench.kinds()).toContain("start-copy");
   });
 
-  it("waits for what may have left by a gate that the last life had opened, from when it was shut", () => {
+  it("lets the traffic through a gate of the previous incarnation settle, counted from its close", () => {
     const bench = new Bench();
     bench.copies = [{ vm: "a", state: "running" }];
     bench.open = [{ vm: "a", network: true, storage: true, remainingUs: 900_000 }];
@@ -304,12 +304,12 @@ describe("a host of virtual machines", () => {
     expect(bench.kinds()).toContain("start-copy");
   });
 
-  it("is clean under a term when it is out, with what it keeps suspended and what was given away destroyed", () => {
+  it("is clean while out of the view once its own VMs are paused and relocated ones are destroyed", () => {
     const bench = running();
     bench.run(100_000, "out");
     expect(bench.clean).toBeNull();
     bench.run(300_000, "out");
-    // What it was told before its removal says nothing now.
+    // Orders from before its removal no longer count.
     expect(bench.clean).toBeNull();
     const view = { term: 1, number: 2 };
     bench.say([run()], { view });
@@ -322,7 +322,7 @@ describe("a host of virtual machines", () => {
     expect(bench.kinds()).not.toContain("resume-copy");
   });
 
-  it("is not kept out of the view by machines that are nobody's business", () => {
+  it("is not kept out of the view by unmanaged domains", () => {
     const bench = new Bench();
     bench.copies = [{ vm: "foreign", state: "running" }];
     bench.input({ kind: "changed" });
@@ -330,7 +330,7 @@ describe("a host of virtual machines", () => {
     expect(bench.clean).toBe(1);
     expect(bench.copies).toEqual([{ vm: "foreign", state: "running" }]);
     expect(bench.kinds()).not.toContain("pause-copy");
-    // Once a master speaks of it, it is.
+    // Once an order names the domain, it does keep the host out.
     const view = { term: 1, number: 2 };
     bench.held.add("destroy-copy");
     bench.say([{ kind: "destroy", vm: "foreign", owner: 2, forget: false }], { view });
@@ -338,7 +338,7 @@ describe("a host of virtual machines", () => {
     expect(bench.clean).toBeNull();
   });
 
-  it("lets the target of a live move look at its storage, and resumes it only when it is its own", () => {
+  it("lets the target of a live migration read its storage, and resumes it only once it is the owner", () => {
     const bench = new Bench();
     bench.run(1_200_000);
     const record = recordAt(OURS);
@@ -349,7 +349,7 @@ describe("a host of virtual machines", () => {
     bench.held.clear();
     bench.run(100_000);
     expect(bench.kinds().slice(0, 3)).toEqual(["reset-storage", "receive-copy", "renew-gates"]);
-    // Its hypervisor comes up when the source begins to send; until then nothing to see is no end.
+    // The target's QEMU starts when the source begins to send. Until then, a missing instance has not ended.
     bench.input({ kind: "changed" });
     bench.run(100_000);
     expect(bench.reports.at(-1)?.copies[0]).toMatchObject({ state: "incoming", confirmed: true });
@@ -368,7 +368,7 @@ describe("a host of virtual machines", () => {
     expect(openings().at(-1)).toEqual({ vm: "a", network: true, storage: true });
   });
 
-  it("shuts a look with the lease, and resets what it opened before the next one", () => {
+  it("closes a migration target's storage gate with the lease, and resets its connections before reopening it", () => {
     const bench = new Bench();
     bench.run(1_200_000);
     const incoming = { kind: "incoming", vm: "a", placement: OURS, from: 2, record: recordAt(OURS) } as const;
@@ -386,7 +386,7 @@ describe("a host of virtual machines", () => {
     expect(bench.kinds()).not.toContain("receive-copy");
   });
 
-  it("destroys a copy that nobody ordered before it starts its own", () => {
+  it("destroys an instance that no master ordered before it starts its own", () => {
     const bench = new Bench();
     bench.copies = [{ vm: "a", state: "running" }];
     bench.run(1_200_000);
@@ -398,7 +398,7 @@ describe("a host of virtual machines", () => {
     expect(bench.kinds().indexOf("destroy-copy")).toBeLessThan(bench.kinds().indexOf("start-copy"));
   });
 
-  it("shuts what a predecessor with a longer token left open", () => {
+  it("closes a gate that an earlier incarnation with a longer token left open", () => {
     const bench = new Bench([recordAt(OURS)], 2);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.open = [{ vm: "a", network: true, storage: true, remainingUs: 8_000_000 }];
@@ -408,12 +408,12 @@ describe("a host of virtual machines", () => {
   });
 });
 
-describe("a new life of the process", () => {
+describe("a new incarnation", () => {
   const again = (orders: VmOrder[]) => {
     const bench = new Bench([recordAt(OURS)], 2);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.open = [{ vm: "a", network: true, storage: true, remainingUs: 700_000 }];
-    // The hypervisor takes its time.
+    // The hypervisor is slow to answer.
     bench.held.add("inspect-copies");
     bench.run(100_000);
     if (orders.length > 0) bench.say(orders);
@@ -422,9 +422,9 @@ describe("a new life of the process", () => {
   };
 
   it.each([
-    ["no word of a master", []],
-    ["a master's word", [run()]],
-  ])("keeps the gates open that it finds open, before it knows what runs, on %s", (_, orders) => {
+    ["no confirmation", []],
+    ["a master's confirmation", [run()]],
+  ])("keeps open gates open before it knows what runs, given %s", (_, orders) => {
     const bench = again(orders);
     expect(new Set(bench.kinds())).toEqual(new Set(["renew-gates"]));
     bench.held.clear();
@@ -433,7 +433,7 @@ describe("a new life of the process", () => {
     expect(bench.state.vms["a"]?.open).toEqual({ network: true, storage: true });
   });
 
-  it("shuts them when the machine was given away", () => {
+  it("closes them when the VM has a new placement", () => {
     expect(again([run({ term: 1, number: 11 })]).kinds()).toContain("shut-gates");
   });
 });

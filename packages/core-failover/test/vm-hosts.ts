@@ -1,4 +1,4 @@
-/** The hosts of the VM world: how one begins, and what one of a released version understands. */
+/** The hosts of `VmWorld`: their initial state, and the part of a report that a released version understands. */
 import type { NodeId } from "@quorate/contracts";
 import { createRelocatorState, createVmHostState, type VmRecord, type VmReport } from "../src/index.ts";
 import { type Host, hostConfig, relocatorConfig } from "./vm-model.ts";

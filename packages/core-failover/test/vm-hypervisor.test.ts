@@ -2,10 +2,10 @@ import { describe, expect, it } from "vitest";
 import { type Bench, run, running } from "./vm-bench.ts";
 import { Desk, record, standing } from "./vm-desk.ts";
 
-describe("a hypervisor that does not say what is here", () => {
+describe("a silent hypervisor", () => {
   const saidLast = (bench: Bench) => bench.reports.at(-1)?.hypervisorSilent === true;
 
-  it("is told when an answer takes longer than three seconds, and no more when it came", () => {
+  it("is reported when an inspection takes longer than three seconds, until it completes", () => {
     const bench = running();
     bench.held.add("inspect-copies");
     bench.run(5_000_000);
@@ -17,7 +17,7 @@ describe("a hypervisor that does not say what is here", () => {
     expect(saidLast(bench)).toBe(false);
   });
 
-  it("is told when it fails", () => {
+  it("is reported when an inspection fails", () => {
     const bench = running();
     bench.failing.add("inspect-copies");
     bench.run(6_000_000);
@@ -27,7 +27,7 @@ describe("a hypervisor that does not say what is here", () => {
     expect(saidLast(bench)).toBe(false);
   });
 
-  it("gets no machine, and is named where that leaves no host", () => {
+  it("gets no VM, and is named in the reason if no other host is left", () => {
     const desk = new Desk();
     desk.replica([{ node: 2, record: record() }]);
     desk.hosts.set(3, { copies: [], records: [], change: { hypervisorSilent: true } });
@@ -45,8 +45,8 @@ describe("a hypervisor that does not say what is here", () => {
   });
 });
 
-describe("what failed on a host", () => {
-  it("is a trouble until it succeeds, and not when nobody wants it any more", () => {
+describe("a failed step on a host", () => {
+  it("is remembered while it is retried, and forgotten when it is no longer wanted", () => {
     const bench = running();
     bench.failing.add("shutdown-copy");
     bench.say([{ kind: "stop", vm: "a", placement: { term: 1, number: 10 } }]);
@@ -61,10 +61,10 @@ describe("what failed on a host", () => {
   });
 });
 
-describe("a move that was asked for and comes to nothing", () => {
+describe("a requested move that does not take place", () => {
   const refusal = (desk: Desk) => desk.state.masterState?.refusals["a"];
 
-  it("leaves the reason for who asked, until the next is asked for", () => {
+  it("leaves its reason for the requester until the next request", () => {
     const desk = standing();
     desk.hosts.set(3, { copies: [], records: [], change: { storageGone: ["san"] } });
     desk.go([1, 2, 3], 300_000);
@@ -75,7 +75,7 @@ describe("a move that was asked for and comes to nothing", () => {
     expect(refusal(desk)).toBeUndefined();
   });
 
-  it("leaves it when it is broken off, too", () => {
+  it("also leaves its reason when it is aborted", () => {
     const desk = standing();
     const by = { user: "anna", host: "alpha", via: "console", command: "quorate vm move a 3" };
     desk.input({ kind: "move", vm: "a", to: 3, by });
@@ -92,7 +92,7 @@ describe("a move that was asked for and comes to nothing", () => {
   });
 });
 
-describe("a guest that pauses itself again and again", () => {
+describe("a guest that keeps pausing itself", () => {
   const relapse = (bench: Bench, times: number) => {
     for (let each = 0; each < times; each += 1) {
       bench.copies = [{ vm: "a", state: "paused" }];
@@ -101,7 +101,7 @@ describe("a guest that pauses itself again and again", () => {
     }
   };
 
-  it("is resumed at once the first time, then later and later, which is told", () => {
+  it("is resumed at once the first time, and then with a back-off, which is reported", () => {
     const bench = running();
     const resumed = () => bench.kinds().filter((kind) => kind === "resume-copy").length;
     bench.copies = [{ vm: "a", state: "paused" }];

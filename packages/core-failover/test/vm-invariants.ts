@@ -4,7 +4,10 @@ import { type Host, isOnlyLooking, openGate } from "./vm-model.ts";
 import { TOKEN_US } from "./vm-oracle.ts";
 import type { Scene } from "./vm-scene.ts";
 
-/** INV-4 and INV-7 are promises of the decision: judged when it is made, against the world as it is. */
+/**
+ * Checks INV-4 and INV-7. They constrain decisions, so they are checked against the world at the moment a step is
+ * ordered.
+ */
 export function evaluateOrder(world: Scene, host: Host, step: VmStep): void {
   if (step.kind !== "start-copy" && step.kind !== "resume-copy" && step.kind !== "receive-copy") return;
   const { vm } = step;
@@ -21,19 +24,22 @@ export function evaluateOrder(world: Scene, host: Host, step: VmStep): void {
   }
   for (const other of world.hosts) {
     if (other === host || !other.copies.has(vm)) continue;
-    // A lease fences what the gates hold, and nothing else.
+    // An expired lease fences only gated VMs.
     if (world.oracle.isFenced(other.node) && !world.ungated.has(vm)) continue;
     if (step.kind === "receive-copy" && step.from === other.node) continue;
     const state = other.copies.get(vm)?.state ?? "";
     if (step.kind === "resume-copy" && (state === "incoming" || state === "incoming-complete")) continue;
-    // A host that lost its power and is back under another boot has none of these.
+    // A host that lost power and rebooted has no instances.
     if (world.oracle.seat(other.node).up) {
       world.violations.push(`INV-4: ${step.kind} ${vm}@${host.node} while ${vm}@${other.node} is ${state}`);
     }
   }
 }
 
-/** INV-3: one open gate for each machine, who only looks apart, and none that outlives its lease. */
+/**
+ * Checks INV-3: each VM has at most one open gate, not counting a migration target that only reads, and no gate
+ * outlives its lease.
+ */
 export function checkGates(world: Scene): void {
   const vms = new Set(world.hosts.flatMap((host) => [...host.gates.keys()]));
   for (const vm of vms) {
@@ -53,7 +59,7 @@ export function checkGates(world: Scene): void {
   }
 }
 
-/** Where the machine runs with its network open. */
+/** Returns the hosts on which the VM runs with its network open. */
 export function runningAt(world: Scene, vm: string): NodeId[] {
   return world.hosts
     .filter(

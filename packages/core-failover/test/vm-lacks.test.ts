@@ -27,7 +27,7 @@ function failOn(desk: Desk, node: NodeId): void {
 }
 
 describe("a dead host's VM", () => {
-  it("goes to the host that lacks nothing, as the plan says", () => {
+  it("goes to the host that lacks nothing, as forecast", () => {
     const desk = lacking([1]);
     expect(planWithout(desk.state, [2], desk.nowUs).placed).toMatchObject([{ vm: "a", to: 3 }]);
     desk.fence(2);
@@ -35,7 +35,7 @@ describe("a dead host's VM", () => {
     expect(desk.state.masterState?.table["a"]?.owner).toBe(3);
   });
 
-  it("is tried although all hosts lack something, which the plan does not promise", () => {
+  it("is tried although all hosts lack something, which the forecast does not count on", () => {
     const desk = lacking([1, 3]);
     const { placed, left } = planWithout(desk.state, [2], desk.nowUs);
     expect(placed).toEqual([]);
@@ -91,7 +91,7 @@ describe("a running VM", () => {
   it.each([
     [[1], 3],
     [[1, 3], 1],
-  ])("leaves a host that is being stopped live when the nodes %j lack something", (nodes, to) => {
+  ])("migrates live off a stopping host when the nodes %j lack something", (nodes, to) => {
     const desk = lacking(nodes);
     desk.hosts.set(2, { copies: [copy()], records: [record()], change: { leaving: true } });
     desk.go(ALL);

@@ -21,7 +21,7 @@ describe("the master, when a host is being stopped", () => {
   };
   const movingTo = (desk: Desk) => desk.state.masterState?.table["a"]?.moving ?? null;
 
-  it("moves its machines live, places nothing there, and tells it that he knows", () => {
+  it("migrates its VMs, places nothing there, and acknowledges the stop", () => {
     const desk = standing();
     expect(desk.statements.get(2)?.clears).toBeUndefined();
     stop(desk, 2);
@@ -33,7 +33,7 @@ describe("the master, when a host is being stopped", () => {
     expect(movingTo(desk)?.to).not.toBe(2);
   });
 
-  it("waits, having just become master, for hosts that have not said yet that they have room", () => {
+  it("waits, as a new master, for hosts that have not yet reported their capacity", () => {
     const desk = new Desk();
     desk.hosts.set(2, { copies: [copy()], records: [record()], change: { leaving: true } });
     desk.replica();
@@ -46,7 +46,7 @@ describe("the master, when a host is being stopped", () => {
   it.each([
     ["its disk is on that host only", { storage: "local" as const }, {}],
     ["fits on no host", { memoryMib: 900 }, { memoryMib: 800 }],
-  ])("has a machine shut down when %s, and starts it only when there is a place", (why, change, others) => {
+  ])("has a VM shut down (%s), and starts it only when a host can take it", (why, change, others) => {
     const desk = standing(change);
     for (const node of [1, 3]) stop(desk, node, { leaving: false, ...others });
     desk.go(ALL, 100_000);
@@ -67,7 +67,7 @@ describe("the master, when a host is being stopped", () => {
   it.each([
     ["does not reach its storage", { storageGone: ["nbd:10.0.0.1:10809"] }],
     ["has a hypervisor that is silent", { hypervisorSilent: true }],
-  ])("waits for a host that %s just now", (_why, trouble) => {
+  ])("waits for a host that %s at the moment", (_why, trouble) => {
     const desk = standing({ storages: ["nbd:10.0.0.1:10809"] });
     for (const node of [1, 3]) stop(desk, node, { leaving: false, ...trouble });
     desk.go(ALL, 100_000);
@@ -80,18 +80,18 @@ describe("the master, when a host is being stopped", () => {
     expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
   });
 
-  it("leaves a machine on the host's own disk alone where the host will be back in a moment", () => {
+  it("leaves a VM with a local disk running if the node will be back soon", () => {
     const desk = standing({ storage: "local" });
     stop(desk, 2, { keepsLocal: true });
     desk.go(ALL, 3_500_000);
     expect(desk.orderTo(2)).toMatchObject({ kind: "run", placement: OLD });
     expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
-    // And starts it nowhere else while the host is away.
+    // The VM is not started elsewhere while the host is away.
     desk.go([1, 3], 60_000_000);
     expect(desk.runsAt().filter((node) => node !== 2)).toEqual([]);
   });
 
-  it("leaves a machine that no other host has room for where it is, when its host will be back in a moment", () => {
+  it("leaves a VM running that no other host has capacity for, if the node will be back soon", () => {
     const desk = standing();
     for (const node of [1, 3]) stop(desk, node, { leaving: false, memoryMib: 1 });
     desk.go(ALL, 300_000);
@@ -100,14 +100,14 @@ describe("the master, when a host is being stopped", () => {
     expect(desk.orderTo(2)).toMatchObject({ kind: "run", placement: OLD, stays: true });
     expect(desk.codes.filter((code) => code === "VM_STAYS_BEHIND")).toHaveLength(1);
     expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
-    // Room is found after all: it moves there with its memory.
+    // A host gains capacity after all, so the VM migrates there.
     stop(desk, 3, { leaving: false, memoryMib: 8192 });
     desk.go(ALL, 300_000);
     expect(movingTo(desk)?.to).toBe(3);
     expect(desk.orderTo(2)).not.toHaveProperty("stays");
   });
 
-  it("leaves a machine alone that only a restart would move, when its host will be back in a moment", () => {
+  it("leaves a VM with the restart policy running if the node will be back soon", () => {
     const desk = standing({ move: "restart" });
     stop(desk, 2, { keepsLocal: true });
     desk.go(ALL, 25_000_000);
@@ -116,7 +116,7 @@ describe("the master, when a host is being stopped", () => {
   });
 
   it.each([false, true])(
-    "has a machine shut down whose live moves are broken off by every host, and starts it elsewhere, but where its host will be back in a moment (%s)",
+    "has a VM that every host refuses shut down and started elsewhere, unless its node will be back soon (%s)",
     (keepsLocal) => {
       const desk = standing();
       const leaving = keepsLocal ? { keepsLocal } : {};
@@ -137,7 +137,7 @@ describe("the master, when a host is being stopped", () => {
           desk.go(ALL, 300_000);
         }
       };
-      // A libvirtd that is started again refuses for some seconds.
+      // A libvirtd that is being restarted refuses for some seconds.
       refuse(15_000_000);
       expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
       refuse(8_000_000);
@@ -156,13 +156,13 @@ describe("the master, when a host is being stopped", () => {
     },
   );
 
-  describe("with machines that belong together", () => {
+  describe("with VMs in an affinity group", () => {
     const policy = { ...OPEN_POLICY, together: [["b", "a"]], liveMovesPerNode: 1 };
     const pair = (config: Partial<RelocatorConfig>, change: Partial<VmRecord> = {}) => {
       const desk = new Desk({ policy, ...config });
       const records = [record(), record({ vm: "b", ...change })];
       desk.hosts.set(2, { copies: [copy(), copy({ vm: "b" })], records, change: {} });
-      // Node 1 has room for one of them, and is the emptier one.
+      // Node 1 has capacity for only one of them, and is the less loaded host.
       for (const [node, memoryMib] of [
         [1, 150],
         [3, 200],
@@ -172,7 +172,7 @@ describe("the master, when a host is being stopped", () => {
       desk.go(ALL);
       return desk;
     };
-    /** Its live move is over. */
+    /** Completes the VM's live migration. */
     const arrive = (desk: Desk, vm: string) => {
       const moving = desk.state.masterState?.table[vm]?.moving;
       const [source, target] = [desk.hosts.get(2), desk.hosts.get(moving?.to ?? 0)];
@@ -187,20 +187,17 @@ describe("the master, when a host is being stopped", () => {
       return moving.to;
     };
 
-    it.each(["is being stopped", "is drained"])(
-      "takes all of them live to one host when theirs %s",
-      (how) => {
-        const isDrained = how === "is drained";
-        const desk = pair(isDrained ? { policy: { ...policy, blocked: [2] } } : {});
-        if (!isDrained) stop(desk, 2);
-        desk.go(ALL, 300_000);
-        expect(arrive(desk, "a")).toBe(3);
-        expect(arrive(desk, "b")).toBe(3);
-        expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
-      },
-    );
+    it.each(["is being stopped", "is drained"])("migrates all of them to one host when theirs %s", (how) => {
+      const isDrained = how === "is drained";
+      const desk = pair(isDrained ? { policy: { ...policy, blocked: [2] } } : {});
+      if (!isDrained) stop(desk, 2);
+      desk.go(ALL, 300_000);
+      expect(arrive(desk, "a")).toBe(3);
+      expect(arrive(desk, "b")).toBe(3);
+      expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
+    });
 
-    it("leaves one with the other that cannot leave a drained host", () => {
+    it("keeps a VM on a drained host with a member of its group that cannot leave", () => {
       const desk = pair({ policy: { ...policy, blocked: [2] } }, { storage: "local" });
       desk.go(ALL, 5_000_000);
       expect(desk.codes).not.toContain("VM_MOVING");
@@ -215,7 +212,7 @@ describe("the master, when a host is being stopped", () => {
     expect(desk.orderTo(2)).toMatchObject({ kind: "stop" });
   });
 
-  it("calls a move off whose target is being stopped too, and has the source keep the machine first", () => {
+  it("cancels a migration whose target is being stopped too, and first has the source keep the VM", () => {
     const desk = standing();
     stop(desk, 2);
     desk.go(ALL, 300_000);
@@ -232,18 +229,18 @@ describe("the master, when a host is being stopped", () => {
     expect(desk.orderTo(2)?.kind).toBe("migrate");
     stop(desk, first.to);
     desk.go(ALL, 300_000);
-    // Its memory is under way: what has arrived is not destroyed before the source says that it has kept it.
+    // Memory is being sent, so the target is not destroyed before the source reports that it has kept the VM.
     expect([desk.orderTo(2)?.kind, desk.orderTo(first.to)?.kind]).toEqual(["run", "incoming"]);
     desk.hosts.set(2, { copies: [copy()], records: [record()], change: { leaving: true } });
     desk.go(ALL, 300_000);
     expect(desk.orderTo(first.to)?.kind).toBe("destroy");
     desk.hosts.set(first.to, { copies: [], records: [], change: { leaving: true } });
-    // The first of them is the master's own host.
+    // The first target is the master's own host, so the master first waits for a handover.
     desk.go(ALL, 3_000_000);
     expect(movingTo(desk)?.to).toBe(first.to === 1 ? 3 : 1);
   });
 
-  it("lets the next master begin when it is his own host that is stopped", () => {
+  it("leaves the migrations to the next master when its own host is being stopped", () => {
     const desk = standing();
     desk.hosts.set(1, { copies: [], records: [], change: { leaving: true } });
     stop(desk, 2);
@@ -267,7 +264,7 @@ describe("a host that is being stopped", () => {
     return () => endUs - bench.nowUs;
   };
 
-  it("leaves its machines to a master who cares, until there is only time left to shut them down", () => {
+  it("leaves its VMs to a master that acknowledges the stop, until only the time for a shutdown is left", () => {
     const bench = running();
     const left = leftOf(bench, 30_000_000);
     ask(bench, 20_000_000, left, true);
@@ -278,7 +275,7 @@ describe("a host that is being stopped", () => {
     expect(bench.messages).toContain("a was asked to shut down, and has 1 s for it.");
   });
 
-  it("shuts them down itself under a master of a version that does not care", () => {
+  it("shuts its VMs down itself under an older master that ignores the stop", () => {
     const bench = running();
     ask(bench, 4_000_000, leftOf(bench, 600_000_000), false);
     expect(bench.kinds()).not.toContain("shutdown-copy");
@@ -286,7 +283,7 @@ describe("a host that is being stopped", () => {
     expect(bench.kinds()).toContain("shutdown-copy");
   });
 
-  it("stays, and goes on as before, when nobody says any more that it is being stopped", () => {
+  it("carries on as before when the stop request is no longer repeated", () => {
     const bench = running();
     bench.input({ kind: "leave", leftUs: 600_000_000 });
     for (let second = 0; second < 12; second += 1) {
@@ -298,7 +295,7 @@ describe("a host that is being stopped", () => {
     expect(bench.reports.at(-1)?.leaving).toBeUndefined();
   });
 
-  it("starts nothing any more, and gives back at once what it is told to start", () => {
+  it("starts nothing, and releases a new placement at once", () => {
     const bench = running();
     bench.input({ kind: "leave", leftUs: 600_000_000 });
     const placement = { term: 1, number: 11 };
@@ -311,7 +308,7 @@ describe("a host that is being stopped", () => {
     expect(told).toMatchObject({ placement, released: { to: null } });
   });
 
-  it("says of a guest that did not heed it in time that it was ended hard", () => {
+  it("records that a guest which did not shut down in time was killed", () => {
     const bench = running();
     bench.held.add("shutdown-copy");
     bench.say([{ kind: "stop", vm: "a", placement: OURS }]);
@@ -329,7 +326,7 @@ describe("the departure of a host", () => {
     nodes: ALL.map((id) => ({ id, votes: 1, prio: 1, addresses: [], replication: true })),
     quorumVotes: 2,
   };
-  /** Node 1 has no machine left; what the others say. */
+  /** Returns the departure of node 1, which has no VM left, given these reports from the other hosts. */
   const ask = (others: Record<NodeId, { leaving?: boolean; busy?: boolean }>, seconds = 1) => {
     const bench = running();
     bench.copies = [];
@@ -356,13 +353,13 @@ describe("the departure of a host", () => {
     return departureOf(bench.state, relocator, votes, bench.nowUs);
   };
 
-  it("waits for its own machines", () => {
+  it("waits for its own VMs", () => {
     const bench = running();
     bench.input({ kind: "leave", leftUs: 600_000_000 });
     const relocator = createRelocatorState(relocatorConfig(1, 0));
     const departure = departureOf(bench.state, relocator, votes, bench.nowUs);
     expect(departure).toEqual({ left: [{ vm: "a", now: "waits for its move" }], waits: null, mayGo: false });
-    // Cut off from everybody there is nothing that can be done for them.
+    // A host that is cut off from all others can do nothing for its VMs.
     for (let second = 0; second < 12; second += 1) {
       bench.input({ kind: "leave", leftUs: 600_000_000 });
       bench.run(TOKEN_US, "none");
@@ -370,7 +367,7 @@ describe("the departure of a host", () => {
     expect(departureOf(bench.state, relocator, votes, bench.nowUs).mayGo).toBe(true);
   });
 
-  it("is not held up by machines on the host's own disk that are to run on, and ends none", () => {
+  it("is not delayed by VMs with local disks that stay behind, and ends none of them", () => {
     const bench = new Bench();
     bench.run(1_200_000);
     bench.say([
@@ -388,7 +385,7 @@ describe("the departure of a host", () => {
     expect(bench.copies).toMatchObject([{ vm: "a", state: "running" }]);
   });
 
-  it("is held up by no machine that no other host can take and that is to run on, here or on others that go too", () => {
+  it("is not delayed by a VM that the master lets stay behind", () => {
     const bench = running();
     const stays = { ...run(), stays: true };
     const leave = () => bench.input({ kind: "leave", leftUs: 600_000_000, keepsLocal: true });
@@ -402,7 +399,7 @@ describe("the departure of a host", () => {
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ vm: "a", state: "running", stays: true }]);
   });
 
-  it("leaves what has not moved in time alone where the host's node will be back in a moment", () => {
+  it("leaves VMs running that have not migrated in time, if the node will be back soon", () => {
     const bench = running();
     const relocator = createRelocatorState(relocatorConfig(1, 0));
     const mayGo = () => departureOf(bench.state, relocator, votes, bench.nowUs).mayGo;
@@ -422,7 +419,7 @@ describe("the departure of a host", () => {
     expect(bench.copies).toMatchObject([{ vm: "a", state: "running" }]);
   });
 
-  it("is held up by no hypervisor that does not answer, and not at all by one that never had a machine", () => {
+  it("waits a limited time for a silent hypervisor, and not at all if it never had a VM", () => {
     const relocator = createRelocatorState(relocatorConfig(1, 0));
     const go = (bench: Bench, seconds: number) => {
       bench.failing.add("inspect-copies");
@@ -440,9 +437,9 @@ describe("the departure of a host", () => {
     expect(go(busy, 35)).toBe(true);
   });
 
-  it("waits for machines of others that are being stopped too and need its vote", () => {
+  it("waits for the VMs of other stopping hosts that need its vote", () => {
     expect(ask({ 2: { busy: true }, 3: { busy: true } }).mayGo).toBe(true);
-    // Who is told at the same moment has not said so yet.
+    // A host that was stopped at the same moment would not have reported it yet.
     expect(ask({ 2: { busy: true }, 3: { busy: true } }, 0).mayGo).toBe(false);
     const needed = ask({ 2: { leaving: true, busy: true }, 3: {} }, 12);
     expect(needed.waits).toBe(
@@ -452,7 +449,7 @@ describe("the departure of a host", () => {
     expect(ask({ 2: { leaving: true }, 3: { leaving: true } }).mayGo).toBe(true);
   });
 
-  it("waits a moment for those that it would leave without a quorum: they may be stopped next", () => {
+  it("waits briefly for hosts that it would leave without a quorum, because they may be stopped next", () => {
     expect(ask({ 2: { busy: true } }).mayGo).toBe(false);
     expect(ask({ 2: { busy: true } }, 12).mayGo).toBe(true);
   });

@@ -27,7 +27,7 @@ function expectWhole(world: VmWorld, seed: number): void {
 }
 
 describe("live migrations while the master changes", () => {
-  it("arrive with their memory, at whatever step it changes, once they have begun", () => {
+  it("complete once they have begun, at whatever step the master changes", () => {
     let takenOver = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const world = started(seed);
@@ -52,7 +52,7 @@ describe("live migrations while the master changes", () => {
     expect(takenOver).toBeGreaterThan(SEEDS);
   });
 
-  it("keep INV-3 and INV-4 among cancellations, faults and hosts that know no takeover", () => {
+  it("uphold INV-3 and INV-4 amid cancellations, faults and hosts that cannot take a migration over", () => {
     let [takenOver, cancelled] = [0, 0];
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const world = started(seed);

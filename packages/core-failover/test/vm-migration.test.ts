@@ -15,7 +15,10 @@ function sample(change: Partial<MigrationProgress>): MigrationProgress {
   return { elapsedMs: 0, totalMib: 1000, remainingMib: 0, sentMib: 0, round: 1, ...rates, ...change };
 }
 
-/** Sends rounds of these sizes at 10 MiB/s, sampled each second. Answers after how many seconds it is given up, if it is. */
+/**
+ * Sends rounds of these sizes at 10 MiB/s, sampled each second. Returns after how many seconds the migration is given
+ * up, or null.
+ */
 function givenUpAfter(
   roundsMib: readonly number[],
   throttleOf: (round: number) => number = () => 0,
@@ -81,7 +84,7 @@ function receivers(desk: Desk): NodeId[] {
   return ALL.filter((node) => desk.orderTo(node)?.kind === "incoming");
 }
 
-/** Has both hosts do what the master has ordered, until memory is being sent. */
+/** Makes both hosts follow the master's orders until memory is being sent. */
 function begin(desk: Desk): { to: NodeId; target: PlacementName } {
   desk.go(ALL);
   const [to = 0] = receivers(desk);
@@ -253,7 +256,7 @@ describe("a new master", () => {
   });
 });
 
-describe("a VM that uses its host's processor as it is", () => {
+describe("a VM with a passed-through host CPU", () => {
   const own = { name: "A 1", model: "A", flags: "avx sse" };
   const newerKernel = { name: "A 2", model: "A", flags: "avx md_clear sse" };
   const fewerFeatures = { name: "A 3", model: "A", flags: "sse" };
@@ -278,7 +281,7 @@ describe("a VM that uses its host's processor as it is", () => {
     "host stop": (desk) => void (hostOf(desk, 2).change.leaving = true),
   };
 
-  it.each(Object.entries(causes))("goes to a like host before any other: %s", (_name, cause) => {
+  it.each(Object.entries(causes))("prefers a host with a compatible CPU: %s", (_name, cause) => {
     for (const first of [fewerFeatures, otherModel, undefined]) {
       const desk = cluster(first, newerKernel);
       cause(desk);
@@ -293,7 +296,7 @@ describe("a VM that uses its host's processor as it is", () => {
     ["cut bridge", "live", "run"],
     ["cut bridge", "live-or-restart", "stop"],
     ["host stop", "live", "stop"],
-  ] as const)("never migrates to an unlike one: %s with the policy %s", (name, move, order) => {
+  ] as const)("never migrates to an incompatible CPU: %s with the policy %s", (name, move, order) => {
     const desk = cluster(fewerFeatures, otherModel, { move });
     causes[name]?.(desk);
     desk.go(ALL, 5 * SECOND_US);
@@ -305,18 +308,21 @@ describe("a VM that uses its host's processor as it is", () => {
   it.each([
     ["start", "run"],
     ["live", "stop"],
-  ] as const)("is restarted on an unlike one by what its next start needs: a lack for %s", (only, order) => {
-    for (const isAsked of [false, true]) {
-      const desk = cluster(fewerFeatures, otherModel, { move: "live-or-restart" });
-      desk.input({ kind: "lacks", lacks: { a: [{ what: "a bridge", nodes: [1, 3], only }] } });
-      if (isAsked) desk.input({ kind: "move", vm: "a", to: 3 });
-      else drain(desk, [2]);
-      desk.go(ALL, 5 * SECOND_US);
-      expect(desk.orderTo(2)?.kind).toBe(order);
-    }
-  });
+  ] as const)(
+    "is restarted on an incompatible CPU according to what its next start needs: a lack for %s",
+    (only, order) => {
+      for (const isAsked of [false, true]) {
+        const desk = cluster(fewerFeatures, otherModel, { move: "live-or-restart" });
+        desk.input({ kind: "lacks", lacks: { a: [{ what: "a bridge", nodes: [1, 3], only }] } });
+        if (isAsked) desk.input({ kind: "move", vm: "a", to: 3 });
+        else drain(desk, [2]);
+        desk.go(ALL, 5 * SECOND_US);
+        expect(desk.orderTo(2)?.kind).toBe(order);
+      }
+    },
+  );
 
-  it("is refused an operator's move to an unlike one, unless it may be restarted", () => {
+  it("is refused an operator's move to an incompatible CPU, unless it may be restarted", () => {
     for (const [move, order] of [
       ["live", "run"],
       ["live-or-restart", "stop"],
@@ -332,7 +338,7 @@ describe("a VM that uses its host's processor as it is", () => {
     }
   });
 
-  it("is offered to a host of a released version, whose processor the source then asks for", () => {
+  it("is offered to a host of a released version, whose CPU the source then queries", () => {
     const desk = cluster(otherModel, undefined);
     drain(desk, [2]);
     desk.go(ALL);

@@ -12,7 +12,7 @@ import { TOKEN_US } from "./vm-oracle.ts";
 
 export interface Copy {
   state: SeenInstance["state"];
-  /** Which execution of the machine it is: a start is a new one, a live migration goes on with the same. */
+  /** Numbers the VM's executions. A start begins a new one, and a live migration continues the same one. */
   execution: number;
 }
 
@@ -28,7 +28,7 @@ export interface Host {
   offsetUs: number;
   copies: Map<string, Copy>;
   gates: Map<string, Gate>;
-  /** Bytes that wait for an open gate, by machine: the executions that wrote them. */
+  /** The writes that wait for an open gate, by VM, each as the execution that made it. */
   sockets: Map<string, number[]>;
   disk: VmRecord[];
   incarnation: number;
@@ -41,11 +41,14 @@ export interface Host {
   pendingInstanceSteps: number;
   storageGone: boolean;
   migrating: Map<string, { cancelled: boolean }>;
-  /** Resets the host when it runs out. Whose end, as the kernel closes the device, feeds it: a life of the process. */
+  /**
+   * Resets the host at `untilUs`. `heldBy` is the incarnation that holds the device; its exit feeds the watchdog once
+   * more.
+   */
   watchdog: { timeoutUs: number; untilUs: number; heldBy: number } | null;
-  /** It is gone: nothing arms, feeds or disarms it, and it resets nothing. */
+  /** The watchdog has failed: it cannot be armed or fed, and resets nothing. */
   isWatchdogDead: boolean;
-  /** How much later than its timeout it bites. */
+  /** How much later than its timeout the watchdog fires. */
   grainUs: number;
 }
 
@@ -85,14 +88,14 @@ export function openGate(host: Host, vm: string, nowUs: number): Gate | undefine
   return gate !== undefined && gate.untilUs > nowUs ? gate : undefined;
 }
 
-/** It may look at its storage, and neither reach the network nor write: the target of a live move. */
+/** Whether this is a migration target that may read its storage, but can neither write nor reach the network. */
 export function isOnlyLooking(host: Host, vm: string, nowUs: number): boolean {
   const state = host.copies.get(vm)?.state;
   const isStill = state === undefined || state === "incoming" || state === "incoming-complete";
   return isStill && openGate(host, vm, nowUs)?.network !== true;
 }
 
-/** What a kernel and a hypervisor do. A live migration takes its time and is the world's. */
+/** Carries out a step as the kernel and the hypervisor would. Live migrations take time and are left to `VmWorld`. */
 export function execute(
   host: Host,
   step: VmStep,
@@ -159,7 +162,7 @@ export function execute(
       host.copies.delete(step.vm);
       return { kind: "done" };
     case "receive-copy":
-      // It comes into being when the source begins to send.
+      // The target's instance appears only when the source begins to send.
       return copy === undefined ? { kind: "done" } : failed("EXISTS");
     case "cancel-migration": {
       const migration = host.migrating.get(step.vm);
@@ -180,7 +183,7 @@ export function execute(
     }
     case "arm-watchdog": {
       if (host.isWatchdogDead) return failed("WATCHDOG_MISSING");
-      // One that runs already is taken over as it is: to set it anew would be to stop it.
+      // A running watchdog is adopted as it is, because setting its timeout would stop it.
       const running = host.watchdog;
       const timeoutUs = running?.timeoutUs ?? step.timeoutUs;
       if (timeoutUs > step.timeoutUs) return failed("WATCHDOG_MISSING");
@@ -196,14 +199,14 @@ export function execute(
   }
 }
 
-/** How long a step takes. */
+/** Returns how long a step takes. */
 export function delayOf(
   host: Host,
   { kind }: VmStep,
   { nowUs, random, lateFeeder }: { nowUs: number; random: () => number; lateFeeder: NodeId | null },
 ): number {
   if (kind === "inspect-copies") return 20_000;
-  // Decided under the lease, and frozen until the watchdog was all but over.
+  // A feed may be decided under the lease and then stall until the watchdog has almost expired.
   const leftUs = (host.watchdog?.untilUs ?? nowUs) - nowUs;
   if (kind === "feed-watchdog" && lateFeeder === host.node) return leftUs - random() * 50_000;
   if (kind === "feed-watchdog" && random() < 0.05) return random() * leftUs;

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { planCutOff } from "../src/index.ts";
 import { copy, type Desk, record, standing } from "./vm-desk.ts";
 
-/** Node 2 runs the machine and is cut off on its bridge; so are these others. */
+/** Returns a cluster in which node 2 runs the VM and is cut off on its bridge, as are the hosts in `others`. */
 function cutOff(others: number[], storageGone: string[] = []): Desk {
   const desk = standing();
   const networkGone = ["vmbr0"];
@@ -16,7 +16,7 @@ function cutOff(others: number[], storageGone: string[] = []): Desk {
   return desk;
 }
 
-it("moves a machine live from a host that nobody reaches on its bridge, to one that others reach", () => {
+it("migrates a VM from a host that is cut off on its bridge to one that is not", () => {
   const desk = cutOff([1]);
   expect(desk.orderTo(3)).toMatchObject({ kind: "incoming", from: 2 });
   expect(desk.messages.join()).toContain(
@@ -24,7 +24,7 @@ it("moves a machine live from a host that nobody reaches on its bridge, to one t
   );
 });
 
-it("says beforehand where it would go, and changes nothing by that", () => {
+it("forecasts where the VM would go, without changing the state", () => {
   const desk = standing();
   const loss = { node: 2, device: "vmbr0", vms: ["a"] };
   const before = JSON.stringify(desk.state);
@@ -40,7 +40,7 @@ it("says beforehand where it would go, and changes nothing by that", () => {
 it.each([
   ["has lost", "vmbr1", []],
   ["still has", "vmbr0", [{ vm: "a", to: 3 }]],
-])("judges a host that %s the VM's network by its own bridge for it", (_name, gone, moved) => {
+])("evaluates a host that %s the VM's network by its own bridge for it", (_name, gone, moved) => {
   const desk = standing();
   desk.hosts.set(1, { copies: [], records: [], change: { networkGone: ["vmbr0"] } });
   desk.hosts.set(3, { copies: [], records: [], change: { networkGone: [gone] } });
@@ -53,7 +53,7 @@ it.each([
   });
 });
 
-it("leaves it where it is while nobody would do better, or its disk stands still too", () => {
+it("leaves the VM where it is if all hosts are cut off, or its disk has stalled too", () => {
   expect(cutOff([1, 3]).codes).not.toContain("VM_MOVING");
   expect(cutOff([], ["san"]).codes).not.toContain("VM_MOVING");
 });

@@ -5,25 +5,25 @@ export const TOKEN_US = 1_000_000;
 interface Seat {
   up: boolean;
   boot: number;
-  /** The boot that is a member; 0 when none is. */
+  /** The number of the boot that is a member, or 0 if none is. */
   member: number;
   lastGrantUs: number;
   lastSeenUs: number;
   leaseEndUs: number;
-  /** In which its lease began that has not lapsed since: a master who hands over leaves it in force. */
+  /** The term in which the current unbroken lease began. A handover leaves the lease in force. */
   leasedInTerm: number;
   term: number;
   view: { term: number; number: number };
   out: boolean;
-  /** `sinceUs`: when the verdict fell. */
+  /** `sinceUs` is when the host became fenced. */
   fence: { atUs: number; fenced: boolean; sinceUs?: number } | null;
   cleanSinceUs: number | null;
 }
 
 /**
- * What core-quorum does, as a model that sees everything: one master, leases, views, fences, all in true time. It
- * keeps the rules that machines rest on: no lease outlives its fence, who was removed learns it before it comes back,
- * and comes back only clean under the present term and view.
+ * An omniscient model of core-quorum: one master, leases, views and fences, all on the simulation's true clock. It
+ * upholds the rules that VM safety rests on: no lease outlives its fence, a removed host learns of its removal before
+ * it returns, and it returns only when it is clean under the current term and view.
  */
 export class Oracle {
   readonly seats = new Map<NodeId, Seat>();
@@ -31,7 +31,7 @@ export class Oracle {
   master: NodeId | null = null;
   masterLeaseEndUs = 0;
   viewNumber = 1;
-  /** Hosts that are being stopped: such a master gives the role away, as long as another one can have it. */
+  /** The hosts that are being stopped. Such a master hands over if another node can take the role. */
   readonly leaving = new Set<NodeId>();
   readonly #random: () => number;
   #electAtUs = 0;
@@ -80,7 +80,7 @@ export class Oracle {
       this.nodes.filter((node) => node === from || (this.seat(from).up && connected(from, node)));
     const heir = this.nodes.find((node) => this.seat(node).member !== 0 && !this.leaving.has(node));
     if (this.master !== null && this.leaving.has(this.master) && heir !== undefined) {
-      // Its gate is shut first, so nobody waits for its lease.
+      // The old master closes its gate first, so the new one need not wait for its lease.
       if (this.seat(heir).up && reach(heir).includes(this.master)) this.#crown(heir, nowUs);
     }
     const { master } = this;
@@ -94,7 +94,7 @@ export class Oracle {
       return this.#elect(nowUs, reach);
     }
     if (nowUs >= this.masterLeaseEndUs && this.masterLeaseEndUs > 0) {
-      // It lapsed: over for good.
+      // A lapsed master lease ends the mastership for good.
       this.master = null;
       return;
     }
@@ -117,7 +117,10 @@ export class Oracle {
     }
   }
 
-  /** `quorate master move`: the master gives the role to a member that it has just granted a lease, and no lease lapses. */
+  /**
+   * Models `quorate master move`: the master hands over to a member that it has just granted a lease, and no lease
+   * lapses.
+   */
   handOver(heir: NodeId, nowUs: number): void {
     const { up, member, boot, lastGrantUs } = this.seat(heir);
     const isReached = up && member === boot && nowUs - lastGrantUs <= TOKEN_US / 10;
@@ -175,7 +178,7 @@ export class Oracle {
       const seat = this.seat(node);
       seat.lastSeenUs = nowUs;
       seat.cleanSinceUs = null;
-      // A new master has its own adopters report again.
+      // A new master must establish each fence again, from the reports of its own followers.
       if (seat.member === 0)
         seat.fence = { atUs: Math.max(nowUs + 100_000, seat.lastGrantUs + 1.02 * TOKEN_US), fenced: false };
     }

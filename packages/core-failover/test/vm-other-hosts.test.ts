@@ -15,7 +15,7 @@ const STORAGE = "10.0.0.9:10809";
 
 const stuck = (desk: Desk) => vmsWithoutOtherHost(desk.state, desk.nowUs);
 
-/** Node 2 runs the VM, and nodes 1 and 3 report this. */
+/** Returns a cluster in which node 2 runs the VM, and nodes 1 and 3 send these reports. */
 function beside(one: Partial<VmReport>, three: Partial<VmReport>, change: Partial<VmRecord> = {}): Desk {
   const desk = standing({ storages: [STORAGE], ...change });
   desk.hosts.set(1, { copies: [], records: [], change: one });
@@ -38,7 +38,7 @@ describe("a VM has no other host", () => {
     [{ memoryMib: 1 }, "not enough memory"],
     [{ storageGone: [STORAGE] }, "no access to its storage"],
     [{ hypervisorSilent: true }, "not available"],
-  ])("when all others report %o, as the plan says too", (change, objection) => {
+  ])("when all others report %o, as the forecast also shows", (change, objection) => {
     const desk = beside(change, change);
     expect(stuck(desk)).toEqual([{ vms: ["a"], why: `nodes 1, 3: ${objection}` }]);
     expect(planWithout(desk.state, [2], desk.nowUs).left).toMatchObject([{ vm: "a" }]);
@@ -61,7 +61,7 @@ describe("a VM has no other host", () => {
     expect(stuck(desk)?.flatMap(({ vms }) => vms)).toEqual(["a", "b", "c"]);
   });
 
-  it("when a member of its together group has a local disk, as the plan says too", () => {
+  it("when a member of its together group has a local disk, as the forecast also shows", () => {
     const desk = standing({}, { policy: { ...OPEN_POLICY, together: [["a", "b"]] } });
     const records = [record(), record({ vm: "b", storage: "local" })];
     desk.hosts.set(2, { copies: [copy(), copy({ vm: "b" })], records, change: {} });

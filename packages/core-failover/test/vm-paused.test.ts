@@ -4,7 +4,7 @@ import { Bench, OURS, recordAt, run, running } from "./vm-bench.ts";
 
 const PAUSED = { vm: "a", state: "paused", held: true } as const;
 
-/** The next life of a process, which finds the guest paused and its gates shut. */
+/** Returns a new incarnation that finds the guest paused and its gates closed. */
 function nextLife(record: VmRecord | null | undefined): Bench {
   if (record == null) throw new Error("nothing was on disk");
   const bench = new Bench([record], 2);
@@ -15,7 +15,7 @@ function nextLife(record: VmRecord | null | undefined): Bench {
   return bench;
 }
 
-describe("a guest that somebody else has paused", () => {
+describe("a guest that was paused outside Quorate", () => {
   const pausedByOthers = () => {
     const bench = running();
     bench.copies = [PAUSED];
@@ -24,7 +24,7 @@ describe("a guest that somebody else has paused", () => {
     return bench;
   };
 
-  it("is left alone, is told, and is reachable from the moment on in which he resumes it", () => {
+  it("is left alone and reported, and is reachable as soon as it is resumed", () => {
     const bench = pausedByOthers();
     expect(bench.kinds()).not.toContain("resume-copy");
     expect(bench.reasons.filter((code) => code === "VM_PAUSED")).toHaveLength(1);
@@ -39,7 +39,7 @@ describe("a guest that somebody else has paused", () => {
     expect(bench.kinds()).not.toContain("pause-copy");
   });
 
-  it("stays so when the host loses its quorum and has it again, with a new life of the process or without", () => {
+  it("stays paused when the host loses and regains its quorum, with or without a restart of the process", () => {
     const bench = pausedByOthers();
     bench.run(1_500_000, "none");
     bench.run(500_000);
@@ -62,8 +62,8 @@ describe("a guest that somebody else has paused", () => {
   });
 });
 
-describe("a guest that was paused for want of a lease", () => {
-  it("is known as such on disk before, and is resumed by the next life", () => {
+describe("a guest that was paused because the lease lapsed", () => {
+  it("is marked as such on disk first, and is resumed by the next incarnation", () => {
     const bench = running();
     bench.held.add("save-records");
     bench.run(1_300_000, "none");
@@ -74,7 +74,7 @@ describe("a guest that was paused for want of a lease", () => {
     expect(nextLife(bench.state.vms["a"]?.saved).kinds()).toContain("resume-copy");
   });
 
-  it("is paused all the same where nothing can be written", () => {
+  it("is paused even if the mark cannot be written", () => {
     const bench = running();
     bench.failing.add("save-records");
     bench.run(1_500_000, "none");
@@ -98,7 +98,7 @@ describe("a guest that was paused for want of a lease", () => {
   });
 
   it.each(["under way", "given up"])(
-    "is ours for the next life too when the lease is back with it %s",
+    "is resumed by the next incarnation too if the lease returns while the pause is %s",
     (how) => {
       const bench = running();
       bench.held.add("resume-copy");
@@ -116,7 +116,7 @@ describe("a guest that was paused for want of a lease", () => {
     },
   );
 
-  it("by a version that did not say so is resumed too", () => {
+  it("is resumed even if an older version paused it without a mark", () => {
     expect(nextLife(recordAt(OURS)).kinds()).toContain("resume-copy");
   });
 });

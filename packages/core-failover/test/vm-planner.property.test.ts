@@ -47,12 +47,12 @@ const small: fc.Arbitrary<Case> = fc
     policy,
   }));
 
-/** Whether this whole assignment is allowed; written anew, from the meaning of the policy. */
+/** Whether the policy allows this whole arrangement. It is written independently of the planner. */
 function isAllowed({ nodes, vms, policy }: Case, where: ReadonlyMap<string, number>): boolean {
   for (const { node, memoryMib, vcpus } of nodes) {
     const here = vms.filter((vm) => where.get(vm.vm) === node);
     const fresh = here.filter((vm) => vm.at === null);
-    // What already runs there is nobody's fault; a host that is over its limits takes nothing more.
+    // VMs that already run are not checked. A host that is over its limits just takes no more.
     if (fresh.length === 0) continue;
     if (policy.blocked.includes(node)) return false;
     if (policy.maximumPerNode !== null && here.length > policy.maximumPerNode) return false;
@@ -75,7 +75,7 @@ function isAllowed({ nodes, vms, policy }: Case, where: ReadonlyMap<string, numb
   });
 }
 
-/** Whether all of these can be placed at once, by trying everything. */
+/** Whether all of these VMs can be placed at once, by exhaustive search. */
 function canAll(one: Case, wanted: readonly PlanVm[], where: Map<string, number>): boolean {
   const [vm, ...rest] = wanted;
   if (vm === undefined) return isAllowed(one, where);
@@ -108,7 +108,7 @@ describe("plan", () => {
     );
   });
 
-  it("does not depend on the order of what it is given", () => {
+  it("does not depend on the order of its input", () => {
     fc.assert(
       fc.property(small, fc.infiniteStream(fc.integer({ min: 0, max: 99 })), (one, keys) => {
         const shuffle = <Item>(items: Item[]) =>
@@ -123,7 +123,7 @@ describe("plan", () => {
     );
   });
 
-  it("spreads equal machines over equal hosts, and prefers a host where it has not failed", () => {
+  it("spreads equal VMs over equal hosts, and prefers a host where a VM has not failed", () => {
     const nodes = [1, 2, 3].map((node) => ({ node, memoryMib: 1000, vcpus: 4 }));
     const vms = ["a", "b", "c", "d"].map((vm) => ({
       vm,
@@ -139,7 +139,7 @@ describe("plan", () => {
     expect(plan(nodes, avoiding, OPEN_POLICY).placed.get("a")).toBe(3);
   });
 
-  it("says of every host why a machine does not fit", () => {
+  it("gives each host's reason why a VM does not fit", () => {
     const nodes = [
       { node: 1, memoryMib: 50, vcpus: 4 },
       { node: 2, memoryMib: 500, vcpus: 4 },

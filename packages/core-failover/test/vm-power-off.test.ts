@@ -2,7 +2,10 @@ import { describe, expect, it } from "vitest";
 import { isOffWanted, OPEN_POLICY, type PlanPolicy, whyNotOff } from "../src/index.ts";
 import { Desk, record, SETTLE_US, standing, TOKEN_US } from "./vm-desk.ts";
 
-/** Node 2, which ran what no gate holds, is fenced by its lease alone, and silent for longer than a token. */
+/**
+ * Returns a cluster in which node 2, which ran an ungated VM, is fenced by its lease only and has been silent for over
+ * a token.
+ */
 function fenced(change: Parameters<typeof record>[0] = {}): Desk {
   const desk = standing({ gated: false, ...change });
   desk.fence(2);
@@ -14,8 +17,8 @@ const BY = { user: "anna", host: "alpha", command: "quorate node confirm-off 2" 
 const confirm = (desk: Desk) => desk.input({ kind: "confirm-off", node: 2, by: BY });
 const hear = (desk: Desk) => desk.input({ kind: "heard", hosts: [{ node: 2, atUs: desk.nowUs }] });
 
-describe("an operator's word that a host is off", () => {
-  it("lets what no gate holds start elsewhere, after what the host may have sent until then", () => {
+describe("an operator's confirmation that a host is off", () => {
+  it("lets an ungated VM start elsewhere, once the host's earlier writes have settled", () => {
     const desk = fenced();
     expect(desk.blockedFor()).toBe("VM_NEEDS_HUMAN");
     expect(desk.state.blocked["a"]?.message).toContain("quorate node confirm-off 2");
@@ -28,7 +31,7 @@ describe("an operator's word that a host is off", () => {
     expect(desk.blockedFor()).toBeUndefined();
   });
 
-  it("does the same under a master who never knew whose the machine was", () => {
+  it("does the same under a master that never knew the VM's owner", () => {
     const desk = new Desk();
     desk.replica([{ node: 2, record: record({ gated: false }) }]);
     desk.fence(2);
@@ -38,7 +41,7 @@ describe("an operator's word that a host is off", () => {
     expect(desk.codes).toContain("VM_PLACED");
   });
 
-  it("does not move a disk: a machine on a local one waits for its host", () => {
+  it("does not help a VM with a local disk, which waits for its host", () => {
     const desk = fenced({ storage: "local" });
     confirm(desk);
     desk.go([1, 3]);
@@ -51,7 +54,7 @@ describe("an operator's word that a host is off", () => {
     expect(heir.blockedFor()).toBe("VM_LOCAL_STORAGE");
   });
 
-  it("is refused, with a reason, of a host that is a member, heard, not fenced, the master, or unknown", () => {
+  it("is refused, with a reason, for a host that is a member, heard, not fenced, the master, or unknown", () => {
     const desk = standing({ gated: false });
     const why = (node = 2) => whyNotOff(desk.state, node, desk.nowUs);
     expect(why()).toContain("is a member");
@@ -74,7 +77,10 @@ describe("an operator's word that a host is off", () => {
     expect(desk.codes).not.toContain("VM_PLACED");
   });
 
-  /** The machine has ended on node 3, to which it was given on the operator's word: who may have it now? */
+  /**
+   * Places the VM on node 3 after a confirmation, applies `change`, and ends the VM, so that another placement needs
+   * the proof again.
+   */
   function againAfter(change: (desk: Desk) => void): Desk {
     const desk = fenced();
     desk.input({
@@ -93,7 +99,7 @@ describe("an operator's word that a host is off", () => {
     return desk;
   }
 
-  it("counts for as long as the host stays out and unheard, over other views", () => {
+  it("holds across views, for as long as the host stays out and is not heard", () => {
     const desk = againAfter(() => {});
     expect(desk.codes).toContain("VM_PLACED");
     expect(desk.codes).not.toContain("HOST_OFF_VOID");
@@ -111,7 +117,7 @@ describe("an operator's word that a host is off", () => {
       },
     ],
     [
-      "came back and was removed again between two judgements",
+      "came back and was removed again between two quorum statuses",
       (desk) => {
         desk.nowUs += 100_000;
         desk.fence(2);
@@ -134,7 +140,7 @@ describe("an operator's word that a host is off", () => {
   });
 });
 
-/** As `fenced`, where a power device can switch node 2 off. */
+/** Like `fenced`, but a power device can switch node 2 off. */
 function withDevice(change: Parameters<typeof record>[0] = {}, policy: PlanPolicy = OPEN_POLICY): Desk {
   const desk = standing({ gated: false, ...change }, { devices: [2], policy });
   desk.fence(2);
@@ -149,7 +155,7 @@ function end(desk: Desk, failure: string | null): void {
 }
 
 describe("a power device", () => {
-  it("is asked once to switch the host off for which a machine waits, and its word lets the machine start", () => {
+  it("is asked once to switch off the host that a VM waits for, and its answer lets the VM start", () => {
     const desk = withDevice();
     expect(desk.asked.map(({ node }) => node)).toEqual([2]);
     expect(desk.blockedFor()).toBe("VM_WAITS_FOR_DEVICE");
@@ -162,7 +168,7 @@ describe("a power device", () => {
     expect(desk.asked).toHaveLength(1);
   });
 
-  it("is asked by a master who never knew whose the machine was", () => {
+  it("is asked by a master that never knew the VM's owner", () => {
     const desk = new Desk({ devices: [2] });
     desk.replica([{ node: 2, record: record({ gated: false }) }]);
     desk.fence(2);
@@ -172,7 +178,7 @@ describe("a power device", () => {
     expect(desk.codes).toContain("VM_PLACED");
   });
 
-  it("that fails is asked again, later and later, for ever; a human's word does meanwhile", () => {
+  it("that fails is retried for ever with a back-off, and an operator's confirmation works meanwhile", () => {
     const desk = withDevice();
     const pausesUs: number[] = [];
     for (let round = 0; round < 9; round += 1) {
@@ -195,10 +201,10 @@ describe("a power device", () => {
   });
 
   it.each<[string, () => Desk]>([
-    ["a machine that the gates hold", () => withDevice({ gated: true })],
-    ["a machine on a local disk", () => withDevice({ storage: "local" })],
-    ["a machine that shall not run", () => withDevice({ wanted: "stopped" })],
-    ["a machine that fits nowhere", () => withDevice({}, { ...OPEN_POLICY, blocked: [1, 3] })],
+    ["a gated VM", () => withDevice({ gated: true })],
+    ["a VM on a local disk", () => withDevice({ storage: "local" })],
+    ["a stopped VM", () => withDevice({ wanted: "stopped" })],
+    ["a VM that fits nowhere", () => withDevice({}, { ...OPEN_POLICY, blocked: [1, 3] })],
     [
       "a host that is not fenced yet",
       () => {
@@ -209,7 +215,7 @@ describe("a power device", () => {
       },
     ],
     [
-      "a machine for which another host would have to be waited for as well",
+      "a VM that also has to wait for another host",
       () => {
         const desk = new Desk({ devices: [2, 3] });
         desk.replica([{ node: 2, record: record({ gated: false }) }]);
@@ -240,7 +246,7 @@ describe("a power device", () => {
       },
     ],
     [
-      "a cluster whose automation is off",
+      "a disarmed cluster",
       () => {
         const desk = standing({ gated: false }, { devices: [2] });
         desk.disarmed = true;
@@ -263,13 +269,13 @@ describe("a power device", () => {
     expect(make().asked).toEqual([]);
   });
 
-  it("is not gone on with when the host is heard, and its late answer proves nothing", () => {
+  it("is no longer wanted once the host is heard, and its late answer proves nothing", () => {
     const desk = withDevice();
     const [first] = desk.asked;
     const wanted = () => isOffWanted(desk.state, 2, first?.attempt ?? 0, desk.nowUs);
     hear(desk);
     expect(wanted()).toBe(false);
-    // Silent again: asked anew, under another name.
+    // The host is silent again, so a new attempt with another id begins.
     desk.go([1, 3], 3 * TOKEN_US);
     expect(desk.asked).toHaveLength(2);
     expect(wanted()).toBe(false);
@@ -277,7 +283,7 @@ describe("a power device", () => {
     expect(desk.codes).not.toContain("HOST_OFF_PROVED");
   });
 
-  it("proves nothing to the next master, who asks it anew", () => {
+  it("proves nothing to the next master, which asks it again", () => {
     const desk = withDevice();
     const [first] = desk.asked;
     desk.term = 3;

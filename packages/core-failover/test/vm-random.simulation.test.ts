@@ -12,7 +12,7 @@ import {
 
 const SEEDS = seriesLength({ short: 30, long: 120 });
 
-describe("machines under random faults", () => {
+describe("VMs under random faults", () => {
   it(`never reach network or storage twice (INV-3), start twice (INV-4) or too early (INV-7), and all run in the end: ${SEEDS} seeds`, () => {
     const total = { starts: 0, resumes: 0, moves: 0, suspends: 0 };
     for (let seed = 1; seed <= SEEDS; seed += 1) {
@@ -21,14 +21,14 @@ describe("machines under random faults", () => {
       expect(hasConverged(world), `seed ${seed}: ${blockedReasons(world)}`).toBe(true);
       for (const key of ["starts", "resumes", "moves", "suspends"] as const) total[key] += world.counts[key];
     }
-    // A world in which nothing happens proves nothing.
+    // The run proves nothing unless enough happened in it.
     expect(total.starts).toBeGreaterThan(4 * SEEDS);
     expect(total.resumes).toBeGreaterThan(SEEDS);
     expect(total.moves).toBeGreaterThan(SEEDS / 2);
     expect(total.suspends).toBeGreaterThan(SEEDS);
   });
 
-  it("never run twice where no gate holds them, on a word that a host is off, and run again on it", () => {
+  it("never run twice when they are ungated and operators confirm hosts as off, and restart on that confirmation", () => {
     const seeds = seriesLength({ short: 10, long: 40 });
     let placed = 0;
     for (let seed = 1; seed <= seeds; seed += 1) {
@@ -40,7 +40,7 @@ describe("machines under random faults", () => {
     expect(placed).toBeGreaterThan(2 * seeds);
   });
 
-  it("never run twice where only a watchdog ends them with the lease, and run again when it must have", () => {
+  it("never run twice when only a watchdog fences them, and restart once it must have fired", () => {
     const seeds = seriesLength({ short: 10, long: 30 });
     const total = { resets: 0, takeOvers: 0 };
     for (let seed = 1; seed <= seeds; seed += 1) {
@@ -51,11 +51,11 @@ describe("machines under random faults", () => {
       total.takeOvers += world.counts.takeOvers;
     }
     expect(total.resets).toBeGreaterThan(seeds);
-    // Some of them after its host was reset and is back: twice as many, and most are by time alone.
+    // The count includes takeovers after the host was reset and came back, but most rest on the elapsed time alone.
     expect(total.takeOvers).toBeGreaterThan(2 * seeds);
   });
 
-  it("are never cut short when somebody stops their host, any two or all, and run again in the end", () => {
+  it("are never killed when one, two or all hosts are stopped, and run again in the end", () => {
     const seeds = seriesLength({ short: 12, long: 24 });
     const total = { departures: 0, moves: 0 };
     for (let seed = 1; seed <= seeds; seed += 1) {
@@ -63,9 +63,9 @@ describe("machines under random faults", () => {
       const incident = () => `seed ${seed}\n${world.log.slice(-60).join("\n")}`;
       expect(world.violations, incident()).toEqual([]);
       expect(hasConverged(world), `${incident()}\n${blockedReasons(world)}`).toBe(true);
-      // With a fault in the middle there may be nobody left who could take it, or no quorum to shut it down under.
+      // With a fault during the stop, no host may be left to take a VM, or no quorum to shut it down.
       if (seed % 2 === 0) expect(world.counts.cutShort, incident()).toBe(0);
-      // One host alone, and every disk in reach of the others: all of them go on with their memory.
+      // When only one host stops and all disks are shared, every VM migrates live.
       if (seed % 4 === 0 && seed % 3 !== 0) expect(world.counts.starts, incident()).toBe(3);
       total.departures += world.counts.departures;
       total.moves += world.counts.moves;
@@ -74,7 +74,7 @@ describe("machines under random faults", () => {
     expect(total.moves).toBeGreaterThan(seeds);
   });
 
-  it("never go back in time behind a snapshot that somebody made past us, and all run in the end", () => {
+  it("never lose the writes since a snapshot that was made outside Quorate, and all run in the end", () => {
     const seeds = seriesLength({ short: 15, long: 60 });
     let snapshots = 0;
     for (let seed = 1; seed <= seeds; seed += 1) {

@@ -4,8 +4,8 @@ import { recordOf } from "./vm-model.ts";
 import { runningAt } from "./vm-invariants.ts";
 import { VmWorld } from "./vm-world.ts";
 
-describe("a machine that no gate held when it was started", () => {
-  it("is not fenced by a lease because its next start would be", () => {
+describe("a VM that was ungated when it was started", () => {
+  it("is not fenced by a lease just because its next start would be gated", () => {
     const world = new VmWorld(7);
     world.run(1_000_000);
     world.define(2, recordOf("u", { gated: false }));
@@ -21,8 +21,8 @@ describe("a machine that no gate held when it was started", () => {
   });
 
   it.each([
-    ["in the same reign", true],
-    ["before the next reign", false],
+    ["in the same term", true],
+    ["before the next term", false],
   ])("waits for a proof although its host was taken off the node list %s", (_when, same) => {
     const desk = same ? standing({ gated: false }) : new Desk({ nodes: [1, 3] });
     if (same) {
@@ -44,8 +44,8 @@ describe("a machine that no gate held when it was started", () => {
   });
 });
 
-describe("a machine that the gates hold", () => {
-  it("is placed when its host, which found no room for it elsewhere, is taken off the node list", () => {
+describe("a gated VM", () => {
+  it("is placed after its host is removed from the node list, having fitted nowhere before", () => {
     const desk = standing();
     for (const node of [1, 3]) desk.hosts.set(node, { copies: [], records: [], change: { memoryMib: 10 } });
     desk.go([1, 2, 3]);
@@ -76,7 +76,7 @@ describe("a power device", () => {
   it.each([
     ["taken out", [] as number[]],
     ["corrected", [2]],
-  ])("that was %s while it was at work proves nothing by what it says then", (_what, devices) => {
+  ])("that was %s during an attempt proves nothing by its answer", (_what, devices) => {
     const desk = standing({ gated: false }, { devices: [2], devicesKey: "the wrong plug" });
     desk.fence(2);
     desk.go([1, 3], 2 * TOKEN_US);
@@ -88,7 +88,7 @@ describe("a power device", () => {
   });
 });
 
-describe("a live move", () => {
+describe("a live migration", () => {
   function arriving() {
     const desk = standing();
     desk.input({ kind: "move", vm: "a", to: 3 });
@@ -101,7 +101,7 @@ describe("a live move", () => {
     return { desk, placement };
   }
 
-  it("whose source speaks before its target is done all the same", () => {
+  it("completes even if its source reports before its target", () => {
     const { desk, placement } = arriving();
     desk.hosts.set(2, { copies: [], records: [record({ released: { to: placement } })], change: {} });
     desk.go([1, 2], TOKEN_US);
@@ -115,7 +115,7 @@ describe("a live move", () => {
     expect(desk.orderTo(3)?.kind).toBe("run");
   });
 
-  it("whose target has nothing two tokens after its source let go starts anew", () => {
+  it("ends in a restart if the target has nothing two tokens after the source's release", () => {
     const { desk, placement } = arriving();
     desk.hosts.set(2, { copies: [], records: [record({ released: { to: placement } })], change: {} });
     desk.hosts.set(3, { copies: [], records: [], change: {} });
@@ -124,7 +124,7 @@ describe("a live move", () => {
     expect(desk.codes).toContain("VM_PLACED");
   });
 
-  it("is not broken off by the failure of an earlier one", () => {
+  it("is not aborted by the failure of an earlier one", () => {
     const desk = standing();
     const earlier = { term: 2, number: 1 };
     const failures = [
@@ -145,7 +145,7 @@ describe("a live move", () => {
   });
 
   it.each([
-    ["a host without room", { memoryMib: 10 }, /not enough memory/],
+    ["a host without capacity", { memoryMib: 10 }, /not enough memory/],
     ["a host that does not reach its storage", { storageGone: ["san"] }, /reach its storage/],
   ])("to %s is refused with the reason, and does not begin long after it was asked", (_what, change, why) => {
     const desk = standing();
@@ -161,7 +161,7 @@ describe("a live move", () => {
     expect(desk.codes).not.toContain("VM_MOVING");
   });
 
-  it("is broken off when the machine is to be stopped: its guest is asked, where it is", () => {
+  it("is aborted when the VM is to be stopped, and the guest is shut down on the source", () => {
     const { desk } = arriving();
     const { copies = [] } = desk.hosts.get(2) ?? {};
     desk.hosts.set(2, { copies, records: [record({ wanted: "stopped", revision: 2 })], change: {} });
@@ -171,7 +171,7 @@ describe("a live move", () => {
     expect(desk.orderTo(3)?.kind).toBe("destroy");
   });
 
-  it("whose source dies keeps its machine down no longer than any other death", () => {
+  it("whose source dies keeps the VM down no longer than any other host failure", () => {
     const { desk } = arriving();
     desk.fence(2);
     desk.hosts.set(3, { copies: [], records: [], change: {} });
@@ -181,8 +181,8 @@ describe("a live move", () => {
   });
 });
 
-describe("a machine that was given up", () => {
-  it("is left alone when somebody starts one of that name", () => {
+describe("a forgotten VM", () => {
+  it("is left alone when a domain of that name is started outside Quorate", () => {
     const desk = standing();
     const forgotten = record({ wanted: "undefined", revision: 2, released: { to: null } });
     desk.hosts.set(2, { copies: [], records: [forgotten], change: {} });

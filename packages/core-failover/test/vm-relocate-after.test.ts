@@ -7,7 +7,7 @@ const SECOND_US = 1_000_000;
 const WAIT = { relocateAfterUs: 10 * SECOND_US };
 type Fence = Judgement["fences"][number];
 
-/** Node 2 was last heard a second ago, and is fenced now. */
+/** Fences a host (node 2 by default) that was last heard a second ago. */
 function lose(desk: Desk, change: Partial<Fence> = {}, node = 2): void {
   desk.fence(node);
   amend(desk, { heardAtUs: desk.nowUs - SECOND_US, ...change }, node);
@@ -88,7 +88,7 @@ describe("a VM of a lost host", () => {
     expect(isPlaced(desk)).toBe(true);
   });
 
-  it("still needs the fence, and a proof where no gate holds it", () => {
+  it("still needs the fence, and a proof if it is ungated", () => {
     const desk = standing({}, WAIT);
     desk.fence(2, "pending");
     amend(desk, { gone: true });
@@ -137,7 +137,7 @@ describe("a VM of a lost host", () => {
       expect(isPlaced(desk)).toBe(true);
     });
 
-    it("takes no answer from before the host was heard again", () => {
+    it("ignores an answer from before the host was heard again", () => {
       const { desk, answer } = asking();
       desk.input({ kind: "heard", hosts: [{ node: 2, atUs: desk.nowUs }] });
       desk.go([1, 3], 2 * SECOND_US);
@@ -177,7 +177,7 @@ describe("a VM of a lost host", () => {
 });
 
 describe("a master that was elected after the host was lost", () => {
-  /** `isRestarted`: the process began within the term, so an earlier one may have placed the VM. */
+  /** `isRestarted` means that the process began within the term, so an earlier incarnation may have placed the VM. */
   function successor(fence: Partial<Fence> = {}, isRestarted = false): Desk {
     const desk = new Desk(WAIT);
     if (!isRestarted) {

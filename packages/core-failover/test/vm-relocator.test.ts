@@ -11,7 +11,7 @@ import {
 } from "../src/index.ts";
 import { copy, Desk, OLD, record, SETTLE_US, standing, START_US } from "./vm-desk.ts";
 
-/** A live move to node 3, whose order names the placement there. */
+/** Begins a live migration to node 3, and returns its target placement. */
 function underWay(): { desk: Desk; target: PlacementName } {
   const desk = standing();
   desk.input({ kind: "move", vm: "a", to: 3 });
@@ -21,8 +21,8 @@ function underWay(): { desk: Desk; target: PlacementName } {
   return { desk, target: incoming.placement };
 }
 
-describe("the master's care for machines", () => {
-  it("asks everybody first, with no orders, and keeps what runs where it runs", () => {
+describe("the relocator", () => {
+  it("first asks every host for a report, without orders, and leaves running VMs where they are", () => {
     const desk = new Desk();
     desk.hosts.set(2, { copies: [copy()], records: [record()], change: {} });
     desk.replica();
@@ -34,7 +34,7 @@ describe("the master's care for machines", () => {
     expect(desk.effects).toContain("relocated");
   });
 
-  it("leaves alone what runs on a host without being under care", () => {
+  it("leaves unmanaged domains alone", () => {
     const desk = new Desk();
     desk.hosts.set(2, {
       copies: [copy({ vm: "a", placement: null, confirmed: false })],
@@ -47,7 +47,7 @@ describe("the master's care for machines", () => {
     expect(desk.effects).toContain("relocated");
   });
 
-  it("takes silence for neither a refusal nor an end", () => {
+  it("treats silence as neither a refusal nor an end", () => {
     const desk = standing();
     desk.go([1, 3], 60_000_000);
     expect(desk.runsAt()).toEqual([2]);
@@ -57,7 +57,7 @@ describe("the master's care for machines", () => {
     expect(desk.blockedFor()).toBe("VM_OWNER_NOT_FENCED");
   });
 
-  it("starts elsewhere once the owner is fenced, after what it sent is over, and says why it waits before", () => {
+  it("starts a VM elsewhere once its owner is fenced, after the owner's writes have settled", () => {
     const desk = standing();
     desk.fence(2, "yes");
     desk.judge();
@@ -67,7 +67,7 @@ describe("the master's care for machines", () => {
     expect(order?.kind === "run" && order.waitUs).toBeGreaterThanOrEqual(SETTLE_US);
   });
 
-  it("waits for everybody, not only for the owner", () => {
+  it("waits for all hosts, not only for the owner", () => {
     const desk = new Desk();
     desk.replica([{ node: 2, record: record() }]);
     desk.fence(2, "yes");
@@ -78,7 +78,7 @@ describe("the master's care for machines", () => {
     expect(desk.codes).toContain("VM_PLACED");
   });
 
-  it("counts an order on its way as carried out until the host has taken its withdrawal", () => {
+  it("counts an order that was sent as carried out until the host has accepted its withdrawal", () => {
     const desk = new Desk();
     desk.replica([{ node: 2, record: record() }]);
     desk.fence(2, "yes");
@@ -87,7 +87,7 @@ describe("the master's care for machines", () => {
     if (first === undefined) throw new Error("not placed");
     const other = first === 1 ? 3 : 1;
     const old = desk.statements.get(first);
-    // The first host neither takes the order nor says anything new; after a minute the order is withdrawn.
+    // The first host neither accepts the order nor reports anything new. After a minute the order is withdrawn.
     desk.go([other], 62_000_000);
     expect(desk.orderTo(first)).toBeUndefined();
     desk.go([other], 20_000_000);
@@ -97,7 +97,7 @@ describe("the master's care for machines", () => {
     expect(desk.runsAt()).toHaveLength(1);
   });
 
-  it("tries elsewhere, later and later, when a host refuses", () => {
+  it("tries other hosts, with a back-off, when a host refuses", () => {
     const desk = new Desk();
     desk.replica([{ node: 2, record: record({ released: { to: null } }) }]);
     const tried: NodeId[] = [];
@@ -125,7 +125,7 @@ describe("the master's care for machines", () => {
     ["VM_NEEDS_HUMAN", { gated: false }, {}],
     ["VM_NO_ROOM", { memoryMib: 5000 }, {}],
     ["VM_NO_ROOM", {}, { policy: { ...OPEN_POLICY, blocked: [1, 3] } satisfies PlanPolicy }],
-  ])("says %s when a machine of a fenced host cannot go elsewhere", (code, change, config) => {
+  ])("reports %s when a VM of a fenced host cannot go elsewhere", (code, change, config) => {
     const desk = standing(change, config);
     desk.fence(2, "yes");
     desk.go([1, 3]);
@@ -133,7 +133,7 @@ describe("the master's care for machines", () => {
     expect(desk.codes).not.toContain("VM_PLACED");
   });
 
-  it("blames the storage when no host reaches it, and nothing is stopped for it", () => {
+  it("names the storage as the cause when no host reaches it, and stops nothing for it", () => {
     const desk = standing();
     for (const node of [1, 2, 3]) {
       const host = desk.hosts.get(node);
@@ -146,7 +146,7 @@ describe("the master's care for machines", () => {
     expect(desk.blockedFor()).toBe("VM_STORAGE_GONE");
   });
 
-  it("places nothing where the storage does not answer, and names that when there is no room elsewhere", () => {
+  it("places nothing on a host that cannot reach the storage, and reports that when no other host has capacity", () => {
     const desk = standing();
     const change = (node: NodeId, report: Partial<VmReport>) => {
       const host = desk.hosts.get(node);
@@ -163,11 +163,11 @@ describe("the master's care for machines", () => {
     expect(left?.reason.code).toBe("VM_NO_ROOM");
     expect(left?.reason.message).toContain("Node 3 does not reach its storage.");
     expect(left?.reason.message).not.toContain("Node 1 does not");
-    // Who would be gone is not spoken of.
+    // The storages of a host that is assumed to fail are not listed.
     expect(planWithout(desk.state, [3], desk.nowUs).unreachable).toEqual([]);
   });
 
-  it("waits after a cold start for a host that nobody has seen yet", () => {
+  it("waits after a cold start for a host that it has not heard yet", () => {
     const desk = new Desk({ bootedAtUs: START_US, bootGraceUs: 20_000_000 });
     desk.replica([{ node: 2, record: record() }]);
     desk.fence(2, "yes");
@@ -177,7 +177,7 @@ describe("the master's care for machines", () => {
     expect(desk.codes).toContain("VM_PLACED");
   });
 
-  it("places nothing while automation is off, and keeps what runs", () => {
+  it("places nothing while automatic failover is off", () => {
     const desk = standing();
     desk.disarmed = true;
     desk.fence(2, "yes");
@@ -185,7 +185,7 @@ describe("the master's care for machines", () => {
     expect(desk.blockedFor()).toBe("DISARMED");
   });
 
-  it("lets the existing placement win, and has the other copy destroyed", () => {
+  it("lets the existing placement win, and has the other instance destroyed", () => {
     const desk = standing();
     desk.hosts.set(3, {
       copies: [copy({ placement: { term: 1, number: 2 }, confirmed: false })],
@@ -197,7 +197,7 @@ describe("the master's care for machines", () => {
     expect(desk.orderTo(2)).toMatchObject({ kind: "run", placement: OLD });
   });
 
-  it("does not resume a copy that may have been overtaken while its host was out", () => {
+  it("does not resume an instance that may have been superseded while its host was out", () => {
     const desk = new Desk();
     desk.hosts.set(2, {
       copies: [copy({ state: "paused", confirmed: false, wasOut: true })],
@@ -208,7 +208,7 @@ describe("the master's care for machines", () => {
     desk.fence(3, "yes");
     desk.go([1, 2]);
     expect(desk.orderTo(2)).toMatchObject({ kind: "destroy" });
-    // When everybody answers and knows of nothing newer, it is as good as new.
+    // When all hosts answer and none knows of a newer placement, the instance is retained.
     const whole = new Desk();
     whole.hosts.set(2, desk.hosts.get(2) ?? { copies: [], records: [], change: {} });
     whole.replica();
@@ -216,13 +216,13 @@ describe("the master's care for machines", () => {
     expect(whole.orderTo(2)).toMatchObject({ kind: "run", placement: OLD });
   });
 
-  it("passes a machine on only when its source says, from its disk, that it is over and where it went", () => {
+  it("passes ownership only when the source reports, from its stored record, that it has released the VM to the target", () => {
     const { desk, target } = underWay();
     expect(desk.orderTo(2)?.kind).toBe("run");
     const unready = copy({ placement: target, state: "incoming", confirmed: false });
     desk.hosts.set(3, { copies: [unready], records: [], change: {} });
     desk.go([1, 2, 3], 300_000);
-    // It could not open its images there yet.
+    // The target cannot open its images yet.
     expect(desk.orderTo(2)?.kind).toBe("run");
     const waiting = { ...unready, confirmed: true };
     desk.hosts.set(3, { copies: [waiting], records: [], change: {} });
@@ -240,7 +240,7 @@ describe("the master's care for machines", () => {
     desk.go([1, 2, 3], 300_000);
     expect(desk.orderTo(3)).toMatchObject({ kind: "run", placement: target });
     expect(desk.codes).toContain("VM_MOVED");
-    // The next one need not wait: only what was broken off does.
+    // The next migration need not wait. Only an aborted one causes a delay.
     desk.hosts.set(3, {
       copies: [copy({ placement: target })],
       records: [record({ placement: target })],
@@ -251,12 +251,12 @@ describe("the master's care for machines", () => {
     expect(desk.orderTo(1)).toMatchObject({ kind: "incoming", from: 3 });
   });
 
-  it("starts a VM anew soon when its target goes on waiting for what it has already lost", () => {
+  it("restarts a VM soon when its target keeps waiting for a migration that it has already lost", () => {
     const { desk, target } = underWay();
     desk.hosts.set(3, { copies: [copy({ placement: target, state: "incoming" })], records: [], change: {} });
     desk.go([1, 2, 3], 300_000);
     desk.hosts.set(2, { copies: [], records: [record({ released: { to: target } })], change: {} });
-    // It may just not have looked yet.
+    // The target may just not have inspected its instances yet.
     desk.go([1, 2, 3], 9_000_000);
     expect(desk.codes).not.toContain("VM_MOVE_FAILED");
     desk.go([1, 2, 3], 2_000_000);
@@ -267,7 +267,7 @@ describe("the master's care for machines", () => {
     expect(desk.runsAt()).toHaveLength(1);
   });
 
-  it("lets a machine run on whose host has taken it over but not yet resumed it when the last master left", () => {
+  it("retains a VM that its new host had claimed but not yet resumed when the previous master left", () => {
     const heir = (change: Partial<InstanceReport>, records: VmRecord[]) => {
       const desk = new Desk();
       desk.hosts.set(2, {
@@ -285,13 +285,13 @@ describe("the master's care for machines", () => {
       expect(desk.codes).not.toContain("VM_PLACED");
       expect(desk.orderTo(2)).toMatchObject({ kind: "run", placement: OLD });
     }
-    // Out of the view meanwhile, it may have been overtaken; without a record, its source may have gone on.
+    // If the host was out, the instance may have been superseded. If it has no claim, the source may have continued.
     const outdated = heir({ confirmed: false, wasOut: true }, [record()]);
     const unclaimed = heir({}, [record({ placement: { term: 1, number: 4 }, released: { to: null } })]);
     for (const desk of [outdated, unclaimed]) expect(desk.orderTo(2)).not.toMatchObject({ placement: OLD });
   });
 
-  it("lets a machine that has just arrived run before it is to shut down, or it would be ended hard", () => {
+  it("resumes a VM that has just arrived before it is shut down, so that it need not be killed", () => {
     const desk = new Desk();
     const arrived = copy({ state: "incoming-complete" });
     const records = [record({ wanted: "stopped" })];
@@ -304,7 +304,7 @@ describe("the master's care for machines", () => {
     expect(desk.orderTo(2)).toMatchObject({ kind: "stop", placement: OLD });
   });
 
-  it("says nothing under a lease that has lapsed", () => {
+  it("sends nothing under a lease that has lapsed", () => {
     const desk = standing();
     desk.statements.clear();
     desk.nowUs += 5_000_000;
@@ -313,7 +313,7 @@ describe("the master's care for machines", () => {
     expect(desk.statements.size).toBe(0);
   });
 
-  it("moves machines off a host that takes nothing any more", () => {
+  it("moves VMs off a drained host", () => {
     const desk = standing();
     const { config } = desk.state;
     desk.input({ kind: "config", config: { ...config, policy: { ...OPEN_POLICY, blocked: [2] } } });
@@ -322,10 +322,10 @@ describe("the master's care for machines", () => {
   });
 });
 
-describe("live moves of one host", () => {
+describe("the live migrations of one host", () => {
   const NAMES = ["a", "b", "c", "d"];
   const ofAll = (change: Partial<VmRecord>) => NAMES.map((vm) => record({ vm, memoryMib: 50, ...change }));
-  /** A host with four machines, which takes nothing any more. */
+  /** Returns a cluster in which a host with four VMs is drained. */
   const leaving = (change: Partial<VmRecord> = {}) => {
     const desk = new Desk();
     const copies = NAMES.map((vm) => copy({ vm }));
@@ -340,7 +340,7 @@ describe("live moves of one host", () => {
   const underWay = (desk: Desk) =>
     NAMES.filter((vm) => (desk.state.masterState?.table[vm]?.moving ?? null) !== null);
 
-  it("are two at a time, and the others say what they wait for, running on", () => {
+  it("run two at a time, while the other VMs keep running and report what they wait for", () => {
     const desk = leaving();
     expect(underWay(desk)).toEqual(["a", "b"]);
     expect(desk.state.blocked["c"]?.code).toBe("VM_MOVE_WAITS");
@@ -349,7 +349,7 @@ describe("live moves of one host", () => {
     expect(underWay(desk)).toEqual(["a", "b"]);
   });
 
-  it("begin, asked for or not, when another is over", () => {
+  it("begin when another has ended, whether or not an operator requested them", () => {
     const desk = leaving();
     desk.input({ kind: "move", vm: "d", to: 3 });
     desk.go([1, 2, 3], 5_000_000);
@@ -373,14 +373,14 @@ describe("live moves of one host", () => {
     expect(desk.state.masterState?.moves["d"]?.to).toBe(3);
   });
 
-  it("do not hold up those that go by a restart", () => {
+  it("do not delay VMs that move by a restart", () => {
     const desk = leaving({ move: "restart" });
     const stopped = desk.statements.get(2)?.orders.filter(({ kind }) => kind === "stop");
     expect(stopped).toHaveLength(NAMES.length);
   });
 });
 
-describe("a machine that is not to be moved live", () => {
+describe("a VM that moves by a restart", () => {
   const drained = (change: Partial<VmRecord> = {}) => {
     const desk = standing({ move: "restart", ...change });
     const { config } = desk.state;
@@ -395,7 +395,7 @@ describe("a machine that is not to be moved live", () => {
       change: {},
     });
 
-  it("is shut down first, and started elsewhere only when its owner's disk says that it is over", () => {
+  it("is shut down first, and started elsewhere only when its owner has stored the release", () => {
     const desk = drained();
     expect(desk.orderTo(2)).toMatchObject({ kind: "stop", placement: OLD });
     desk.go([1, 2, 3], 30_000_000);
@@ -421,7 +421,7 @@ describe("a machine that is not to be moved live", () => {
     }
   });
 
-  it("is moved live first where its policy says so, and by a restart when that is broken off", () => {
+  it("is migrated live first if its policy says so, and restarted when that fails", () => {
     const desk = standing({ move: "live-or-restart" });
     desk.input({ kind: "move", vm: "a", to: 3 });
     desk.go([1, 2, 3], 300_000);
@@ -446,8 +446,8 @@ describe("a machine that is not to be moved live", () => {
   });
 });
 
-describe("what would happen without some nodes", () => {
-  it("is what then does happen, and changes nothing by being asked", () => {
+describe("the forecast for a failure of some nodes", () => {
+  it("matches what then happens, and does not change the state", () => {
     const desk = standing();
     const before = JSON.stringify(desk.state);
     const { placed, left, orderedWithinMs } = planWithout(desk.state, [2], desk.nowUs);

@@ -23,12 +23,12 @@ describe("the master, while a host's node is away for a moment", () => {
     });
   };
 
-  it("leaves the machine that runs on there to it", () => {
+  it("leaves the VM that keeps running there with that host", () => {
     const desk = standing();
     left(desk);
     desk.go([1, 3], AWAY_FOR_US - 2_000_000);
     expect(desk.blockedFor()).toBe("VM_WAITS_FOR_RETURN");
-    // Back, it is told so before it is a member.
+    // The returning host gets its order before it is a member again.
     desk.go([1, 2, 3], 500_000);
     desk.back(2);
     desk.go([1, 2, 3]);
@@ -37,7 +37,7 @@ describe("the master, while a host's node is away for a moment", () => {
     expect(desk.blockedFor()).toBeUndefined();
   });
 
-  it("starts it elsewhere when that takes too long", () => {
+  it("starts the VM elsewhere when the node stays away too long", () => {
     const desk = standing();
     left(desk);
     desk.go([1, 3], AWAY_FOR_US + 1_000_000);
@@ -46,7 +46,7 @@ describe("the master, while a host's node is away for a moment", () => {
   });
 
   it.each([{}, { storage: "local" as const }])(
-    "has one shut down that keeps the host's watchdog armed: unfed, it would end them all (%j)",
+    "shuts down a VM that keeps the host's watchdog armed, because a reset would end all VMs there (%j)",
     (where) => {
       const desk = standing({ gated: false, watchdogUs: 10_000_000, ...where });
       for (const node of [1, 3])
@@ -58,7 +58,7 @@ describe("the master, while a host's node is away for a moment", () => {
     },
   );
 
-  it("has no power device switch that host off meanwhile, also where no gate holds the machine", () => {
+  it("does not use that host's power device meanwhile, even for an ungated VM", () => {
     const passing = { gated: false };
     const desk = standing(passing, { devices: [2], devicesKey: "2" });
     const records = [record({ ...passing, returns: true })];
@@ -72,7 +72,7 @@ describe("the master, while a host's node is away for a moment", () => {
     expect(desk.asked).toMatchObject([{ node: 2 }]);
   });
 
-  it("waits for it just the same when it has become master meanwhile", () => {
+  it("also waits for the host if it became master meanwhile", () => {
     const desk = new Desk();
     const records = [record({ returns: true })];
     desk.fence(2);
@@ -97,7 +97,7 @@ describe("the host", () => {
   };
   const saved = (bench: Bench) => bench.state.vms["a"]?.saved;
 
-  it("goes when it stands on its disk that it comes back to the machine", () => {
+  it("leaves only once the VM's stored record says that the node will return", () => {
     const bench = running();
     const relocator = createRelocatorState(relocatorConfig(1, 0));
     const mayGo = () => {
@@ -126,7 +126,7 @@ describe("the host", () => {
     expect(departureOf(bench.state, relocator, { nodes: [], quorumVotes: 0 }, bench.nowUs).mayGo).toBe(true);
   });
 
-  it("says nothing of the kind while another machine still moves: if it dies then, nobody is to wait", () => {
+  it("does not announce its return while another VM is still to move, so that nothing waits if it dies then", () => {
     const other = { ...recordAt(OURS), vm: "b" };
     const bench = new Bench([recordAt(OURS), other], 2);
     bench.copies = [recordAt(OURS), other].map(({ vm }) => ({ vm, state: "running" }));
@@ -144,7 +144,7 @@ describe("the host", () => {
     expect(saved(bench)).not.toHaveProperty("returns");
   });
 
-  it("breaks a live move off that its time does not suffice for, and leaves the machine running", () => {
+  it("cancels a live migration that cannot finish in time, and leaves the VM running", () => {
     const bench = running();
     const target = { term: 1, number: 20 };
     const leave = (leftUs: number) => bench.input({ kind: "leave", leftUs, keepsLocal: true });
@@ -161,7 +161,7 @@ describe("the host", () => {
     expect(bench.kinds()).not.toContain("shutdown-copy");
   });
 
-  it("has its machines shut down when no master heeds the stop: that one would start them elsewhere at once", () => {
+  it("shuts its VMs down when the master ignores the stop, since that master would start them elsewhere at once", () => {
     const bench = running();
     for (let second = 0; second < 7; second += 1) {
       bench.input({ kind: "leave", leftUs: 600_000_000, keepsLocal: true });
@@ -171,7 +171,7 @@ describe("the host", () => {
     expect(bench.kinds()).toContain("shutdown-copy");
   });
 
-  it("goes on saying so after its start, until it has a lease, and no longer", () => {
+  it("keeps `returns` in the record after its restart, until it has a lease", () => {
     const bench = new Bench([{ ...recordAt(OURS), returns: true }], 2);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.run(3_000_000, "out");
@@ -183,7 +183,7 @@ describe("the host", () => {
     expect(saved(bench)).not.toHaveProperty("returns");
   });
 
-  it("that gets the machine instead does not inherit it", () => {
+  it("that gets the VM instead does not inherit `returns`", () => {
     const bench = new Bench();
     bench.run(1_200_000);
     bench.say([{ ...run(), record: { ...recordAt(OLD), returns: true } } as VmOrder]);

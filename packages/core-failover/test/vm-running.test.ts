@@ -11,8 +11,8 @@ const SNAPSHOT: RunningVm = {
   started: { definition: "b", gated: false },
 };
 
-describe("a machine that was changed while it runs", () => {
-  it("has a record that follows it, on disk before it is reported", () => {
+describe("a VM that was changed while running", () => {
+  it("gets a matching record, which is stored before it is reported", () => {
     const bench = running();
     bench.held.add("save-records");
     bench.input({ kind: "runs", running: SNAPSHOT });
@@ -27,10 +27,13 @@ describe("a machine that was changed while it runs", () => {
   });
 
   it.each([
-    ["was defined otherwise since", { seen: { definition: "x", started: "a" } }],
-    ["runs with something else since", { seen: { definition: "a", started: "x" } }],
-    ["is another", { vm: "b" }],
-  ])("and %s, is looked at again", (_what, change) => {
+    ["was redefined since the comparison", { seen: { definition: "x", started: "a" } }],
+    [
+      "was restarted with another definition since the comparison",
+      { seen: { definition: "a", started: "x" } },
+    ],
+    ["is not the VM that was compared", { vm: "b" }],
+  ])("keeps its record if it %s", (_what, change) => {
     const bench = running();
     bench.input({ kind: "runs", running: { ...SNAPSHOT, ...change } });
     bench.run(100_000);
@@ -39,11 +42,11 @@ describe("a machine that was changed while it runs", () => {
 
   it.each([
     [
-      "is known to write to a snapshot's file after the order of a master that does not know of it",
+      "keeps its snapshot file in the record after an order from a master that does not know of it",
       "a",
       FILE,
     ],
-    ["does not when the order has another definition", "b", undefined],
+    ["loses the snapshot file from its record when the order has another definition", "b", undefined],
   ])("%s", (_what, definition, snapshot) => {
     const own = { ...recordAt(OURS), storage: "local" as const, definition: "a" };
     const bench = new Bench([{ ...own, snapshot: FILE, released: { to: null } }], 2);
@@ -55,7 +58,7 @@ describe("a machine that was changed while it runs", () => {
     expect(bench.state.vms["a"]?.saved?.snapshot).toBe(snapshot);
   });
 
-  it("into a snapshot's file of its host, is started nowhere else, whoever vouches for it that the host is off", () => {
+  it("to write to a local snapshot file is started nowhere else, even if its host is confirmed off", () => {
     const desk = standing({ ...SNAPSHOT.next });
     desk.fence(2);
     desk.go([1, 3], 2 * TOKEN_US);

@@ -3,20 +3,20 @@ import type { RunningVm } from "../src/index.ts";
 import type { Host } from "./vm-model.ts";
 import type { Oracle } from "./vm-oracle.ts";
 
-/** What the parts of the machines' world see of it. */
+/** The view of `VmWorld` that its helper modules get. */
 export interface Scene {
   readonly nowUs: number;
   readonly hosts: readonly Host[];
   readonly oracle: Oracle;
-  /** Machines that pass by every gate. */
+  /** The VMs that bypass all gates. */
   readonly ungated: ReadonlySet<string>;
-  /** By machine: the execution that its disk belongs to. */
+  /** For each VM, the execution that its disk currently belongs to. */
   readonly disks: ReadonlyMap<string, number>;
   readonly violations: string[];
   readonly counts: { starts: number; resumes: number };
   readonly random: () => number;
   at(delayUs: number, act: () => void): void;
   say(text: string): void;
-  /** The host's process finds out what runs. */
+  /** Tells the host's process what a VM really runs with. */
   see(node: NodeId, running: RunningVm): void;
 }

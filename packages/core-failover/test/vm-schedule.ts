@@ -8,7 +8,7 @@ import { VmWorld } from "./vm-world.ts";
 const VMS = ["a", "b", "c"];
 const FAULT_US = 25_000_000;
 
-/** One random schedule: half a minute of faults, then everything is healed and must converge. */
+/** Runs one random schedule: 25 s of faults, after which everything is healed and must converge. */
 export function runSchedule(seed: number, calmUs = 100_000_000): VmWorld {
   const world = new VmWorld(seed);
   const random = mulberry(seed ^ 0x5bd1e995);
@@ -22,7 +22,7 @@ export function runSchedule(seed: number, calmUs = 100_000_000): VmWorld {
   const endUs = world.nowUs + FAULT_US;
   while (world.nowUs < endUs && world.violations.length === 0) {
     fault(world, random, pick);
-    // Narrow windows come from faults close to one another.
+    // Faults in quick succession hit the narrow race windows.
     world.run(random() < 0.5 ? random() * 300_000 : random() * 3_000_000);
   }
   world.lossShare = 0;
@@ -42,8 +42,8 @@ export function runSchedule(seed: number, calmUs = 100_000_000): VmWorld {
 const UNGATED = "u";
 
 /**
- * A machine that no gate holds, and operators who vouch for hosts that are off: rounds of a death, the word, the return,
- * and then silence of the host that has the machine, whose processes stand still; often it was defined otherwise before.
+ * Runs an ungated VM with operators who confirm hosts as off. Each round has a host failure, the confirmation and the
+ * host's return. Then the VM's host is cut off and its processes stall, often after the VM was redefined.
  */
 export function runProofSchedule(seed: number): VmWorld {
   const world = new VmWorld(seed);
@@ -64,7 +64,7 @@ export function runProofSchedule(seed: number): VmWorld {
     world.run(3_000_000 + random() * 4_000_000);
     const at = whereIs(world, UNGATED);
     const silent = at ?? 1;
-    // Its next start would be held by the gates; what runs is not.
+    // The next start would be gated, but the running instance is not.
     const redefined = at !== undefined && random() < 0.5;
     if (redefined) world.define(silent, recordOf(UNGATED));
     world.pause(silent, 3_000_000 + random() * 3_000_000);
@@ -73,7 +73,7 @@ export function runProofSchedule(seed: number): VmWorld {
     world.cut([]);
     world.run(3_000_000);
     if (redefined) world.define(whereIs(world, UNGATED) ?? silent, recordOf(UNGATED, { gated: false }));
-    // Until the replicas have it.
+    // The replicas need time to get the new definition.
     world.run(2_000_000);
   }
   const calmEndUs = world.nowUs + 100_000_000;
@@ -83,13 +83,13 @@ export function runProofSchedule(seed: number): VmWorld {
 }
 
 const WATCHDOG_US = 5_000_000;
-/** A token more than three watchdogs, each a second late, and the fence. */
+/** The time until a reset is certain: a token, plus three watchdog timeouts that are each a second late. */
 const RESET_US = 1_000_000 + 3 * (WATCHDOG_US + 1_000_000);
 
 /**
- * The same machine on hosts with watchdogs and without a word from anybody: rounds in which the host that has it falls
- * silent, its processes crashing and standing still as they like, for shorter and longer than its watchdog takes; or
- * loses its watchdog a while before. In every third world one host has none.
+ * Runs an ungated VM on hosts with watchdogs, without any operator. In each round the VM's host is cut off, for shorter
+ * or longer than its watchdog needs, while its processes crash and stall at random. Sometimes it loses its watchdog
+ * shortly before. In every third world one host has no watchdog.
  */
 export function runWatchdogSchedule(seed: number): VmWorld {
   const world = new VmWorld(seed, (node) => (node === 3 && seed % 3 === 0 ? null : WATCHDOG_US));
@@ -106,7 +106,8 @@ export function runWatchdogSchedule(seed: number): VmWorld {
     const kind = random();
     if (kind < 0.2) {
       world.loseWatchdog(at);
-      // Until it is noticed, and what runs there is taken away: a host that falls silent sooner is one fault too many.
+      // The host gets time to notice and destroy the VM. Going silent sooner would be a double fault, which is not
+      // covered.
       world.run(WATCHDOG_US + 1_000_000);
     }
     world.lateFeeder = kind > 0.7 ? at : null;
@@ -129,12 +130,12 @@ export function runWatchdogSchedule(seed: number): VmWorld {
   return world;
 }
 
-/** For a snapshot to be known everywhere, while nothing is broken. */
+/** The time for a snapshot to become known on all hosts while nothing is broken. */
 const KNOWN_US = 1_000_000;
 
 /**
- * Backups: a snapshot of a running machine, known everywhere before the faults begin, and merged in some rounds when they
- * are over. Deaths, cuts, crashes and ends of the guest come in between.
+ * Models backups: a running VM gets a snapshot, which all hosts learn of before the faults begin, and some rounds merge
+ * one. Host failures, partitions, crashes and guest exits happen in between.
  */
 export function runSnapshotSchedule(seed: number): VmWorld {
   const world = new VmWorld(seed);
@@ -167,8 +168,8 @@ export function runSnapshotSchedule(seed: number): VmWorld {
 }
 
 /**
- * Hosts that somebody stops: one, two a moment apart, or all of them; in every second world with a fault in the middle,
- * at whatever step it comes.
+ * Stops one host, two hosts a moment apart, or all hosts. In every second world a fault strikes at a random step of the
+ * stop.
  */
 export function runStopSchedule(seed: number): VmWorld {
   const world = new VmWorld(seed);
@@ -201,7 +202,7 @@ export function runStopSchedule(seed: number): VmWorld {
     }
     for (let wait = 0; wait < 120 && world.violations.length === 0 && !hasConverged(world); wait += 1)
       world.run(500_000);
-    // Until every host that was stopped is back.
+    // This is long enough for every stopped host to come back.
     world.run(50_000_000);
   }
   return world;
@@ -218,7 +219,10 @@ function crashAtRandom(world: VmWorld, at: NodeId, random: () => number): void {
   }
 }
 
-/** The last that was decided under the lease feeds as late as it can, and the end of its process as late again. */
+/**
+ * The worst case: the last feed under the lease comes as late as possible, and the exit of the process feeds as late
+ * again.
+ */
 function crashLate(world: VmWorld, at: NodeId): void {
   const host = world.host(at);
   const fedUntil = () => host.watchdog?.untilUs ?? 0;

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { silentHosts, vmsDownWithHost } from "../src/index.ts";
 import { type Desk, standing, TOKEN_US } from "./vm-desk.ts";
 
-/** Node 2 dies with its VM, and automation is off, so that the VM stays there. */
+/** Kills node 2 while automatic failover is off, so that its VM stays assigned to it. */
 function lose(desk: Desk, verdict: "yes" | "pending" = "yes"): Desk {
   desk.disarmed = true;
   desk.fence(2, verdict);
@@ -19,14 +19,14 @@ describe("a host's report", () => {
     expect(silentHosts(desk.state, true, desk.nowUs)).toEqual([2]);
   });
 
-  it("is old after a token where its host is out of the view, and counts again when that host reports", () => {
+  it("is stale after a token if its host is out of the view, and counts again when that host reports", () => {
     const desk = lose(standing());
     expect(silentHosts(desk.state, true, desk.nowUs)).toEqual([2]);
     desk.answer(2);
     expect(silentHosts(desk.state, true, desk.nowUs)).toEqual([]);
   });
 
-  it("is old after a token on a host that is itself cut off", () => {
+  it("is stale after a token on a host that is itself cut off", () => {
     const desk = standing();
     desk.go([1], 2 * TOKEN_US);
     expect(silentHosts(desk.state, false, desk.nowUs)).toEqual([2, 3]);
@@ -43,9 +43,9 @@ describe("a VM on a silent host", () => {
   });
 
   it.each([
-    ["no gate holds it", { gated: false }],
+    ["it is not gated", { gated: false }],
     ["it is unprotected", { unprotected: { revision: 1, stage: "open" as const } }],
-    ["its node said that it comes back", { returns: true }],
+    ["its node announced its return", { returns: true }],
   ])("is not known to be down if %s, until that host is off", (_what, change) => {
     const desk = lose(standing(change));
     expect(down(desk)).toEqual([]);

@@ -6,11 +6,11 @@ import type { Scene } from "./vm-scene.ts";
 const LOOK_EVERY_US = 200_000;
 
 /**
- * Snapshots that somebody makes past us: from then on the guest writes to a file of its host. Whoever starts it from the
- * disk below has lost what it wrote.
+ * Models snapshots that are made outside Quorate. After one, the guest writes to a file on its host, and a start from
+ * the underlying disk would lose those writes.
  */
 export class Snapshots {
-  /** By machine: the host on which the file lies. */
+  /** For each VM, the host that has its snapshot file. */
   readonly #files = new Map<string, NodeId>();
   readonly #world: Scene;
 
@@ -23,7 +23,7 @@ export class Snapshots {
     return this.#files.size;
   }
 
-  /** Where it runs; libvirt refuses it in the middle of a move. */
+  /** Makes a snapshot on the host that runs the VM. libvirt refuses one during a migration. */
   make(vm: string): boolean {
     const host = this.#hostOf(vm);
     if (host === undefined || this.#files.has(vm)) return false;
@@ -54,7 +54,7 @@ export class Snapshots {
     return this.#world.hosts.find((host) => host.copies.get(vm)?.state === "running");
   }
 
-  /** Compares what runs with what the record says, as long as there is a process that looks. */
+  /** Periodically compares the running VMs with their records, as the host's process does. */
   #watch(): void {
     const world = this.#world;
     world.at(LOOK_EVERY_US, () => this.#watch());

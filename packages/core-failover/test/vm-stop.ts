@@ -10,7 +10,7 @@ const VOTES = {
   quorumVotes: 2,
 };
 
-/** Somebody stops the host: it is asked to leave until it may, or its time is over, and then it has no power for a while. */
+/** Stops a host: it is asked to leave until it may or its time is up, and is then powered off for `downUs`. */
 export function stopHost(world: VmWorld, node: NodeId, leftUs: number, downUs: number): void {
   const host = world.host(node);
   const { boot } = host;

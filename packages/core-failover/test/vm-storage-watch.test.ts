@@ -10,7 +10,7 @@ import {
 const SAN = "10.0.9.1:10809";
 const OTHER = "10.0.9.2:10809";
 
-/** A host whose looks are answered after a moment, by what each storage does. */
+/** Drives the storage watch. Each probe completes after a short delay, with the result that is set for its storage. */
 class Bench {
   nowUs = 1_000_000;
   state = createStorageWatch();
@@ -60,7 +60,7 @@ class Bench {
 const REFUSED: StorageLook = { kind: "refused", message: "Connection refused" };
 const SILENT: StorageLook = { kind: "silent", message: "no answer within 1200 ms" };
 
-describe("a host that looks at its storages", () => {
+describe("a host that probes its storages", () => {
   it("finds one gone after a few failures in a row, and back with one answer", () => {
     const bench = new Bench();
     bench.watch(SAN, OTHER);
@@ -78,7 +78,7 @@ describe("a host that looks at its storages", () => {
     expect(bench.state.storages[SAN]?.trouble).toBeNull();
   });
 
-  it("knows of a silent one within seven seconds", () => {
+  it("detects a silent one within seven seconds", () => {
     const bench = new Bench();
     bench.watch(SAN);
     bench.run(1_000_000);
@@ -87,7 +87,7 @@ describe("a host that looks at its storages", () => {
     expect(bench.gone).toEqual([SAN]);
   });
 
-  it("makes nothing of one failure, or two", () => {
+  it("ignores one or two failures", () => {
     const bench = new Bench();
     bench.watch(SAN);
     bench.says.set(SAN, REFUSED);
@@ -98,7 +98,7 @@ describe("a host that looks at its storages", () => {
     expect(bench.codes).toEqual([]);
   });
 
-  it("looks later and later, for ever, and one look at a time", () => {
+  it("keeps probing with a back-off, one probe at a time", () => {
     const bench = new Bench();
     bench.watch(SAN);
     bench.says.set(SAN, REFUSED);
@@ -109,7 +109,7 @@ describe("a host that looks at its storages", () => {
     expect(bench.looksAt(SAN) - before).toBe(12);
   });
 
-  it("does not take its own failure for the storage's", () => {
+  it("does not blame the storage when the probe itself fails", () => {
     const bench = new Bench();
     bench.watch(SAN);
     const error = { code: "TOOL_MISSING", message: "no perl", hint: "Install it." };
@@ -120,7 +120,7 @@ describe("a host that looks at its storages", () => {
     expect(bench.state.storages[SAN]?.trouble?.code).toBe("TOOL_MISSING");
   });
 
-  it("keeps what it knows when it cannot look any more", () => {
+  it("retains its last result when it can no longer probe", () => {
     const bench = new Bench();
     bench.watch(SAN);
     bench.says.set(SAN, REFUSED);
@@ -130,7 +130,7 @@ describe("a host that looks at its storages", () => {
     expect(bench.gone).toEqual([SAN]);
   });
 
-  it("forgets what no machine needs, and an answer that comes after that", () => {
+  it("forgets a storage that no VM needs, and ignores a late result for it", () => {
     const bench = new Bench();
     bench.says.set(SAN, SILENT);
     bench.watch(SAN);
@@ -141,7 +141,7 @@ describe("a host that looks at its storages", () => {
     expect(Object.keys(bench.state.storages)).toEqual([OTHER]);
   });
 
-  it("looks at sixteen at once, and at every one in turn", () => {
+  it("probes sixteen storages at once, and reaches all of them", () => {
     const bench = new Bench();
     const names = Array.from({ length: 40 }, (_, index) => `10.0.8.${index}:10809`);
     for (const name of names) bench.says.set(name, SILENT);

@@ -10,7 +10,7 @@ function isStranded(bench: Bench): boolean {
 }
 
 describe("a host whose storage is gone", () => {
-  it("says of a machine that it is stranded when it was not served for as long as is waited, without a break", () => {
+  it("reports a VM as stranded once it has not been served for the whole timeout, without a break", () => {
     const bench = running();
     const isServed = (served: boolean) => bench.input({ kind: "unserved", vms: served ? [] : ["a"] });
     bench.input({ kind: "storage", gone: ["san"] });
@@ -26,7 +26,7 @@ describe("a host whose storage is gone", () => {
     expect(isStranded(bench)).toBe(false);
   });
 
-  it("does not say it of one that the storage serves all the same, or that was defined anew on another one", () => {
+  it("does not report a VM that the storage still serves, or that was redefined with another storage", () => {
     const served = running();
     served.input({ kind: "storage", gone: ["san"] });
     served.run(2 * PATIENCE_US);
@@ -41,14 +41,14 @@ describe("a host whose storage is gone", () => {
 });
 
 describe("a master", () => {
-  /** Node 2 has the machine; these do not reach its storage. */
+  /** Returns a cluster in which node 2 has the stranded VM, and the hosts in `without` cannot reach its storage. */
   function stranded(without: number[], change: Parameters<typeof copy>[0] = {}): Desk {
     const desk = standing();
     for (const node of [1, 2, 3]) {
       const host = desk.hosts.get(node);
       if (host !== undefined && without.includes(node)) host.change = { storageGone: ["san"] };
     }
-    // Long before anybody has waited for it long enough, all hosts have noticed.
+    // All hosts notice the loss long before the VM counts as stranded.
     desk.go([1, 2, 3], 8_000_000);
     const host = desk.hosts.get(2);
     if (host !== undefined) host.copies = [copy({ stranded: true, ...change })];
@@ -59,16 +59,19 @@ describe("a master", () => {
   it.each([
     ["start", "run"],
     ["live", "destroy"],
-  ] as const)("ends a stranded VM by what its next start needs: a lack for %s", (only, order) => {
-    const desk = stranded([1, 2], { stranded: undefined });
-    desk.input({ kind: "lacks", lacks: { a: [{ what: "a bridge", nodes: [3], only }] } });
-    const host = desk.hosts.get(2);
-    if (host !== undefined) host.copies = [copy({ stranded: true })];
-    desk.go([1, 2, 3]);
-    expect(desk.orderTo(2)?.kind).toBe(order);
-  });
+  ] as const)(
+    "relocates a stranded VM according to what its next start needs: a lack for %s",
+    (only, order) => {
+      const desk = stranded([1, 2], { stranded: undefined });
+      desk.input({ kind: "lacks", lacks: { a: [{ what: "a bridge", nodes: [3], only }] } });
+      const host = desk.hosts.get(2);
+      if (host !== undefined) host.copies = [copy({ stranded: true })];
+      desk.go([1, 2, 3]);
+      expect(desk.orderTo(2)?.kind).toBe(order);
+    },
+  );
 
-  it("has a stranded machine ended, and starts it where its storage answers when nothing is left of it", () => {
+  it("has a stranded VM destroyed, and starts it on a host that reaches its storage once nothing is left of it", () => {
     const desk = stranded([1, 2]);
     expect(desk.orderTo(2)).toMatchObject({ kind: "destroy", owner: 3, forget: false });
     expect(desk.messages.join()).toContain("to be started on node 3");
@@ -93,7 +96,7 @@ describe("a master", () => {
     expect(desk.orderTo(2)).toMatchObject({ kind: "destroy" });
   });
 
-  it("leaves it where it is when the storage answers nobody, or somebody else has paused it", () => {
+  it("leaves the VM where it is if no host reaches the storage, or it was paused outside Quorate", () => {
     const everywhere = stranded([1, 2, 3]);
     expect(everywhere.orderTo(2)).toMatchObject({ kind: "run" });
     expect(everywhere.blockedFor()).toBe("VM_STORAGE_GONE");

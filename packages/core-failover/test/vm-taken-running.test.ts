@@ -6,7 +6,7 @@ import { standing, TOKEN_US } from "./vm-desk.ts";
 const FIRST = { term: 0, number: 0 };
 const RUNNING = { definition: "a", gated: false, given: ["a process that libvirt started by itself"] };
 
-/** A host under whose lease a machine of libvirt's own runs, which is taken under care now. */
+/** Returns a host with a lease on which a running libvirt domain has just become managed. */
 function taken(): Bench {
   const bench = new Bench();
   bench.copies = [{ vm: "a", state: "running" }];
@@ -19,8 +19,8 @@ function taken(): Bench {
 
 const kinds = (bench: Bench) => bench.done.map(({ kind }) => kind);
 
-describe("a machine that is taken under care while libvirt runs it", () => {
-  it("runs on, whether a master has heard of it yet or not", () => {
+describe("a VM that becomes managed while it is running", () => {
+  it("keeps running, whether or not a master has heard of it yet", () => {
     const bench = taken();
     bench.run(2_000_000);
     expect(kinds(bench)).not.toContain("pause-copy");
@@ -36,7 +36,7 @@ describe("a machine that is taken under care while libvirt runs it", () => {
       expect(kinds(bench)).not.toContain(kind);
   });
 
-  it("stands still as any other once its host has lost the lease", () => {
+  it("is paused like any other once its host has lost the lease", () => {
     const bench = taken();
     const record = bench.state.vms["a"]?.record as VmRecord;
     bench.say([{ kind: "run", vm: "a", placement: FIRST, record, waitUs: 0 }]);
@@ -46,14 +46,14 @@ describe("a machine that is taken under care while libvirt runs it", () => {
   });
 });
 
-describe("where such a machine would go", () => {
+describe("the planned target for such a VM", () => {
   const ARRIVAL: Arrival = {
     ...{ vm: "new", from: 2, memoryMib: 600, vcpus: 1, storages: ["san"] },
     hosts: [1, 3].map((node) => ({ node, memoryMib: 0, vcpus: 0 })),
   };
   const full = (node: number) => ({ node, memoryMib: 500, vcpus: 1 });
 
-  it("follows from the room that others leave who are not under care either, and changes nothing", () => {
+  it("accounts for the load of other unmanaged VMs, and does not change the state", () => {
     const desk = standing();
     const before = JSON.stringify(desk.state);
     expect(planArrival(desk.state, ARRIVAL, desk.nowUs)).toEqual({ to: 1, why: null });
@@ -62,7 +62,7 @@ describe("where such a machine would go", () => {
     expect(JSON.stringify(desk.state)).toBe(before);
   });
 
-  it("is nowhere where no host has room, and the reason names each", () => {
+  it("is none if no host has capacity, and the reason names each host", () => {
     const desk = standing();
     const plan = planArrival(desk.state, { ...ARRIVAL, hosts: [full(1), full(3)] }, desk.nowUs);
     expect(plan).toEqual({
@@ -71,7 +71,7 @@ describe("where such a machine would go", () => {
     });
   });
 
-  it("is nowhere while a host is silent: it might have a copy, and no gate would hold this one", () => {
+  it("is none while a host is silent, because it might be running the ungated VM too", () => {
     const desk = standing();
     desk.term += 1;
     desk.replica();

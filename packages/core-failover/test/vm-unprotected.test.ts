@@ -25,8 +25,8 @@ function unprotected(): Bench {
   return bench;
 }
 
-describe("a host that is to leave a machine unprotected", () => {
-  it("opens without an end only on the master's word that all have the mark, and with that on its own disk", () => {
+describe("a host that is asked to make a VM unprotected", () => {
+  it("opens an endless gate only after the master confirms that all hosts have the mark, and that is stored", () => {
     const bench = running();
     wish(bench, false);
     bench.run(2_000_000);
@@ -40,7 +40,7 @@ describe("a host that is to leave a machine unprotected", () => {
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ unprotected: true }]);
   });
 
-  it("takes no word on an earlier order for one on this", () => {
+  it("does not accept the confirmation of an earlier request for this one", () => {
     const bench = running();
     wish(bench, false);
     const earlier = recordOn(bench);
@@ -51,7 +51,7 @@ describe("a host that is to leave a machine unprotected", () => {
     expect(isEndless(bench)).toBe(false);
   });
 
-  it("gives the order up when not all hosts store the mark", () => {
+  it("abandons the request when not all hosts store the mark", () => {
     const bench = running();
     wish(bench, false);
     bench.run(9_000_000);
@@ -60,7 +60,7 @@ describe("a host that is to leave a machine unprotected", () => {
     expect(recordOn(bench)?.unprotected).toBeUndefined();
   });
 
-  it("neither pauses it nor cuts it off without a quorum, and is taken back with it", () => {
+  it("neither pauses the VM nor cuts it off without a quorum, and can be readmitted with it", () => {
     const bench = unprotected();
     bench.done = [];
     bench.run(5_000_000, "out");
@@ -68,7 +68,7 @@ describe("a host that is to leave a machine unprotected", () => {
     expect(bench.clean).toBe(1);
   });
 
-  it("leaves it as it finds it after a restart without a quorum", () => {
+  it("leaves the VM as it finds it after a restart without a quorum", () => {
     const bench = new Bench([recordOn(unprotected()) ?? recordAt(OURS)], 2);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.open = [{ vm: "a", network: true, storage: true, remainingUs: 10 ** 15 }];
@@ -77,7 +77,7 @@ describe("a host that is to leave a machine unprotected", () => {
     expect(bench.reports.at(-1)?.copies).toMatchObject([{ unprotected: true, confirmed: false }]);
   });
 
-  it("opens nothing after a boot, and says that it is over", () => {
+  it("opens nothing after a reboot, and releases the placement", () => {
     const bench = new Bench([recordOn(unprotected()) ?? recordAt(OURS)], 2);
     bench.run(3_000_000);
     expect(isEndless(bench)).toBe(false);
@@ -85,7 +85,7 @@ describe("a host that is to leave a machine unprotected", () => {
     expect(recordOn(bench)?.unprotected).toBeUndefined();
   });
 
-  it("calls it protected only when a renewal has given its gates an end, and never shuts them for that", () => {
+  it("reports the VM as protected only after a renewal has given its gates an end, without closing them", () => {
     const bench = unprotected();
     bench.failing.add("renew-gates");
     wish(bench, true);
@@ -100,7 +100,7 @@ describe("a host that is to leave a machine unprotected", () => {
     expect(bench.kinds()).toContain("pause-copy");
   });
 
-  it("without a quorum, calls it protected only when what it had sent has settled", () => {
+  it("without a quorum, reports the VM as protected only after its writes have settled", () => {
     const bench = unprotected();
     bench.run(3_000_000, "out");
     wish(bench, true);
@@ -111,7 +111,7 @@ describe("a host that is to leave a machine unprotected", () => {
     expect(recordOn(bench)?.unprotected).toBeUndefined();
   });
 
-  it("says what stands against it", () => {
+  it("gives the reason for a refusal", () => {
     const bench = running();
     const why = (vm: string, state = bench.state) => refusalsToUnprotect(state, [vm], bench.nowUs).get(vm);
     expect(why("a")).toBeUndefined();
@@ -125,7 +125,7 @@ describe("a host that is to leave a machine unprotected", () => {
     expect(recordOn(bench)?.unprotected).toBeUndefined();
   });
 
-  it("shuts a gate that was left open for a record which is lost", () => {
+  it("closes a gate that was left open for a record which is lost", () => {
     const bench = new Bench([], 2);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.run(2_000_000);
@@ -139,7 +139,7 @@ describe("a host that is to leave a machine unprotected", () => {
     expect(bench.kinds()).toEqual(["shut-gates"]);
   });
 
-  it("keeps a mark of another host's until a master names it as ended", () => {
+  it("keeps another host's mark until a master removes it", () => {
     const bench = running();
     const mark = { vm: "b", node: 3, placement: OLD, revision: 4 };
     bench.say([run()], { marks: { add: [mark], remove: [] } });
@@ -151,7 +151,7 @@ describe("a host that is to leave a machine unprotected", () => {
   });
 });
 
-describe("the master of an unprotected machine", () => {
+describe("the master of an unprotected VM", () => {
   const FLAGGED = { revision: 2, unprotected: { revision: 2, stage: "open" as const } };
   const MARK = { vm: "a", node: 2, placement: OLD, revision: 2 };
   const store = (desk: Desk, nodes: number[]) => {
@@ -159,7 +159,7 @@ describe("the master of an unprotected machine", () => {
     desk.go([1, 2, 3]);
   };
 
-  it("has every host store the mark before he says so", () => {
+  it("has every host store the mark before it confirms that to the owner", () => {
     const desk = standing({ ...FLAGGED, unprotected: { revision: 2, stage: "asked" } });
     expect(desk.statements.get(3)?.marks).toEqual({ add: [MARK], remove: [] });
     store(desk, [1, 2]);
@@ -168,7 +168,7 @@ describe("the master of an unprotected machine", () => {
     expect(desk.orderTo(2)).toMatchObject({ marked: true });
   });
 
-  it("has nobody switched off for it, and starts it elsewhere only on an operator's word", () => {
+  it("switches no host off for it, and starts it elsewhere only on an operator's confirmation", () => {
     const desk = standing({ ...FLAGGED, gated: false, watchdogUs: undefined }, { devices: [2] });
     desk.fence(2);
     desk.go([1, 3], 200_000_000);
@@ -178,7 +178,7 @@ describe("the master of an unprotected machine", () => {
     expect(desk.codes).toContain("VM_PLACED");
   });
 
-  it("nor for another one beside it", () => {
+  it("does not switch its host off for another VM either", () => {
     const desk = standing(FLAGGED, { devices: [2] });
     const host = desk.hosts.get(2);
     host?.copies.push(copy({ vm: "b" }));
@@ -189,7 +189,7 @@ describe("the master of an unprotected machine", () => {
     expect([desk.state.blocked["b"]?.code, desk.asked]).toEqual(["VM_NEEDS_HUMAN", []]);
   });
 
-  it("lets a node that left the list hold up that machine alone, until an operator says that it is off", () => {
+  it("lets a node that was removed from the list block only that VM, until an operator confirms it as off", () => {
     const desk = new Desk({ nodes: [1, 3] });
     desk.members = [1, 3];
     const other = record({ vm: "b", gated: false, released: { to: null } });
@@ -203,7 +203,7 @@ describe("the master of an unprotected machine", () => {
     expect(order?.kind === "run" && order.waitUs > 0).toBe(true);
   });
 
-  it("goes by his own host's mark where he knows an older record only", () => {
+  it("relies on its own host's mark when it knows only an older record", () => {
     const desk = new Desk();
     desk.hosts.set(1, { copies: [], records: [], change: { marks: [MARK] } });
     desk.fence(2);

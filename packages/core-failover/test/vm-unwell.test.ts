@@ -12,7 +12,7 @@ describe("a host that is being stopped while its disk takes no writes", () => {
     return desk;
   }
 
-  it("has its machine moved live when that passes", () => {
+  it("has its VM migrated if the disk recovers", () => {
     const desk = stopping();
     expect(desk.codes).not.toContain("VM_MOVING");
     desk.unwell = [];
@@ -21,7 +21,7 @@ describe("a host that is being stopped while its disk takes no writes", () => {
     expect(desk.codes).not.toContain("VM_STOPS_WITH_HOST");
   });
 
-  it("has it shut down when that lasts", () => {
+  it("has its VM shut down if the disk does not recover", () => {
     const desk = stopping();
     desk.go(ALL, 16_000_000);
     expect(desk.orderTo(2)).toMatchObject({ kind: "stop" });
@@ -29,7 +29,7 @@ describe("a host that is being stopped while its disk takes no writes", () => {
 });
 
 describe("a host that is short of CPU time", () => {
-  it("gets a dead host's machine after the healthy one, which could not start it", () => {
+  it("gets a dead host's VM only after the healthy host has failed to start it", () => {
     const desk = standing();
     desk.unwell = [{ node: 3, writes: true }];
     desk.fence(2);

@@ -12,7 +12,7 @@ function order(change: Partial<VmRecord> = {}): VmOrder & { kind: "run" } {
   return { kind: "run", vm: "a", placement: OURS, record: { ...recordAt(OURS), ...change }, waitUs: 0 };
 }
 
-/** A host with a watchdog, a lease and this order. */
+/** Returns a host with a watchdog and a lease that was ordered to run the VM. */
 function ordered(change: Partial<VmRecord> = {}, records: VmRecord[] = []): Bench {
   const bench = new Bench(records, 1, WATCHDOG_US);
   bench.run(1_200_000);
@@ -20,7 +20,7 @@ function ordered(change: Partial<VmRecord> = {}, records: VmRecord[] = []): Benc
   return bench;
 }
 
-/** A host whose watchdog cannot be armed, with a lease. */
+/** Returns a host with a lease whose watchdog cannot be armed. */
 function unarmed(): Bench {
   const bench = new Bench([], 1, WATCHDOG_US);
   bench.failing.add("arm-watchdog");
@@ -28,7 +28,7 @@ function unarmed(): Bench {
   return bench;
 }
 
-/** What was done about the watchdog, with how often it was fed. */
+/** Returns the watchdog steps that were carried out, including every feed. */
 function watchdog(bench: Bench): string[] {
   return bench.kinds().filter((kind) => kind.endsWith("-watchdog"));
 }
@@ -38,7 +38,7 @@ function saved(bench: Bench): VmRecord | null | undefined {
 }
 
 describe("the watchdog of a host", () => {
-  it("is armed before a machine starts that no gate holds, and the record says so first", () => {
+  it("is armed before an ungated VM starts, and the guarantee is stored first", () => {
     const bench = ordered({ gated: false });
     bench.run(300_000);
     const kinds = bench.kinds();
@@ -50,16 +50,16 @@ describe("the watchdog of a host", () => {
   });
 
   it.each([
-    ["the gates hold", {}],
-    ["lies on this host's disk", { gated: false, storage: "local" as const }],
-  ])("is left alone for a machine that %s", (_, change) => {
+    ["is gated", {}],
+    ["has a local disk", { gated: false, storage: "local" as const }],
+  ])("is not armed for a VM that %s", (_, change) => {
     const bench = ordered(change);
     bench.run(5_000_000);
     expect(bench.kinds()).toContain("start-copy");
     expect(watchdog(bench)).toEqual([]);
   });
 
-  it("is fed five times in its timeout while the lease runs, and taken down when the disk says that the machine is over", () => {
+  it("is fed five times per timeout under the lease, and disarmed once the VM's release is stored", () => {
     const bench = ordered({ gated: false });
     bench.run(WATCHDOG_US);
     expect(watchdog(bench).filter((kind) => kind === "feed-watchdog").length).toBeGreaterThanOrEqual(4);
@@ -75,7 +75,7 @@ describe("the watchdog of a host", () => {
     expect(bench.state.watchdog).toBeNull();
   });
 
-  it("is not fed from the lapse of the lease on, which is said, and fed again when the lease is back", () => {
+  it("is not fed after the lease lapses, which is recorded, and is fed again when the lease is back", () => {
     const bench = ordered({ gated: false });
     bench.run(500_000);
     bench.run(1_000_000, "none");
@@ -91,7 +91,7 @@ describe("the watchdog of a host", () => {
     ]);
   });
 
-  it("that cannot be armed keeps no machine down that has no promise yet, and gives none", () => {
+  it("that cannot be armed does not block a VM without a guarantee, and gives it none", () => {
     const bench = unarmed();
     bench.say([order({ gated: false })]);
     bench.run(300_000);
@@ -100,7 +100,7 @@ describe("the watchdog of a host", () => {
     expect(bench.reasons).toContain("TOOL_FAILED");
   });
 
-  it("that cannot be armed forbids the start of a machine with a promise, and says so to the master", () => {
+  it("that cannot be armed blocks the start of a VM with a guarantee, which is reported to the master", () => {
     const bench = unarmed();
     bench.say([order(PROMISE)]);
     bench.run(1_000_000);
@@ -109,7 +109,7 @@ describe("the watchdog of a host", () => {
     expect(saved(bench)).toMatchObject({ ...PROMISE, released: { to: null } });
   });
 
-  it("that cannot be armed forbids its receipt too, and leaves no record: it is its source's", () => {
+  it("that cannot be armed also blocks an incoming migration, and no record is written", () => {
     const bench = unarmed();
     bench.say([{ ...order(PROMISE), kind: "incoming", from: 2 }]);
     bench.run(1_000_000);
@@ -118,7 +118,7 @@ describe("the watchdog of a host", () => {
     expect(bench.reports.at(-1)?.failures).toMatchObject([{ placement: OURS, code: "WATCHDOG_MISSING" }]);
   });
 
-  it("keeps its promise although neither the order nor the configuration knows of it any more", () => {
+  it("is required by a stored guarantee that neither the order nor the configuration has any more", () => {
     const earlier = { ...recordAt({ term: 1, number: 5 }), ...PROMISE, released: { to: null } };
     const bench = new Bench([earlier], 1, null);
     bench.failing.add("arm-watchdog");
@@ -129,14 +129,14 @@ describe("the watchdog of a host", () => {
     expect(saved(bench)).toMatchObject(PROMISE);
   });
 
-  it("is needed for a machine with a promise although it lies on this host's disk by now", () => {
+  it("is required for a VM with a guarantee even if its disk is local by now", () => {
     const bench = unarmed();
     bench.say([order({ ...PROMISE, storage: "local" })]);
     bench.run(1_000_000);
     expect(bench.kinds()).not.toContain("start-copy");
   });
 
-  it("that could not be armed is tried again for the next machine, however long ago that was", () => {
+  it("that could not be armed is tried again for the next VM, however long ago that was", () => {
     const bench = ordered({ gated: false });
     bench.state.troubles["watchdog/arm-watchdog"] = { failures: 5, retryAtUs: bench.nowUs, error: ERROR };
     bench.state.watchdog = null;
@@ -146,7 +146,7 @@ describe("the watchdog of a host", () => {
     expect(bench.kinds()).toContain("start-copy");
   });
 
-  it("is not armed for a machine that runs without a promise already", () => {
+  it("is not armed for a VM that is already running without a guarantee", () => {
     const bench = new Bench([{ ...recordAt(OURS), gated: false }], 2, WATCHDOG_US);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.run(1_200_000);
@@ -157,7 +157,7 @@ describe("the watchdog of a host", () => {
   });
 });
 
-describe("the watchdog that an earlier life left armed", () => {
+describe("the watchdog that an earlier incarnation left armed", () => {
   const left = (records: VmRecord[]) => {
     const bench = new Bench(records, 2, WATCHDOG_US);
     bench.armedUs = WATCHDOG_US;
@@ -165,7 +165,7 @@ describe("the watchdog that an earlier life left armed", () => {
   };
   const adopted = (bench: Bench) => bench.done.some(({ kind }) => kind === "adopt-watchdog");
 
-  it("is taken over under a lease alone, before the machine is resumed", () => {
+  it("is adopted only under a lease, and before the VM is resumed", () => {
     const bench = left([{ ...recordAt(OURS), ...PROMISE }]);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.run(1_500_000, "none");
@@ -183,13 +183,13 @@ describe("the watchdog that an earlier life left armed", () => {
     expect(bench.state.watchdog?.timeoutUs).toBe(WATCHDOG_US);
   });
 
-  it("is taken over and down without a lease when nothing here needs it", () => {
+  it("is adopted and disarmed without a lease when no VM needs it", () => {
     const bench = left([{ ...recordAt(OURS), ...PROMISE, released: { to: null } }]);
     bench.run(100_000, "none");
     expect(watchdog(bench)).toEqual(["disarm-watchdog"]);
   });
 
-  it("is fed under a lease alone while something runs here of which the records, being lost, say nothing", () => {
+  it("is fed only under a lease while a VM runs whose record is lost", () => {
     const bench = left([]);
     bench.copies = [{ vm: "a", state: "running" }];
     bench.run(1_500_000, "none");
@@ -199,7 +199,7 @@ describe("the watchdog that an earlier life left armed", () => {
     expect(watchdog(bench)).not.toContain("disarm-watchdog");
   });
 
-  it("and that does not stop is fed on", () => {
+  it("continues to be fed if it cannot be disarmed", () => {
     const bench = left([]);
     bench.failing.add("disarm-watchdog");
     bench.run(WATCHDOG_US);
@@ -207,12 +207,12 @@ describe("the watchdog that an earlier life left armed", () => {
   });
 });
 
-describe("a machine whose host has lost its watchdog", () => {
+describe("a VM whose host has lost its watchdog", () => {
   const lose = (bench: Bench) => {
     for (const kind of ["feed-watchdog", "adopt-watchdog", "arm-watchdog"] as const) bench.failing.add(kind);
   };
 
-  it("is ended while the lease runs, and the master is told that nobody may count on a reset", () => {
+  it("is destroyed while the lease is valid, and the master is told not to rely on a reset", () => {
     const bench = ordered({ gated: false });
     bench.run(500_000);
     expect(bench.copies).toHaveLength(1);
@@ -228,7 +228,7 @@ describe("a machine whose host has lost its watchdog", () => {
     expect(bench.reports.at(-1)?.failures).toMatchObject([{ code: "WATCHDOG_MISSING" }]);
   });
 
-  it("is not started if that was between its claim and its start", () => {
+  it("is not started if the loss came between its claim and its start", () => {
     const bench = new Bench([], 1, WATCHDOG_US);
     bench.run(1_200_000);
     bench.say([{ ...order({ gated: false }), waitUs: 5_000_000 }]);
@@ -240,7 +240,7 @@ describe("a machine whose host has lost its watchdog", () => {
     expect(saved(bench)?.released).toEqual({ to: null });
   });
 
-  it("runs on when the watchdog can be taken over again at once", () => {
+  it("keeps running when the watchdog can be adopted again at once", () => {
     const bench = ordered({ gated: false });
     bench.run(500_000);
     bench.armedUs = WATCHDOG_US;
@@ -253,7 +253,7 @@ describe("a machine whose host has lost its watchdog", () => {
     expect(bench.state.watchdog).not.toBeNull();
   });
 
-  it("is not started while its host's watchdog is on its way down", () => {
+  it("is not started while the watchdog is being disarmed", () => {
     const bench = ordered({ gated: false });
     bench.run(500_000);
     bench.copies = [];
@@ -273,7 +273,7 @@ describe("a machine whose host has lost its watchdog", () => {
   });
 });
 
-/** Node 2 died with the machine, node 3 answers. */
+/** Returns a cluster in which node 2 has died with the VM and is fenced. */
 function bereft(change: Partial<VmRecord>): Desk {
   const desk = new Desk();
   desk.replica([{ node: 2, record: record({ ...PROMISE, ...change }) }]);
@@ -284,13 +284,13 @@ function bereft(change: Partial<VmRecord>): Desk {
 
 const RESET_US = Math.ceil((TOKEN_US + 3 * (WATCHDOG_US + 1_000_000)) * 1.02);
 
-/** Where it is ordered to run, its own host apart. */
+/** Returns the hosts, other than its own, on which the VM is ordered to run. */
 function elsewhere(desk: Desk): NodeId[] {
   return desk.runsAt().filter((node) => node !== 2);
 }
 
-describe("a machine on a silent host with a watchdog", () => {
-  it("waits until that has reset its host for sure, and settle, and starts elsewhere without anybody's word", () => {
+describe("a VM on a silent host with a watchdog", () => {
+  it("starts elsewhere without an operator once the host has certainly been reset and its writes have settled", () => {
     const desk = bereft({});
     desk.go([1, 3], RESET_US - 200_000);
     expect(desk.orderTo(1) ?? desk.orderTo(3)).toBeUndefined();
@@ -303,7 +303,7 @@ describe("a machine on a silent host with a watchdog", () => {
     expect(given.waitUs).toBeLessThanOrEqual(Math.ceil(SETTLE_US * 1.02));
   });
 
-  it("waits for a human's word where that host still speaks of it after its reset", () => {
+  it("waits for an operator if that host still reports it after the reset was due", () => {
     const desk = bereft({});
     const said = { copies: [copy()], records: [record(PROMISE)], change: {} };
     desk.hosts.set(2, said);
@@ -315,7 +315,7 @@ describe("a machine on a silent host with a watchdog", () => {
     expect(elsewhere(desk)).toEqual([]);
   });
 
-  it("is silent of it for a token before its reset is believed", () => {
+  it("starts elsewhere only when that host has not reported it for a token", () => {
     const desk = bereft({});
     desk.hosts.set(2, { copies: [copy()], records: [record(PROMISE)], change: {} });
     desk.go([1, 2, 3], RESET_US - 200_000);
@@ -325,7 +325,7 @@ describe("a machine on a silent host with a watchdog", () => {
     expect(elsewhere(desk)).toHaveLength(1);
   });
 
-  it("waits for a human's word where that host said last that its watchdog is lost", () => {
+  it("waits for an operator if that host last reported its watchdog as lost", () => {
     const desk = bereft({});
     desk.hosts.set(2, { copies: [copy({ unguarded: true })], records: [record(PROMISE)], change: {} });
     desk.go([1, 2, 3], 300_000);
@@ -345,7 +345,7 @@ describe("a machine on a silent host with a watchdog", () => {
     expect(desk.runsAt()).toEqual([3]);
   });
 
-  it("waits for a human's word on any other silent host, which may have been given it since", () => {
+  it("waits for an operator if another host is silent too, which may have been given the VM since", () => {
     const desk = bereft({});
     desk.members = [1];
     desk.fences = [2, 3].map((node) => ({ node, verdict: "yes" as const, atUs: desk.nowUs }));
@@ -353,7 +353,7 @@ describe("a machine on a silent host with a watchdog", () => {
     expect(desk.state.blocked["a"]).toMatchObject({ code: "VM_NEEDS_HUMAN", facts: { node: 3 } });
   });
 
-  it("without a promise waits for a human's word", () => {
+  it("waits for an operator if it has no watchdog guarantee", () => {
     const desk = new Desk();
     desk.replica([{ node: 2, record: record({ gated: false, placement: OLD }) }]);
     desk.members = [1, 3];

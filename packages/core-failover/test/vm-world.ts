@@ -32,7 +32,7 @@ import type { Snapshots } from "./vm-snapshots.ts";
 import { writeAll } from "./vm-writes.ts";
 
 const WRITE_EVERY_US = 30_000;
-/** Three hosts with machines on a shared disk, in true time; checks the invariants at every event. */
+/** Simulates three hosts whose VMs use a shared disk, and checks the invariants after every event. */
 export class VmWorld {
   nowUs = 10_000_000;
   readonly random: () => number;
@@ -40,23 +40,28 @@ export class VmWorld {
   readonly hosts: Host[] = [];
   readonly log: string[] = [];
   readonly violations: string[] = [];
-  /** By machine: the execution that its disk belongs to. */
+  /** For each VM, the execution that its disk currently belongs to. */
   readonly disks = new Map<string, number>();
   readonly counts = {
     ...{ starts: 0, resumes: 0, moves: 0, statements: 0, suspends: 0, resets: 0, takeOvers: 0, snapshots: 0 },
-    /** Hosts that were stopped in good order, and guests that ran on one when it went all the same. */
+    /**
+     * `departures` counts orderly host stops, and `cutShort` the guests that were still running when their host went.
+     */
     ...{ departures: 0, cutShort: 0 },
   };
-  /** Machines that pass by every gate. With one of them the world has operators who vouch for hosts that are off. */
+  /**
+   * The VMs that bypass all gates. If there are any, the world also passes on the heard and fence times that proofs
+   * need.
+   */
   readonly ungated = new Set<string>();
-  /** Hosts that neither report a migration nor, as master, read of one, as released versions do. */
+  /** The hosts that, like released versions, neither report a migration nor read one from a report. */
   readonly released = new Set<NodeId>();
-  /** The watchdog of each host. */
+  /** Returns each host's watchdog timeout. */
   readonly watchdogUs: (node: NodeId) => number | null;
-  /** Whose feeds are carried out when its watchdog is all but over. */
+  /** The host whose feeds are delayed until its watchdog has almost expired. */
   lateFeeder: NodeId | null = null;
   snapshots: Snapshots | null = null;
-  /** Since when each host's lease and its process run without a break. */
+  /** Since when each host has had a lease and a running process without a break. */
   readonly #fitSinceUs = new Map<NodeId, number>();
   lossShare = 0;
   failShare = 0;
@@ -130,13 +135,13 @@ export class VmWorld {
     host.watchdog = null;
   }
 
-  /** What is unfed for too long takes its host down, which boots again. */
+  /** Resets every host whose watchdog has expired. The host then boots again. */
   #biteAll(): void {
     for (const host of this.hosts) {
       if (host.watchdog === null || this.nowUs < host.watchdog.untilUs) continue;
       this.say(`WATCHDOG ${host.node}`);
       this.counts.resets += 1;
-      // With a lease and a process that runs, whatever is here is fed or taken down.
+      // A host with a lease and a running process must feed or disarm its watchdog, so its reset is a violation.
       const fitUs = this.nowUs - (this.#fitSinceUs.get(host.node) ?? this.nowUs);
       if (fitUs > host.watchdog.timeoutUs)
         this.violations.push(`RESET of node ${host.node}, fit for ${Math.round(fitUs / 1000)} ms`);
@@ -177,7 +182,7 @@ export class VmWorld {
     this.say(`CRASH ${node}`);
     host.alive = false;
     host.inbox = [];
-    // The kernel closes the device.
+    // The kernel closes the device, which feeds the watchdog once more.
     if (host.watchdog?.heldBy === host.incarnation) feed(host, this.nowUs);
     const { boot } = host;
     this.at(50_000 + this.random() * 400_000, () => {
@@ -192,7 +197,7 @@ export class VmWorld {
     this.#vm(host, { kind: "changed" });
   }
 
-  /** It is gone: it resets nothing any more, and nobody is told. */
+  /** Breaks the host's watchdog silently, so that it resets nothing any more. */
   loseWatchdog(node: NodeId): void {
     this.say(`WATCHDOG GONE ${node}`);
     Object.assign(this.host(node), { isWatchdogDead: true, watchdog: null });
@@ -215,7 +220,7 @@ export class VmWorld {
     this.#vm(this.host(node), { kind: "define", record });
   }
 
-  /** The process compares what runs with its records. */
+  /** Tells the host's process what a VM really runs with. */
   see(node: NodeId, running: RunningVm): void {
     this.#vm(this.host(node), { kind: "runs", running });
   }
@@ -230,7 +235,7 @@ export class VmWorld {
     for (const host of this.hosts) this.#relocate(host, { kind: "cancel-move", vm });
   }
 
-  /** An operator who looked: it has no power. Only who takes his word at once can act upon it. */
+  /** An operator who has checked that the host has no power confirms it. A stalled process misses the confirmation. */
   confirmOff(node: NodeId): void {
     if (this.oracle.seat(node).up) return;
     this.say(`CONFIRM OFF ${node}`);
@@ -257,7 +262,7 @@ export class VmWorld {
     this.#vm(host, { kind: "tick" });
   }
 
-  /** Hands something to the process: at once, or when it runs again. */
+  /** Delivers something to the process, at once or when its stall ends. */
   #hand(host: Host, act: () => void): void {
     if (!host.alive) return;
     if (this.nowUs < host.pausedUntilUs) {
@@ -326,7 +331,7 @@ export class VmWorld {
             break;
           }
           case "load-replica": {
-            // A replica that lags: what was on the disks a while ago, or nothing at all.
+            // The replica is unreliable: it may miss records, or be unreachable.
             const records = this.hosts.flatMap((other) =>
               other.disk.map((record) => ({ node: other.node, record })),
             );
@@ -354,7 +359,7 @@ export class VmWorld {
     const copies = from !== to && this.random() < 0.02 ? 2 : 1;
     for (let copy = 0; copy < copies; copy += 1) {
       if (from !== to && (this.random() < this.lossShare || !this.connected(from, to))) continue;
-      // A few stay on the way for seconds, and arrive whatever happened to the network meanwhile.
+      // A few messages are delayed by seconds, and arrive whatever has happened to the network meanwhile.
       const late = from !== to && this.random() < this.slowShare;
       this.at(late ? this.random() * 6_000_000 : 500 + this.random() * 20_000, act);
     }
@@ -433,11 +438,11 @@ export class VmWorld {
       });
     };
     const delayUs = delayOf(host, step, this);
-    // Whose steps stand still is not fit.
+    // A host does not count as fit while one of its steps is stalled.
     if (delayUs > TOKEN_US) this.#fitSinceUs.set(host.node, this.nowUs + delayUs);
     const carryOut = () => {
       if (host.boot !== boot) return;
-      // Only the process itself writes to the device, and not after its end.
+      // Only the process itself writes to the watchdog device, so these steps end with it.
       if (step.kind.endsWith("-watchdog") && (host.incarnation !== incarnation || !host.alive)) return;
       if (
         step.kind === "inspect-copies" &&
@@ -462,7 +467,7 @@ export class VmWorld {
     const source = host.copies.get(vm);
     if (source?.state !== "running") return answer(failed("NOT_RUNNING"));
     const other = this.host(to);
-    // Its images must open, or it doesn't come up.
+    // The target's QEMU starts only if it can open its images.
     const looks = openGate(other, vm, this.nowUs)?.storage === true && !other.storageGone;
     if (!this.connected(host.node, to) || other.copies.has(vm) || !looks)
       return answer(failed("MIGRATION_FAILED"));
@@ -473,7 +478,7 @@ export class VmWorld {
     host.migrating.set(vm, migration);
     this.at(100_000 + this.random() * 900_000, () => {
       const isThere = other.copies.get(vm) === target;
-      // A hypervisor that receives ends with its source.
+      // A receiving QEMU exits when its source is gone.
       const giveUp = (code: string) => {
         if (isThere) other.copies.delete(vm);
         answer(failed(code));
@@ -487,7 +492,7 @@ export class VmWorld {
       source.state = "moved-out";
       target.state = "incoming-complete";
       target.execution = source.execution;
-      // The source stops when all that it wrote is acknowledged.
+      // The source stops only after all its writes are acknowledged.
       host.sockets.delete(vm);
       this.counts.moves += 1;
       this.#vm(other, { kind: "changed" });

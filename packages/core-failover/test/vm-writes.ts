@@ -1,10 +1,15 @@
 import { type Host, openGate } from "./vm-model.ts";
 import type { Scene } from "./vm-scene.ts";
 
-/** What a slow network or array may hold back: less than what a start waits. */
+/**
+ * The longest delay of a write in the network or the storage array. It is shorter than the settle time before a start.
+ */
 const HELD_BACK_US = 450_000;
 
-/** Each guest of a host writes: it waits in a socket while the gate is shut, and some of it in the network and the array. */
+/**
+ * Makes each running guest of a host write. Writes wait in a socket while the gate is closed, and some are delayed on
+ * the way.
+ */
 export function writeAll(world: Scene, host: Host): void {
   for (const [vm, copy] of host.copies) {
     if (copy.state !== "running" && copy.state !== "migrating") continue;
@@ -13,7 +18,7 @@ export function writeAll(world: Scene, host: Host): void {
   }
   for (const [vm, waiting] of [...host.sockets]) {
     if (openGate(host, vm, world.nowUs)?.storage !== true && !world.ungated.has(vm)) continue;
-    // They wait in the host, and leave it when the way is back.
+    // While the storage is unreachable, the writes stay queued in the host.
     if (host.storageGone) continue;
     host.sockets.delete(vm);
     for (const execution of waiting) {
@@ -23,7 +28,7 @@ export function writeAll(world: Scene, host: Host): void {
   }
 }
 
-/** A write of an execution that a newer one has overtaken destroys data. */
+/** A write that arrives after a newer execution has begun would corrupt the disk. */
 function arrive(world: Scene, host: Host, vm: string, execution: number): void {
   const current = world.disks.get(vm) ?? 0;
   if (execution === current) return;

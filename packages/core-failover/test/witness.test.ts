@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { CONFIG, granting, VIP, World } from "./world.ts";
 
-/** A host that has asked its witness, the gateway, for two tokens. */
+/** Returns a host that has polled its ping target, the gateway, for two tokens. */
 function asking(role: "master" | "slave"): World {
   const world = new World();
   world.config = { ...CONFIG, clusterIps: [{ ...VIP, witness: "10.0.0.1" }] };
@@ -11,7 +11,7 @@ function asking(role: "master" | "slave"): World {
   return world;
 }
 
-/** How long after his last answer the host calls itself unable. */
+/** Silences the ping target, and returns how long the host takes to report itself ineligible. */
 function noticedMs(world: World, role: "master" | "slave"): number {
   world.witnessAnswers = false;
   const fromUs = world.nowUs;
@@ -20,12 +20,12 @@ function noticedMs(world: World, role: "master" | "slave"): number {
   return (world.nowUs - fromUs) / 1000;
 }
 
-describe("a host whose witness is silent", () => {
+describe("a host whose ping target is silent", () => {
   it.each([
     { role: "slave", least: 700, most: 1100 },
     { role: "master", least: 1200, most: 1600 },
   ] as const)(
-    "cannot serve: a $role says so after $least to $most ms, and is able again with the next answer",
+    "is ineligible as a $role after $least to $most ms, and eligible again with the next answer",
     ({ role, least, most }) => {
       const world = asking(role);
       const tookMs = noticedMs(world, role);
@@ -43,7 +43,7 @@ describe("a host whose witness is silent", () => {
     },
   );
 
-  it("asks four times a token, and nobody where none is named", () => {
+  it("polls four times per token, and not at all if no target is configured", () => {
     const asked = (world: World) => world.log.filter(({ kind }) => kind === "ask-witness").length;
     const world = asking("slave");
     const before = asked(world);
@@ -55,7 +55,7 @@ describe("a host whose witness is silent", () => {
     expect(asked(other)).toBe(0);
   });
 
-  it("serves on when the question itself cannot be asked", () => {
+  it("keeps serving when the request itself cannot be sent", () => {
     const world = asking("master");
     world.broken.add("ask-witness");
     granting(world, 5_000_000);

@@ -26,7 +26,7 @@ export const CONFIG: FailoverConfig = {
   disarmed: false,
 };
 
-/** As the publisher does: throws on an event whose form the registry does not know. */
+/** Throws, as the real publisher does, if the event does not match its schema in the registry. */
 export function mustBeRegistered({ name, old, new: now, reason }: FailoverEvent): void {
   const { code, message, facts } = reason;
   EVENTS.failover[name].data.parse({ old, new: now, reason: code, message, facts: facts ?? {} });
@@ -44,7 +44,7 @@ interface GateJob {
   overtaken: boolean;
 }
 
-/** A host to act on: kernel, files, one service, and the way there and back taking its time. */
+/** A fake host for the core to act on: a kernel, files and one service, with delays for each step and each outcome. */
 export class World {
   nowUs = 5_000_000;
   config: FailoverConfig = CONFIG;
@@ -52,7 +52,7 @@ export class World {
   report: ReportMessage | null = null;
   wakeAtUs = 0;
   alive = true;
-  /** Runs on over restarts. */
+  /** The persisted close, which survives restarts. */
   closedOnDisk: GrantName | null = null;
   readonly disk = new Map<string, { term: number; node: number }>();
   tables = false;
@@ -62,20 +62,20 @@ export class World {
   carrier: "up" | "down" | "missing" = "up";
   service: "stopped" | "running" | "failed" = "stopped";
   serviceAnswers = true;
-  /** How long it takes to end when it is asked to. */
+  /** How long the service takes to stop. */
   stopTakesUs = 0;
   foreign = false;
   witnessAnswers = true;
   otherIsOn = true;
-  /** Kinds of step that fail while they stand here. */
+  /** The kinds of step that currently fail. */
   readonly broken = new Set<Step["kind"]>();
-  /** Every grant that reached the core, to judge it by. */
+  /** Every grant that reached the core, for checking the invariants. */
   readonly delivered: GrantMessage[] = [];
   readonly log: Step[] = [];
   /** The names of all events, oldest first. */
   readonly events: string[] = [];
   readonly violations: string[] = [];
-  /** Delay of the nth operation, microseconds. */
+  /** Returns the delay of the next operation, in microseconds. */
   delayUs: () => number = () => 500;
   #queue: Operation[] = [];
   #order = 0;
@@ -88,7 +88,7 @@ export class World {
     this.input({ kind: "tick" });
   }
 
-  /** SIGKILL and a new process: what was under way may or may not have happened. */
+  /** Models SIGKILL and a new process. Steps that were in flight may or may not take effect. */
   restart(): void {
     this.#generation += 1;
     this.#gateJobs = [];
@@ -117,7 +117,7 @@ export class World {
     this.check();
   }
 
-  /** Lets the world go on until `untilUs`; the core is called when it asked to be. */
+  /** Advances the clock to `untilUs`, and calls the core whenever it asked to be woken. */
   runUntil(untilUs: number): void {
     for (let turns = 0; ; turns++) {
       if (turns > 20_000) throw new Error(`busy loop: ${JSON.stringify(this.log.slice(-6))}`);
@@ -147,7 +147,7 @@ export class World {
     this.runUntil(this.nowUs + durationUs);
   }
 
-  /** Our processes stand still; the kernel does not. */
+  /** Stalls Quorate's processes while the kernel keeps running. */
   freeze(durationUs: number): void {
     this.nowUs += durationUs;
     this.check();
@@ -161,7 +161,7 @@ export class World {
     return this.interface.has(address) && (!this.tables || this.isOpen(address));
   }
 
-  /** What must be true at every instant. */
+  /** Checks the invariants that must hold at every instant. */
   check(): void {
     for (const [address, { untilUs }] of this.interface)
       if (untilUs <= this.nowUs) this.interface.delete(address);
@@ -212,7 +212,7 @@ export class World {
         return;
       default: {
         const generation = this.#generation;
-        // Files are written by the process itself, and end with it; what a tool was told may still happen.
+        // The process writes files itself, so those steps end with it. An external tool may still finish its step.
         const own = ["persist-closed", "write-file", "remove-file"].includes(what.kind);
         this.#later(
           () => {
@@ -226,7 +226,7 @@ export class World {
     }
   }
 
-  /** The gate does one thing after the other; a renewal is two transactions with a clock reading between. */
+  /** Runs the gate's jobs one at a time. A renewal is two transactions with a clock reading in between. */
   #nextGateJob(): void {
     const job = this.#gateJobs[0];
     if (job === undefined || this.#gateBusy) return;
@@ -303,7 +303,7 @@ export class World {
     if (untilUs > lease) this.violations.push(`opened for longer than any lease: ${address}`);
   }
 
-  /** What must be true when a step is ordered. */
+  /** Checks the invariants that must hold when a step is ordered. */
   #evaluateOrder(what: Step): void {
     const newest = this.state.grant;
     switch (what.kind) {
@@ -325,12 +325,13 @@ export class World {
       case "remove-address": {
         const excused =
           this.broken.has("shut-gate") ||
-          // It failed before in this very release: then the address goes all the same.
+          // If closing the gate has already failed during this release, the address is removed anyway.
           this.state.troubles["gate-shut/shut-gate"] !== undefined ||
           this.broken.has("load-gate") ||
           !this.tables ||
           this.foreign;
-        // By what the core can know: it may go only when the gate is shut, unless it is to be put on anew.
+        // A node that is not master may remove an address only behind a closed gate. A master may remove it to add it
+        // again.
         const holding = this.state.holding !== null;
         if (!excused && !holding && this.isOpen(what.ip.address))
           this.violations.push("address went before the gate");
@@ -345,7 +346,7 @@ export class World {
     return this.state.closed !== null && compareGrantNames(grant, this.state.closed) <= 0;
   }
 
-  /** The kernel tells every change, whoever made it. */
+  /** The kernel reports every address change, including the core's own. */
   #tellChange(address: string, change: "added" | "removed"): void {
     this.#later(() => this.input({ kind: "changed", what: "address", address, change }));
   }
@@ -463,7 +464,7 @@ export function grantOf(nowUs: number, options: GrantOptions = {}): GrantMessage
   };
 }
 
-/** A grant every T/10, as the quorum-evaluator sends them. */
+/** Sends a grant every T/10 for this long, as the quorum-evaluator does. */
 export function granting(world: World, durationUs: number, options: GrantOptions = {}): void {
   const endUs = world.nowUs + durationUs;
   while (world.nowUs < endUs) {

@@ -14,12 +14,13 @@ import {
 import { isPromised } from "./words.ts";
 import { waitsUntil } from "../turn.ts";
 
-/** For so long another host may still come to take it, where all have said what they have. */
+/** For this many tokens another host may still become able to take the VM, even if all hosts have reported. */
 const PATIENCE_TOKENS = 3;
 
 /**
- * Machines of hosts that are being stopped: `beginMoves` takes off what can be moved; what cannot is shut down, all of it
- * at once, and is placed like any other when its host's disk says that it is over.
+ * Handles the VMs of stopping hosts that `beginMoves` cannot migrate live. They stay if their host is coming back soon.
+ * Otherwise they are all shut down at once, and each is placed like any other VM when its host has stored the placement
+ * as released.
  */
 export function clearStoppingHosts(turn: RelocatorTurn): void {
   noteStoppingHosts(turn);
@@ -32,7 +33,8 @@ export function clearStoppingHosts(turn: RelocatorTurn): void {
     if (!isLeaving(turn, entry.owner) || entry.moving !== null || entry.leavingFor !== null) continue;
     if (newest.record.wanted !== "running") continue;
     if (newest.record.unprotected !== undefined && !isPromised(newest.record)) continue;
-    // What counts on the watchdog of its host keeps that armed, and nobody feeds it meanwhile: all that runs there would go.
+    // A VM that relies on the watchdog keeps it armed, and nothing feeds it while the node is away, so the whole host
+    // would be reset.
     const comesBack = isBackSoon(turn, entry.owner) && !isPromised(newest.record);
     if (newest.record.storage === "local" && comesBack) continue;
     const copy = instanceAt(turn, entry.owner, vm);
@@ -64,7 +66,7 @@ function noteStoppingHosts(turn: RelocatorTurn): void {
   masterState.diskless = since(diskless, masterState.diskless);
 }
 
-/** Whether a host that stays may still turn out to have room. */
+/** Whether a host that is not stopping may still turn out to have capacity for the VM. */
 function mayStillBeTaken(turn: RelocatorTurn, entry: Owned, record: VmRecord): boolean {
   const { masterState, judgement, state, nowUs } = turn;
   const staying = judgement.members.filter((node) => !isLeaving(turn, node));
@@ -84,7 +86,7 @@ function cannotJustNow(turn: RelocatorTurn, node: NodeId, entry: Entry, record: 
   return !isReady || lacksStorage(turn, node, record) || lacksNetwork(turn, node, entry);
 }
 
-/** Why it does not go on elsewhere with its memory; null: it does, or may yet. */
+/** Returns why the VM cannot be migrated live, or null if it can or may yet be. */
 function whyNotLive(turn: RelocatorTurn, entry: Owned, newest: Kept): string | null {
   const { vm } = entry;
   if (turn.judgement.disarmed) return "automatic failover is off";
@@ -92,7 +94,7 @@ function whyNotLive(turn: RelocatorTurn, entry: Owned, newest: Kept): string | n
   if (newest.record.move === "restart" && isBackSoon(turn, entry.owner))
     return "it is set to restart when it moves";
   const sinceUs = turn.masterState.diskless[entry.owner];
-  // One slow write, as an upgrade brings them, is not worth a machine's memory.
+  // One slow write, as is common during an upgrade, is no reason to lose a VM's memory.
   if (sinceUs !== undefined)
     return waitsUntil(turn, sinceUs + STOP_PATIENCE_US) ? null : "the disk of that host takes no writes";
   if (entry.moveBroken) return turn.masterState.refusals[vm]?.why ?? "its live move failed";

@@ -8,22 +8,22 @@ import { samePlacement } from "./words.ts";
 import { hasFailed, sortedValues } from "../turn.ts";
 
 export interface Departure {
-  /** Machines that are still here, and what becomes of each. */
+  /** The VMs that the host still waits for, and what is happening to each. */
   left: { vm: VmId; now: string }[];
-  /** What this host waits for when none is here; null: nothing. */
+  /** What the host waits for once its own VMs are gone. Null if there is nothing to name. */
   waits: string | null;
   mayGo: boolean;
 }
 
 /**
- * Hosts are stopped one after the other, a moment apart, by whoever stops them all: so long those that would lose their
- * quorum are waited for, should they be next.
+ * An operator who stops all hosts stops them a moment apart. A stopping host therefore waits this long for hosts that
+ * would lose their quorum without it, in case they are stopped next.
  */
 const OTHERS_WAIT_US = 10_000_000;
 
 /**
- * Whether a host that is being stopped may leave the view. Not with machines of its own; nor while others that are being
- * stopped too need its vote: without a quorum a guest cannot be shut down, for its disk is out of reach.
+ * Decides whether a stopping host may leave the view. It may not while it has VMs to move or shut down, nor while other
+ * stopping hosts need its vote: without a quorum a guest cannot reach its disk, and so cannot shut down.
  */
 export function departureOf(
   host: VmHostState,
@@ -45,7 +45,7 @@ export function departureOf(
   const members = (relocator.judgement?.members ?? []).filter((node) => node !== config.node);
   const busy = members.filter((node) => hasMachines(relocator, node));
   if (busy.length === 0) return { left, waits: null, mayGo: true };
-  // Until then others that were told at the same moment have said so too.
+  // Within a token, hosts that were stopped at the same moment have reported that too.
   if (nowUs < leaving.sinceUs + config.tokenUs) return { left, waits: null, mayGo: false };
   const staying = members.filter((node) => !isLeaving({ state: relocator }, node));
   const votes = nodes.filter(({ id }) => staying.includes(id)).reduce((sum, each) => sum + each.votes, 0);
@@ -57,18 +57,24 @@ export function departureOf(
   return { left, waits, mayGo: false };
 }
 
-/** Once the others know that this node comes back to it; a disk that refuses or hangs holds up nobody. */
+/**
+ * A VM may stay behind once its record says on disk that the node will return. A disk that fails or hangs does not
+ * block the stop.
+ */
 function mayStay(host: VmHostState, facts: VmFacts, nowUs: number): boolean {
   const hangs = nowUs - (host.operations["records"]?.startedAtUs ?? nowUs) > STOP_PATIENCE_US;
   const isRefused = hangs || hasFailed(host, "records", "save-records");
-  // That it was shut down cannot be written: it starts elsewhere only when this node has gone and is fenced.
+  // The VM is shut down, but that cannot be stored. It can start elsewhere only after this node has left and is fenced.
   if (isRefused && facts.copy === null && facts.record?.released?.to === null) return true;
   if (!staysBehind(host, facts)) return false;
   const isNoted = facts.record?.returns !== true || facts.saved?.returns === true;
   return isNoted || isRefused;
 }
 
-/** Where a machine that was moved off this host still stands still: who moves it may be this host's own master. */
+/**
+ * Returns the node on which a VM that migrated from here is still paused. The master that must resume it may be this
+ * very node.
+ */
 function arrivingAt({ reports }: RelocatorState, { vm, record }: VmFacts): NodeId | undefined {
   const target = record?.released?.to;
   const isThere = (copy: InstanceReport) =>

@@ -1,4 +1,4 @@
-/** What the master must not start or resume because of the cluster's records (ADR 51). */
+/** The cases in which the cluster's records keep the master from starting or resuming a VM (ADR 51). */
 import { desiredOf, isOfPredecessor, lacksCommands } from "./desired.ts";
 import { block, type RelocatorTurn } from "./relocator-state.ts";
 import { hindrances, newestRecord } from "./survey.ts";
@@ -6,14 +6,18 @@ import { comparePlacements, isGivenUp } from "./words.ts";
 import type { VmId, VmRecord } from "@quorate/contracts";
 import { waitsUntil } from "../turn.ts";
 
-/** Until then the master may lack a command that was acknowledged under its predecessor. */
+/**
+ * Whether the cluster's records have been read in this term. Until then the master may lack a command that its
+ * predecessor acknowledged.
+ */
 export function isDesiredRead({ state, masterState }: RelocatorTurn): boolean {
   return state.desired === undefined || state.desired.term >= masterState.term;
 }
 
 /**
- * The record for an order, which says what commands it contains. Without `applied` a new placement would pass for the work
- * of an earlier version, and would outrank a command that the previous owner confirms while the new one is not heard.
+ * Returns the record to send with an order, with `applied` set to the commands that it contains. Without `applied`, a
+ * new placement would look like the work of an earlier version, and would outrank a command that the previous owner
+ * confirms while the new owner is not heard.
  */
 export function recordToOrder(turn: RelocatorTurn, vm: VmId): VmRecord | undefined {
   const { desired, reports } = turn.state;
@@ -21,12 +25,12 @@ export function recordToOrder(turn: RelocatorTurn, vm: VmId): VmRecord | undefin
   if (record === undefined || record.applied !== undefined || desired === undefined) return record;
   const entry = desiredOf(desired.vms, vm);
   if (entry !== undefined) return { ...record, applied: lacksCommands(record, entry) ? 0 : entry.serial };
-  // Beside an earlier version the records cannot be read, so there may be an entry whose commands are outdated.
+  // While any host runs an earlier version the records cannot be read, so an entry with outdated commands may exist.
   const isKnown = Object.values(reports).every(({ features }) => features?.includes("cluster-records"));
   return desired.term > 0 && isKnown ? { ...record, applied: 0 } : record;
 }
 
-/** Forgotten VMs that may still run somewhere, although this one has their UUID or their disks. */
+/** Returns the forgotten VMs whose UUID or disks this VM has, and which may still run somewhere. */
 function replacedBy(turn: RelocatorTurn, vm: VmId): VmId[] {
   const replaces = desiredOf(turn.state.desired?.vms ?? {}, vm)?.replaces ?? [];
   return replaces.filter((old) => {
@@ -35,10 +39,10 @@ function replacedBy(turn: RelocatorTurn, vm: VmId): VmId[] {
   });
 }
 
-/** Whether a start has to wait: for the records to be read, or for the end of a VM that this one replaces. */
+/** Whether a start has to wait, either for the records to be read or for the end of a VM that this one replaces. */
 export function waitsForDesired(turn: RelocatorTurn, vm: VmId): boolean {
   if (!isDesiredRead(turn)) {
-    // Reading takes milliseconds after every election, which is not worth a reason.
+    // Every election is followed by a read of some milliseconds, so no reason is recorded during the first token.
     if (waitsUntil(turn, turn.masterState.sinceUs + turn.state.config.tokenUs)) return true;
     const message = `${vm} waits: the master has not read the VM records from enough hosts yet, so it may lack a command.`;
     block(turn, vm, "VM_WAITS_FOR_RECORDS", message);
@@ -55,8 +59,8 @@ export function waitsForDesired(turn: RelocatorTurn, vm: VmId): boolean {
 }
 
 /**
- * Takes a forgotten VM from its host once another VM has its name, UUID or disks. An instance that is left of it is then
- * destroyed. To be shut down it would have to be resumed, and would write to the other VM's disks.
+ * Takes a forgotten VM from its owner once another VM has its name, UUID or disks. Any remaining instance is then
+ * destroyed. A clean shutdown would require resuming it, and it would write to the other VM's disks.
  */
 export function disownReplaced(turn: RelocatorTurn): void {
   const { state, masterState, known } = turn;

@@ -1,6 +1,6 @@
 /**
- * What the operator wants of a VM is stored by a quorum (`DesiredVm`); what runs is in its owner's record. These functions
- * combine the two, and say what each of them has to take over from the other (ADR 51).
+ * A quorum stores what the operator wants of a VM (an entry, `DesiredVm`), and the owner's record describes what runs.
+ * These functions merge the two, and determine what each must adopt from the other (ADR 51).
  */
 import {
   type DesiredVm,
@@ -19,42 +19,45 @@ interface Kept {
   record: VmRecord;
 }
 
-/** The fields of a record that commands set. An undefined value takes a policy back. */
+/** The fields of a record that commands set. An undefined value resets a policy. */
 export type VmSettings = Omit<VmRecord, "placement" | "revision" | "released" | "started" | "applied">;
 
-/** What a command sets without a new definition. */
+/** The fields that a command can set without a new definition. */
 const POLICIES: ReadonlySet<string> = new Set(["wanted", "prio", "move", "relocateAfterMs"]);
 
-/** The entry of that name. A VM may be called `constructor`. */
+/** Returns the entry with that name. It checks for an own property, because a VM may be called `constructor`. */
 export function desiredOf(desired: DesiredVms, vm: VmId): DesiredVm | undefined {
   return Object.hasOwn(desired, vm) ? desired[vm] : undefined;
 }
 
 export function lacksCommands(record: VmRecord, desired: DesiredVm): boolean {
   if ((record.applied ?? 0) >= desired.serial) return false;
-  // Only an earlier version writes a record without the field, and what it wrote later than the entry stands.
+  // Only an earlier version writes a record without `applied`. Such a record wins if it is at least as new as a
+  // confirmed entry.
   if (record.applied !== undefined) return true;
   return !desired.isConfirmed || compareRecords(record, desired.record) < 0;
 }
 
-/** Whether a host's own record, the newest that is known, shows every command. */
+/** Whether all commands have been carried out: the entry is confirmed, or the hosts' newest record contains them. */
 export function isDone(kept: Kept | undefined, desired: DesiredVm): boolean {
   return desired.isConfirmed || (kept !== undefined && !lacksCommands(kept.record, desired));
 }
 
-/** Whether the record is that of a VM which was forgotten, and whose name was then given to the desired one. */
+/** Whether the record belongs to a forgotten VM whose name was later given to the desired one. */
 export function isOfPredecessor(record: VmRecord, desired: DesiredVm): boolean {
   if (!lacksCommands(record, desired) || (record.applied ?? 0) >= desired.createdBy) return false;
   return comparePlacements(record.placement, desired.record.placement) <= 0;
 }
 
-/** The fields that commands have set since the one with the serial `applied`. */
+/** Returns the fields that were set by commands with a serial above `applied`. */
 export function settingsAfter(applied: number, { setBy, record }: DesiredVm): Partial<VmSettings> {
   const fields = Object.keys(setBy).filter((field) => (setBy[field] ?? 0) > applied);
   return Object.fromEntries(fields.map((field) => [field, record[field as keyof VmRecord]]));
 }
 
-/** The newest record of the hosts with all commands applied. The entry stands in when no such record is as new as it. */
+/**
+ * Returns the hosts' newest record with all commands applied, or the entry's own record if the hosts have none as new.
+ */
 export function withDesired(kept: Kept | undefined, desired: DesiredVm): Kept {
   if (kept === undefined || compareRecords(kept.record, desired.record) < 0)
     return { node: desired.node, record: desired.record };
@@ -63,16 +66,16 @@ export function withDesired(kept: Kept | undefined, desired: DesiredVm): Kept {
   const settings = settingsAfter(record.applied ?? 0, desired);
   const isNewVm = isOfPredecessor(record, desired);
   const snapshot = record.snapshot ?? null;
-  // The guest has written to a snapshot that the new definition does not know. Only its host can merge the two.
+  // The guest has written to a snapshot that the new definition lacks. Only its host can merge the two.
   if (!isNewVm && "definition" in settings && snapshot !== null && snapshot !== settings.snapshot) {
     const policies = Object.entries(settings).filter(([field]) => POLICIES.has(field));
     return { node, record: { ...record, ...Object.fromEntries(policies) } };
   }
-  // What may still run is fenced by the definition that it was started from.
+  // An instance that may still run is fenced according to the definition that it was started from.
   const started = record.started ?? { definition: record.definition, gated: record.gated };
   const runs = record.released === null && "definition" in settings ? { started } : {};
   const next = { ...record, ...settings, ...runs, applied: desired.serial };
-  // The old host is named for as long as only a proof about that host lets the VM start.
+  // The result names the old host for as long as the VM can start only after proof that this host is off.
   const isMoved = isNewVm && (record.released !== null || isGated(record) || next.storage === "local");
   if (!isMoved || node === desired.node) return { node, record: next };
   const { watchdogUs: _ofTheOldHost, ...moved } = next;
@@ -91,7 +94,7 @@ export interface VmCreation extends VmCommand {
   readonly renamedFrom?: VmId;
 }
 
-/** The entry after a command for a VM that exists. `kept`: the newest record of the hosts. */
+/** Returns the entry after a command for an existing VM. `stored` is the hosts' newest record. */
 export function afterCommand(
   kept: Kept | undefined,
   before: DesiredVm | undefined,
@@ -100,7 +103,8 @@ export function afterCommand(
   const current = before === undefined ? kept : withDesired(kept, before);
   if (current === undefined) throw new Error("a command for a VM that has no record");
   const serial = Math.max(before?.serial ?? 0, current.record.applied ?? 0) + 1;
-  // Commands that the record in the entry contains already need no marks: an older record is replaced as a whole.
+  // Commands that are done need no marks in `setBy`: the entry's record contains them, and replaces an older record as
+  // a whole.
   const open = before === undefined || isDone(kept, before) ? undefined : before;
   const { returns: _returns, suspended: _suspended, ...record } = current.record;
   const earlier = open === undefined ? {} : settingsAfter(kept?.record.applied ?? 0, open);
@@ -117,7 +121,7 @@ export function afterCommand(
   };
 }
 
-/** The entry of a new VM, whose name may have been that of a forgotten one. */
+/** Returns the entry of a new VM, which may reuse the name of a forgotten one. */
 export function afterCreation(
   kept: Kept | undefined,
   before: DesiredVm | undefined,
@@ -131,7 +135,7 @@ export function afterCreation(
   return { ...entry, node, createdBy: entry.serial, replaces: [...replaces], renamedFrom };
 }
 
-/** What of a record is worth a commit when it changes. Placements are not. */
+/** Returns the fields of a record whose change justifies a commit. The placement is not among them. */
 function lasting(record: VmRecord) {
   const {
     placement: _p,
@@ -147,8 +151,9 @@ function lasting(record: VmRecord) {
 }
 
 /**
- * The entry that follows the hosts' newest record: for a VM from before the cluster's records, for a command that is done,
- * and for a definition that followed the running VM. Null: the entry is as it should be. `mayRun`: of a replaced VM.
+ * Returns the entry updated from the hosts' newest record, or null if it needs no update. One is needed for a VM that
+ * predates the cluster's records, after a command is done, and after the definition was changed to match the running
+ * VM. `mayRun` tells whether a replaced VM may still run.
  */
 export function followingRecord(
   kept: Kept,
@@ -169,7 +174,7 @@ export function followingRecord(
   return { ...before, record, node: kept.node, serial, setBy, createdBy: 0, isConfirmed: true, replaces };
 }
 
-/** The host's place in the cluster, as far as it decides who writes a VM's record. */
+/** The facts about this host that decide whether it may write a VM's record. */
 export interface Writer {
   readonly node: NodeId;
   readonly nodes: readonly NodeId[];
@@ -177,8 +182,9 @@ export interface Writer {
 }
 
 /**
- * How this host has to change its record. `after`: it becomes the keeper, as the successor of that record. Null: the
- * commands are done, or are another host's to do. `kept`: the hosts' newest record, this host's own included.
+ * Returns the change that this host must make to its record, or null if the commands are done or are another host's
+ * job. A non-null `after` means that this host takes the record over, as the successor of that one. `stored` is the
+ * newest record of all hosts, including this one.
  */
 export function recordChange(
   kept: Kept | undefined,
@@ -192,13 +198,13 @@ export function recordChange(
   const { placement: _p, revision: _r, released: _e, started: _s, ...settings } = base;
   const record = { ...settings, ...settingsAfter(base.applied ?? 0, desired), applied: desired.serial };
   const isNewVm = !isBehind && isOfPredecessor(base, desired);
-  // The forgotten VM has to end first, under its own record.
+  // The forgotten VM must end first, under its own record.
   if (isNewVm && base.released === null) return null;
   if (current.node === writer.node && kept?.node === writer.node) {
     const isSamePlacement = comparePlacements(kept.record.placement, base.placement) === 0;
     if (isSamePlacement) return { record, after: null };
   }
-  // A host leaves the node list only when it is fenced, so what its gates held is over.
+  // A host is removed from the node list only after it is fenced, so its gated VMs are cut off.
   const isOrphan = !writer.nodes.includes(current.node);
   const isOver = base.released?.to === null || (isOrphan && base.released === null && isGated(base));
   const isIdle =

@@ -1,6 +1,6 @@
 /**
- * A forgotten VM that no gate holds may run on while its host is silent. Only its record, found by its name, keeps another
- * VM from starting on its disks, so that record must not be lost when the name is used again (ADR 51).
+ * A forgotten VM that is not gated may keep running while its host is silent. Only its record, which is found by name,
+ * keeps another VM from starting on its disks, so that record must survive the reuse of the name (ADR 51).
  */
 import type { NodeId, VmId } from "@quorate/contracts";
 import { desiredOf, type DesiredVms, isDone, isOfPredecessor } from "./desired.ts";
@@ -11,7 +11,7 @@ function mayRunUnfenced({ record }: Kept): boolean {
   return record.released === null && (!isGated(record) || record.unprotected !== undefined);
 }
 
-/** The managed VMs that have the UUID or a disk of this forgotten one, and wait for its end. */
+/** Returns the managed VMs that have the UUID or a disk of this forgotten VM and wait for it to end. */
 export function waitingSuccessors(forgotten: Kept, desired: DesiredVms): VmId[] {
   if (!mayRunUnfenced(forgotten)) return [];
   return Object.values(desired).flatMap(({ record, replaces = [] }) =>
@@ -19,7 +19,9 @@ export function waitingSuccessors(forgotten: Kept, desired: DesiredVms): VmId[] 
   );
 }
 
-/** Those of the hosts' records whose names belong to other VMs by now, while they may still write to their own disks. */
+/**
+ * Returns the hosts' records of VMs that may still write to their disks, although their names now belong to other VMs.
+ */
 export function shadowedRecords(ofHosts: Iterable<Kept>, desired: DesiredVms): Kept[] {
   return [...ofHosts].filter((kept) => {
     const entry = desiredOf(desired, kept.record.vm);
@@ -28,8 +30,8 @@ export function shadowedRecords(ofHosts: Iterable<Kept>, desired: DesiredVms): K
 }
 
 /**
- * The forgotten VMs that may still run, because their host has not confirmed the command. A host that was removed never
- * confirms anything.
+ * Returns the forgotten VMs that may still run because their host has not confirmed the command. Hosts that were
+ * removed from the node list are left out, since they never confirm anything.
  */
 export function forgottenVms(
   desired: DesiredVms,

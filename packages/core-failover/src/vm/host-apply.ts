@@ -23,22 +23,22 @@ import { cancellationOf } from "./host-migration.ts";
 
 /** QEMU's NBD client doubles the time between its attempts to reconnect, up to 16 s, and fails requests meanwhile. */
 const RECONNECT_US = 20_000_000;
-/** Keeps the wait before a resume at 400 ms, so that the guest runs soon after QEMU has reconnected. */
+/** Caps the delay before a resume at 400 ms, so that the guest runs soon after QEMU has reconnected. */
 const EXPECTED_RELAPSES_MAX = 3;
 
 type Outcome<Kind> = VmOutcome & { kind: Kind };
 
-/** Takes the answer to one step. An answer to a step nobody waits for is dropped. */
+/** Applies the outcome of one step. The outcome of a step that is no longer in flight is ignored. */
 export function takeVmOutcome(turn: VmTurn, id: number, outcome: VmOutcome): void {
   const { state } = turn;
   const landed = land(state, id);
   if (landed === null) return;
   const { key, operation } = landed;
   if (outcome.kind === "failed") {
-    // A migration that this host cancelled is no fault of the host.
+    // A migration that this host cancelled does not count as a failed step.
     const cancellation = cancellationOf(state, operation);
     if (cancellation !== null) return applyFailed(turn, operation, cancellation);
-    // A shut voids the renewal under way. The gates of other machines must not wait for that as for a fault.
+    // A close voids the renewal in flight. That must not cause a back-off, which would delay the gates of other VMs.
     if (!operation.overtaken) noteTrouble(turn, key, operation.step.kind, outcome.error);
     return applyFailed(turn, operation, outcome.error);
   }
@@ -56,7 +56,7 @@ export function takeVmOutcome(turn: VmTurn, id: number, outcome: VmOutcome): voi
     case "armed":
       turn.state.watchdogLooked = true;
       forgetWatchdogTroubles(turn);
-      // From when it was asked for: it was fed then, or later.
+      // The start of the operation is a safe lower bound for when the watchdog was fed.
       turn.state.watchdog = { timeoutUs: outcome.timeoutUs, fedAtUs: operation.startedAtUs };
       return;
     default:
@@ -74,7 +74,8 @@ function applyDone(turn: VmTurn, operation: VmOperation): void {
     case "cancel-migration":
     case "announce-copy":
     case "arm-watchdog":
-      // These answer with what they saw; a migration says itself how it ended.
+      // A plain "done" changes nothing for these steps. The end of a migration comes with the outcome of
+      // `migrate-copy`.
       return;
     case "adopt-watchdog":
       turn.state.watchdogLooked = true;
@@ -94,7 +95,7 @@ function applyDone(turn: VmTurn, operation: VmOperation): void {
       return;
     case "reset-storage": {
       const facts = factsFor(turn.state, step.vm);
-      // A gate that was opened meanwhile has new connections, or the old ones.
+      // If the gate was opened meanwhile, the VM may have connections again, so the reset proves nothing.
       if (facts.storage === "dirty" && turn.nowUs >= facts.openUntilUs) facts.storage = "clean";
       return;
     }
@@ -104,7 +105,7 @@ function applyDone(turn: VmTurn, operation: VmOperation): void {
     case "resume-copy":
       factsFor(turn.state, step.vm).unannounced = true;
       setSuspended(factsFor(turn.state, step.vm), false);
-      // Its disk may have paused it again before this answer, while no look at it counted.
+      // A disk error may have paused the VM again already, and inspections ignored it while the resume was in flight.
       turn.state.instancesStale = true;
       return setInstance(turn, step.vm, "running");
     case "pause-copy":
@@ -114,7 +115,7 @@ function applyDone(turn: VmTurn, operation: VmOperation): void {
       const facts = factsFor(turn.state, step.vm);
       if (facts.copy === null) return;
       setInstance(turn, step.vm, "ended");
-      // A guest that shut down may leave something behind all the same.
+      // A guest that shut down cleanly may still leave something behind, so it is destroyed as well.
       facts.destroyed = step.kind === "destroy-copy";
       return;
     }
@@ -147,21 +148,23 @@ function setInstance(turn: VmTurn, vm: string, state: InstanceState): void {
 }
 
 /**
- * What a copy wrote against a shut gate, after its connections were reset, may wait in new ones: once it stops, again. One
- * that was paused is no better: anybody can have resumed it since, and it can have written before it was ended.
+ * Marks the storage connections dirty again when an instance is not running. After a reset, its writes against the
+ * closed gate may be queued in new connections. That holds for a paused instance too: anything may have resumed it
+ * since, and it may have written before it ended.
  */
 function distrust(facts: VmFacts): void {
   if (facts.storage === "clean" && facts.copy?.state !== "running") facts.storage = "dirty";
 }
 
-/** A shut counts for what no older renewal, of this life or the last, can open again. */
+/** A close counts only where no older renewal, of this incarnation or the previous one, can reopen the gate. */
 function applyClose(turn: VmTurn, operation: VmOperation, vms: readonly string[]): void {
   const { state, nowUs, timing } = turn;
   if (operation.startedAtUs < state.startedAtUs + timing.permitUs) return;
   for (const vm of vms) {
     const facts = state.vms[vm];
     if (facts === undefined || renews(state.operations["gates"], vm)) continue;
-    // Until now something may have left: by an opening of this life, or of the last, of which this one knows nothing.
+    // Traffic may have passed until now, through an opening by this incarnation or an unknown one by the previous
+    // incarnation.
     facts.quietSinceUs = Math.max(facts.quietSinceUs, Math.min(nowUs, facts.openUntilUs));
     facts.openUntilUs = 0;
     facts.isEndless = false;
@@ -175,27 +178,27 @@ function applyRenewed(turn: VmTurn, operation: VmOperation, leaseEndUs: number):
   if (step.kind !== "renew-gates" || turn.nowUs >= leaseEndUs) return;
   for (const { vm, network, storage, endless } of step.open) {
     const facts = turn.state.vms[vm];
-    // It may have been committed before or after the shut.
+    // An overtaken renewal may have been committed before or after the close.
     if (facts === undefined || operation.overtaken) continue;
     if (facts.open.storage && facts.keptUntilUs > 0 && !facts.isEndless) noteGap(turn, facts, operation);
     if (network && !facts.open.network) {
       const message = `${vm} is connected to its network and storage here.`;
       turn.say("VM_REACHABLE", message, { vm, storages: facts.record?.storages.join(" ") ?? "" });
     }
-    // While it was shut the guest may have met a dead connection and been paused for it; whoever tells us may be late.
+    // While the gate was closed, QEMU may have paused the guest on a dead connection, and the notification may be late.
     if (storage && !facts.open.storage && facts.copy?.state === "running") turn.state.instancesStale = true;
     const hasRun = facts.copy?.state === "running" || facts.copy?.state === "paused";
     if (storage && !facts.open.storage && hasRun) facts.reconnectsUntilUs = turn.nowUs + RECONNECT_US;
     facts.open = { network, storage };
     facts.keptUntilUs = leaseEndUs;
     facts.isEndless = endless === true;
-    // It has taken the place of an endless opening, and none of those can come after it.
+    // This opening has replaced an endless one, and no endless renewal can take effect after it.
     if (endless !== true && facts.openUntilUs === ENDLESS_US && operation.startedAtUs >= facts.endlessDueUs)
       facts.openUntilUs = leaseEndUs;
   }
 }
 
-/** The lease ran on, but this renewal came after the last opening had run out. */
+/** Records a gap if this renewal began after the previous opening had expired, although the lease was still valid. */
 function noteGap(turn: VmTurn, facts: VmFacts, { startedAtUs }: VmOperation): void {
   const { vm, keptUntilUs } = facts;
   if (startedAtUs < keptUntilUs) return;
@@ -203,7 +206,7 @@ function noteGap(turn: VmTurn, facts: VmFacts, { startedAtUs }: VmOperation): vo
   const message = `${vm} was cut off from network and storage for about ${ms} ms, because this host was too busy to keep them open.`;
   turn.say("VM_GATE_LATE", message, { vm, ms });
   facts.open = { network: false, storage: false };
-  // If its disk has paused it, that was why: it is resumed at once, however often.
+  // The gap explains any pause for a disk error, so the VM is resumed at once, without back-off.
   facts.relapses = null;
 }
 
@@ -212,7 +215,7 @@ function applyFailed(turn: VmTurn, operation: VmOperation, error: StepError): vo
   switch (step.kind) {
     case "start-copy":
     case "receive-copy":
-      // Whatever came of it is taken away; the placement is over, the master decides on the next one.
+      // Whatever the attempt left behind is destroyed. The placement is over, and the master decides on the next one.
       return fail(turn, step.vm, error, "ended");
     case "migrate-copy":
       factsFor(turn.state, step.vm).migration = null;
@@ -229,7 +232,8 @@ function applyFailed(turn: VmTurn, operation: VmOperation, error: StepError): vo
       turn.state.instancesStale = true;
       return;
     case "reset-storage":
-      // Open though it should have run out: left so for a record that is lost since.
+      // The gate is open although it should have expired, so it was opened without an end for a record that has since
+      // been lost.
       if (error.code === "GATE_OPEN" && isGateClosed(factsFor(turn.state, step.vm), turn.nowUs))
         factsFor(turn.state, step.vm).openUntilUs = ENDLESS_US;
       return;
@@ -242,7 +246,7 @@ function applyFailed(turn: VmTurn, operation: VmOperation, error: StepError): vo
     case "disarm-watchdog":
       return;
     case "feed-watchdog":
-      // What cannot be fed may have been lost: taking it over again finds out.
+      // A watchdog that cannot be fed may have been lost. Adopting it again finds that out.
       turn.state.watchdog = null;
       turn.state.watchdogLooked = false;
       return;
@@ -255,7 +259,7 @@ function fail(turn: VmTurn, vm: VmId, error: StepError, state: "ended" | "runnin
   const facts = factsFor(turn.state, vm);
   if (facts.copy === null) return;
   const { placement } = facts.copy;
-  // Only the source of a live move runs on after its failure.
+  // Only the source of a live migration keeps running after a failure.
   const move = state === "running" ? facts.migrationTried : null;
   const isMove = move !== null || facts.copy.state === "incoming";
   const hint = isMove ? { hint: error.hint } : {};
@@ -275,7 +279,7 @@ function applyInstancesSeen(
   const seen = new Map(copies.map((copy) => [copy.vm, copy]));
   for (const vm of new Set([...Object.keys(state.vms), ...seen.keys()].sort())) {
     const facts = factsFor(turn.state, vm);
-    // What was ordered while we looked is known better by its own answer.
+    // The outcome of an operation in flight on this instance is more reliable than the inspection.
     if (state.operations[`copy:${vm}`] !== undefined) continue;
     const look = seen.get(vm);
     if ((facts.copy?.sinceUs ?? 0) > operation.startedAtUs) state.instancesStale = true;
@@ -292,18 +296,19 @@ const END_WORDS = {
   panicked: "crashed: its guest panicked",
 } as const;
 
-/** What is wanted to run is started again, whoever ended it. */
+/** Handles an instance that has disappeared. A VM that should run is started again, whatever ended it. */
 function noteEnd(turn: VmTurn, facts: VmFacts, how: InstanceEnd): void {
   const { vm, copy } = facts;
   if (copy === null || copy.state === "ended" || copy.state === "moved-out") return;
-  // It comes into being when its source begins to send.
+  // The target's instance appears only when the source begins to send.
   if (copy.state === "incoming") return;
   if (isUnmanaged(turn.state, facts)) return setInstance(turn, vm, "ended");
   const remedy =
     how === "died" || how === "panicked" ? "" : ` To keep it off: quorate vm stop ${quotedForShell(vm)}`;
   const message = `${vm} ${END_WORDS[how]}.`;
   turn.say("VM_ENDED", message + remedy, { vm, how });
-  // A host that is being shut down shuts its guests down first: only of others it is known that they can go on here.
+  // A host that is shutting down shuts its guests down first, so only the other kinds of end suggest a restart on this
+  // host.
   const code = how === "shut-down" || how === "saved" ? "VM_SHUT_DOWN" : "VM_ENDED";
   if (copy.placement !== null)
     facts.failure = { vm, placement: copy.placement, code, message: `It ${END_WORDS[how]}.` };
@@ -315,7 +320,10 @@ function takeSeen(turn: VmTurn, facts: VmFacts, look: SeenInstance): void {
   takeGuestFault(turn, facts, look);
 }
 
-/** Resuming such a guest would not revive it, and would hide its state from other monitoring. */
+/**
+ * Holds a guest that has panicked or hung. Resuming it would not revive it, and would hide its state from other
+ * monitoring.
+ */
 function takeGuestFault(turn: VmTurn, facts: VmFacts, { pausedBy }: SeenInstance): void {
   const { vm, copy } = facts;
   if (copy === null || copy.pausedBy === pausedBy) return;
@@ -340,23 +348,24 @@ function takeState(
   const { vm, copy, record } = facts;
   if (copy === null) {
     const ours = record !== null && record.released === null;
-    // An earlier life's pause is ours to end; of an older version's nobody knows, and it knew no other.
+    // A pause by an earlier incarnation is not held, so this one resumes it. The same goes for the record of an older
+    // version, which lacks `suspended` and treated every pause as its own.
     const held = ours && isHeld === true && record.suspended === false;
     facts.copy = { state: seen, placement: ours ? record.placement : null, sinceUs: nowUs, held };
     facts.destroyed = false;
-    // What became of it before this life is not known; an open gate would tell.
+    // The instance's history before this incarnation is unknown. Finding its gate still open clears this flag.
     facts.wasOut = true;
     if (!ours) turn.say("VM_FOREIGN", `${vm} runs here, but Quorate did not start it.`, { vm });
     return;
   }
-  // A copy that ended and is there again was started by somebody else.
+  // An instance that ended and has reappeared was started outside Quorate.
   if (copy.state === "ended" && !isUnmanaged(turn.state, facts)) {
     if (seen === "running" || seen === "paused") facts.destroyed = false;
     return;
   }
   if (copy.state === seen) return;
   const stopped = copy.state === "running" && seen === "paused";
-  // Libvirt may carry a pause of ours out long after we gave it up.
+  // libvirt may carry out this host's own pause long after the request was given up.
   const held = stopped && isHeld === true && record?.suspended !== true;
   if (stopped && isHeld !== true && pausedBy === undefined) noteRelapse(turn, facts);
   if (pausedBy === undefined && (held || copy.held === true)) notePause(turn, facts, held);
@@ -364,7 +373,7 @@ function takeState(
   distrust(facts);
 }
 
-/** Whoever paused it does not tell us; it is on disk that it was not us. */
+/** Records a pause or resume from outside Quorate. The record notes on disk that this host did not pause the VM. */
 function notePause(turn: VmTurn, facts: VmFacts, held: boolean): void {
   const { vm } = facts;
   if (held) setSuspended(facts, false);
@@ -374,7 +383,10 @@ function notePause(turn: VmTurn, facts: VmFacts, held: boolean): void {
   turn.say("VM_PAUSED", message, { vm, held });
 }
 
-/** A guest that pauses itself for an error of its disk, say, does so again as soon as it is resumed. */
+/**
+ * Counts consecutive pauses by QEMU. A guest that was paused for a disk error, for example, pauses again as soon as it
+ * is resumed.
+ */
 function noteRelapse(turn: VmTurn, facts: VmFacts): void {
   const { nowUs } = turn;
   const { vm, relapses: known } = facts;
@@ -391,17 +403,20 @@ function noteRelapse(turn: VmTurn, facts: VmFacts): void {
 
 const LONGEST_LEASE_US = 86_400_000_000;
 
-/** Open after a restart: the lease under which it was opened still runs, and with it the word of a master. */
+/**
+ * Adopts gates that are still open after a restart. Their lease has not lapsed, so the master's confirmation still
+ * holds.
+ */
 function applyGatesSeen(turn: VmTurn, outcome: Outcome<"gates-seen">): void {
   const { state, nowUs } = turn;
   state.gatesSeen = true;
   for (const { vm, network, storage, remainingUs } of outcome.open) {
     const facts = factsFor(turn.state, vm);
     if (remainingUs <= 0 || facts.storage !== "dirty" || facts.open.storage) continue;
-    // A predecessor with a longer token may have left it open for longer than ours lasts.
+    // An earlier incarnation with a longer token may have opened the gate for longer than the current token.
     facts.openUntilUs = Math.max(facts.openUntilUs, nowUs + remainingUs);
     const { record } = facts;
-    // Without an end it proves nothing of a lease.
+    // An endless opening proves nothing about a lease.
     if (facts.openUntilUs === ENDLESS_US) {
       if (!isUnprotected(facts) || !storage) continue;
       facts.open = { network, storage };

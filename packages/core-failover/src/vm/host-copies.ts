@@ -33,7 +33,7 @@ import { beginMigration, cancelMigration, giveUpStalled, planAnnouncement } from
 const RESUME_FIRST_US = 200_000;
 const RESUME_MOST_US = 10_000_000;
 
-/** Has the copies looked at: first, from time to time, and when they may have changed. */
+/** Orders an inspection of the instances at start-up, periodically, and whenever they may have changed. */
 export function planLook(turn: VmTurn): void {
   const { state, nowUs } = turn;
   if (state.instancesSeenAtUs === null && areGatesFirst(state, nowUs))
@@ -42,14 +42,14 @@ export function planLook(turn: VmTurn): void {
   if (state.instancesSeenAtUs !== null) wakeAt(turn, lookAtUs);
   if (state.instancesSeenAtUs === null || state.instancesStale || nowUs >= lookAtUs) {
     const vms = sortedValues(state.vms).flatMap(({ vm, copy }) => (copy === null ? [] : vm));
-    // Now, and not with the answer: what changes while it is looked at may not be in that.
+    // The flag is cleared now and not with the outcome, because the outcome may miss a change during the inspection.
     if (orderStep(turn, LOOK_KEY, { kind: "inspect-copies", vms })) state.instancesStale = false;
   }
 }
 
 /**
- * Until what a predecessor left open has been renewed, for a token at most: looking starts processes, and on a busy host those
- * would take the time that its leases have left.
+ * Whether the first inspection must wait, for a token at most, until the gates that an earlier incarnation left open
+ * are renewed. An inspection spawns processes, which on a busy host could use up the time that those gates have left.
  */
 function areGatesFirst(state: VmHostState, nowUs: number): boolean {
   const { vms, gatesSeen, operations, startedAtUs, config } = state;
@@ -57,10 +57,10 @@ function areGatesFirst(state: VmHostState, nowUs: number): boolean {
   return !gatesSeen || operations["gates"] !== undefined || hasFailed(state, "gates", "renew-gates");
 }
 
-/** Compares what is ordered with what is there, machine by machine, and orders what is missing. */
+/** Compares each VM's order with its instance, and orders the steps that are missing. */
 export function planInstances(turn: VmTurn): void {
   const { state } = turn;
-  // Nothing is done to a copy before this life has looked which are here.
+  // No instance is touched before this incarnation has inspected which ones exist.
   const all = state.instancesSeenAtUs === null ? [] : sortedValues(state.vms);
   for (const facts of all) {
     const held = state.orders[facts.vm];
@@ -87,11 +87,11 @@ function key(facts: VmFacts): string {
 function planVm(turn: VmTurn, facts: VmFacts, held: HeldOrder): void {
   const order = orderWhileLeaving(turn, facts, held.order);
   if (order === null) return;
-  // A placement that is over is over for its orders too: what runs here since was started by somebody else, and is
-  // taken away, or left alone, when the master knows of it.
+  // Orders for a released placement are ignored. Any instance that has appeared since was started outside Quorate, and
+  // the master decides whether to destroy it once it has been reported.
   if (order.kind !== "destroy" && isOver(facts, order.placement)) return;
   if (order.kind === "destroy") return retire(turn, facts);
-  // A copy that was not made under this placement is taken away first.
+  // An instance that does not belong to this placement is destroyed first.
   if (facts.copy !== null && !samePlacement(facts.copy.placement, order.placement))
     return retire(turn, facts);
   if (order.kind === "run") return planRun(turn, facts, order, held.notBeforeUs);
@@ -108,7 +108,7 @@ function planVm(turn: VmTurn, facts: VmFacts, held: HeldOrder): void {
   }
 }
 
-/** A placement is one start: what was released under it is not started again. */
+/** A placement allows one start, so a VM is never started again under a released placement. */
 function isOver({ record }: VmFacts, placement: PlacementName): boolean {
   return record !== null && record.released !== null && samePlacement(record.placement, placement);
 }
@@ -118,9 +118,9 @@ function planRun(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "run" },
   const known = facts.record;
   if (known !== null && comparePlacements(known.placement, order.placement) > 0) return;
   const current = known !== null && samePlacement(known.placement, order.placement);
-  // What was left open for the last run is shut before the record forgets it.
+  // The endless gate of the previous, unprotected run must be closed before the record forgets it.
   if (!current && known?.unprotected !== undefined) return;
-  // A word of a master under a lease that runs, or nothing is claimed, started or resumed (INV-7).
+  // Nothing is claimed, started or resumed without a master's confirmation under a valid lease (INV-7).
   if (!samePlacement(facts.confirmed, order.placement)) return;
   const { copy } = facts;
   if (!current) {
@@ -135,14 +135,16 @@ function planRun(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "run" },
   }
   if (copy !== null) {
     if (copy.state === "migrating") cancelMigration(turn, facts);
-    // Its gate ran out under it; what it had sent by then must not come later than what it sends now.
+    // The gate expired while the VM was active. Its old connections are reset, so that old writes cannot arrive after
+    // new ones.
     if ((copy.state === "running" || copy.held === true) && facts.storage === "dirty")
       resetStorage(turn, facts);
-    // A pause that was given up may still take effect: after a resume it cannot, and is forgotten on disk, not before.
+    // A pause that was given up may still take effect. Only a resume rules that out, so `suspended` stays on disk until
+    // then.
     const isOurs = copy.state === "running" && facts.record?.suspended === true;
     if ((copy.state === "paused" && copy.held !== true) || copy.state === "incoming-complete" || isOurs)
       resume(turn, facts);
-    // The migration broke off: what has arrived is of no use.
+    // The migration was aborted, and the memory that has arrived is useless.
     if (copy.state === "incoming") retire(turn, facts);
     return;
   }
@@ -160,14 +162,16 @@ function planRun(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "run" },
 }
 
 /**
- * The record of the machine as this host's own. What this host was told of it after the master had read its record is not
- * lost by the order; a promise of either is kept. A master of the released version leaves out what it does not know.
+ * Builds the record with which this host claims the VM. Changes that this host stored after the master read its record
+ * are retained, and so is a watchdog guarantee in either record. A master of the released version omits the fields that
+ * it does not know.
  */
 function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): VmRecord {
   const own = facts.record;
   const newest = own !== null && compareRecords(own, ordered) > 0 ? own : ordered;
   const { returns: _elsewhere, unprotected: _ofThatRun, firstNode: _used, ...record } = newest;
-  // A copy that is there already, which a live move brought, say, is what its source started.
+  // An instance that already exists, for example after a live migration, runs with the definition that its source
+  // started.
   const fresh = { definition: record.definition, gated: record.gated };
   const started = facts.copy === null ? fresh : (ordered.started ?? fresh);
   const promise = promiseOf(own?.watchdogUs, ordered.watchdogUs);
@@ -176,7 +180,7 @@ function claimOf(facts: VmFacts, ordered: VmRecord, placement: PlacementName): V
   return { ...record, ...snapshot, ...promise, placement, started, released: null, suspended: false };
 }
 
-/** The placement comes to nothing here: what was promised of the machine cannot be kept on this host. */
+/** Fails the placement, because this host cannot honour the VM's watchdog guarantee. */
 function refuse(turn: VmTurn, facts: VmFacts, record: VmRecord): void {
   const { placement } = record;
   facts.record = record;
@@ -194,8 +198,8 @@ function noteUnguarded(turn: VmTurn, facts: VmFacts, record: VmRecord, placement
 }
 
 /**
- * What was promised of it is not kept any more: while the lease still runs it is taken away, and the master starts it
- * where it is kept. Running on it would be a second one when this host falls silent.
+ * Destroys a VM whose watchdog has been lost, while the lease is still valid, so that the master starts it on a host
+ * that has one. Otherwise the VM could run twice if this host went silent.
  */
 function endUnguarded(turn: VmTurn, facts: VmFacts): void {
   const { record, copy, vm } = facts;
@@ -206,16 +210,19 @@ function endUnguarded(turn: VmTurn, facts: VmFacts): void {
     turn.say("WATCHDOG_LOST", message, { vm });
   }
   noteUnguarded(turn, facts, record, record.placement);
-  // Its one start is spent, had it begun or not.
+  // The placement's one start counts as used, whether or not it had begun.
   facts.begun = { placement: record.placement, started: true };
   retire(turn, facts);
 }
 
-/** Old connections are gone first, then the storage is reachable, then the machine runs; its network comes last. */
+/**
+ * Resumes in a fixed order: old connections are reset, the storage gate opens, the VM runs, and the network gate opens
+ * last.
+ */
 function resume(turn: VmTurn, facts: VmFacts): void {
   const { record } = facts;
   if (!isClaimed(facts) || record === null) return;
-  // A new life feeds the watchdog before it lets anything run on that needs it.
+  // A new incarnation feeds the watchdog before it resumes a VM that relies on it.
   if (!isGuarded(turn, record)) return;
   if (facts.storage === "dirty") return resetStorage(turn, facts);
   const dueUs = resumeAtUs(facts);
@@ -223,7 +230,7 @@ function resume(turn: VmTurn, facts: VmFacts): void {
   if (facts.open.storage) orderStep(turn, key(facts), { kind: "resume-copy", vm: facts.vm });
 }
 
-/** The first time at once; one that pauses itself again and again is resumed later and later. */
+/** The first resume is immediate. A VM that keeps pausing is resumed with exponential back-off. */
 function resumeAtUs({ relapses }: VmFacts): number {
   if (relapses === null || relapses.times < 2) return 0;
   return relapses.atUs + backOffUs(RESUME_FIRST_US, RESUME_MOST_US, relapses.times - 2);
@@ -233,7 +240,7 @@ function planStop(turn: VmTurn, facts: VmFacts): void {
   const { vm } = facts;
   const state = facts.copy?.state;
   if (state === "migrating") cancelMigration(turn, facts);
-  // A guest that has panicked or hangs would not shut down.
+  // A guest that has panicked or hung would not react to a shutdown request.
   if (facts.copy?.pausedBy !== undefined) return retire(turn, facts);
   if (state === "paused") resume(turn, facts);
   if (state === "incoming" || state === "incoming-complete") retire(turn, facts);
@@ -245,14 +252,14 @@ function planStop(turn: VmTurn, facts: VmFacts): void {
 }
 
 function planIncoming(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "incoming" }): void {
-  // What an older copy left in its connections must not pass when the storage is opened for this one to look.
+  // Writes that an older instance left in its connections must not pass when the storage gate opens for the target.
   if (facts.storage === "dirty") return resetStorage(turn, facts);
   if (facts.copy !== null || samePlacement(facts.receiveTried, order.placement)) return;
   const { record, from, placement } = order;
   const guard = guardOf(turn, record, isGated(record));
   if (guard === "awaited") return;
   if (guard === "missing") {
-    // The machine is its source's: no record of ours says otherwise.
+    // No record is written, because the VM still belongs to the source.
     facts.receiveTried = placement;
     return noteUnguarded(turn, facts, record, placement);
   }
@@ -277,28 +284,34 @@ function planMigrate(turn: VmTurn, facts: VmFacts, order: VmOrder & { kind: "mig
 }
 
 function resetStorage(turn: VmTurn, facts: VmFacts): void {
-  // A reset while bytes may still pass proves nothing.
+  // A reset proves nothing while the gate may still pass traffic.
   if (!isGateClosed(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
   orderStep(turn, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm });
 }
 
-/** Nothing is destroyed or reset for an unmanaged domain that has ended: its owner may be starting it again. */
+/**
+ * Forgets an unmanaged domain that has ended. Nothing is destroyed or reset, because its administrator may be starting
+ * it again.
+ */
 function dropUnmanaged(turn: VmTurn, facts: VmFacts): void {
-  // It may be a managed VM whose record was lost, and whose gate an earlier run of this process left open.
+  // It may be a managed VM whose record was lost, and whose gate an earlier incarnation left open.
   if (!isGateClosed(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
   if (!isQuiet(turn, facts)) return;
   facts.copy = null;
   facts.wasOut = false;
 }
 
-/** Takes a copy away for good: gate, copy, connections, in this order; each only after the one before is sure. */
+/**
+ * Removes an instance for good: it closes the gate, destroys the instance and resets its connections. Each stage waits
+ * until the previous one is certain.
+ */
 function retire(turn: VmTurn, facts: VmFacts): void {
   if (facts.copy === null) return;
   if (samePlacement(facts.confirmed, facts.copy.placement)) facts.confirmed = null;
   if (!isGateClosed(facts, turn.nowUs)) return wakeAt(turn, facts.openUntilUs);
   if (facts.copy.state === "migrating") {
     cancelMigration(turn, facts);
-    // A move that waits for a silent storage heeds nothing until that connection has ended.
+    // A migration that is blocked on a silent storage ignores the cancellation until that connection is reset.
     if (facts.storage === "dirty" && turn.state.unserved[facts.vm] !== undefined) resetStorage(turn, facts);
   }
   if (turn.state.operations[key(facts)] !== undefined) return;
@@ -314,8 +327,8 @@ function retire(turn: VmTurn, facts: VmFacts): void {
 }
 
 /**
- * Whether nothing that it sent can still be on its way: who answers "none" says that too. The source of a live
- * migration waits for nothing: it stopped only when everything that it wrote was acknowledged.
+ * Whether nothing that the instance sent can still be in transit, which a report of no instance also asserts. The
+ * source of a live migration need not wait, because it stopped only after all its writes were acknowledged.
  */
 function isQuiet(turn: VmTurn, facts: VmFacts): boolean {
   const atUs = facts.quietSinceUs + turn.state.config.storageSettleUs;
@@ -324,7 +337,10 @@ function isQuiet(turn: VmTurn, facts: VmFacts): boolean {
   return false;
 }
 
-/** Without a lease and a word, nothing of ours runs on. The gate is shut first; when it cannot be, it runs out. */
+/**
+ * Pauses a managed VM that has no confirmation under a valid lease. This waits until its gate has been closed or has
+ * expired.
+ */
 function suspendUnconfirmed(turn: VmTurn, facts: VmFacts): void {
   const { state, nowUs } = turn;
   const { copy, record } = facts;
@@ -338,8 +354,9 @@ function suspendUnconfirmed(turn: VmTurn, facts: VmFacts): void {
 }
 
 /**
- * Taken under care while it ran as libvirt's own: under this host's lease it runs on until a master has spoken of it. As no
- * gate holds it, nobody starts another before this host is proved to be off.
+ * Whether the VM was already running under libvirt when it became managed, and has no order yet. It keeps running under
+ * this host's lease. That is safe because it is not gated, so no master starts it elsewhere until this host is proven
+ * off.
  */
 function isJustTaken({ state, nowUs }: VmTurn, { vm, record, wasOut }: VmFacts): boolean {
   if (record === null || !samePlacement(record.placement, FIRST_PLACEMENT)) return false;
@@ -347,14 +364,17 @@ function isJustTaken({ state, nowUs }: VmTurn, { vm, record, wasOut }: VmFacts):
   return isUnheld && state.orders[vm] === undefined && leaseVerdict(state, nowUs) === "yes";
 }
 
-/** That it is our pause is on disk first, or the next life would take it for somebody else's and leave it alone. */
+/**
+ * Stores `suspended` before pausing, or the next incarnation would take the pause for a foreign one and never resume
+ * the VM. If the write fails, the VM is paused anyway.
+ */
 function suspend(turn: VmTurn, facts: VmFacts): void {
   setSuspended(facts, true);
   const isTold = facts.saved?.suspended === true || hasFailed(turn.state, "records", "save-records");
   if (isTold) orderStep(turn, key(facts), { kind: "pause-copy", vm: facts.vm });
 }
 
-/** Nothing is left of what was owned: the placement is over, and the disk says so before anybody is told. */
+/** Releases the placement once nothing of the VM is left. The release is reported only after it is on disk. */
 function releaseWhatIsOver(turn: VmTurn, facts: VmFacts): void {
   const { record, copy } = facts;
   if (record === null || record.released !== null || copy !== null || record.unprotected !== undefined)
@@ -362,10 +382,11 @@ function releaseWhatIsOver(turn: VmTurn, facts: VmFacts): void {
   if (turn.state.operations[key(facts)] !== undefined) return;
   const order = turn.state.orders[facts.vm]?.order;
   const isRun = order?.kind === "run" && samePlacement(order.placement, record.placement);
-  // A host that is being stopped starts nothing: another one can.
+  // A stopping host starts nothing, and releases the placement so that another host can.
   const stillWanted = isRun && turn.state.leaving === null;
   if (stillWanted && isToBegin(facts, record.placement)) return;
-  // Found gone after a start of this process: the last life, or the last boot, may have sent something just before.
+  // If the instance was found gone at start-up, it may have sent something just before this process or the host
+  // restarted.
   if (!isQuiet(turn, facts)) return;
   facts.record = { ...record, started: null, released: { to: facts.movedTo } };
   facts.movedTo = null;

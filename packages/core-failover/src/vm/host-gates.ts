@@ -18,7 +18,7 @@ import { wantsEndless } from "./host-protection.ts";
 import { samePlacement } from "./words.ts";
 import { clearTrouble, count, orderStep, sortedValues, troubleOf, wakeAt } from "../turn.ts";
 
-/** What the clock has ended comes first, so that a host that was frozen acts on no lapsed right. */
+/** Applies expired leases and gates before anything else, so that a host that was frozen does not act on them. */
 export function noteLapses(turn: VmTurn): void {
   const { state, nowUs } = turn;
   const verdict = leaseVerdict(state, nowUs);
@@ -44,9 +44,9 @@ export function noteLapses(turn: VmTurn): void {
 }
 
 /**
- * What may pass for a machine now: only under a lease that runs, with a master's word on the placement, for the copy
- * that was started under it, with its record on disk and every older connection gone. The target of a live move may
- * look at its storage before it has a record.
+ * Returns what a VM's gate should pass now. Unless the VM is unprotected, it opens only under a valid lease, with a
+ * master's confirmation of the placement, for the instance of that placement, with the record on disk and all older
+ * connections reset. The target of a live migration may read its storage before it has a record.
  */
 function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateOpening {
   const { vm, record, copy } = facts;
@@ -70,7 +70,7 @@ function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateO
   if (!samePlacement(copy.placement, placement)) return shut;
   switch (copy.state) {
     case "paused":
-      // Whoever paused it resumes it without asking.
+      // A VM that was paused outside Quorate may be resumed without notice, so its network stays open.
       return { vm, network: copy.held === true, storage: true };
     case "starting":
     case "incoming-complete":
@@ -86,8 +86,9 @@ function wantedOpening(state: VmHostState, facts: VmFacts, nowUs: number): GateO
 }
 
 /**
- * The target of a live move reads its storage while the source still runs: a hypervisor that receives opens the images
- * and changes nothing in them until it is resumed (ADR 17). What has arrived goes on looking while its claim is written.
+ * Whether a migration target may open its storage while the source still runs. A receiving QEMU opens the images but
+ * does not write to them until it is resumed (ADR 17). After the migration, the access continues while the claim is
+ * being stored.
  */
 function mayLook(
   { operations }: VmHostState,
@@ -100,8 +101,8 @@ function mayLook(
 }
 
 /**
- * Until this life knows which copies are here, which takes a busy hypervisor longer than a lease, what it found open stays as
- * it was: under the same lease, for the placement that its record claims, unless a master says otherwise.
+ * Keeps a gate as it was found until the first inspection of the instances, which on a busy hypervisor takes longer
+ * than a lease. This holds under the same lease and for the placement in the record, unless a master orders otherwise.
  */
 function keepFound(facts: VmFacts, order: VmOrder | undefined): GateOpening | null {
   const { vm, open, confirmed } = facts;
@@ -110,7 +111,10 @@ function keepFound(facts: VmFacts, order: VmOrder | undefined): GateOpening | nu
   return open.storage && mayStayOpen(facts) && !isRecalled ? { vm, ...open } : null;
 }
 
-/** Found open after a restart: the lease has not lapsed, so what was confirmed to the last life still holds. */
+/**
+ * Keeps open a gate that was adopted after a restart. The lease has not lapsed, so the previous incarnation's
+ * confirmation holds.
+ */
 function keepAdopted(facts: VmFacts): GateOpening | null {
   const { vm, copy, confirmed } = facts;
   if (copy === null || !samePlacement(copy.placement, confirmed) || !mayStayOpen(facts)) return null;
@@ -119,23 +123,23 @@ function keepAdopted(facts: VmFacts): GateOpening | null {
   return { vm, network: running, storage: true };
 }
 
-/** A master's word holds for the placement that it claims, and no connection of before is left. */
+/** Whether the claimed placement is confirmed and no old storage connection is left. */
 function mayStayOpen(facts: VmFacts): boolean {
   const { record, confirmed, storage } = facts;
   return isClaimed(facts) && samePlacement(confirmed, record?.placement) && storage !== "dirty";
 }
 
-/** Its record says that it is ours, and the disk says so too. */
+/** Whether this host holds the VM's placement unreleased, both in memory and on disk. */
 export function isClaimed(facts: VmFacts): boolean {
   const { record, saved } = facts;
   if (record === null || saved === null || record.released !== null || saved.released !== null) return false;
   return samePlacement(record.placement, saved.placement);
 }
 
-/** Shuts what must not be open, keeps open what may, all in one renewal. Shutting comes first. */
+/** Closes the gates that must not be open, and then renews all the others in one operation. */
 export function planGates(turn: VmTurn): void {
   const { state, nowUs, timing } = turn;
-  // What is found open says something only beside a lease.
+  // Open gates can be adopted only together with a lease, so the inspection waits for the first grant.
   if (!state.gatesSeen && state.grant !== null) orderStep(turn, "gates-look", { kind: "inspect-gates" });
   const wanted: GateOpening[] = [];
   const close: string[] = [];
@@ -154,12 +158,13 @@ export function planGates(turn: VmTurn): void {
     }
     if (isGateClosed(facts, nowUs)) continue;
     wakeAt(turn, facts.openUntilUs);
-    // A token after the start everything has run out; until then, what is not known is left to run out.
+    // All earlier openings with an end expire within a token of the start. Until lease and gates are known, they are
+    // left to expire.
     if (leaseVerdict(state, nowUs) === "pending" || !state.gatesSeen) continue;
     const waits = renewal?.overtaken === true && renews(renewal, vm);
     if (!waits) close.push(vm);
   }
-  // What a predecessor sent may still be carried out for as long as its permit lives.
+  // An earlier incarnation's renewal may still take effect for as long as its permit lives.
   const trustedFromUs = state.startedAtUs + timing.permitUs;
   if (close.length > 0) {
     wakeAt(turn, trustedFromUs);
@@ -173,7 +178,8 @@ export function planGates(turn: VmTurn): void {
 function planRenewal(turn: VmTurn, wanted: GateOpening[], changed: boolean, keptUntilUs: number): void {
   const { state, nowUs, timing } = turn;
   if (wanted.length === 0) {
-    // Nobody here is to be open: that it could not be is over. Without a lease it is the reason, and stays.
+    // A failed renewal no longer matters when no gate should be open. Without a lease it is retained, since it may be
+    // the cause.
     if (leaseVerdict(state, nowUs) === "yes") clearTrouble(state, "gates", "renew-gates");
     return;
   }
@@ -189,7 +195,7 @@ function planRenewal(turn: VmTurn, wanted: GateOpening[], changed: boolean, kept
   count(turn, "gate_renewals");
   for (const { vm, storage, endless } of wanted) {
     const facts = factsFor(state, vm);
-    // From here on it may be open, whatever is answered.
+    // From now on the gate may be open, whatever the outcome of the renewal.
     facts.openUntilUs = Math.max(facts.openUntilUs, endless === true ? ENDLESS_US : endUs);
     if (endless === true) facts.endlessDueUs = Math.max(facts.endlessDueUs, endUs);
     if (storage) facts.storage = "in-use";

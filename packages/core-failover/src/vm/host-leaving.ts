@@ -12,15 +12,20 @@ import {
 import { isPromised } from "./words.ts";
 import { hasFailed, waitsUntil } from "../turn.ts";
 
-/** Whoever stops this host says so again and again; when he is gone, the host stays. */
+/** The process that stops this host repeats its request. If it has not done so for this long, the stop is abandoned. */
 const SAID_FOR_US = 10_000_000;
-/** For so long a master who cares is waited for: the role may be changing hands, or be an older version's. */
+/**
+ * For this many tokens the host waits for a master to acknowledge the stop. The master may be changing, or run an older
+ * version.
+ */
 const UNHEEDED_TOKENS = 5;
-/** Gate, connections and record come after the guest's end. */
+/** The time reserved after the guest has ended, to close its gate, reset its connections and store its record. */
 const AFTER_GUEST_US = 3_000_000;
-/** Without a quorum nothing can be moved or shut down; for so long it may still come back. */
+/** Without a quorum no VM can be migrated or shut down. The host waits this long for the quorum to return. */
 const CUT_OFF_FOR_US = 10_000_000;
-/** Nor without a hypervisor that answers; a libvirtd that has died is started again by systemd. */
+/**
+ * The same holds while the hypervisor is silent. The host waits this long, because systemd restarts a dead libvirtd.
+ */
 const SILENT_FOR_US = 60_000_000;
 
 export function beginToLeave(turn: VmTurn, leftUs: number, keepsLocal = false): void {
@@ -53,46 +58,52 @@ export function endLeaving(turn: VmTurn): void {
   turn.say("HOST_STAYS", message);
 }
 
-/** How long a guest may take now to shut down. */
+/** Returns how long a guest may take to shut down if it is asked now. */
 export function graceUs({ state: { config, leaving }, nowUs }: VmTurn): number {
   if (leaving === null) return config.shutdownGraceUs;
   return Math.max(0, Math.min(config.shutdownGraceUs, leaving.endUs - AFTER_GUEST_US - nowUs));
 }
 
 /**
- * What is carried out of an order for a machine that is here; null: nothing. While the host is being stopped it is the master
- * who moves machines off and says which must be shut down; what is left when the time comes, or when he does not care, the
- * host shuts down itself.
+ * Returns the order to carry out for a VM, or null for none. On a stopping host the master migrates VMs away and
+ * decides which are shut down. The host itself shuts down those that remain when time runs short or the master does not
+ * acknowledge the stop, unless they may stay behind.
  */
 export function orderWhileLeaving(turn: VmTurn, facts: VmFacts, order: VmOrder): VmOrder | null {
   const { vm, copy } = facts;
   const { leaving, config } = turn.state;
   if (leaving === null || (order.kind !== "run" && order.kind !== "migrate")) return order;
-  // The time for moves is over, and the node may go at any moment.
+  // A VM that stays behind is no longer migrated, because the node may leave at any moment.
   if (staysBehind(turn.state, facts)) return order.kind === "migrate" ? null : order;
-  // What has just arrived with its memory has to run before it can be asked to shut down.
+  // A VM that has just arrived or is starting has to run before it can be asked to shut down.
   if (copy === null || copy.state === "incoming-complete" || copy.state === "starting") return order;
   if (leaving.keepsLocal && copy.state === "migrating") return orderWhileMoving(turn, facts, order);
-  // Half of the time at least is for moves.
+  // At least half of the time is reserved for migrations.
   const spanUs = leaving.endUs - leaving.sinceUs;
   const lastUs = leaving.endUs - Math.min(config.shutdownGraceUs + AFTER_GUEST_US, spanUs / 2);
   const unheededUs = leaving.heededAtUs + UNHEEDED_TOKENS * turn.timing.tokenUs;
   if (waitsUntil(turn, Math.min(lastUs, unheededUs))) return order;
-  // A master who does not heed this host's stop would not wait for its return either.
+  // A master that ignores this host's stop would not wait for its return either, so the VM is shut down then too.
   if (!leaving.keepsLocal || turn.nowUs < lastUs || countsOnWatchdog(facts))
     return { kind: "stop", vm, placement: order.placement };
   turn.state.leaving = { ...leaving, leavesRest: true };
   return order.kind === "migrate" ? null : order;
 }
 
-/** What has not arrived when the node goes stays behind: half a move ends with the node. */
+/**
+ * Cancels a migration that is unfinished shortly before the node leaves, because it would end with the node. The VM
+ * stays behind.
+ */
 function orderWhileMoving(turn: VmTurn, { vm, record }: VmFacts, order: VmOrder): VmOrder {
   const lastUs = (turn.state.leaving?.endUs ?? 0) - AFTER_GUEST_US;
   if (waitsUntil(turn, lastUs) || record === null || order.kind !== "migrate") return order;
   return { kind: "run", vm, placement: order.placement, record, waitUs: 0 };
 }
 
-/** It runs on while the host's node is away, and no other host can have it. Unless it is unprotected, its gates are shut then. */
+/**
+ * Whether the VM keeps running here while the node is away. Its gates are closed during that time, unless it is
+ * unprotected.
+ */
 export function staysBehind({ leaving, orders }: VmHostState, facts: VmFacts): boolean {
   if (leaving === null || countsOnWatchdog(facts)) return false;
   if (runsUnprotected(facts)) return true;
@@ -104,8 +115,9 @@ export function staysBehind({ leaving, orders }: VmHostState, facts: VmFacts): b
 }
 
 /**
- * That its node comes back to them stands on the disk, and in the others' hands, before the node goes, and not while anything
- * still moves: should the host die meanwhile, nobody waits. Back, it goes on standing there until this host has a lease again.
+ * Maintains `returns` in the records of VMs that stay behind. It is stored and reported before the node leaves, but
+ * only once no other VM is left to move, so that nothing waits for a host that dies meanwhile. After the node's return,
+ * it stays set until the host has a lease again.
  */
 export function noteReturns({ state, nowUs }: VmTurn): void {
   const all = Object.values(state.vms);
@@ -122,12 +134,15 @@ export function noteReturns({ state, nowUs }: VmTurn): void {
   }
 }
 
-/** It keeps the watchdog armed, which nobody feeds while the host's node is away. */
+/** Whether the VM may keep the watchdog armed, which nothing feeds while the node is away. */
 function countsOnWatchdog({ record }: VmFacts): boolean {
   return record === null || isPromised(record);
 }
 
-/** Nothing can be done for its machines any more: they are cut off and stand still, or nobody can reach them. */
+/**
+ * Whether a stopping host can do nothing more for its VMs, because its lease or its hypervisor has been gone for too
+ * long.
+ */
 export function isLeftBehind({ state, nowUs }: Pick<VmTurn, "state" | "nowUs">): boolean {
   if (state.leaving === null) return false;
   const isSilent = hasFailed(state, LOOK_KEY, "inspect-copies");
@@ -136,7 +151,7 @@ export function isLeftBehind({ state, nowUs }: Pick<VmTurn, "state" | "nowUs">):
   return nowUs >= Math.max(state.leaving.sinceUs, leaseEndUs(state)) + CUT_OFF_FOR_US;
 }
 
-/** Whether anything of the machine is here that others must not find. */
+/** Whether this host still has a placed instance of the VM, or a placement whose release is not yet on disk. */
 export function isStillHere({ copy, record, saved }: VmFacts): boolean {
   if (copy !== null) return copy.placement !== null;
   return record !== null && (record.released === null || (saved?.released ?? null) === null);

@@ -1,4 +1,7 @@
-/** A host's part in live migrations: it follows their progress, gives up those that stall, and announces a VM's new port. */
+/**
+ * A host's part in live migrations: it follows their progress, cancels those that stall, and announces a VM's new
+ * switch port.
+ */
 import {
   type InstanceReport,
   type MigrationProgress,
@@ -60,7 +63,7 @@ export function cancelMigration(turn: VmTurn, facts: VmFacts): void {
   orderStep(turn, `cancel:${vm}`, { kind: "cancel-migration", vm });
 }
 
-/** Why this host cancelled the migration that has now failed. libvirt only says "canceled by client". */
+/** Returns why this host cancelled the migration that has just failed. libvirt only reports "canceled by client". */
 export function cancellationOf({ vms }: VmHostState, { step }: VmOperation): StepError | null {
   return step.kind === "migrate-copy" ? (vms[step.vm]?.migration?.cancelled ?? null) : null;
 }
@@ -73,9 +76,9 @@ export function migrationReport({ migration }: VmFacts): Pick<InstanceReport, "m
 }
 
 /**
- * A new master first asks and gives no orders. The target of a migration keeps its `incoming` order meanwhile, or its gate
- * would close and reset the connections that QEMU has opened. The order only lets a paused QEMU read, the host reports that
- * QEMU, and a master that does not want it says `destroy`.
+ * A new master's first assignment has no orders. The target of a migration retains its `incoming` order meanwhile, or
+ * its gate would close and reset the connections that QEMU has opened. This is safe: the order only lets a paused QEMU
+ * read, the host reports that instance, and a master that does not want it orders `destroy`.
  */
 export function keptIncomingOrders({ orders, vms }: VmHostState): VmHostState["orders"] {
   const kept = Object.entries(orders).filter(([vm, { order }]) => {

@@ -11,14 +11,15 @@ import { compareRecords, isPromised, samePlacement } from "./words.ts";
 import { waitsUntil, wakeAt } from "../turn.ts";
 
 /**
- * A machine that is to run on without a lease (ADR 46). Its gates lose their end only when every host has stored that no master
- * may start it elsewhere, and its record stops saying so only when they have an end again.
+ * The host's side of unprotected VMs, which keep running without a lease (ADR 46). A VM's gates become endless only
+ * after every host has stored a mark that forbids starting it elsewhere. Its record stays marked as unprotected until
+ * the gates have an end again.
  */
 
-/** Asked for, it is started nowhere else though it still needs its lease: that must not last. */
+/** The time limit of the stage `asked`, in which the VM still needs its lease but would not be restarted elsewhere. */
 const UNPROTECT_LIMIT_US = 10_000_000;
 
-/** What stands against leaving each of these unprotected now; those against which nothing does are left out. */
+/** Returns, for each of these VMs that cannot be made unprotected now, the reason why. */
 export function refusalsToUnprotect(
   state: VmHostState,
   vms: readonly VmId[],
@@ -51,7 +52,7 @@ function whyNot(state: VmHostState, vm: VmId, watched: VmId | undefined, nowUs: 
   return isSettled ? null : "it is being started, stopped or moved";
 }
 
-/** For many at once: a turn for each of hundreds would take longer than a lease. */
+/** One request covers many VMs, because a call of the core for each of hundreds would take longer than a lease. */
 export interface ProtectionWish {
   vms: readonly VmId[];
   protected: boolean;
@@ -78,7 +79,7 @@ export function takeProtectionWish(turn: VmTurn, { vms, protected: isWanted, by 
   }
 }
 
-/** Takes a machine to its next stage. */
+/** Advances an unprotected VM through the stages `asked`, `open` and `ending`. */
 export function planProtection(turn: VmTurn, facts: VmFacts): void {
   const { record, vm } = facts;
   if (record?.unprotected === undefined) return;
@@ -87,7 +88,8 @@ export function planProtection(turn: VmTurn, facts: VmFacts): void {
   if (isRecalled || !runsHere(facts, record)) setStage(facts, "ending");
   else if (record.unprotected.stage === "asked") planOpening(turn, facts, record.unprotected.revision);
   if (facts.record?.unprotected?.stage !== "ending" || facts.openUntilUs === ENDLESS_US) return;
-  // A master who has long had this host fenced starts it at once: what passed until it was shut must have arrived.
+  // A master that fenced this host long ago would start the VM at once, so all that passed the gate must have arrived
+  // first.
   const settledUs = facts.quietSinceUs + turn.state.config.storageSettleUs;
   if (turn.nowUs < settledUs) return wakeAt(turn, settledUs);
   const { unprotected: _over, ...rest } = record;
@@ -126,14 +128,17 @@ function setStage(facts: VmFacts, stage: "open" | "ending"): void {
   facts.record = { ...record, unprotected: { ...record.unprotected, stage } };
 }
 
-/** Until this life knows which copies are here, only what it found open stays so: a boot has ended the machine. */
+/**
+ * Whether the VM's gate should be open without an end. Before the first inspection of the instances, that applies only
+ * to a gate that was found open, because a reboot would have ended the VM.
+ */
 export function wantsEndless({ instancesSeenAtUs }: VmHostState, facts: VmFacts): boolean {
   return (
     isUnprotected(facts) && facts.storage !== "dirty" && (instancesSeenAtUs !== null || facts.open.storage)
   );
 }
 
-/** A master that has not heard of a mark says nothing of it, so only what is named changes. */
+/** Changes only the marks that the assignment names, because a master may not have heard of all marks. */
 export function takeMarks(state: VmHostState, { marks }: VmAssignment): void {
   if (marks === undefined) return;
   const kept = new Map(state.marks.map((mark) => [mark.vm, mark]));

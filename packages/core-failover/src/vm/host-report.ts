@@ -20,8 +20,9 @@ import { migrationReport } from "./host-migration.ts";
 const SILENT_AFTER_US = 3_000_000;
 
 /**
- * Says what is here, on every change and every T/2. Not before this life has looked: a host that has not looked has
- * not answered. A record that is not on disk yet is reported as it is on disk (INV-6).
+ * Reports this host's instances and records, on every change and every T/2. Nothing is sent before the first
+ * inspection, because a report counts as the host's answer to the master. Records are reported as they are on disk,
+ * never with unsaved changes (INV-6).
  */
 export function planReport(turn: VmTurn): void {
   const { state, nowUs } = turn;
@@ -68,9 +69,9 @@ function instanceReportOf(turn: VmTurn, facts: VmFacts): InstanceReport | null {
   if (copy === null) {
     if (saved === null || saved.released !== null) return null;
     const { placement } = saved;
-    // Gone, but what it sent may still be on its way, or a crash would forget that it is over.
+    // The instance is gone, but its writes may still be in transit, or the release is not yet on disk.
     if (!isToBegin(facts, placement)) return { vm, state: "ended", placement, confirmed: false, wasOut };
-    // Its gate opens before it starts: from then on it is here for whoever becomes master.
+    // The gate opens before the start, and from then on any new master must see an instance here.
     return isGateClosed(facts, nowUs) ? null : { vm, state: "starting", placement, confirmed: false, wasOut };
   }
   const confirmed = samePlacement(facts.confirmed, copy.placement) && isReceptive(facts);
@@ -96,7 +97,7 @@ function instanceReportOf(turn: VmTurn, facts: VmFacts): InstanceReport | null {
   return Object.assign(report, migrationReport(facts));
 }
 
-/** It fails to say what is here, or takes long for it. What is ordered of it would wait as long. */
+/** Whether the inspection of instances fails or is slow. Any order to the hypervisor would be just as slow. */
 function isHypervisorSilent(turn: VmTurn): boolean {
   if (hasFailed(turn.state, LOOK_KEY, "inspect-copies")) return true;
   const operation = turn.state.operations[LOOK_KEY];
@@ -104,8 +105,9 @@ function isHypervisorSilent(turn: VmTurn): boolean {
 }
 
 /**
- * Its disk has stood still here for so long that its memory is worth less than its service. Left alone is what no gate holds,
- * and one that was defined anew while it runs: what its record needs is not what it uses.
+ * Whether the VM's disk has stalled here for so long that a restart elsewhere is worth the loss of its memory. This
+ * excludes VMs that are not gated or are unprotected, and a VM that was redefined while running, whose record does not
+ * list the storages that it uses.
  */
 function isStranded(turn: VmTurn, { vm, record }: VmFacts): boolean {
   const { config, storageGone, unserved } = turn.state;
@@ -119,20 +121,21 @@ function isStranded(turn: VmTurn, { vm, record }: VmFacts): boolean {
   return turn.nowUs >= endUs;
 }
 
-/** The source of a live move may send when its target can look at its storage, and not before. */
+/** The source of a live migration may begin to send only when the target can read its storage. */
 function isReceptive({ copy, open }: VmFacts): boolean {
   return copy?.state !== "incoming" || open.storage;
 }
 
 /**
- * The term under which this host, being out of the view, holds nothing that the placement does not give it: gates
- * shut, copies that were relocated destroyed, those that are kept suspended, old connections gone. Null otherwise.
+ * Returns the term under which this host, while out of the view, holds nothing that the placements do not give it, or
+ * null. That requires closed gates, relocated instances destroyed, retained instances paused, and old connections
+ * reset.
  */
 export function cleanUnderTerm(turn: VmTurn): number | null {
   const { state, nowUs } = turn;
   const { grant } = state;
   if (grant === null || !grant.out || state.instancesSeenAtUs === null) return null;
-  // What is unprotected was given to nobody else, or the master names this host among the strays.
+  // An unprotected VM is exempt: either it was given to no other host, or the master lists this host among the strays.
   const facts = Object.values(state.vms).filter((each) => !isUnprotected(each));
   if (!facts.every((each) => isGateClosed(each, nowUs))) return null;
   const isBusy = Object.entries(state.operations).some(

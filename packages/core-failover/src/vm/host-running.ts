@@ -2,25 +2,25 @@ import type { VmId, VmRecord } from "@quorate/contracts";
 import type { VmTurn } from "./host-state.ts";
 import { samePlacement } from "./words.ts";
 
-/** A machine that was changed while it runs, past us. */
+/** A VM that was changed outside Quorate while it was running. */
 export interface RunningVm {
   vm: VmId;
-  /** With what of its record it was compared. */
+  /** The definitions in the record that the running VM was compared with. */
   seen: { definition: string; started: string | null };
-  /** What the record has to say instead: of its next start, and of what runs. */
+  /** The record's new values: `next` describes the next start, and `started` the running instance. */
   next: Pick<VmRecord, "definition" | "storage" | "gated" | "storages" | "snapshot">;
   started: NonNullable<VmRecord["started"]>;
 }
 
 /**
- * What runs decides: the record follows it, on disk, and with the next report everywhere. A machine whose guest writes to
- * a file of this host alone is then nobody else's to start, and is started here from that file.
+ * Updates the record to match the running VM. It is then stored, and spreads with the next report. If the guest now
+ * writes to a file on this host only, no other host may start the VM, and it is restarted here from that file.
  */
 export function followRunning(turn: VmTurn, { vm, seen, next, started }: RunningVm): void {
   const facts = turn.state.vms[vm];
   const record = facts?.record ?? null;
   if (facts === undefined || record === null || record.released !== null) return;
-  // Meanwhile it was defined anew, ended, or was given away: it is looked at again.
+  // The comparison is outdated if the VM was redefined, ended or given away meanwhile. It will be repeated.
   if (record.definition !== seen.definition || (record.started?.definition ?? null) !== seen.started) return;
   if (!samePlacement(facts.copy?.placement, record.placement)) return;
   facts.record = { ...record, ...next, started, revision: record.revision + 1 };

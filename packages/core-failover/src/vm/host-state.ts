@@ -24,54 +24,61 @@ import {
 } from "../turn.ts";
 import type { ProgressHistory } from "./migration-progress.ts";
 
-/** What passes for one machine; a part not named is shut. */
+/** The traffic that one VM's gate passes. */
 export interface GateOpening {
   vm: VmId;
   network: boolean;
   storage: boolean;
-  /** Not only until the lease's end, but until a later renewal or a shut says otherwise. */
+  /** The opening outlasts the lease, until a later renewal or a close replaces it. */
   endless?: true;
 }
 
-/** One thing for the shell to do. It answers each with one outcome, in any order. */
+/** An operation for the shell to perform. The shell returns one outcome for each, in any order. */
 export type VmStep =
-  /** All copies on this host, whoever made them. Answered only when nothing that a predecessor ordered is under way. */
+  /**
+   * Lists all instances on this host, managed or not. It completes only when no operation of an earlier incarnation is
+   * in flight.
+   */
   | { kind: "inspect-copies"; vms: VmId[] }
   | { kind: "inspect-gates" }
-  /** Leaves open exactly these, until the lease's end (the permit rule); all others shut with it. */
+  /** Opens exactly these gates until the lease ends, under a permit, and closes all others. */
   | { kind: "renew-gates"; open: GateOpening[]; leaseEndUs: number; permitUs: number }
-  /** Shuts and reads the kernel back. A shut storage gate resets the connections that pass by it. */
+  /**
+   * Closes the gates and reads them back from the kernel. A closed storage gate resets the connections that reach it.
+   */
   | { kind: "shut-gates"; vms: VmId[] }
-  /** Done: no connection of the machine that existed before is left on this host, nor bytes queued in one. */
+  /** Completes when none of the VM's earlier connections, and no bytes queued in one, remain on this host. */
   | { kind: "reset-storage"; vm: VmId }
-  /** All records of this host, written durably as one. */
+  /** Writes all records of this host, atomically and durably. */
   | ({ kind: "save-records" } & VmInventory)
   | { kind: "start-copy"; vm: VmId; record: VmRecord }
   | { kind: "pause-copy"; vm: VmId }
   | { kind: "resume-copy"; vm: VmId }
-  /** Done also when there was none. */
+  /** Also succeeds if there is no instance. */
   | { kind: "destroy-copy"; vm: VmId }
-  /** Asks the guest, and destroys it after the grace. Done: it has ended. */
+  /** Asks the guest to shut down, and destroys it after the grace period. It completes when the instance has ended. */
   | { kind: "shutdown-copy"; vm: VmId; graceUs: number }
-  /** Done: a paused target waits for the migration. */
+  /** Completes when a paused target is waiting for the migration. */
   | { kind: "receive-copy"; vm: VmId; record: VmRecord; from: NodeId }
-  /** Done: the source has stopped for good and the target is complete. Failed: the source runs on. */
+  /** On success the source has stopped for good and the target is complete. On failure the source keeps running. */
   | { kind: "migrate-copy"; vm: VmId; to: NodeId; bandwidthMibPerS?: number | undefined }
   | { kind: "cancel-migration"; vm: VmId }
   /** Sends a frame from each of the VM's MAC addresses, so that the switches learn its port. */
   | { kind: "announce-copy"; vm: VmId }
-  /** Takes over what an earlier life left armed, and feeds it; done: nothing was. */
+  /**
+   * Takes over and feeds a watchdog that an earlier incarnation left armed. The outcome is `done` if there was none.
+   */
   | { kind: "adopt-watchdog" }
-  /** Answered with what it really takes, never more than asked for. It is fed by that. */
+  /** Arms and feeds the watchdog. The outcome has the actual timeout, which is never longer than the requested one. */
   | { kind: "arm-watchdog"; timeoutUs: number }
   | { kind: "feed-watchdog" }
   | { kind: "disarm-watchdog" };
 
 export type VmOutcome =
-  /** `forced`: the guest had not shut down in time, and was ended. */
+  /** `forced` means that the guest did not shut down in time and was destroyed. */
   | { kind: "done"; forced?: boolean }
   | { kind: "failed"; error: StepError }
-  /** `ends`: how those came to their end that are not there any more, as far as it is known. */
+  /** `ends` tells how the instances that are gone have ended, where that is known. */
   | { kind: "copies-seen"; copies: SeenInstance[]; ends?: Readonly<Record<VmId, InstanceEnd>> }
   | { kind: "gates-seen"; open: (GateOpening & { remainingUs: number })[] }
   | { kind: "renewed"; leaseEndUs: number }
@@ -82,7 +89,7 @@ export type InstanceEnd = "shut-down" | "destroyed" | "saved" | "died" | "panick
 export interface SeenInstance {
   vm: VmId;
   state: "running" | "paused" | "incoming" | "incoming-complete" | "migrating" | "moved-out";
-  /** Paused on purpose, and not by us as far as the shell knows. */
+  /** The VM was paused deliberately and, as far as the shell knows, not by Quorate. */
   held?: true;
   /** The guest has panicked, or its watchdog has paused it. */
   pausedBy?: GuestFault;
@@ -90,40 +97,45 @@ export interface SeenInstance {
 
 type GuestFault = NonNullable<InstanceReport["pausedBy"]>;
 
-/** What the evaluator of this host says of its lease. */
+/** The node lease, as this host's quorum-evaluator reports it. */
 export interface VmGrant {
   stampUs: number;
   term: number;
   view: ViewName;
   nodeLeaseEndUs: number;
-  /** This host was removed from the view and is not back, or lost its state. Every such time must be handed in. */
+  /**
+   * This host was removed from the view and is not yet readmitted, or is amnesic. The caller must pass on every such
+   * period.
+   */
   out: boolean;
-  /** With `out`: the evaluator's term when it said so. `term` comes by another message and may be older. */
+  /**
+   * With `out`: the quorum-evaluator's term when it reported that. `term` comes from another message and may be older.
+   */
   outInTerm?: number;
 }
 
 export interface VmHostConfig {
   node: NodeId;
   tokenUs: number;
-  /** Of the host, for the planner. */
+  /** The host's capacity, for the planner. */
   memoryMib: number;
   vcpus: number;
-  /** For how long a guest may take to shut down. */
+  /** How long a guest may take to shut down. */
   shutdownGraceUs: number;
-  /** For so long what was sent before a gate was shut may still reach the storage. */
+  /** How long traffic that was sent before a gate closed may still take to reach the storage. */
   storageSettleUs: number;
-  /** Unfed for so long, the host's watchdog resets it; null: none is configured. */
+  /** The watchdog resets the host when it has not been fed for this long. Null if none is configured. */
   watchdogUs: number | null;
-  /** For so long a machine waits here for a storage that does not serve it; null: however long that takes. */
+  /** How long a VM waits on this host for a storage that does not serve it. Null means no limit. */
   storagePatienceUs: number | null;
 }
 
 export type VmOperation = Flight<VmStep>;
 
 export const WATCHDOG_KEY = "watchdog";
-/** Running for so long, a machine has recovered from whatever paused it. */
+/** A VM that has run for this long counts as recovered from whatever paused it. */
 export const RELAPSE_FORGIVEN_US = 60_000_000;
-/** As the end of an opening: it has none. */
+/** The end time of an opening that has no end. */
 export const ENDLESS_US = Number.MAX_SAFE_INTEGER;
 export const LOOK_KEY = "copies-look";
 const LOOK_AT_LEAST_US = 5_000_000;
@@ -131,15 +143,15 @@ const FORGOTTEN_AFTER_US = 30_000_000;
 
 export interface HeldOrder {
   order: VmOrder;
-  /** A start waits for it. */
+  /** The earliest time at which the VM may be started. */
   notBeforeUs: number;
 }
 
-/** All that is known of one machine here. */
+/** Everything that this host knows about one VM. */
 export interface VmFacts {
   vm: VmId;
   record: VmRecord | null;
-  /** As it is on disk. */
+  /** The record as it is on disk. */
   saved: VmRecord | null;
   copy: {
     state: InstanceState;
@@ -148,29 +160,32 @@ export interface VmFacts {
     held?: boolean;
     pausedBy?: GuestFault;
   } | null;
-  /** The placement on which a master gave its word while the lease ran; null as soon as the lease lapses. */
+  /** The placement that a master confirmed during the current lease. It becomes null as soon as the lease lapses. */
   confirmed: PlacementName | null;
   wasOut: boolean;
-  /** The term in which `wasOut` became true. Null: it is false, or that is not known. */
+  /** The term in which `wasOut` became true. Null if `wasOut` is false or the term is unknown. */
   outInTerm: number | null;
-  /** Its gate may be open until then at the latest: 0 when it was read back as shut. */
+  /** The latest time until which the gate may be open. It is 0 once the gate was read back as closed. */
   openUntilUs: number;
-  /** Until then an endless opening that was ordered may still be carried out. */
+  /** Until this time, an endless opening that was ordered may still take effect. */
   endlessDueUs: number;
-  /** When an operator asked this life to leave it unprotected. */
+  /** When an operator asked this incarnation to make the VM unprotected. */
   unprotectAtUs: number | null;
-  /** What the last renewal left open, and until when it surely stays so. */
+  /** What the last renewal opened. The gate is certain to stay so until `renewedUntilUs`. */
   open: { network: boolean; storage: boolean };
   keptUntilUs: number;
-  /** That opening has no end. */
+  /** The last opening has no end. */
   isEndless: boolean;
-  /** Since when nothing passes: what was sent before that is over `storageSettleUs` later. */
+  /** Since when the gate has passed nothing. Earlier traffic has settled `storageSettleUs` later. */
   quietSinceUs: number;
-  /** Connections to its storage: `dirty` ones may hold bytes from before the gate was shut. */
+  /** The state of the storage connections. `dirty` ones may hold bytes from before the gate closed. */
   storage: "dirty" | "clean" | "in-use";
-  /** The placement claimed in this life, and whether its one start was ordered. */
+  /** The placement that this incarnation claimed, and whether its one start was ordered. */
   begun: { placement: PlacementName; started: boolean } | null;
-  /** The live migrations that were tried in this life, by the target's name: each once. */
+  /**
+   * The target placements of the last outgoing and incoming migrations that this incarnation tried. Each is tried only
+   * once.
+   */
   migrationTried: PlacementName | null;
   receiveTried: PlacementName | null;
   /** The outgoing live migration in progress. `cancelled` says why this host is cancelling it. */
@@ -180,58 +195,61 @@ export interface VmFacts {
     history: ProgressHistory;
     cancelled: StepError | null;
   } | null;
-  /** It was started or resumed, and the switches have not been told its port since. */
+  /** The VM was started or resumed, and its MAC addresses have not been announced to the switches since. */
   unannounced: boolean;
   failure: InstanceFailure | null;
-  /** How often in a row it was found paused though nobody here had paused it, and when last. */
+  /** How many times in a row QEMU was found to have paused the VM by itself, and when it last did. */
   relapses: { times: number; atUs: number; isExpected?: boolean } | null;
-  /** Until then QEMU may still be reconnecting to its storage, because the gate was closed while it ran. */
+  /** Until this time QEMU may still be reconnecting to its storage, because the gate was closed while it ran. */
   reconnectsUntilUs?: number;
-  /** The copy was destroyed; what is left of it is its connections. */
+  /** The instance was destroyed, and only its connections may remain. */
   destroyed: boolean;
-  /** A live migration took it to this placement. */
+  /** The placement to which a live migration took the VM. */
   movedTo: PlacementName | null;
 }
 
-/** This host is being stopped for good, on a person's order. */
+/** The state of a host that an operator is stopping. */
 interface Leaving {
   sinceUs: number;
-  /** By then the last guest has ended. */
+  /** The deadline by which the last guest must have ended. */
   endUs: number;
-  /** Unless it is said again until then, the host stays. */
+  /** The stop is abandoned unless the request is repeated by this time. */
   saidUntilUs: number;
-  /** When a master last showed that he knows of it. */
+  /** When a master last acknowledged the stop. */
   heededAtUs: number;
-  /** What cannot be moved live runs on: the host's node comes back. */
+  /** The node will come back, so VMs that cannot be migrated live keep running. */
   keepsLocal: boolean;
-  /** The time for moves is over: that holds for all that is still here. */
+  /** The time for migrations is over, and the VMs that still run here stay behind. */
   leavesRest?: boolean;
 }
 
-/** All that is remembered between two turns. Opaque outside of this package; plain data. */
+/** The core's whole state between two calls. It is plain data, and opaque outside this package. */
 export interface VmHostState extends OrderBook<VmStep> {
   config: VmHostConfig;
   incarnation: number;
   startedAtUs: number;
   grant: VmGrant | null;
-  /** Grants stamped up to here are void. */
+  /** Grants stamped up to this time are void. */
   voidUntilUs: number;
   adopted: PlacementName;
   adoptedView: ViewName;
   orders: Record<VmId, HeldOrder>;
   vms: Record<VmId, VmFacts>;
-  /** Of all hosts' unprotected machines, sorted: as masters have said, and as they are on disk. */
+  /**
+   * The marks of all hosts' unprotected VMs, sorted: `marks` as masters sent them, and `savedMarks` as they are on
+   * disk.
+   */
   marks: readonly UnprotectedMark[];
   savedMarks: readonly UnprotectedMark[];
   instancesSeenAtUs: number | null;
   gatesSeen: boolean;
   instancesStale: boolean;
   storageGone: string[];
-  /** Since when each machine is not served by a storage that is gone. */
+  /** For each VM that an unreachable storage does not serve, the time when that began. */
   unserved: Readonly<Record<VmId, number>>;
   /**
-   * Devices on which others reach each other and not this host, those of them that each machine's NICs are on, and all that
-   * any machine's are on.
+   * `gone` lists the devices on which other hosts reach each other but not this one. `cutOff` lists those of them that
+   * each VM's NICs are on, and `used` all devices that any VM is on.
    */
   network: {
     gone: readonly string[];
@@ -240,29 +258,29 @@ export interface VmHostState extends OrderBook<VmStep> {
     used: readonly string[];
   };
   leaving: Leaving | null;
-  /** Whether this life knows what an earlier one left armed. */
+  /** Whether this incarnation has checked for a watchdog that an earlier one left armed. */
   watchdogLooked: boolean;
-  /** Held by this life. */
+  /** The armed watchdog that this incarnation holds. */
   watchdog: { timeoutUs: number; fedAtUs: number } | null;
-  /** Nobody feeds it: said once. */
+  /** The watchdog is armed and not being fed. The flag ensures that this is recorded only once. */
   starving: boolean;
   sequence: number;
   lastReport: { content: string; atUs: number } | null;
   /**
-   * The term under which this host, being out of the view, holds nothing that the placement does not give it; null: it is
-   * not clean. For the report to the evaluator, together with what the rest of the actuator says.
+   * The term under which this host, while out of the view, holds nothing that the placements do not give it; otherwise
+   * null. It is combined with the address core's value in the report to the quorum-evaluator.
    */
   cleanUnderTerm: number | null;
 }
 
 export type VmHostEffect =
   | OrderedStep<VmStep>
-  /** To the master, and to whoever else asks. */
+  /** The report is published for the master and any other listener. */
   | { kind: "report"; report: VmReport };
 
 /**
- * Starts a life of the process on the records that were saved. `incarnation` is higher than that of every earlier
- * life of this host, and is on disk before the first step.
+ * Creates the state of a new incarnation from the stored records. `incarnation` must be higher than all earlier ones on
+ * this host, and must be on disk before the first step.
  */
 export function createVmHostState(
   config: VmHostConfig,
@@ -305,7 +323,7 @@ export function createVmHostState(
   return state;
 }
 
-/** What is known of a machine here; from now on something is. */
+/** Returns the facts about a VM, and creates them if there are none yet. */
 export function factsFor(state: VmHostState, vm: VmId): VmFacts {
   state.vms[vm] ??= {
     vm,
@@ -315,7 +333,7 @@ export function factsFor(state: VmHostState, vm: VmId): VmFacts {
     confirmed: null,
     wasOut: false,
     outInTerm: null,
-    // A predecessor may have opened it; no lease is longer than a token.
+    // An earlier incarnation may have opened the gate, but no lease is longer than a token.
     openUntilUs: state.startedAtUs + state.config.tokenUs,
     endlessDueUs: state.startedAtUs + state.config.tokenUs,
     unprotectAtUs: null,
@@ -339,7 +357,7 @@ export function factsFor(state: VmHostState, vm: VmId): VmFacts {
 
 export type VmTurn = CoreTurn<VmHostState, VmHostEffect>;
 
-/** Copies what a turn changes in place. */
+/** Copies the parts that a step modifies in place. */
 export function copyHostState(state: VmHostState): VmHostState {
   return {
     ...state,
@@ -351,7 +369,10 @@ export function copyHostState(state: VmHostState): VmHostState {
   };
 }
 
-/** Whether this host's lease runs. `pending`: nothing was heard since the start, the last life's may still run. */
+/**
+ * Whether the node lease is valid. `pending` means that no grant has arrived since the start, so the previous
+ * incarnation's lease may still be valid.
+ */
 export function leaseVerdict(state: VmHostState, nowUs: number): "yes" | "no" | "pending" {
   const { grant } = state;
   if (grant === null) {
@@ -361,14 +382,17 @@ export function leaseVerdict(state: VmHostState, nowUs: number): "yes" | "no" | 
   return leaseEndUs(state) > nowUs ? "yes" : "no";
 }
 
-/** The end of the lease; 0 when there is none. */
+/** Returns the end of the node lease, or 0 if there is none. */
 export function leaseEndUs(state: VmHostState): number {
   const { grant } = state;
   if (grant === null || grant.out || grant.stampUs <= state.voidUntilUs) return 0;
   return grant.nodeLeaseEndUs;
 }
 
-/** What was not tried again when it could have been is not wanted any more. The watchdog's last until it is not needed. */
+/**
+ * Drops failures of steps that were not retried long after they could have been, since they are no longer wanted.
+ * Watchdog failures are left to `forgetWatchdogFailures`.
+ */
 export function forgetTroubles({ state, nowUs }: VmTurn): void {
   for (const [name, { retryAtUs }] of Object.entries(state.troubles)) {
     const key = name.slice(0, name.lastIndexOf("/"));
@@ -377,19 +401,19 @@ export function forgetTroubles({ state, nowUs }: VmTurn): void {
   }
 }
 
-/** Whose pause it is, for the next life of this process. */
+/** Notes in the record whether Quorate paused the VM, so that the next incarnation knows. */
 export function setSuspended(facts: VmFacts, suspended: boolean): void {
   const { record } = facts;
   if (record !== null && record.released === null && record.suspended !== suspended)
     facts.record = { ...record, suspended };
 }
 
-/** Claimed under this placement in this life, and its one start is still to come. */
+/** Whether this incarnation has claimed the placement and has not yet ordered its one start. */
 export function isToBegin({ begun }: VmFacts, placement: PlacementName): boolean {
   return begun !== null && !begun.started && samePlacement(begun.placement, placement);
 }
 
-/** A domain that Quorate did not start, that no master speaks of, and that has no record here which is in force. */
+/** Whether this is a domain that Quorate did not start, that no order names, and that has no record in force here. */
 export function isUnmanaged({ orders }: VmHostState, { vm, record, copy }: VmFacts): boolean {
   const isWanted = record !== null && (record.released === null || record.wanted === "running");
   return !isWanted && copy?.placement === null && orders[vm] === undefined;
@@ -399,17 +423,17 @@ export function isGateClosed(facts: VmFacts, nowUs: number): boolean {
   return nowUs >= facts.openUntilUs;
 }
 
-/** It needs no lease: every host knows that, and so will the next life of this one. */
+/** Whether the VM needs no lease. All hosts have stored its mark, and the stage is on disk for the next incarnation. */
 export function isUnprotected({ record, saved }: VmFacts): boolean {
   return record?.unprotected?.stage === "open" && saved?.unprotected?.stage === "open";
 }
 
-/** Quorate may go, and it would not notice. */
+/** Whether the VM's gates are open without an end, so that it would not notice if Quorate stopped. */
 export function runsUnprotected(facts: VmFacts): boolean {
   return facts.isEndless && isUnprotected(facts);
 }
 
-/** Changes of the VMs are told to a host; if one is missed, it finds it after so long. */
+/** The interval between inspections of the instances. It is the fallback for a missed change notification. */
 export function lookEveryUs(tokenUs: number): number {
   return Math.max(LOOK_AT_LEAST_US, 5 * tokenUs);
 }

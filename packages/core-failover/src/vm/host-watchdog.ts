@@ -4,20 +4,21 @@ import { isGated, isPromised, promiseOf, samePlacement } from "./words.ts";
 import { hasFailed, orderStep, sortedValues, troubleOf, wakeAt } from "../turn.ts";
 
 /**
- * The watchdog makes a lease out of the host's own power for machines that no gate holds: fed only while the lease runs,
- * it resets the host when that is over. Armed only while such a machine is here, for what it costs: everything else on the
- * host goes down with it. See ADR 21.
+ * The watchdog fences VMs that are not gated. It is fed only while the node lease is valid, so it resets the host after
+ * the lease ends. A reset takes down everything else on the host too, so the watchdog is armed only while such a VM is
+ * here. A record's `watchdogUs` is the VM's watchdog guarantee: it runs only under a watchdog with at most that
+ * timeout. See ADR 21.
  */
 
 const FEEDS_PER_TIMEOUT = 5;
-/** So often in a row it could not be armed: it is not late, it is lost. */
+/** The watchdog counts as lost after this many consecutive failures to adopt or arm it. */
 const LOST_AFTER_FAILURES = 3;
 
 export type Guard = "unneeded" | "armed" | "awaited" | "missing";
 
 /**
- * Whether this machine may be claimed now as far as the watchdog is concerned. `missing`: not under the promise that its
- * record gives; one without a promise is started all the same, and has none.
+ * Whether the watchdog allows this VM to be claimed now. `missing` means that this host cannot honour the record's
+ * watchdog guarantee. A VM without a guarantee is started even if arming fails, and then gets none.
  */
 export function guardOf(turn: VmTurn, record: VmRecord, gated: boolean): Guard {
   const { config, watchdog } = turn.state;
@@ -31,12 +32,18 @@ export function guardOf(turn: VmTurn, record: VmRecord, gated: boolean): Guard {
   return promisedUs === undefined ? "unneeded" : "missing";
 }
 
-/** Asked again before each start and resume: whatever was promised of this machine is kept now. */
+/**
+ * Whether the VM's watchdog guarantee, if it has one, is honoured right now. This is checked before each start and
+ * resume.
+ */
 export function isGuarded(turn: VmTurn, record: VmRecord): boolean {
   return !isPromised(record) || (isShortEnough(turn, record.watchdogUs) && !isBeingDisarmed(turn));
 }
 
-/** It was there, or should be, and cannot be had under a lease that runs: what was promised of machines here is not kept. */
+/**
+ * Whether the watchdog repeatedly could not be adopted or armed under a valid lease, so that no guarantee is honoured
+ * here.
+ */
 export function isWatchdogLost(turn: VmTurn): boolean {
   const { state, nowUs } = turn;
   return (
@@ -44,7 +51,7 @@ export function isWatchdogLost(turn: VmTurn): boolean {
   );
 }
 
-/** What runs here without the watchdog that was promised: nobody may count on the reset of this host. */
+/** Whether the VM runs without its guaranteed watchdog, so that no master may rely on a reset of this host. */
 export function isUnguarded({ state }: VmTurn, { record, copy }: VmFacts): boolean {
   if (copy === null || record === null || !isPromised(record) || state.watchdog !== null) return false;
   return STEPS.some((step) => hasFailed(state, WATCHDOG_KEY, step));
@@ -52,7 +59,7 @@ export function isUnguarded({ state }: VmTurn, { record, copy }: VmFacts): boole
 
 const STEPS = ["adopt-watchdog", "arm-watchdog"] as const;
 
-/** An attempt failed so often, and the next one is not due yet. */
+/** Whether adopting or arming has failed at least `failures` times in a row and is in back-off. */
 function isTroubled({ state, nowUs }: VmTurn, failures: number): boolean {
   return STEPS.some((step) => {
     const trouble = troubleOf(state, WATCHDOG_KEY, step);
@@ -68,15 +75,15 @@ function isBeingDisarmed({ state }: VmTurn): boolean {
   return state.operations[WATCHDOG_KEY]?.step.kind === "disarm-watchdog";
 }
 
-/** Something runs here, or may be started any moment, that only the watchdog ends with the lease. */
+/** Whether this VM runs here, or may start at any moment, with only the watchdog to stop it after the lease ends. */
 function isAtRisk({ state }: VmTurn, { record, saved, copy }: VmFacts): boolean {
-  // Of what a lost record said nobody knows here, and others may count on it.
+  // A lost record may have held a watchdog guarantee that other hosts rely on.
   const isUnknown = record === null && copy !== null;
   if (isUnknown && (state.watchdog !== null || !state.watchdogLooked)) return true;
   return [record, saved].some((each) => each !== null && each.released === null && isPromised(each));
 }
 
-/** How soon it would have to bite for what is ordered here and not claimed yet. */
+/** Returns the watchdog timeouts needed by VMs that are ordered to this host and not yet claimed. */
 function awaitedTimeouts({ state }: VmTurn): number[] {
   const { config, orders, vms } = state;
   return Object.values(orders).flatMap(({ order }) => {
@@ -90,13 +97,16 @@ function awaitedTimeouts({ state }: VmTurn): number[] {
   });
 }
 
-/** Takes over what a former life left armed, arms it for what needs it, feeds it under the lease, and takes it down. */
+/**
+ * Adopts a watchdog that an earlier incarnation left armed, arms it when a VM needs it, feeds it under the lease, and
+ * disarms it.
+ */
 export function planWatchdog(turn: VmTurn): void {
   const { state, nowUs } = turn;
   const awaited = awaitedTimeouts(turn);
   const atRisk = sortedValues(state.vms).filter((each) => isAtRisk(turn, each));
   const isIdle = atRisk.length === 0 && state.instancesSeenAtUs !== null;
-  // With nothing at risk it may be fed as long as anybody likes.
+  // When no VM relies on the watchdog, it may be fed without a lease.
   const mayFeed = isIdle || leaseVerdict(state, nowUs) === "yes";
   noteStarving(turn, atRisk);
   if (!mayFeed) return;
@@ -112,25 +122,25 @@ export function planWatchdog(turn: VmTurn): void {
     else orderStep(turn, WATCHDOG_KEY, { kind: "arm-watchdog", timeoutUs: Math.min(...needs) });
     return;
   }
-  // One that does not stop is fed on.
+  // A watchdog that cannot be disarmed continues to be fed.
   if (isIdle && awaited.length === 0 && orderStep(turn, WATCHDOG_KEY, { kind: "disarm-watchdog" })) return;
   const dueUs = watchdog.fedAtUs + Math.floor(watchdog.timeoutUs / FEEDS_PER_TIMEOUT);
   if (nowUs < dueUs) return wakeAt(turn, dueUs);
   orderStep(turn, WATCHDOG_KEY, { kind: "feed-watchdog" });
 }
 
-/** It is had again, or nothing needs it. */
+/** Clears the watchdog's failures, once it is armed again or no VM needs it. */
 export function forgetWatchdogTroubles({ state }: VmTurn): void {
   for (const name of Object.keys(state.troubles))
     if (name.startsWith(`${WATCHDOG_KEY}/`)) delete state.troubles[name];
 }
 
-/** Said before the host is reset: afterwards nobody is left to say it. */
+/** Records the coming reset in advance, because nothing can be recorded afterwards. */
 function noteStarving(turn: VmTurn, atRisk: readonly VmFacts[]): void {
   const { state, nowUs } = turn;
   const { watchdog } = state;
   const verdict = leaseVerdict(state, nowUs);
-  // A new life knows of what the last one armed by the promises that it left.
+  // A new incarnation infers from the guarantees in the records what the previous one armed.
   const armed = watchdog?.timeoutUs ?? (state.watchdogLooked ? undefined : atRisk[0]?.record?.watchdogUs);
   const starves = verdict === "no" && atRisk.length > 0 && armed !== undefined;
   if (starves === state.starving || (!starves && verdict === "pending")) return;

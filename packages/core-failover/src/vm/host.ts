@@ -41,14 +41,17 @@ import {
 import { CoreTurn, count, wakeAt } from "../turn.ts";
 import { keptIncomingOrders, takeProgress } from "./host-migration.ts";
 
-/** An operator's act, or a machine found on its host: a new record, or other wishes for a known one. */
+/**
+ * A new record, or new settings for an existing one. It comes from an operator's command or from a VM found on its
+ * host.
+ */
 interface Definition {
   record: Omit<VmRecord, "placement" | "revision" | "released" | "started">;
-  /** What another host, which gave the machine up, says of it last; the new record takes the place of that one. */
+  /** The last record of another host that has given the VM up. The new record succeeds it. */
   after?: VmRecord | null;
-  /** It runs here already, started by nobody of ours, with this. */
+  /** What the VM runs with, if it is already running here and was started outside Quorate. */
   running?: NonNullable<VmRecord["started"]>;
-  /** An operator's act it is, and whose; null: who it was is not said. */
+  /** The operator who gave the command. Null if the operator is unknown, and absent if this is not a command. */
   by?: Issuer | null;
 }
 
@@ -57,34 +60,39 @@ export type VmHostInput =
   | { kind: "grant"; grant: VmGrant }
   | { kind: "statement"; statement: VmAssignment }
   | { kind: "done"; id: number; outcome: VmOutcome }
-  /** Something about the copies may have changed: look again. Carries no truth. */
+  /** A hint that the instances may have changed. It triggers an inspection and is not trusted by itself. */
   | { kind: "changed" }
   | ({ kind: "define" } & Definition)
-  /** A new record that another host's of the same moment came before: as if it had not been. */
+  /** Takes back a new record that lost against one which another host created at the same moment. */
   | { kind: "withdraw"; vm: VmId; definition: string }
   | ({ kind: "protection" } & ProtectionWish)
-  /** What a machine was seen to run with is not what its record says. */
+  /** A running VM was found to differ from its record. */
   | { kind: "runs"; running: RunningVm }
   /** A sample of libvirt's statistics for an outgoing live migration. */
   | { kind: "migration"; vm: VmId; progress: MigrationProgress }
   | { kind: "storage"; gone: readonly string[] }
-  /** Machines whose own connections show that a storage which is gone does not serve them. */
+  /** The VMs whose own connections show that an unreachable storage does not serve them. */
   | { kind: "unserved"; vms: readonly VmId[] }
-  /** Devices on which others reach each other and not this host, and which of them each machine's NICs are on. */
+  /** The devices on which other hosts reach each other but not this one, and which of them each VM's NICs are on. */
   | ({ kind: "network" } & Pick<VmHostState["network"], "gone" | "cutOff" | "cutOffAs"> &
       Partial<Pick<VmHostState["network"], "used">>)
-  /** This host is being stopped for good and has so long left for it; said again and again. */
+  /** This host is being stopped and has `leftUs` left to do so. The caller repeats this input throughout the stop. */
   | { kind: "leave"; leftUs: number; keepsLocal?: boolean }
   | { kind: "config"; config: VmHostConfig }
-  /** CLOCK_BOOTTIME ran on without CLOCK_MONOTONIC: no lease given so far means anything. */
+  /** The host was suspended (CLOCK_BOOTTIME advanced without CLOCK_MONOTONIC), which voids all earlier leases. */
   | { kind: "clock-jumped" };
 
 /**
- * One turn of a host of virtual machines. The given state is not changed. Promises (INV-3, INV-7): a machine's gate is
- * opened, and the machine started or resumed, only while this host's lease runs, after a master that this life knows
- * the term of gave its word on the placement since the last lapse, for the copy of that placement, with its record on
- * disk and every older connection to its storage gone. On the way down the gate is first. The one exception is the gate of a
- * machine that an operator left unprotected (`host-protection.ts`).
+ * The core that runs on every host and carries out the master's orders for VMs. It does not modify `before`.
+ *
+ * Guarantees (INV-3, INV-7): a VM's gate is opened, and the VM is started or resumed, only
+ * - while the node lease is valid,
+ * - after a master, in a term that this incarnation accepts, has confirmed the placement since the last lapse,
+ * - for the instance of that placement,
+ * - with its record on disk and all older connections to its storage reset.
+ *
+ * When an instance is removed, its gate is closed first. The one exception to these rules is the gate of a VM that an
+ * operator has made unprotected (see `planProtection`).
  */
 export function stepVmHost(
   before: VmHostState,
@@ -137,7 +145,7 @@ function take(turn: VmTurn, input: VmHostInput): void {
       return takeProgress(turn, input.vm, input.progress);
     case "storage":
       state.storageGone = [...input.gone].sort();
-      // What stood in their way may be over.
+      // The cause of the VMs' pauses may be gone, so their back-off is reset.
       for (const facts of Object.values(state.vms)) facts.relapses = null;
       return;
     case "unserved":
@@ -159,7 +167,7 @@ function take(turn: VmTurn, input: VmHostInput): void {
     case "clock-jumped":
       state.voidUntilUs = nowUs;
       for (const facts of Object.values(state.vms)) {
-        // How long the kernel believes the lease to run is not known any more.
+        // After the jump it is unknown when the kernel will close the gate.
         if (facts.openUntilUs !== ENDLESS_US) facts.openUntilUs = nowUs + state.config.tokenUs;
         facts.endlessDueUs = nowUs + state.config.tokenUs;
       }
@@ -175,11 +183,12 @@ function takeGrant(turn: VmTurn, grant: VmGrant): void {
   const stale = nowUs - grant.stampUs > timing.messageAgeLimitUs || grant.stampUs > nowUs;
   const older = known !== null && (grant.stampUs < known.stampUs || grant.term < known.term);
   if (stale || older || grant.stampUs <= state.voidUntilUs) return count(turn, "grants_dropped");
-  // Never longer than one token from its stamp: more cannot be meant. By the token of this moment, see `bounded`.
+  // No valid lease is longer than one token from its timestamp. The cap uses the token of this moment, as `capLease`
+  // does.
   state.grant = { ...grant, nodeLeaseEndUs: Math.min(grant.nodeLeaseEndUs, grant.stampUs + timing.tokenUs) };
 }
 
-/** Takes what a master says, or refuses it: for another life, or older than what this host knows. */
+/** Accepts a master's assignment, or refuses it if it is for another incarnation or older than what this host knows. */
 function takeAssignment(turn: VmTurn, statement: VmAssignment): void {
   const { state, nowUs } = turn;
   const objection = objectionTo(state, statement);
@@ -196,7 +205,7 @@ function takeAssignment(turn: VmTurn, statement: VmAssignment): void {
   if (state.leaving !== null && statement.clears === true)
     state.leaving = { ...state.leaving, heededAtUs: nowUs };
   takeMarks(state, statement);
-  // An answer is due even when nothing changes.
+  // An assignment without orders asks for a report, which is due even if nothing has changed.
   if (statement.orders.length === 0) state.lastReport = null;
   const orders = keptIncomingOrders(state);
   for (const order of statement.orders) {
@@ -238,8 +247,9 @@ function define(turn: VmTurn, { record: wish, after = null, running }: Definitio
   const { record } = facts;
   if (after !== null) {
     if (!maySucceed(turn, facts, after)) return;
-    // Under the placement that is over, which nobody starts again: newer than what is said of it elsewhere, and of no
-    // weight against a placement that a master gives later. Who was away knows the old promise: it is kept under that name.
+    // The record reuses the released placement, under which nothing starts again. It thus outranks the other host's
+    // record, but not a placement that a master gives later. It retains the watchdog guarantee, which a host that was
+    // away may still rely on for this VM name.
     facts.record = {
       ...wish,
       ...promiseOf(after.watchdogUs, wish.watchdogUs),
@@ -253,7 +263,8 @@ function define(turn: VmTurn, { record: wish, after = null, running }: Definitio
     const placement = FIRST_PLACEMENT;
     const started = running === undefined ? {} : { started: running };
     facts.record = { ...wish, ...started, placement, revision: 1, released: null };
-    // Found running before anybody gave it a placement: it is the first one's copy, and no master can have given it away.
+    // The instance was running before it had a placement. It belongs to the first one, which no master can have given
+    // away.
     if (facts.copy !== null && facts.copy.placement === null) {
       facts.copy = { ...facts.copy, placement };
       facts.wasOut = state.grant?.out === true;
@@ -263,7 +274,7 @@ function define(turn: VmTurn, { record: wish, after = null, running }: Definitio
   facts.record = { ...record, ...wish, revision: record.revision + 1 };
 }
 
-/** What an operator changed by it; nothing where he changed nothing, or was not heeded. */
+/** Records what an operator's command changed. Nothing is recorded if the command was not applied. */
 function tellOrder(turn: VmTurn, before: VmRecord | null, { record: { vm }, by }: Definition): void {
   const now = turn.state.vms[vm]?.record ?? null;
   if (by === undefined || now === null || now === before) return;
@@ -282,7 +293,10 @@ function tellOrder(turn: VmTurn, before: VmRecord | null, { record: { vm }, by }
   }
 }
 
-/** Not once a master has spoken of it here: then his placements decide which of the two it is. */
+/**
+ * A record cannot be withdrawn once a master has placed the VM here. The master's placements then decide between the
+ * two records.
+ */
 function withdraw({ state }: VmTurn, vm: VmId, definition: string): void {
   const facts = state.vms[vm];
   const order = state.orders[vm]?.order;
@@ -292,7 +306,10 @@ function withdraw({ state }: VmTurn, vm: VmId, definition: string): void {
   if (isNew && isUntouched && (order === undefined || order.kind === "destroy")) facts.record = null;
 }
 
-/** The released record says of this host too that nothing runs, or will, under that placement or an older one. */
+/**
+ * Whether this host may succeed the released record. That record will then assert for this host too that nothing runs,
+ * or will run, under its placement or an older one.
+ */
 function maySucceed({ state }: VmTurn, { vm, record, copy }: VmFacts, after: VmRecord): boolean {
   if (!isGivenUp(after) || copy !== null) return false;
   const order = state.orders[vm]?.order;

@@ -2,7 +2,7 @@ import type { VmId } from "@quorate/contracts";
 import type { Plan, PlanVm } from "./planner.ts";
 import type { RelocatorTurn, VmLack } from "./relocator-state.ts";
 
-/** What hosts lack for a start of this VM, or for a live migration of the instance that runs. */
+/** Returns what hosts lack for a start of this VM, or for a live migration of its running instance. */
 export function lacksOf({ state }: RelocatorTurn, vm: VmId, isLive: boolean): VmLack[] {
   const all = state.lacks?.[vm];
   // A VM may be called `constructor`.
@@ -10,8 +10,8 @@ export function lacksOf({ state }: RelocatorTurn, vm: VmId, isLive: boolean): Vm
 }
 
 /**
- * Places VMs that are down: on hosts that lack nothing where that is possible, and otherwise on the others too. A host's
- * report may be wrong or old, and a start that fails costs less than a VM that stays down for that.
+ * Places VMs that are down, on hosts that lack nothing where possible, and otherwise on the others too. A host's offer
+ * may be wrong or outdated, and a failed start costs less than a VM that stays down for that reason.
  */
 export function planWithFallback(
   { masterState }: RelocatorTurn,
@@ -39,7 +39,9 @@ export function planWithFallback(
   };
 }
 
-/** Hosts that lack something then come after the healthy ones, and before those where the VM has just failed. */
+/**
+ * Turns lacks into a preference: such hosts rank after the healthy ones, and before those where the VM has just failed.
+ */
 export function withoutLacks({ lacks = [], ...vm }: PlanVm): PlanVm {
   return { ...vm, unwell: [...(vm.unwell ?? []), ...lacks.flatMap(({ nodes }) => nodes)] };
 }

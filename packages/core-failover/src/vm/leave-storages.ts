@@ -6,14 +6,15 @@ import { caredFor, instanceAt, isFenced, isSameInstance } from "./survey.ts";
 import { STORAGE_KNOWN_US } from "./storage-watch.ts";
 
 /**
- * Machines whose disk stands still on their host, and would not elsewhere. A live move cannot help, as it ends by waiting for
- * that disk. So each is taken away there, and placed like any other when its host's disk says that nothing is left of it.
+ * Relocates stranded VMs, whose storage has stalled on their host but answers elsewhere. A live migration cannot help,
+ * because it ends by waiting for that disk. Each VM is destroyed on its host, and is placed like any other once that
+ * host has stored the placement as released.
  */
 export function leaveStorages(turn: RelocatorTurn): void {
   if (turn.judgement.disarmed) return;
   const stranded = caredFor(turn).filter(({ entry, newest }) => isStranded(turn, entry, newest));
   if (stranded.length === 0) return;
-  // All at once, those that are on their way too: the room of one is not the next one's.
+  // All stranded VMs are planned together, including those already on their way, so that no capacity is counted twice.
   const vms = stranded.map(({ entry, newest }) => {
     const vm = planVmOf(turn, entry, newest, true);
     const only = (vm.only ?? turn.nodes).filter((node) => isSteady(turn, node, newest.record));
@@ -25,7 +26,8 @@ export function leaveStorages(turn: RelocatorTurn): void {
     if (entry.isStranded) continue;
     const target = placed.get(vm);
     const reason = left.get(vm);
-    // First: while half of it is at the target of a live move, no host can receive it.
+    // The migration is aborted first, because no host can receive the VM while a migration target has an instance of
+    // it.
     if (target !== undefined && entry.moving !== null) breakOff(turn, entry, "its disk stands still");
     if (target !== undefined && canReceive(turn, entry, newest.record, target)) {
       entry.leavingFor = target;
@@ -43,8 +45,8 @@ export function leaveStorages(turn: RelocatorTurn): void {
 }
 
 /**
- * Whether the storage has answered that host for as long as hosts take to notice. When it comes back for all, the first of them
- * says so seconds before the last: nothing is to be ended for that.
+ * Whether the VM's storages have answered that host for as long as all hosts need to notice a change. When a storage
+ * returns for all hosts, the first reports it seconds before the last, and no VM should be destroyed because of that.
  */
 function isSteady(
   { state, masterState, nowUs }: RelocatorTurn,
@@ -63,7 +65,7 @@ function isStranded(turn: RelocatorTurn, entry: Entry, { record }: Kept): boolea
   if (record.wanted !== "running" || record.storage === "local") return false;
   if (entry.isStranded) return true;
   const copy = instanceAt(turn, owner, vm);
-  // What somebody else has paused is left alone: a backup may be copying its disk.
+  // A VM that was paused outside Quorate is left alone, because a backup may be copying its disk.
   if (!isSameInstance(copy, placement) || copy.stranded !== true || copy.held === true) return false;
   return copy.state === "running" || copy.state === "paused" || copy.state === "migrating";
 }

@@ -34,14 +34,14 @@ import {
 } from "./relocator-state.ts";
 import { straysOf } from "./survey.ts";
 
-/** What follows from the cluster's configuration. */
+/** The settings that derive from the cluster's configuration. */
 export interface VmsSettings {
   readonly node: NodeId;
-  /** Sorted. */
+  /** The node list, sorted. */
   readonly nodes: readonly NodeId[];
   readonly tokenUs: number;
   readonly machines: VmsConfig;
-  /** Drained by hand: nothing is placed there. */
+  /** The hosts that an operator has drained. No VM is placed on them. */
   readonly blocked: readonly NodeId[];
   /** Hosts that a power device can switch off. */
   readonly devices: readonly NodeId[];
@@ -54,23 +54,26 @@ export interface VmsWorld extends Pick<LeaseWorld, "nowUs" | "suspendedUs"> {
     readonly host: StepRecorder<VmHostState, Given<VmHostInput>>;
     readonly master: StepRecorder<RelocatorState, Given<RelocatorInput>>;
   };
-  /** As LoopWorld has it; each core has a timer of its own. */
+  /** Like `wakeAfter` of the other loops, but each of the two cores has its own timer. */
   wakeAfter(core: "host" | "master", delayUs: number, wake: () => void): void;
-  /** Begins what is to be done, and answers when it is done, or why not. */
+  /** Starts a step, and calls `answer` with its outcome or its failure. */
   begin(step: VmStep, answer: (outcome: VmOutcome) => void): void;
   publishReport(report: VmReport): void;
   publishStatement(statement: VmAssignment): void;
-  /** The newest replica of all inventories; null when none can be reached. */
+  /** Loads the newest replica of all hosts' records. The answer is null if none can be reached. */
   loadReplica(answer: (records: Kept[] | null) => void): void;
-  /** Asks a host's power device, and has it switch the host off if that is still wanted then. Null: it is off. Else why not. */
+  /**
+   * Polls a host's power device, and switches the host off if `isWanted` still holds then. `failure` is null if the
+   * host is off, and otherwise says why it is not.
+   */
   switchOff(node: NodeId, isWanted: () => boolean, answer: (failure: string | null) => void): void;
-  /** For people. */
+  /** Logs reasons for operators. */
   tell(reasons: readonly Reason[]): void;
-  /** `withVms` says something else of this host than before. */
+  /** Signals that the result of `withVms` has changed. */
   reportChanged(): void;
 }
 
-/** What there was before this life of the process. */
+/** What a new incarnation starts from. */
 export interface VmsStart {
   readonly settings: VmsSettings;
   readonly inventory: Readonly<VmInventory>;
@@ -78,17 +81,17 @@ export interface VmsStart {
   readonly bootedAtUs: number;
 }
 
-/** A core that waits for nothing is turned all the same. */
+/** A core is called at least this often, even if it waits for nothing. */
 const WAKE_LIMIT_US = 60_000_000;
-/** The kernel's clocks are compared before a lease is counted on. */
+/** The check for a suspend runs before an input of the host's core is handled, but at most this often. */
 const SUSPENDED_CHECK_US = 1000;
 
-/** Turns both cores for machines: the host's on every node, and the master's care for all of them. */
+/** Drives both VM cores: the host's, which acts on every node, and the relocator, which acts only on the master. */
 export class VmsLoop {
   readonly #world: VmsWorld;
   readonly #bootedAtUs: number;
   readonly #seen = new Set<NodeId>();
-  /** Who waits for the move of a term to be done. */
+  /** The callers of `whenRelocated` that are still waiting. */
   #movers: { term: number; done: () => void }[] = [];
   #settings: VmsSettings;
   #capacity = { memoryMib: 0, vcpus: 0 };
@@ -119,7 +122,10 @@ export class VmsLoop {
     return this.#relocator;
   }
 
-  /** This host is being stopped: what becomes of its machines, and whether it may leave the view. */
+  /**
+   * Requests or continues the stop of this host. Returns what is happening to its VMs and whether it may leave the
+   * view.
+   */
   leave(leftUs: number, votes: Pick<ClusterConfig, "nodes" | "quorumVotes">, keepsLocal = false): Departure {
     const isNew = this.#host.leaving === null;
     this.toHost({ kind: "leave", leftUs, keepsLocal });
@@ -128,8 +134,9 @@ export class VmsLoop {
   }
 
   /**
-   * The actuator's report with what is to be said of machines: clean is who holds no machine that is not his, too. A host
-   * that is being stopped gives the master's role away before its machines, which may take long.
+   * Adds the VM cores' view to the failover-actuator's report. The host counts as clean only if it also holds no VM
+   * that is not its own. A stopping host reports itself ineligible, so that it hands over the master's role before its
+   * VMs, which may take long.
    */
   withVms(plain: ReportMessage): ReportMessage {
     const able = { ok: false, code: "NODE_STOPPING", message: "This node is being stopped." };
@@ -164,14 +171,14 @@ export class VmsLoop {
     this.#judge();
   }
 
-  /** Nodes that were heard; for as long as this process lives, none is forgotten. */
+  /** Adds to the nodes that have been heard. None is forgotten for as long as this process runs. */
   onSeen(nodes: readonly NodeId[]): void {
     const before = this.#seen.size;
     for (const node of nodes) this.#seen.add(node);
     if (this.#seen.size > before) this.toMaster({ kind: "seen", nodes: [...this.#seen] });
   }
 
-  /** When others were heard last: a host that is heard is not off. */
+  /** Passes on when other hosts were last heard, because a host that is heard cannot be off. */
   onHeard(hosts: readonly { node: NodeId; atUs: number }[]): void {
     this.toMaster({ kind: "heard", hosts });
   }
@@ -181,7 +188,8 @@ export class VmsLoop {
     const nowUs = this.#world.nowUs();
     if (nowUs >= this.#suspendedCheckUs) {
       this.#suspendedCheckUs = nowUs + SUSPENDED_CHECK_US;
-      // Leases are counted on a clock that stood still: every one is void, before anything else is taken in.
+      // Leases are measured on a clock that stops during a suspend, so all are voided before any other input is
+      // handled.
       if (this.#world.suspendedUs() > 0) this.#turnHost({ kind: "clock-jumped" });
     }
     this.#turnHost(input);
@@ -229,7 +237,9 @@ export class VmsLoop {
     this.#world.wakeAfter("master", Math.min(result.wakeAtUs - nowUs, WAKE_LIMIT_US), this.#tickMaster);
   }
 
-  /** Calls `done` when the move of this term's mastership is done, or this mastership is over. */
+  /**
+   * Calls `done` when the first placement pass of this term or a later one is complete, or when the loop is stopped.
+   */
   whenRelocated(term: number, done: () => void): void {
     const { masterState } = this.#relocator;
     if (masterState?.term === term && masterState.relocated) done();
@@ -241,20 +251,23 @@ export class VmsLoop {
     this.#movers = this.#movers.filter((each) => each.term > term);
   }
 
-  /** No turn begins any more. What runs, runs on. */
+  /** Stops calling the cores. Running VMs are not touched. */
   stop(): void {
     this.#stopped = true;
     this.#moved(Number.POSITIVE_INFINITY);
   }
 
-  /** Grants and judgements come on two topics: what one lacks, the other's newest says. */
+  /**
+   * Combines the newest grant and the newest quorum message, which arrive on separate subjects, and passes them to both
+   * cores.
+   */
   #judge(): void {
     const grant = this.#grant;
     const quorum = this.#quorum;
     if (grant === null) return;
     const { stampUs, term, view, nodeLeaseEndUs } = grant;
-    // After a restart the first judgement may come a token after the first grant, and the gates do not stay open for so long.
-    // Who is out has no lease.
+    // After a restart, the first quorum message may arrive a token after the first grant, and the gates would expire by
+    // then. A grant with a lease suffices, because a node that is out of the view gets none.
     if (quorum === null) {
       if (nodeLeaseEndUs > 0)
         this.toHost({ kind: "grant", grant: { stampUs, term, view, nodeLeaseEndUs, out: false } });

@@ -3,11 +3,11 @@ import type { Kept, RelocatorTurn } from "./relocator-state.ts";
 import { compareRecords } from "./words.ts";
 
 /**
- * The master's side of machines that run without a lease (ADR 46). Their owner's record may not reach a later master, so every
- * host stores a mark: whoever leads has one on his own disk.
+ * The master's side of unprotected VMs, which run without a lease (ADR 46). The owner's record may not reach a later
+ * master, so every host stores a mark, and any future master finds one on its own disk.
  */
 
-/** For each machine the newest mark that no newer record has ended. */
+/** Returns, for each VM, the newest mark that no newer record has superseded. */
 export function marksOf(
   reports: readonly VmReport[],
   newest: ReadonlyMap<VmId, Kept>,
@@ -26,7 +26,7 @@ export function marksOf(
   return marks;
 }
 
-/** The node on which it may run without a lease. */
+/** Returns the node on which the VM may be running without a lease. */
 export function unprotectedOn({ known }: RelocatorTurn, vm: VmId): NodeId | undefined {
   return known.marks.get(vm)?.node;
 }
@@ -35,7 +35,10 @@ export function hasUnprotected({ known }: RelocatorTurn, node: NodeId): boolean 
   return [...known.marks.values()].some((mark) => mark.node === node);
 }
 
-/** By all who may lead: one that is on no list any more may not. */
+/**
+ * Whether every node that could become master has stored the mark. A node that is on none of these lists cannot become
+ * master.
+ */
 export function isMarkedEverywhere({ known, state, judgement }: RelocatorTurn, vm: VmId): boolean {
   const mark = known.marks.get(vm);
   if (mark === undefined) return false;
@@ -43,7 +46,7 @@ export function isMarkedEverywhere({ known, state, judgement }: RelocatorTurn, v
   return nodes.every((node) => isSame(known.at.get(node)?.marks.get(vm), mark));
 }
 
-/** What a host is to change of its marks. */
+/** Returns the marks that a host must add or remove. */
 export function marksFor({ known }: RelocatorTurn, node: NodeId): Pick<VmAssignment, "marks"> {
   const own = known.at.get(node)?.marks;
   if (own === undefined || own.size + known.marks.size === 0) return {};

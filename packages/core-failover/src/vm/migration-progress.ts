@@ -1,9 +1,11 @@
-/** Decides from libvirt's statistics whether a live migration is getting anywhere. */
+/** Decides from libvirt's statistics whether a live migration is making progress. */
 import type { MigrationProgress } from "@quorate/contracts";
 
-/** QEMU raises the throttle every second round, so four rounds without any change mean that it has no means left. */
+/** QEMU raises the throttle every second round, so after four rounds without improvement it has no means left. */
 const STALL_ROUNDS = 4;
-/** Short rounds follow each other within a second, and a guest's burst of writes may pass. */
+/**
+ * A stall must also last this long, because short rounds take under a second and a guest's burst of writes may pass.
+ */
 const STALL_US = 20_000_000;
 const IDLE_US = 60_000_000;
 /** A round counts as smaller only by this factor, because the samples are a second apart and rounds vary by themselves. */
@@ -11,7 +13,7 @@ const SMALLER = 0.9;
 
 export interface ProgressHistory {
   readonly latest: MigrationProgress | null;
-  /** When something was last seen to be sent. */
+  /** When a sample last showed that memory was being sent. */
   readonly activeAtUs: number;
   /** The first sample of the latest round. */
   readonly roundStart: MigrationProgress | null;
@@ -34,7 +36,7 @@ export function addSample(
   // Pages of zeros take almost no bytes, so only the remainder shows that they are being sent.
   const isActive = sample.sentMib !== latest?.sentMib || sample.remainingMib !== latest.remainingMib;
   const isNewRound = sample.round !== roundStart?.round;
-  // The first round is left out: it is small if most pages are zeros, and says nothing about what the guest writes.
+  // The first round is left out: it is small if most pages are zeros, and does not reflect what the guest writes.
   const roundMib =
     roundStart === null || roundStart.round < 2 || sample.round <= roundStart.round
       ? null
@@ -50,7 +52,7 @@ export function addSample(
   };
 }
 
-/** When the migration is given up unless a later sample shows progress, and why. */
+/** Returns when and why the migration is to be cancelled unless a later sample shows progress. */
 export function stallOf({ latest, activeAtUs, improved }: ProgressHistory): { atUs: number; why: string } {
   if (latest === null || latest.round < improved.round + STALL_ROUNDS)
     return { atUs: activeAtUs + IDLE_US, why: `no memory was sent for ${IDLE_US / 1_000_000} s` };

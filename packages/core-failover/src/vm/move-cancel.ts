@@ -1,4 +1,7 @@
-/** An operator's cancellation of a live migration, and the pause before a drain repeats a migration that did not end well. */
+/**
+ * An operator's cancellation of a live migration, and the pause before a drain retries a cancelled or stalled
+ * migration.
+ */
 import { type Issuer, quotedForShell, type VmId } from "@quorate/contracts";
 import type { Entry, Owned, MasterState, RelocatorTurn } from "./relocator-state.ts";
 import { waitsUntil } from "../turn.ts";
@@ -6,7 +9,7 @@ import { waitsUntil } from "../turn.ts";
 /** Each attempt slows the guest down and fills the network, so a drain does not repeat it at once. */
 export const DRAIN_PAUSE_US = 600_000_000;
 
-/** Only notes the cancellation, so that it also counts while the master's lease has lapsed for a moment. */
+/** Only notes the cancellation, so that it can also be called while the master lease has briefly lapsed. */
 export function cancelMove(masterState: MasterState, vm: VmId, nowUs: number): void {
   const entry = masterState.table[vm];
   const asked = masterState.moves[vm];

@@ -1,15 +1,18 @@
-/** Keeps a VM that was given its host's processor as it is from migrating to a host on which the guest could crash. */
+/** Keeps a VM with a passed-through host CPU from migrating to a host on which the guest could crash. */
 import { type NodeId, processorDifference, quotedForShell, type Reason } from "@quorate/contracts";
 import type { PlanVm } from "./planner.ts";
 import type { Entry, RelocatorTurn } from "./relocator-state.ts";
 
-/** The processor that the running VM depends on; undefined if it depends on none, or its host is too old to say. */
+/**
+ * Returns the CPU that the running VM depends on. Undefined if it depends on none, or its host's version does not
+ * report it.
+ */
 function neededProcessor({ state }: RelocatorTurn, { vm, owner }: Entry) {
   const report = owner === null ? undefined : state.reports[owner];
   return report?.hostCpuVms?.includes(vm) === true ? report.processor : undefined;
 }
 
-/** The hosts whose processor is known not to do, each with the difference. */
+/** Returns the hosts whose CPU is known to be incompatible, each with the difference. */
 export function unlikeHosts(turn: RelocatorTurn, entry: Entry): ReadonlyMap<NodeId, string> {
   const needed = neededProcessor(turn, entry);
   const unlike = new Map<NodeId, string>();
@@ -23,8 +26,8 @@ export function unlikeHosts(turn: RelocatorTurn, entry: Entry): ReadonlyMap<Node
 }
 
 /**
- * Restricts a VM's placement to the hosts that a live migration may go to. A host of a released version reports no
- * processor and comes last: the source asks it before it sends anything, and refuses unless the answer is a like processor.
+ * Restricts a VM's placement to the hosts that a live migration may go to. A host of a released version reports no CPU
+ * and ranks last: the source queries it before sending anything, and refuses unless its CPU is compatible.
  */
 export function forLiveMigration(turn: RelocatorTurn, entry: Entry, vm: PlanVm): PlanVm {
   if (neededProcessor(turn, entry) === undefined) return vm;
@@ -43,7 +46,7 @@ export function restartHint({ vm }: Entry): string {
   return `To move it by a restart: quorate vm policy ${quotedForShell(vm)} --move live-or-restart`;
 }
 
-/** Adds to the planner's reason which hosts were left out for their processor. */
+/** Extends the planner's reason with the hosts that were excluded because of their CPU. */
 export function withProcessors(turn: RelocatorTurn, entry: Entry, reason: Reason): Reason {
   const unlike = unlikeHosts(turn, entry);
   if (unlike.size === 0) return reason;

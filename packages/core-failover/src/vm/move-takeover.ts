@@ -5,9 +5,9 @@ import { instanceAt, isFenced, isSameInstance, newestRecord, recordAt } from "./
 import { comparePlacements, samePlacement } from "./words.ts";
 
 /**
- * The owner of a VM whose migration has ended on the source, while its target does not report it complete or the source has
- * not yet stored where it went. It is still the source: ownership passes by the same rule as under one master. Call this
- * only when every host has answered or is fenced.
+ * Returns the owner of a VM whose migration has ended on the source, while the target has not reported it complete or
+ * the source has not yet stored where it went. The owner is still the source, so that ownership passes by the same rule
+ * as under a single master. Call this only when every host has answered or is fenced.
  */
 export function sourceOfEndingMove(
   turn: RelocatorTurn,
@@ -35,7 +35,7 @@ function endingMove(turn: RelocatorTurn, vm: VmId, source: NodeId): Pick<Moving,
   return null;
 }
 
-/** Enters the migration that a newly recognised VM is in, if any. */
+/** Adds to the entry of a newly recognised VM the migration that it is in, if any. */
 export function takeOverMove(turn: RelocatorTurn, entry: Entry): void {
   const { vm, owner } = entry;
   if (owner === null) return;

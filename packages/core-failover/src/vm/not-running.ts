@@ -4,8 +4,8 @@ import { silentHosts } from "./silent-hosts.ts";
 import { caredFor, supposedTurn } from "./survey.ts";
 
 /**
- * The VMs that should run and are not known to: they wait for a host, are crashed, paused or cut off on theirs, or that host
- * does not report. Only the master knows.
+ * Returns the VMs that should run and are not known to: they wait for a host, have crashed, are paused or cut off, or
+ * their host does not report. Only the master knows this.
  */
 export function vmsNotRunning(state: RelocatorState, nowUs: number): VmId[] {
   const { masterState, judgement, blocked } = state;

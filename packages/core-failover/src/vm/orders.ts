@@ -17,7 +17,10 @@ import { comparePlacements, isGivenUp, samePlacement } from "./words.ts";
 import { repeatUs } from "../config.ts";
 import { wakeAt } from "../turn.ts";
 
-/** Says to every host that has been heard what is wanted of it: on change, until it has answered, and now and then. */
+/**
+ * Sends an assignment to every host that has reported: on each change, repeatedly until it is acknowledged, and
+ * periodically.
+ */
 export function planAssignments(turn: RelocatorTurn): void {
   for (const node of turn.nodes) tell(turn, node);
 }
@@ -40,7 +43,7 @@ function tell(turn: RelocatorTurn, node: NodeId): void {
     told.incarnation !== report.incarnation ||
     compareViews(told.view, judgement.view) !== 0;
   if (isNew) {
-    // The first statement asks, under the number from which answers count.
+    // The first assignment only asks for a report. It carries `startNumber`, from which reports count as answers.
     if (told !== undefined || orders.length > 0) masterState.counter += 1;
     const number = told === undefined && orders.length === 0 ? masterState.startNumber : masterState.counter;
     const { incarnation } = report;
@@ -70,7 +73,10 @@ function send(turn: RelocatorTurn, node: NodeId, told: Told): void {
   effects.push({ kind: "statement", statement: { ...head, ...clears, ...marksFor(turn, node), orders } });
 }
 
-/** What the host may act upon once it was told: until it is known to have taken a statement without it. */
+/**
+ * Returns the placements that the host may act on. One counts until the host is known to have accepted an assignment
+ * without it.
+ */
 function givenBy(told: Told | undefined, orders: readonly VmOrder[], number: number): Record<VmId, Given> {
   const given: Record<VmId, Given> = {};
   for (const [vm, each] of Object.entries(told?.given ?? {})) {
@@ -84,7 +90,8 @@ function givenBy(told: Told | undefined, orders: readonly VmOrder[], number: num
 }
 
 function ordersFor(turn: RelocatorTurn, node: NodeId): VmOrder[] {
-  // First only the question; once told, an answer of a new life is not waited for.
+  // The first assignment has no orders unless the host has answered. Later ones do not wait for a new incarnation's
+  // answer.
   if (turn.masterState.told[node] === undefined && !answered(turn, node)) return [];
   return knownVms(turn).flatMap((vm) => orderFor(turn, node, vm) ?? []);
 }
@@ -101,7 +108,8 @@ function orderFor(turn: RelocatorTurn, node: NodeId, vm: VmId): VmOrder | null {
   }
   const { owner } = entry;
   const copy = instanceAt(turn, node, vm);
-  // It is given up, or to be stopped: what somebody starts under that name past us is his affair, behind shut gates.
+  // The VM is forgotten or stopped, so an instance that was started under its name outside Quorate is left alone,
+  // behind closed gates.
   const isTheirs = copy?.placement === null && isLeftAlone(turn, vm);
   if (copy !== null && !isTheirs) return { kind: "destroy", vm, owner, forget: false };
   const record = recordAt(turn, node, vm);
@@ -123,7 +131,8 @@ function ownerOrder(turn: RelocatorTurn, node: NodeId, entry: Entry): VmOrder | 
   const record = recordToOrder(turn, vm);
   if (record === undefined) return null;
   if (isSpent(turn, node, vm, placement)) return null;
-  // As one that is another's: gate, copy and connections are gone before the host says that the placement is over.
+  // A stranded VM is destroyed like another host's, so gate, instance and connections are gone before the placement is
+  // released.
   if (entry.isStranded) return { kind: "destroy", vm, owner: entry.leavingFor, forget: false };
   const target = moving === null ? null : instanceAt(turn, moving.to, vm);
   const isReady = isSameInstance(target, moving?.target ?? null) && (target.confirmed || hasArrived(target));
@@ -133,7 +142,7 @@ function ownerOrder(turn: RelocatorTurn, node: NodeId, entry: Entry): VmOrder | 
     return { kind: "migrate", vm, placement, to, target: moving.target, ...limit };
   }
   const copy = instanceAt(turn, node, vm);
-  // What a live move has just brought must run before its guest can shut down; until then it could only be ended hard.
+  // A VM that has just migrated must be resumed before its guest can shut down. Until then it could only be destroyed.
   const isToWake = isSameInstance(copy, placement) && hasArrived(copy);
   if (!isToWake && (record.wanted !== "running" || entry.leavingFor !== null)) {
     return { kind: "stop", vm, placement };

@@ -1,4 +1,4 @@
-/** Whether another host could start each VM now. RELOCATABLE promises nothing else. */
+/** Checks whether another host could start each VM now, which is all that the status RELOCATABLE claims. */
 import type { NodeId, VmId, VmRecord } from "@quorate/contracts";
 import { candidateNodes, fixedVms, lacksStorage, lacksWatchdog, planVmOf } from "./place.ts";
 import { objectionsWithoutOwnHost } from "./planner.ts";
@@ -6,9 +6,9 @@ import type { RelocatorState, RelocatorTurn } from "./relocator-state.ts";
 import { caredFor, supposedTurn } from "./survey.ts";
 
 /**
- * The VMs that no host but their own could start, grouped by what stands in the way on those hosts. Each VM is tried
- * alone, beside all that run; `planWithout` tries all VMs of a host together. Undefined on a node that is not
- * master.
+ * Returns the VMs that no host but their own could start, grouped by the obstacles on the other hosts. Each VM is tried
+ * alone, beside all running VMs, whereas `planWithout` tries all VMs of a host together. Undefined on a node that is
+ * not master.
  */
 export function vmsWithoutOtherHost(
   state: RelocatorState,
@@ -36,7 +36,7 @@ export function vmsWithoutOtherHost(
   }));
 }
 
-/** `nodes 2, 4: not enough memory; node 8: drained` */
+/** Formats the objections, for example `nodes 2, 4: not enough memory; node 8: drained`. */
 function whyText(
   turn: RelocatorTurn,
   host: NodeId,

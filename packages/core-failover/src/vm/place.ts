@@ -22,8 +22,8 @@ import { isPromised, nameOf } from "./words.ts";
 import { waitsUntil } from "../turn.ts";
 
 /**
- * Gives every machine that should run, and of which no copy can be left anywhere, to the best host. `isForecast`: a
- * start on a host that lacks something is tried, but is not promised.
+ * Places every VM that should run, and of which no unfenced instance can remain, on the best host. With `isForecast`,
+ * hosts that lack something are not used as a fallback: a real start there is tried, but cannot be predicted to work.
  */
 export function placeAll(turn: RelocatorTurn, isForecast = false): void {
   const { masterState, judgement, state } = turn;
@@ -56,7 +56,7 @@ export function placeAll(turn: RelocatorTurn, isForecast = false): void {
   }
 }
 
-/** Nobody's, or of a host that is fenced: it may go elsewhere. */
+/** Whether the VM should run and has no owner, or a fenced one. */
 function needsPlace(turn: RelocatorTurn, entry: Entry, record: VmRecord): boolean {
   if (record.wanted !== "running") return false;
   return entry.owner === null || isFenced(turn, entry.owner);
@@ -71,7 +71,7 @@ function mayBePlaced(turn: RelocatorTurn, entry: Entry, newest: Kept): boolean {
     waitForHome(turn, vm, newest.node);
     return false;
   }
-  // The newest word may be that of a host to which it was on its way.
+  // The newest record may be that of a host to which the VM was migrating, so the owner's own record is preferred.
   const own = entry.owner === null ? undefined : turn.known.at.get(entry.owner)?.records.get(vm);
   const kept = entry.owner === null || own === undefined ? newest : { node: entry.owner, record: own };
   if (waitForReturn(turn, kept)) return false;
@@ -90,7 +90,7 @@ function mayBePlaced(turn: RelocatorTurn, entry: Entry, newest: Kept): boolean {
   return masterState.replica !== "asked" && !waitsUntil(turn, entry.retryAtUs);
 }
 
-/** Hosts that are members, have answered, are neither fenced nor being stopped, and whose hypervisor and disk answer. */
+/** Returns the members that have answered, are neither fenced nor stopping, and have a working hypervisor and disk. */
 export function candidateNodes(turn: RelocatorTurn): PlanNode[] {
   return turn.judgement.members.flatMap((node) => {
     const report = reportOf(turn, node);
@@ -100,7 +100,7 @@ export function candidateNodes(turn: RelocatorTurn): PlanNode[] {
   });
 }
 
-/** Where these machines would go, beside all that has its place. */
+/** Plans where these VMs would go, beside all VMs that are already placed. */
 export function planFor(
   turn: RelocatorTurn,
   vms: readonly PlanVm[],
@@ -110,7 +110,7 @@ export function planFor(
   return plan(nodes, [...fixedVms(turn, vms), ...vms], policy);
 }
 
-/** What has its place already, live moves at both ends, and foreign copies: they take room. */
+/** Returns the VMs that are already placed and use capacity. A migrating VM counts on both hosts. */
 export function fixedVms(turn: RelocatorTurn, waiting: readonly PlanVm[]): PlanVm[] {
   const fixed: PlanVm[] = [];
   for (const { entry, newest } of caredFor(turn)) {
@@ -118,7 +118,7 @@ export function fixedVms(turn: RelocatorTurn, waiting: readonly PlanVm[]): PlanV
     const { memoryMib, vcpus } = started?.size ?? newest.record;
     if (waiting.some((other) => other.vm === vm)) continue;
     const room = { memoryMib, vcpus, prio, only: null, avoid: [] };
-    // What belongs together, or is kept apart, goes by where it will be.
+    // Affinity and anti-affinity groups apply to the target of a migration, so the source is listed under another name.
     if (entry.moving !== null) fixed.push({ ...room, vm, at: entry.moving.to });
     const name = entry.moving === null ? vm : `${vm} (leaving)`;
     if (entry.owner !== null && wanted === "running") fixed.push({ ...room, vm: name, at: entry.owner });
@@ -126,7 +126,10 @@ export function fixedVms(turn: RelocatorTurn, waiting: readonly PlanVm[]): PlanV
   return fixed;
 }
 
-/** `isRestart`: the caller knows that the VM will be restarted, although its policy allows a live migration. */
+/**
+ * Describes a VM for the planner. `isRestart` means that it will be restarted even if its policy allows a live
+ * migration.
+ */
 export function planVmOf(turn: RelocatorTurn, entry: Entry, newest: Kept, isRestart = false): PlanVm {
   const { record } = newest;
   const { nodes } = turn;
@@ -137,7 +140,7 @@ export function planVmOf(turn: RelocatorTurn, entry: Entry, newest: Kept, isRest
       !lacksNetwork(turn, node, entry),
   );
   const only = record.storage === "local" ? reach.filter((node) => node === newest.node) : reach;
-  // A live migration takes along what was added at run time; a restart does not.
+  // A live migration carries over the memory and CPUs that were added at run time; a restart does not.
   const isLive =
     !isRestart &&
     entry.owner !== null &&
@@ -161,13 +164,14 @@ export function planVmOf(turn: RelocatorTurn, entry: Entry, newest: Kept, isRest
         ? [...entry.tries, ...entry.refusedBy]
         : nodes.filter((node) => node !== entry.leavingFor),
   };
-  // The VM of a host that is being stopped would otherwise be shut down, perhaps for a report that is wrong.
+  // Lacks are only a preference for the VM of a stopping host. It would otherwise be shut down, perhaps because of a
+  // wrong offer.
   return entry.owner !== null && !isFenced(turn, entry.owner) && isLeaving(turn, entry.owner)
     ? withoutLacks(vm)
     : vm;
 }
 
-/** It can write down neither that it has a machine nor that it has given one up. */
+/** Whether the host's disk takes no writes, so that it can store neither a claim nor a release. */
 export function lacksDisk({ judgement }: RelocatorTurn, node: NodeId | null): boolean {
   return judgement.unwell?.some((host) => host.node === node && !host.writes) === true;
 }
@@ -177,21 +181,24 @@ export function lacksStorage(turn: RelocatorTurn, node: NodeId, record: VmRecord
   return record.storages.some((storage) => gone.includes(storage));
 }
 
-/** Whether it is cut off as well, on its own bridge of a network for which the VM is to leave its host. */
+/** Whether this host is cut off too, on its own bridge for a network that the VM has lost on its current host. */
 export function lacksNetwork(turn: RelocatorTurn, node: NodeId, { vm, owner }: Entry): boolean {
   const copy = owner === null ? null : instanceAt(turn, owner, vm);
   const needed = copy?.cutOffAs?.[node] ?? copy?.cutOff ?? [];
   return needed.some((device) => reportOf(turn, node)?.networkGone?.includes(device) === true);
 }
 
-/** It would refuse the machine: it has no watchdog as short as was promised for it. */
+/** Whether the host would refuse the VM, because it has no watchdog as short as the VM's guarantee requires. */
 export function lacksWatchdog(turn: RelocatorTurn, node: NodeId, record: VmRecord): boolean {
   const ownUs = reportOf(turn, node)?.watchdogUs;
   if (ownUs === undefined || record.watchdogUs === undefined || !isPromised(record)) return false;
   return ownUs === null || ownUs > record.watchdogUs;
 }
 
-/** When every candidate lacks the machine's storage, the storage is to blame, not the hosts. */
+/**
+ * Returns the code and message for a VM that fits nowhere. If no candidate reaches its storage, they name the storage,
+ * not the hosts.
+ */
 export function blame(turn: RelocatorTurn, vm: VmId, message: string): [string, string] {
   const candidates = candidateNodes(turn).map(({ node }) => node);
   const record = newestRecord(turn, vm)?.record;
@@ -212,7 +219,7 @@ export function blame(turn: RelocatorTurn, vm: VmId, message: string): [string, 
   return ["VM_NO_ROOM", [message, ...notes].join(" ")];
 }
 
-/** A new placement: one more start, on this host. */
+/** Creates a new placement, which allows one start on this host. */
 function give(turn: RelocatorTurn, entry: Entry, node: NodeId): void {
   const { masterState, nowUs, state } = turn;
   masterState.counter += 1;
@@ -225,7 +232,7 @@ function give(turn: RelocatorTurn, entry: Entry, node: NodeId): void {
   entry.moveBroken = false;
   entry.refusedBy = [];
   entry.givenAtUs = nowUs;
-  // The host counts the wait on its own clock, which may run faster.
+  // The host measures the wait on its own clock, which may run faster.
   const waitUs = Math.max(0, settledAtUs(turn, entry.vm) - nowUs);
   entry.notBeforeUs = nowUs + Math.ceil(waitUs * (1 + 2 * CLOCK_RATE_ERROR));
   delete state.blocked[entry.vm];
@@ -233,7 +240,7 @@ function give(turn: RelocatorTurn, entry: Entry, node: NodeId): void {
   turn.say("VM_PLACED", message, { vm: entry.vm, node, placement: nameOf(entry.placement), waitUs });
 }
 
-/** Whether every other host than these has none of the machine. */
+/** Whether every host outside `but` is known to hold no instance of the VM, or is fenced for it. */
 export function isFreeBut(turn: RelocatorTurn, vm: VmId, record: VmRecord, but: readonly NodeId[]): boolean {
   return turn.nodes.every(
     (node) => but.includes(node) || holdsNone(turn, node, vm) || isFencedFor(turn, node, record),

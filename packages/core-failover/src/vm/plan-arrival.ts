@@ -6,35 +6,35 @@ import type { RelocatorState } from "./relocator-state.ts";
 import { answered, supposedTurn } from "./survey.ts";
 import { FIRST_PLACEMENT } from "./words.ts";
 
-/** A machine that runs on a host and that nobody has taken under care yet. */
+/** A VM that runs on a host and is not managed yet. */
 export interface Arrival {
   vm: VmId;
   from: NodeId;
   memoryMib: number;
   vcpus: number;
   storages: string[];
-  /** Where it may go, and what runs there that this master does not know of. */
+  /** The hosts that it may go to, each with the load of VMs there that this master does not know of. */
   hosts: { node: NodeId; memoryMib: number; vcpus: number }[];
 }
 
 export interface PlanArrival {
   to: NodeId | null;
-  /** Why it can go nowhere now; null: it can. */
+  /** Why no host can take it now. Null if one can. */
   why: string | null;
-  /** Hosts that have not told this master yet what they have: that may be over in a moment. */
+  /** The hosts that have not yet reported to this master. They may do so in a moment. */
   silent?: NodeId[];
 }
 
 /**
- * To which host such a machine would be moved live, by the same rules as one under care, on a copy of what this master
- * knows. Nothing is changed.
+ * Returns the host to which an unmanaged VM would be migrated, by the same rules as for a managed one. It works on a
+ * copy of the master's state and changes nothing.
  */
 export function planArrival(state: RelocatorState, arrival: Arrival, nowUs: number): PlanArrival {
   const { config, masterState, judgement } = state;
   if (masterState === null || judgement === null) return { to: null, why: "there is no master" };
   if (judgement.disarmed) return { to: null, why: "automatic failover is off (quorate arm switches it on)" };
   const turn = supposedTurn({ ...state, masterState, judgement }, nowUs);
-  // No gate holds it yet: a host that is silent might have it, for all that is known.
+  // The VM is not gated yet, so a silent host might be running it too.
   const silent = config.nodes.filter((node) => !answered(turn, node));
   if (silent.length > 0)
     return {

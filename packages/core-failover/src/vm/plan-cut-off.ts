@@ -4,9 +4,9 @@ import { beginMoves } from "./review.ts";
 import { supposedTurn } from "./survey.ts";
 
 export interface PlanCutOff {
-  /** Machines that would be moved live, and to where. */
+  /** The VMs that would be moved, and their targets. */
   moved: { vm: VmId; to: NodeId }[];
-  /** Those that would stay though nobody reaches them, and why. */
+  /** The VMs that would stay although they are unreachable, and why. */
   left: { vm: VmId; reason: Reason }[];
 }
 
@@ -20,8 +20,9 @@ interface SupposedLoss {
 }
 
 /**
- * What would become of these machines if nobody reached their host any more on this device, while the others reach each other
- * there: the moving itself, on a copy of what this master knows. Nothing is changed. Empty on a node that is not master.
+ * Forecasts what would happen to these VMs if their host became unreachable on this device while the other hosts still
+ * reached each other. It runs the real `beginMoves` on a copy of the master's state and changes nothing. The result is
+ * empty on a node that is not master.
  */
 export function planCutOff(
   state: RelocatorState,
@@ -38,7 +39,7 @@ export function planCutOff(
   );
   const supposed = {
     ...state,
-    // One after the other in truth; all are asked for here.
+    // Real migrations are limited per host and queue up, but the forecast needs all of them at once.
     config: { ...config, policy: { ...config.policy, liveMovesPerNode: Number.MAX_SAFE_INTEGER } },
     judgement: { ...judgement, disarmed: false },
     reports: { ...state.reports, [node]: { ...report, copies, networkGone: [device] } },

@@ -5,23 +5,27 @@ import type { Judgement, RelocatorState, RelocatorTurn } from "./relocator-state
 import { newestRecord, supposedTurn } from "./survey.ts";
 import { sortedKeys, sortedValues } from "../turn.ts";
 
-/** Tokens until a start is ordered after a host's death, at the most, `storage_settle` apart (protocol page, timing). */
+/**
+ * The most tokens from a host's failure until a start is ordered, not counting `storage_settle` (see the timing in
+ * docs/protocol.md).
+ */
 const ORDERED_WITHIN_TOKENS = 1.5;
 
 export interface PlanWithout {
-  /** `relocateAfterMs`: how long the VM would wait for its host first, if at all. */
+  /** `relocateAfterMs` is how long the VM would first wait for its host, if at all. */
   placed: { vm: VmId; from: NodeId | null; to: NodeId; relocateAfterMs?: number }[];
-  /** What would not run, and why. */
+  /** The VMs that would not run, and why. */
   left: { vm: VmId; reason: Reason }[];
-  /** Storages that do not answer a host that would be left: nothing that needs them is placed there. */
+  /** Storages that a surviving host cannot reach. No VM that needs them is placed on that host. */
   unreachable: { node: NodeId; storage: string }[];
-  /** From the death until the starts are ordered, at the most; the hosts then start them side by side. */
+  /** The longest time from the failure until the starts are ordered. The hosts then start the VMs concurrently. */
   orderedWithinMs: number;
 }
 
 /**
- * What would become of the machines if these nodes died now: the placing itself, on a copy of what this master knows,
- * with the nodes out of the view and fenced. Nothing is changed. Empty on a node that is not master.
+ * Forecasts what would happen to the VMs if these nodes failed now. It runs the real `placeAll` on a copy of the
+ * master's state, with the nodes out of the view and fenced, and changes nothing. The result is empty on a node that is
+ * not master.
  */
 export function planWithout(state: RelocatorState, down: readonly NodeId[], nowUs: number): PlanWithout {
   const { config, masterState, judgement } = state;

@@ -10,28 +10,28 @@ export interface PlanVm {
   vm: VmId;
   memoryMib: number;
   vcpus: number;
-  /** Higher is placed first; equals by name. */
+  /** VMs with a higher priority are placed first. Ties are broken by name. */
   prio: number;
-  /** Where it is and stays: it only takes room. Null for one that wants a place. */
+  /** The host on which the VM stays and uses capacity. Null for a VM that is to be placed. */
   at: NodeId | null;
-  /** Where it may go; null for everywhere. */
+  /** The hosts that it may go to. Null allows all. */
   only: readonly NodeId[] | null;
-  /** Where it should not go if there is another place (it failed there lately). */
+  /** The hosts to use only as a last resort, for example because the VM recently failed there. */
   avoid: readonly NodeId[];
-  /** Hosts that come after the healthy ones, and before those to avoid. */
+  /** Hosts that rank after the healthy ones, and before those to avoid. */
   unwell?: readonly NodeId[];
-  /** An operator asked for this host: it comes first, unless it is to be avoided. */
+  /** The host that an operator asked for. It ranks first, unless it is to be avoided. */
   preferred?: NodeId | undefined;
-  /** An operator moves it to this host, whatever its groups say. */
+  /** The host to which an operator moves the VM. Its groups do not apply there. */
   ignoresGroupsOn?: NodeId | undefined;
-  /** It does not go to hosts that lack something which it needs. */
+  /** What the VM needs and which hosts lack it. It is not placed on those. */
   lacks?: readonly { what: string; nodes: readonly NodeId[] }[];
 }
 
 type Limits = "memoryPercent" | "vcpuPercent" | "maximumPerNode" | "liveMovesPerNode";
 
 export interface PlanPolicy extends Pick<VmsConfig, Limits | "together" | "apart"> {
-  /** Nothing is placed there (drained, in maintenance, blocked by hand). */
+  /** The hosts on which nothing is placed, because they are drained or blocked by an operator. */
   blocked: readonly NodeId[];
 }
 
@@ -46,20 +46,24 @@ export const OPEN_POLICY: PlanPolicy = {
 };
 
 export interface Plan {
-  /** Machines that had no place, and theirs now. */
+  /** The host chosen for each VM that was to be placed. */
   placed: Map<VmId, NodeId>;
-  /** Machines that fit nowhere, and why. */
+  /** The VMs that fit nowhere, and why. */
   left: Map<VmId, Reason>;
 }
 
-/** So many assignments are tried for one machine that does not fit at once; clusters of a few dozen need fewer. */
+/**
+ * The most trial placements that the search makes for one VM that does not fit at once. Clusters of a few dozen VMs
+ * need fewer.
+ */
 const SEARCH_STEPS = 20_000;
 
 /**
- * Places every machine that has no place. By priority, each on the host that is least loaded; one that does not fit
- * gets room by rearranging those placed in this same call, never by moving one that already runs. So no machine is
- * left out for one of lower priority. Within SEARCH_STEPS the result is the best there is, by priority; beyond them
- * a machine may be left out that another arrangement would have held. Deterministic; the order of the input is none.
+ * Places every VM that has no host, in order of priority, each on the least loaded host. If a VM does not fit, a
+ * backtracking search rearranges the VMs placed in this call, but never one that already runs, so that no VM is left
+ * out in favour of one with a lower priority. Within SEARCH_STEPS the result is optimal by priority; beyond that, a VM
+ * may be left out although another arrangement would hold it. The result is deterministic and does not depend on the
+ * order of the input.
  */
 export function plan(nodes: readonly PlanNode[], vms: readonly PlanVm[], policy: PlanPolicy): Plan {
   const sorted = [...nodes].sort((left, right) => left.node - right.node);
@@ -96,8 +100,8 @@ export function plan(nodes: readonly PlanNode[], vms: readonly PlanVm[], policy:
 }
 
 /**
- * For each VM that fits on no host but its own: the objection of every other host. The other asked VMs of its host
- * count as gone, because they fail over with it.
+ * Returns, for each VM that fits on no host but its own, the objection of every other host. The other asked VMs of its
+ * host count as gone, because they fail over with it.
  */
 export function objectionsWithoutOwnHost(
   nodes: readonly PlanNode[],
@@ -142,7 +146,10 @@ function arrange(room: Room, wanted: readonly PlanVm[], from: number, budget: { 
   return false;
 }
 
-/** Asked for each machine and host: there may be thousands of groups, and a machine is in few. */
+/**
+ * Indexes the groups by VM. They are looked up for each VM and host, and there may be thousands, of which a VM is in
+ * few.
+ */
 function groupsByMember(groups: readonly (readonly VmId[])[]): Map<VmId, (readonly VmId[])[]> {
   const byMember = new Map<VmId, (readonly VmId[])[]>();
   for (const group of groups) {
@@ -195,14 +202,17 @@ class Room {
 
   #add(vm: PlanVm, node: NodeId, sign: number): void {
     const load = this.#loads.get(node);
-    // A machine may run on a host that is no candidate; its room there is nobody's concern.
+    // A VM may run on a host that is not a candidate. That host's load is not tracked.
     if (load === undefined) return;
     load.memoryMib += sign * vm.memoryMib;
     load.vcpus += sign * vm.vcpus;
     load.count += sign;
   }
 
-  /** Where the machine fits now, best first: where it has not failed, then least loaded, then the lowest id. */
+  /**
+   * Returns the hosts on which the VM fits, best first: not avoided, then preferred, then healthy, then least loaded,
+   * then lowest id.
+   */
   candidates(vm: PlanVm): NodeId[] {
     return [...this.#loads.values()]
       .filter((load) => this.#objection(vm, load) === null)
@@ -220,7 +230,7 @@ class Room {
       .map(({ node }) => node);
   }
 
-  /** How full the host would be by its scarcer resource. */
+  /** Returns how full the host would be with this VM, measured by its scarcer resource. */
   #share(load: Load, vm: PlanVm): number {
     const memory = (load.memoryMib + vm.memoryMib) / Math.max(1, load.node.memoryMib);
     const vcpus = (load.vcpus + vm.vcpus) / Math.max(1, load.node.vcpus);
@@ -254,7 +264,7 @@ class Room {
     return null;
   }
 
-  /** Null if the VM fits on one of the other hosts. */
+  /** Returns the objection of every host except `host`, or null if the VM fits on one of them. */
   objectionsBut(vm: PlanVm, host: NodeId): Map<NodeId, string> | null {
     const objections = new Map<NodeId, string>();
     for (const [node, load] of this.#loads) {

@@ -25,15 +25,16 @@ const RETRY_FIRST_US = 2_000_000;
 const RETRY_MOST_US = 60_000_000;
 const UNTRIED: OffAttempt = { id: null, failures: 0, retryAtUs: 0, why: null };
 
-/** Whether this very attempt is still to be gone on with: asked before anything is switched off. */
+/** Whether this attempt should still switch the host off. The shell checks this just before it cuts the power. */
 export function isOffWanted(state: RelocatorState, node: NodeId, attempt: number, nowUs: number): boolean {
   const known = state.masterState?.attempts[node];
   return known?.id === attempt && known.isStatusOnly !== true && whyNotOff(state, node, nowUs) === null;
 }
 
 /**
- * Has hosts switched off for which a machine waits that has a place elsewhere. What is heard is never among them. While a VM
- * waits for a host to return, its device is only asked for the host's state: if it is off, there is nothing to wait for.
+ * Has a host's power device switch it off if that lets a VM start elsewhere. A host that is heard is never switched
+ * off. While a VM waits for a host to return, the device is only polled: if the host is off, there is nothing to wait
+ * for.
  */
 export function askDevices(turn: RelocatorTurn): void {
   const { masterState, state, effects } = turn;
@@ -42,12 +43,12 @@ export function askDevices(turn: RelocatorTurn): void {
     const mayAsk = mayBeAsked(turn, node);
     const isStatusOnly = mayAsk && awaitedHosts(turn).has(node);
     const vms = wanted.get(node) ?? [];
-    // An attempt that is no longer wanted ends with its entry: its answer names nothing any more.
+    // Deleting an attempt that is no longer wanted makes `takeAttempt` ignore its result.
     if (!mayAsk || (!isStatusOnly && vms.length === 0)) {
       delete masterState.attempts[node];
       continue;
     }
-    // A device that is slow to tell the state must not delay the switching off once the wait has ended.
+    // A device that is slow to report the state must not delay the power-off once the wait has ended.
     const before = masterState.attempts[node];
     const isSameKind = before !== undefined && (before.isStatusOnly === true) === isStatusOnly;
     const known = isSameKind ? before : { ...UNTRIED, ...(isStatusOnly ? { isStatusOnly } : {}) };
@@ -61,7 +62,7 @@ export function askDevices(turn: RelocatorTurn): void {
   }
 }
 
-/** What the device came to. An answer to an attempt of which nothing is known any more proves nothing. */
+/** Applies the result from a power device. The result of an attempt that is no longer tracked proves nothing. */
 export function takeAttempt(
   turn: RelocatorTurn,
   { node, attempt, failure }: { node: NodeId; attempt: number; failure: string | null },
@@ -88,12 +89,15 @@ export function takeAttempt(
 function mayBeAsked(turn: RelocatorTurn, node: NodeId): boolean {
   const { state, judgement, nowUs } = turn;
   if (judgement.disarmed || turn.masterState.proofs[node] !== undefined) return false;
-  // What is unprotected there would go with it, and that host may be silent on purpose.
+  // A power-off would also end the host's unprotected VMs, and such a host may be silent on purpose.
   if (whyNotOff(state, node, nowUs) !== null || hasUnprotected(turn, node)) return false;
   return !mayBeBooting(turn, node);
 }
 
-/** Hosts whose being off would let a machine start, and which: those that only lack the proof, and fit elsewhere. */
+/**
+ * Returns the hosts whose power-off would let VMs start, with those VMs. They wait only for that proof, and fit on
+ * another host.
+ */
 function hostsInTheWay(turn: RelocatorTurn): Map<NodeId, VmId[]> {
   const waiting: PlanVm[] = [];
   const holders = new Map<VmId, NodeId[]>();
@@ -102,7 +106,7 @@ function hostsInTheWay(turn: RelocatorTurn): Map<NodeId, VmId[]> {
     const entry = turn.masterState.table[vm];
     if (newest === null || newest.record.wanted !== "running" || isGated(newest.record)) continue;
     if (entry !== undefined && entry.owner !== null && !isFenced(turn, entry.owner)) continue;
-    // It would go with its host, and all that runs beside it.
+    // The VM keeps running on a host that is expected back. A power-off would end it and all other VMs there.
     if (isAwaited(turn, newest)) continue;
     const { record } = newest;
     const inTheWay =
@@ -113,7 +117,7 @@ function hostsInTheWay(turn: RelocatorTurn): Map<NodeId, VmId[]> {
     holders.set(vm, inTheWay);
     waiting.push(planVmOf(turn, entry ?? entryOf(vm, null, FIRST_PLACEMENT), newest));
   }
-  // Nobody is switched off for a machine that would fit nowhere: one whose disk is on that very host, for instance.
+  // No host is switched off for a VM that would fit nowhere, such as one whose disk is on that very host.
   const { placed } = planFor(turn, waiting.map(withoutLacks));
   const hosts = new Map<NodeId, VmId[]>();
   for (const vm of placed.keys()) {

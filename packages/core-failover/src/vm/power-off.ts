@@ -3,12 +3,12 @@ import type { OffProof, RelocatorState, RelocatorTurn } from "./relocator-state.
 import { knownOf, ungatedKeepers } from "./survey.ts";
 
 /**
- * Proofs that a host is off, for machines that a lapsed lease alone does not fence (INV-3 beyond the gates). A proof
- * lives in the reign and nowhere else: whoever leads next has to be told anew, because a host that was off may have been
- * switched on where nobody saw it. It dies with the host's return, or with any sign of life. See ADR 18.
+ * Proofs that a host is off, for VMs that an expired lease alone does not fence (INV-3 beyond the gates). A proof
+ * exists only in `MasterState`. The next master needs a new one, because the host may have been switched on again
+ * unnoticed. A proof is void once the host returns or is heard at all. See ADR 18.
  */
 
-/** What speaks against taking this host for off; null when nothing is known to. */
+/** Returns why this host cannot be considered off, or null if no reason is known. */
 export function whyNotOff(state: RelocatorState, node: NodeId, nowUs: number): string | null {
   const { config, judgement, masterState } = state;
   if (judgement === null || masterState === null || nowUs >= judgement.masterLeaseEndUs)
@@ -26,7 +26,7 @@ export function whyNotOff(state: RelocatorState, node: NodeId, nowUs: number): s
   return `Node ${node} was heard ${Math.round((nowUs - heardAtUs) / 1000)} ms ago, so it is on.`;
 }
 
-/** Takes an operator's word. */
+/** Accepts an operator's confirmation that a host is off. */
 export function confirmOff(
   turn: RelocatorTurn,
   { node, by }: { node: NodeId; by?: Issuer | undefined },
@@ -38,13 +38,13 @@ export function confirmOff(
   turn.say("HOST_OFF_CONFIRMED", message, { node, term: masterState.term }, by);
 }
 
-/** From now on what no gate holds is over there as well. */
+/** Stores the proof that a fenced host is off. From now on it counts as fenced for VMs that are not gated, too. */
 export function prove(turn: RelocatorTurn, node: NodeId, witness: OffProof["witness"]): void {
   const fencedAtUs = fenceOf(turn, node);
   if (fencedAtUs !== null) turn.masterState.proofs[node] = { witness, atUs: turn.nowUs, fencedAtUs };
 }
 
-/** Drops what is proved no longer, before anything is decided. A new mastership has none to begin with. */
+/** Drops proofs that have become void. It must run before any decision. */
 export function reviewProofs(turn: RelocatorTurn): void {
   const { masterState } = turn;
   for (const [name, proof] of Object.entries(masterState.proofs)) {
@@ -62,7 +62,10 @@ function whyVoid(turn: RelocatorTurn, node: NodeId, proof: OffProof): string | n
   return (turn.state.heardAtUs[node] ?? 0) > proof.atUs ? "it was heard" : null;
 }
 
-/** When the host was fenced; null while it isn't. One that has left the node list was, some time before. */
+/**
+ * Returns when the host was fenced, or null if it is not. A host that was removed from the node list was fenced before
+ * that, and gets 0.
+ */
 function fenceOf({ state, judgement }: RelocatorTurn, node: NodeId): number | null {
   const fence = judgement.fences.find((each) => each.node === node);
   if (fence === undefined) return state.config.nodes.includes(node) ? null : 0;

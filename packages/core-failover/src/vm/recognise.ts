@@ -22,7 +22,10 @@ import { waitForHolders, waitForHome, waitForReturn } from "./waiting.ts";
 import { comparePlacements, FIRST_PLACEMENT, nameOf, samePlacement } from "./words.ts";
 import { sourceOfEndingMove, takeOverMove } from "./move-takeover.ts";
 
-/** Finds out, for every machine not yet in the table, whose it is. The existing placement wins. */
+/**
+ * Determines the owner of every VM that is not yet in the master's table. An existing placement is retained where
+ * possible.
+ */
 export function recognise(turn: RelocatorTurn): void {
   const { masterState } = turn;
   for (const vm of knownVms(turn)) {
@@ -85,18 +88,19 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
     const copy = instanceAt(turn, node, vm);
     return copy === null || copy.placement === null ? [] : [{ node, copy, placement: copy.placement }];
   });
-  // Under a lease that never lapsed since a master's word: nobody else can have been given it.
+  // A confirmed instance has had an unbroken lease since a master confirmed it, so no other host can have been given
+  // the VM.
   const whole = copies.filter(({ node, copy }) => isWhole(turn, node, copy));
   const live = whole.find(({ node, copy }) => copy.confirmed && !isFenced(turn, node));
   if (live !== undefined) return foundAt(live, "it has been running there without interruption");
   const best = whole.sort((left, right) => comparePlacements(right.placement, left.placement))[0];
   const newer = best !== undefined && comparePlacements(best.placement, known) >= 0;
-  // A member that was never out: who was removed learns it before it is a member again. One that was removed and
-  // has not heard of it yet does not know, so only the word of a member of this very view counts.
+  // The host was never out of the view, since a removed host learns of its removal before it is readmitted. A host that
+  // has not yet heard of its removal would report the same, so only the answer of a member of this very view counts.
   if (best !== undefined && newer && !best.copy.wasOut && hasAnsweredInView(turn, best.node)) {
     return foundAt(best, "it was not given to another node");
   }
-  // While its host was away, it may have been forgotten and its disks given to another VM.
+  // While its host was away, the VM may have been forgotten and its disks given to another VM.
   if (best?.copy.wasOut === true && !isDesiredRead(turn) && waitsForDesired(turn, vm)) return null;
   if (best !== undefined && newer && wasOnlyRemovedInThisTerm(turn, best.node, best.copy)) {
     return foundAt(best, "only this master could have given it to another node, and has not");
@@ -120,7 +124,7 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
   if (moved !== null) return moved;
   const source = sourceOfEndingMove(turn, vm);
   if (source !== null) return foundAt(source, "its live migration from there is just ending");
-  // A copy whose host was out may have been overtaken by one that only a dead host knows of.
+  // An instance whose host was out may have been superseded by a placement that only a dead host knows of.
   const everybody = nodes.every((node) => answered(turn, node));
   if (best !== undefined && newer && everybody) {
     return foundAt(best, "all nodes have answered, and none knows of a newer host");
@@ -133,8 +137,9 @@ function findOwner(turn: RelocatorTurn, vm: VmId): Found | null {
 }
 
 /**
- * The host was a member when this term began, and had not been removed since its copy was last confirmed: a removed host
- * learns of it before it is readmitted. So no earlier master can have given the VM away, whichever hosts are dead now.
+ * The host was a member when this term began, and had not been removed since its instance was last confirmed, because a
+ * removed host learns of that before it is readmitted. So no earlier master can have given the VM away, whichever hosts
+ * are dead now.
  */
 function wasOnlyRemovedInThisTerm(turn: RelocatorTurn, node: NodeId, copy: InstanceReport): boolean {
   const { judgement, masterState } = turn;
@@ -143,8 +148,9 @@ function wasOnlyRemovedInThisTerm(turn: RelocatorTurn, node: NodeId, copy: Insta
 }
 
 /**
- * A VM that is entered without an owner loses its memory, because every copy of it is destroyed. So it stays out of the table
- * while its host may return, or, if that host is back with a copy, while all the hosts may return that have to vouch for it.
+ * A VM that is entered without an owner loses its memory, because all its instances are destroyed. So it stays out of
+ * the table while its host may return or, if that host is back with an instance, while all the hosts whose answers are
+ * needed may return.
  */
 function waitsForMemory(turn: RelocatorTurn, { node, record }: Kept, hasInstance: boolean): boolean {
   if (record.released !== null) return false;
@@ -162,7 +168,7 @@ function isWhole(turn: RelocatorTurn, node: NodeId, copy: InstanceReport): boole
     case "migrating":
       return true;
     case "incoming-complete": {
-      // The last master gave it to this host, which has written that down and is about to let it run.
+      // The previous master gave the VM to this host, which has stored the claim and is about to resume it.
       const record = recordAt(turn, node, copy.vm);
       return record !== null && record.released === null && samePlacement(record.placement, copy.placement);
     }
@@ -173,7 +179,7 @@ function isWhole(turn: RelocatorTurn, node: NodeId, copy: InstanceReport): boole
   }
 }
 
-/** A live migration that was complete when the last master was lost: its source says so, from its disk. */
+/** Finds a live migration that was complete when the previous master was lost, as the source's stored record shows. */
 function movedInstance(turn: RelocatorTurn, vm: VmId): Found | null {
   const { nodes } = turn;
   const newest = newestRecord(turn, vm);

@@ -11,9 +11,9 @@ const VM = "rehearsed";
 const PLACEMENT = { term: 1, number: 1 };
 
 /**
- * Starts a host's care for a VM whose gates a predecessor left open, on a kernel that exists only here; answers how often they
- * were renewed. Touches nothing outside itself. Why: functions are compiled when they are first called, and the predecessor's leases
- * are running out while a successor begins.
+ * Warms up the code that adopts and renews the gates that an earlier incarnation left open. It runs against an
+ * in-memory fake host, has no side effects, and returns the number of renewals. V8 compiles a function on its first
+ * call, and the old gates are expiring while a successor starts.
  */
 export function warmUpRestart(): number {
   let renewals = 0;

@@ -10,7 +10,10 @@ import { waitsUntil } from "../turn.ts";
 
 export const WAITS_FOR_HOST = "VM_WAITS_FOR_HOST";
 
-/** A returning host needs the bus to be readmitted, and the bus reconnects within this time after the heartbeats. */
+/**
+ * A returning host needs the bus for its readmission, and the bus reconnects within this time after the heartbeats
+ * resume.
+ */
 const BUS_RECONNECT_US = 5_000_000;
 
 export function relocateAfterUs(config: RelocatorConfig, { relocateAfterMs }: VmRecord): number {
@@ -31,7 +34,7 @@ export function isHostAwaited(turn: RelocatorTurn, node: NodeId, record: VmRecor
   return waitsUntil(turn, returning.admissionUs + turn.state.config.tokenUs + BUS_RECONNECT_US);
 }
 
-/** Like `isHostAwaited`, and records the reason. */
+/** Like `isHostAwaited`, but also records why the VM waits. */
 export function waitForHost(turn: RelocatorTurn, node: NodeId, record: VmRecord): boolean {
   if (!isHostAwaited(turn, node, record)) return false;
   const { vm } = record;
@@ -42,8 +45,8 @@ export function waitForHost(turn: RelocatorTurn, node: NodeId, record: VmRecord)
 }
 
 /**
- * For each lost host, a VM that still waits for it. Such a host is not switched off for any VM, because that would end the
- * waiting one too.
+ * Returns, for each lost host, a VM that still waits for it. Such a host is not switched off for any VM, because that
+ * would end the waiting one too.
  */
 export function awaitedHosts(turn: RelocatorTurn): ReadonlyMap<NodeId, VmRecord> {
   let hosts = awaitedByTurn.get(turn);
@@ -58,21 +61,26 @@ export function awaitedHosts(turn: RelocatorTurn): ReadonlyMap<NodeId, VmRecord>
   return hosts;
 }
 
-/** Every blocked VM asks, and the answer takes a pass over all VMs. */
+/**
+ * Caches `awaitedHosts` for one call of the core. Every blocked VM needs the result, and it takes a pass over all VMs.
+ */
 const awaitedByTurn = new WeakMap<RelocatorTurn, Map<NodeId, VmRecord>>();
 
-/** Whether it is known that the VM's memory is no longer there. */
+/** Whether the VM's memory is known to be lost. */
 function isGone(turn: RelocatorTurn, { node, gone }: Fence, record: VmRecord): boolean {
   if (gone === true || turn.masterState.proofs[node] !== undefined) return true;
   const resetUs = isGated(record) ? null : resetAtUs(turn, node, record.vm);
   if (resetUs !== null && !waitsUntil(turn, resetUs)) return true;
-  // The host itself says so. This also shows a reboot to a master that did not see the removal.
+  // The host's own report shows it. This also reveals a reboot to a master that did not see the removal.
   const { vm } = record;
   const { placement } = turn.masterState.table[vm] ?? record;
   return isSpent(turn, node, vm, placement) || instanceAt(turn, node, vm)?.state === "ended";
 }
 
-/** A host that is still heard, but only in one direction for example, counts from its removal: it must not hold its VMs for ever. */
+/**
+ * For a host that is still heard, for example in one direction only, the wait counts from its removal, so that it
+ * cannot hold its VMs for ever.
+ */
 function lastHeartbeatUs({ state, nowUs }: RelocatorTurn, { node, heardAtUs, atUs }: Fence): number {
   return heardAtUs ?? Math.min(state.heardAtUs[node] ?? nowUs, atUs ?? nowUs);
 }

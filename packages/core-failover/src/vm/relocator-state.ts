@@ -19,30 +19,30 @@ import { copyEach, CoreTurn } from "../turn.ts";
 
 export interface RelocatorConfig {
   node: NodeId;
-  /** The node list, sorted; this node too. */
+  /** The node list, sorted, including this node. */
   nodes: NodeId[];
   tokenUs: number;
-  /** After a fence: for as long what the fenced host sent may still reach the storage. */
+  /** How long after a host is fenced its earlier traffic may still reach the storage. */
   storageSettleUs: number;
-  /** How long after its last heartbeat a lost host keeps the VMs that have no value of their own. */
+  /** How long after its last heartbeat a lost host keeps those VMs that do not set their own `relocate_after`. */
   relocateAfterUs: number;
-  /** After a cold start: so long the hosts not yet seen are waited for. */
+  /** How long after this host's boot the master waits for hosts that it has not yet heard. */
   bootGraceUs: number;
   /** When this host's kernel started, on its CLOCK_MONOTONIC. */
   bootedAtUs: number;
   /** Hosts that a power device can switch off. */
   devices: readonly NodeId[];
-  /** Changes whenever anything of a device does. */
+  /** A string that changes whenever any setting of a power device changes. */
   devicesKey: string;
   policy: PlanPolicy;
 }
 
 export type Fence = QuorumMessage["fences"][number] & {
-  /** Heartbeats pass both ways again: since when, and when it may be readmitted at the earliest. */
+  /** Set when heartbeats pass both ways again: since when, and the earliest time of the host's readmission. */
   returning?: { sinceUs: number; admissionUs: number };
 };
 
-/** The evaluator's judgement, as far as it concerns machines. */
+/** The part of the quorum-evaluator's status that concerns VMs. */
 export interface Judgement {
   stampUs: number;
   term: number;
@@ -50,9 +50,9 @@ export interface Judgement {
   masterLeaseEndUs: number;
   view: ViewName;
   members: NodeId[];
-  /** Hosts outside the view. `atUs` stays the same until the host is a member again. */
+  /** The hosts outside the view. A fence's `atUs` stays the same until the host is a member again. */
   fences: Fence[];
-  /** Automation is off: nothing is given to anybody anew. */
+  /** Automatic failover is off, so no new placement is made. */
   disarmed: boolean;
   /** Hosts that are short of disk, memory or CPU time. */
   unwell?: { node: NodeId; writes: boolean }[];
@@ -62,50 +62,59 @@ export interface Moving {
   to: NodeId;
   target: PlacementName;
   sinceUs: number;
-  /** Since when the source says that it is over there; null: it does not yet. */
+  /** When the master first saw that the source had released the VM. Null until then. */
   leftAtUs: number | null;
-  /** Its source is told to keep it: the target is being stopped. Over when the source says that it does, or that it is late. */
+  /**
+   * The migration is being cancelled, so the source is ordered to keep the VM. It ends when the source reports that it
+   * has kept the VM, or that the migration completed first.
+   */
   calledOff: boolean;
-  /** An operator called it off. */
+  /** An operator cancelled the migration. */
   byOperator?: boolean;
-  /** It was taken over from an earlier master, and its target has not answered this one yet. */
+  /** The migration was taken over from an earlier master, and its target has not answered this one yet. */
   awaitsTarget?: boolean;
-  /** An operator's limit for this migration. */
+  /** An operator's bandwidth limit for this migration. */
   bandwidthMibPerS?: number | undefined;
-  /** The elapsed time in the source's latest progress report. `sinceUs` is when that came in. */
+  /** The elapsed time in the source's latest progress report. `sinceUs` is when that report arrived. */
   reportedMs?: number;
 }
 
-/** What this reign knows and wants of one machine. Absent until it is sure whose it is. */
+/**
+ * What the master knows and intends for one VM. A VM gets an entry only once its owner, or that it has none, is
+ * certain.
+ */
 export interface Entry {
   vm: VmId;
   owner: NodeId | null;
-  /** The newest placement given or recognised. */
+  /** The newest placement that this master created or recognised. */
   placement: PlacementName;
   moving: Moving | null;
-  /** Shut down where it is, to be started there if it still can be. */
+  /**
+   * The VM is being shut down, to be started on this host if that is still possible. It is the owner itself if the
+   * owner is stopping, which leaves the choice to the planner.
+   */
   leavingFor: NodeId | null;
   /** An operator chose `leavingFor`. */
   isMovedByHand?: boolean;
-  /** No other host can take it while its own is stopped for a moment: it runs on there. */
+  /** The VM keeps running on its host during a brief stop of the node, because it cannot be migrated live. */
   staysBehind: boolean;
-  /** Nor asked to shut down first: its disk stands still there. */
+  /** The VM's disk has stalled on its host, so it is destroyed there without a shutdown. */
   isStranded: boolean;
-  /** Its last live move was broken off: one that may is moved by a restart. */
+  /** Live migration has failed for this VM, so it is moved by a restart where that is allowed. */
   moveBroken: boolean;
-  /** Hosts that did not take it live when its own was being drained or stopped. */
+  /** The hosts to which a live migration failed while the owner was being drained or stopped. */
   refusedBy: NodeId[];
-  /** Why its last live migration did not take place. */
+  /** Why the last live migration failed. */
   moveFailure: { to: NodeId; why: string; hint?: string | undefined; atUs: number } | null;
-  /** A drain does not migrate it before this time. */
+  /** A drain does not migrate the VM before this time. */
   drainPausedUntilUs: number;
   givenAtUs: number;
-  /** The owner's start waits until then, on this clock. */
+  /** The owner must not start the VM before this time, on the master's clock. */
   notBeforeUs: number;
-  /** Where it came to nothing, newest last. */
+  /** The hosts to avoid for the next start, usually because the VM failed there, newest last. */
   tries: NodeId[];
   failures: number;
-  /** How many of those failures were ends of a guest that had started; missing: none. */
+  /** How many of those failures were ends of a guest that had started. Absent means none. */
   ends?: number;
   retryAtUs: number;
 }
@@ -116,7 +125,10 @@ export function isOwned(entry: Entry): entry is Owned {
   return entry.owner !== null;
 }
 
-/** What a host was told of one machine: until it is known to have taken the withdrawal, it may act on it. */
+/**
+ * A placement that was sent to a host. The host may act on it until it is known to have accepted the assignment
+ * `withdrawnBy`.
+ */
 export interface Given {
   placement: PlacementName;
   withdrawnBy: number | null;
@@ -132,53 +144,62 @@ export interface Told {
   given: Record<VmId, Given>;
 }
 
-/** Somebody vouches for it that a fenced host is off: good for this mastership, while the host is out and unheard. */
+/**
+ * An operator's or a power device's assurance that a fenced host is off. It holds for this mastership, while the host
+ * stays out of the view and is not heard.
+ */
 export interface OffProof {
   witness: "operator" | "device";
   atUs: number;
-  /** Names the removal: a host that came back and was removed again has another fence. */
+  /** Identifies the removal. A host that came back and was removed again has a different fence time. */
   fencedAtUs: number;
 }
 
-/** What was asked of a host's power device so far. */
+/** The state of the requests to one host's power device. */
 export interface OffAttempt {
-  /** Names the attempt that is under way; null between two. */
+  /** The id of the attempt in flight. Null between attempts. */
   id: number | null;
   failures: number;
   retryAtUs: number;
-  /** What the device said when it failed last. */
+  /** The message of the device's last failure. */
   why: string | null;
-  /** The device is only asked for the host's state, because a VM still waits for that host. */
+  /** The device is only polled for the host's state, because a VM still waits for that host. */
   isStatusOnly?: true;
 }
 
-/** One mastership, as long as the process lives. Nothing of it is durable: it is asked together anew. */
+/**
+ * The master's state within one term and one incarnation. None of it is stored; a new master rebuilds it from the
+ * hosts' reports.
+ */
 export interface MasterState {
   term: number;
-  /** An answer counts when the host has adopted this number or a higher one. */
+  /** A report counts as an answer once the host has accepted an assignment with this number or a higher one. */
   startNumber: number;
   counter: number;
   sinceUs: number;
-  /** Nothing was placed in this term before: neither by an earlier process, nor by this one before it dropped its table. */
+  /**
+   * Nothing was placed in this term before, either by an earlier incarnation or by this one before it dropped its
+   * table.
+   */
   isFirstOfTerm: boolean;
   table: Record<VmId, Entry>;
   told: Record<NodeId, Told>;
-  /** Moves asked for and not begun. */
+  /** The moves that were requested and have not begun. */
   moves: Record<
     VmId,
     { to: NodeId; askedAtUs: number; bandwidthMibPerS?: number | undefined; by?: Issuer | undefined }
   >;
-  /** Why the newest move that was asked for came to nothing. */
+  /** Why the last requested move of each VM was refused or failed. */
   refusals: Record<VmId, { to: NodeId; why: string }>;
-  /** Hosts that are off: what no gate holds is over there too. */
+  /** The hosts that are proven off, and so are fenced even for VMs that are not gated. */
   proofs: Record<NodeId, OffProof>;
-  /** Hosts that are being stopped, since this master knows it. */
+  /** The stopping hosts, each with the time when this master learnt of it. */
   stoppingHosts: Record<NodeId, number>;
-  /** Hosts whose disk takes no writes, and since when. */
+  /** The hosts whose disk takes no writes, and since when. */
   diskless: Record<NodeId, number>;
   attempts: Record<NodeId, OffAttempt>;
   replica: "asked" | "here" | "none";
-  /** The first placing of this mastership is over. */
+  /** The first placement pass of this mastership is complete. */
   relocated: boolean;
 }
 
@@ -186,63 +207,70 @@ export interface MasterState {
 export interface VmLack {
   what: string;
   nodes: NodeId[];
-  /** The VM was defined again while it runs, and needs it only for its next start, or only for a live migration. */
+  /** Set if the VM was redefined while running, and needs this only for its next start or only for a live migration. */
   only?: "start" | "live";
 }
 
 export interface RelocatorState {
   config: RelocatorConfig;
   judgement: Judgement | null;
-  /** The newest of each host, of whatever term. */
+  /** The newest report of each host, from any term. */
   reports: Record<NodeId, VmReport>;
-  /** Each host's inventory as the replica has it. */
+  /** The hosts' records, as the replica has them. */
   replica: Kept[];
-  /** The cluster's committed records, as the master of `term` gave them. Missing: nobody reads them for this core. */
+  /**
+   * The cluster's committed records, as the master of `term` provided them. Absent if the shell does not supply them.
+   */
   desired?: { vms: DesiredVms; term: number };
-  /** Heard since this host's kernel started. */
+  /** The hosts that have been heard since this host's kernel started. */
   seen: NodeId[];
-  /** When the newest report of each came in, on this clock. */
+  /** When each host's newest report arrived, on this host's clock. */
   reportedAtUs: Record<NodeId, number>;
-  /** When each host said last that a storage does not answer it, on this clock. */
+  /** When each host last reported each storage as unreachable, on this host's clock. */
   storageLostAtUs: Record<NodeId, Readonly<Record<string, number>>>;
-  /** When each host was heard last, by heartbeat or by report, on this clock. */
+  /** When each host was last heard, by heartbeat or by report, on this host's clock. */
   heardAtUs: Record<NodeId, number>;
-  /** What hosts lack for each VM. A host that has not said lacks nothing here. */
+  /** What hosts lack for each VM. A host that has made no offer counts as lacking nothing. */
   lacks?: Readonly<Record<VmId, readonly VmLack[]>>;
   masterState: MasterState | null;
-  /** The newest term in which this host may have placed VMs. Null until the first judgement. */
+  /** The newest term in which this host may have placed VMs. Null until the first quorum status. */
   usedTerm: number | null;
-  /** Since when this node's own host is being stopped. */
+  /** Since when this node's own host has been stopping. */
   ownLeavingSinceUs: number | null;
-  /** Why each machine that should run does not. */
+  /** For each VM that should run or move and cannot, the reason why. */
   blocked: Record<VmId, Reason>;
 }
 
 export type RelocatorEffect =
   | { kind: "statement"; statement: VmAssignment }
-  /** Fetch the newest replica of all inventories, or say that none can be reached. */
+  /** Fetches the newest replica of all hosts' records. The `replica` input answers it. */
   | { kind: "load-replica"; term: number }
-  /** Have the host's device switch it off, while `isOffWanted` says so; answered by `power-off`. */
+  /**
+   * Has the host's power device switch it off, provided that `isOffWanted` still holds. The `power-off` input answers
+   * it.
+   */
   | { kind: "power-off"; node: NodeId; attempt: number }
-  /** Ask the host's device whether it is off, and switch nothing; answered by `power-off`. */
+  /** Asks the host's power device whether it is off, without switching anything. The `power-off` input answers it. */
   | { kind: "power-status"; node: NodeId; attempt: number }
-  /** Everything that the move of the mastership asked for was ordered: write the marker. */
+  /** The new master has ordered all relocations that it can, so the `relocated` marker may be written. */
   | { kind: "relocated"; term: number };
 
-/** Whose a record is. */
+/** A record and the host that stores it. */
 export interface Kept {
   node: NodeId;
   record: VmRecord;
 }
 
-/** What hosts and replica say, by machine: each turn asks for every one of thousands. */
+/**
+ * An index of the reports and the replica by VM, because each call of the core looks up every one of thousands of VMs.
+ */
 export interface Known {
-  /** The newest record of each, the living's and the replica's. */
+  /** The newest record of each VM, from the reports and the replica, with the operator's commands applied. */
   newest: ReadonlyMap<VmId, Kept>;
-  /** Sorted. */
+  /** The names of those VMs, sorted. */
   names: readonly VmId[];
   at: ReadonlyMap<NodeId, KnownHost>;
-  /** Of those that may run without a lease. */
+  /** The marks of the VMs that may run without a lease. */
   marks: ReadonlyMap<VmId, UnprotectedMark>;
 }
 
@@ -256,7 +284,10 @@ export class RelocatorTurn extends CoreTurn<RelocatorState, RelocatorEffect> {
   readonly known: Known;
   readonly masterState: MasterState;
   readonly judgement: Judgement;
-  /** Everybody who may have a copy: the node list, and whom the evaluator counts while it changes. Sorted. */
+  /**
+   * All hosts that may have an instance, sorted: the node list, and those that the quorum-evaluator counts while the
+   * list changes.
+   */
   readonly nodes: NodeId[];
 
   constructor(state: Reigning, known: Known, nodes: NodeId[], nowUs: number) {
@@ -268,7 +299,7 @@ export class RelocatorTurn extends CoreTurn<RelocatorState, RelocatorEffect> {
   }
 }
 
-/** The state of a master. */
+/** The relocator's state on a node that is master. */
 export type Reigning = RelocatorState & { masterState: MasterState; judgement: Judgement };
 
 export function createRelocatorState(config: RelocatorConfig): RelocatorState {
@@ -288,7 +319,7 @@ export function createRelocatorState(config: RelocatorConfig): RelocatorState {
   };
 }
 
-/** A private copy of what one turn may change. */
+/** Copies the parts that a step modifies in place. */
 export function copyMasterState(masterState: MasterState): MasterState {
   return {
     ...masterState,
@@ -301,7 +332,7 @@ export function copyMasterState(masterState: MasterState): MasterState {
   };
 }
 
-/** Says once why a machine waits, and again when the reason changes. */
+/** Notes why a VM waits. The reason is recorded once, and again whenever it changes. */
 export function block(turn: RelocatorTurn, vm: VmId, code: string, message: string, node?: NodeId): void {
   const known = turn.state.blocked[vm];
   const reason = { code, message, facts: node === undefined ? { vm } : { vm, node } };

@@ -38,17 +38,17 @@ export type RelocatorInput =
   | { kind: "tick" }
   | { kind: "judgement"; judgement: Judgement }
   | { kind: "report"; report: VmReport }
-  /** The answer to `load-replica`; null: no replicating node can be reached. */
+  /** The answer to `load-replica`. `records` is null if no replicating node can be reached. */
   | { kind: "replica"; term: number; records: Kept[] | null }
-  /** Entries of the cluster's records, from the master of `term`. `isComplete`: there are no others. */
+  /** Entries of the cluster's records, from the master of `term`. `isComplete` means that there are no others. */
   | { kind: "desired"; changed: readonly DesiredVm[]; isComplete: boolean; term: number }
-  /** Hosts heard since this host's kernel started. */
+  /** The hosts that have been heard since this host's kernel started. */
   | { kind: "seen"; nodes: readonly NodeId[] }
-  /** When other hosts were heard last. */
+  /** When other hosts were last heard. */
   | { kind: "heard"; hosts: readonly { node: NodeId; atUs: number }[] }
-  /** An operator's word that this host is off; no effect where `whyNotOff` has something against it. */
+  /** An operator's confirmation that this host is off. It has no effect if `whyNotOff` objects. */
   | { kind: "confirm-off"; node: NodeId; by?: Issuer | undefined }
-  /** What a power device came to; `failure` null: it says that the host is off. */
+  /** The result from a power device. A null `failure` means that the host is off. */
   | { kind: "power-off"; node: NodeId; attempt: number; failure: string | null }
   | { kind: "move"; vm: VmId; to: NodeId; bandwidthMibPerS?: number | undefined; by?: Issuer | undefined }
   | { kind: "cancel-move"; vm: VmId; by?: Issuer | undefined }
@@ -56,10 +56,11 @@ export type RelocatorInput =
   | { kind: "config"; config: RelocatorConfig };
 
 /**
- * One turn of the master's care for machines; on any other node it only remembers what it hears. The given state is
- * not changed. Promises (INV-4): a machine is given to a host only while the master lease runs and when every host of
- * the node list has answered under this reign that it has no copy, and will make none of what it was told before, or
- * is fenced.
+ * The relocator: the core that places and moves VMs on the master. On other nodes it only stores its inputs. It does
+ * not modify `before`.
+ *
+ * Guarantees (INV-4): a VM is given to a host only while the master lease is valid, and only when every host on the
+ * node list is fenced or has answered this master that it has no instance and will create none from earlier orders.
  */
 export function stepRelocator(
   before: RelocatorState,
@@ -75,7 +76,7 @@ export function stepRelocator(
     state.blocked = {};
     return idle;
   }
-  // A thawed master whose lease has lapsed says and decides nothing.
+  // A master whose lease has lapsed, for example while it was frozen, sends and decides nothing.
   if (nowUs >= judgement.masterLeaseEndUs) {
     if (state.masterState !== null) state.masterState = keepForLater(state.masterState, input, nowUs);
     return idle;
@@ -127,20 +128,20 @@ function askToMove(
   if (entry !== undefined) entry.moveFailure = null;
 }
 
-/** While the lease has lapsed nothing is decided, and what cannot be said again is not lost. */
+/** Retains the inputs that will not be repeated while the lease has lapsed. It makes no decisions. */
 function keepForLater(before: MasterState, input: RelocatorInput, nowUs: number): MasterState {
   const masterState = copyMasterState(before);
   if (input.kind === "cancel-move") cancelMove(masterState, input.vm, nowUs);
   if (input.kind === "move") askToMove(masterState, input, nowUs);
-  // What a device said then proves nothing: it is asked again.
+  // A device's result without a lease proves nothing, so the attempt is dropped and repeated later.
   if (input.kind === "power-off" && masterState.attempts[input.node]?.id === input.attempt)
     delete masterState.attempts[input.node];
   return masterState;
 }
 
 /**
- * Everybody who may have a machine. A host that is no more on the node list has none of those that its lease fenced;
- * one that no gate holds may run there still.
+ * Returns all hosts that may have an instance. A host that was removed from the node list is fenced for its gated VMs,
+ * but may still run one that is not gated.
  */
 function nodesOf(state: RelocatorState, judgement: Judgement, known: Known): NodeId[] {
   const absent = judgement.fences.map(({ node }) => node);
@@ -192,7 +193,7 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
       return;
     }
     case "replica":
-      // What an earlier mastership asked for is older than what this one waits for.
+      // A replica that an earlier mastership requested is older than the one that this master waits for.
       if (state.masterState?.term !== input.term) return;
       state.replica = input.records ?? state.replica;
       state.masterState = { ...state.masterState, replica: input.records === null ? "none" : "here" };
@@ -209,7 +210,7 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
       state.seen = [...input.nodes].sort((left, right) => left - right);
       return;
     case "config":
-      // An answer of a device that is another one now, or none any more, proves nothing.
+      // A result from a power device that has since been reconfigured or removed proves nothing.
       if (state.masterState !== null && state.config.devicesKey !== input.config.devicesKey)
         state.masterState = { ...state.masterState, attempts: {} };
       state.config = input.config;
@@ -219,7 +220,9 @@ function take(state: RelocatorState, input: RelocatorInput, nowUs: number): void
   }
 }
 
-/** A host whose disk has lost its records is told of them; until it has them again, what it said before stands. */
+/**
+ * A host that has lost its records gets them back later. Until then, the records from its previous report are retained.
+ */
 function remembered(report: VmReport, known: VmReport | undefined): VmReport {
   if (report.recordsLost !== true || known === undefined) return report;
   const named = new Set(report.records.map(({ vm }) => vm));
@@ -233,7 +236,8 @@ function hear(state: RelocatorState, node: NodeId, atUs: number): void {
 function newMasterState(term: number, isFirstOfTerm: boolean, nowUs: number): MasterState {
   return {
     term,
-    // The clock never goes back in a boot, and a boot ends every mastership: no number is used twice in a term.
+    // The clock never goes back within a boot, and a reboot ends every mastership, so no number is used twice in a
+    // term.
     startNumber: nowUs,
     counter: nowUs,
     sinceUs: nowUs,
@@ -251,11 +255,11 @@ function newMasterState(term: number, isFirstOfTerm: boolean, nowUs: number): Ma
   };
 }
 
-/** Everything known was looked at once, and what could be ordered was: the move of the mastership is complete. */
+/** Emits `relocated` once every host has answered or is fenced and every known VM has been considered. */
 function markRelocated(turn: RelocatorTurn): void {
   const { masterState, state, effects } = turn;
   if (masterState.relocated || masterState.replica === "asked") return;
-  // What runs on where its host's node is away for a moment is looked at, too.
+  // A VM that waits for its host to return counts as considered too.
   const known = knownVms(turn).every((vm) => {
     const code = state.blocked[vm]?.code;
     return masterState.table[vm] !== undefined || code === WAITS_FOR_RETURN || code === WAITS_FOR_HOST;

@@ -51,21 +51,25 @@ import { forLiveMigration, restartHint, unlikeHosts, whyUnlike, withProcessors }
 
 const RETRY_FIRST_US = 500_000;
 const RETRY_MOST_US = 10_000_000;
-/** A host that neither starts a machine nor says why for so long loses it again. */
+/** A host that neither starts a VM nor reports a failure within this time loses the placement. */
 const START_LIMIT_US = 60_000_000;
-/** A source that reports progress gives up by itself. This limit is for one that reports none, as released versions do. */
+/**
+ * A source that reports progress cancels a stalled migration itself. This limit is for sources that report none, as
+ * released versions do.
+ */
 const MOVE_LIMIT_US = 600_000_000;
 const MOVE_PATIENCE_TOKENS = 2;
 /**
- * So long a machine whose host is stopped is offered to hosts that cannot take it just now: a hypervisor that is being started
- * refuses, or is silent, or a storage or network is away there. A machine's memory is worth that, and a stop has minutes.
+ * How long the VM of a stopping host keeps being offered to hosts that cannot take it at the moment, because their
+ * hypervisor is starting or silent, or a storage or network is down there. Preserving the VM's memory is worth the
+ * wait, and a stop may take minutes.
  */
 export const STOP_PATIENCE_US = 20_000_000;
 const OFFER_AGAIN_US = 1_000_000;
-/** One that has run for so long starts with a clean record the next time. */
+/** A VM's failure history is cleared once it is running this long after its placement. */
 const FORGIVEN_AFTER_US = 60_000_000;
 
-/** Takes what the hosts say of the machines in the table: started, refused, ended, moved. */
+/** Updates the master's table from the hosts' reports of VMs that have started, failed, ended or migrated. */
 export function reviewAll(turn: RelocatorTurn): void {
   for (const entry of sortedValues(turn.masterState.table)) {
     if (!isOwned(entry)) continue;
@@ -75,7 +79,7 @@ export function reviewAll(turn: RelocatorTurn): void {
   }
 }
 
-/** The source says that the live move took it away, and the target has not yet said that it has it. */
+/** Whether the source has released the VM to the migration's target while ownership has not yet passed. */
 function isHandedOver(turn: RelocatorTurn, { vm, owner, placement, moving }: Owned): boolean {
   if (moving === null) return false;
   const source = recordAt(turn, owner, vm);
@@ -85,7 +89,7 @@ function isHandedOver(turn: RelocatorTurn, { vm, owner, placement, moving }: Own
 function reviewOwner(turn: RelocatorTurn, entry: Owned): void {
   const { vm, owner, placement } = entry;
   const report = reportOf(turn, owner);
-  // Silence is neither a refusal nor an end. What a fenced host ran is placed anew by the plan.
+  // Silence is neither a refusal nor an end. The VMs of a fenced host are left to `placeAll`.
   if (report === null || isFenced(turn, owner)) return;
   const copy = instanceAt(turn, owner, vm);
   if (isSameInstance(copy, placement)) {
@@ -102,14 +106,14 @@ function reviewOwner(turn: RelocatorTurn, entry: Owned): void {
   if (over) {
     const failure = report.failures.find((each) => each.vm === vm);
     countEnd(turn, entry, failure?.code);
-    // It had run there: the host is well, as far as anybody knows.
+    // With VM_ENDED the VM had been running there, so nothing is known against the host.
     return comeToNothing(turn, entry, failure?.message ?? "It ended.", failure?.code === "VM_ENDED");
   }
   const since = Math.max(entry.givenAtUs, entry.notBeforeUs, turn.masterState.sinceUs);
   if (!waitsUntil(turn, since + START_LIMIT_US)) comeToNothing(turn, entry, "It was not started in time.");
 }
 
-/** An end that was ordered shows that an administrator is at work, and the count begins again. */
+/** Counts the guest's unexpected ends. An ordered stop shows that an administrator is at work, and resets the count. */
 function countEnd(turn: RelocatorTurn, entry: Entry, code: string | undefined): void {
   if (newestRecord(turn, entry.vm)?.record.wanted !== "running") delete entry.ends;
   else if (entry.leavingFor === null && (code === "VM_ENDED" || code === "VM_SHUT_DOWN"))
@@ -121,7 +125,7 @@ function comeToNothing(turn: RelocatorTurn, entry: Entry, why: string, hasRun = 
   if (owner === null) return;
   entry.owner = null;
   entry.moving = null;
-  // It was asked to end: not a failure, and nothing to wait for.
+  // The VM was ordered to end, so this is not a failure and needs no back-off.
   if (entry.leavingFor !== null) return;
   const record = newestRecord(turn, vm)?.record;
   if (record?.wanted !== "running") return;
@@ -129,7 +133,7 @@ function comeToNothing(turn: RelocatorTurn, entry: Entry, why: string, hasRun = 
   const others = candidateNodes(turn).filter(
     ({ node, memoryMib }) => memoryMib > 0 && !entry.tries.includes(node) && node !== owner,
   );
-  // The first time it goes on where it was; when that does not last, elsewhere.
+  // After its first crash a VM is restarted on the same host. If it fails again, it goes elsewhere.
   const stays = hasRun && entry.failures === 1;
   if (stays) entry.tries = turn.nodes.filter((node) => node !== owner);
   else entry.tries = others.length === 0 ? [owner] : [...entry.tries, owner];
@@ -153,7 +157,10 @@ function followMove(turn: RelocatorTurn, entry: Owned, known: Moving): void {
     breakOff(turn, entry, "the target host lost it");
 }
 
-/** A live migration: ownership passes when the source says, from its disk, that it is over and where it went. */
+/**
+ * Follows a live migration. Ownership passes when the source reports, from its stored record, that it has released the
+ * VM to the target.
+ */
 function reviewMove(turn: RelocatorTurn, entry: Owned, moving: Moving): void {
   const { vm, owner, placement } = entry;
   const record = newestRecord(turn, vm)?.record ?? null;
@@ -180,8 +187,8 @@ function reviewMove(turn: RelocatorTurn, entry: Owned, moving: Moving): void {
       return;
     }
     const lost = isFenced(turn, moving.to) || (holdsNone(turn, moving.to, vm) && copy === null);
-    // The target's word may still be on its way. One that goes on waiting after it must have looked twice has destroyed what
-    // arrived: its failover-actuator was restarted meanwhile.
+    // The target's report may still be on its way. If the target is still waiting after two inspections, its
+    // failover-actuator was restarted meanwhile and has destroyed what arrived.
     const leftAtUs = moving.leftAtUs ?? turn.nowUs;
     entry.moving = { ...moving, leftAtUs };
     const { tokenUs } = turn.state.config;
@@ -189,11 +196,11 @@ function reviewMove(turn: RelocatorTurn, entry: Owned, moving: Moving): void {
     if (!lost && waitsUntil(turn, leftAtUs + limitUs)) return;
     return breakOff(turn, entry, "the target host lost it");
   }
-  // A guest that is under way cannot be asked to shut down; its source can be told to keep it.
+  // A migrating guest cannot be asked to shut down, but its source can be ordered to keep it.
   if (!gone && record !== null && record.wanted !== "running")
     return breakOff(turn, entry, "the VM is to be stopped");
   if (isFencedFor(turn, owner, record) || isFenced(turn, owner)) {
-    // What keeps a broken move from being begun again at once keeps nobody's machine down.
+    // The delay before another migration must not hold up the restart of a VM whose host is gone.
     entry.retryAtUs = turn.nowUs;
     return breakOff(turn, entry, "its host is gone");
   }
@@ -205,7 +212,7 @@ function reviewMove(turn: RelocatorTurn, entry: Owned, moving: Moving): void {
   }
   for (const node of [owner, moving.to]) {
     const failure = reportOf(turn, node)?.failures.find((each) => each.vm === vm);
-    // The source tells of earlier moves too.
+    // The source also reports failures of earlier migrations, so the target placement must match.
     const about = node === owner ? failure?.move : failure?.placement;
     if (failure !== undefined && samePlacement(about, moving.target)) return refuseMove(turn, entry, failure);
   }
@@ -222,7 +229,7 @@ function whyCalledOff(turn: RelocatorTurn, { to, byOperator }: Moving): string {
   return isLeaving(turn, to) ? "the target host is being stopped" : "it was cancelled";
 }
 
-/** The source has heard that it is to keep the machine, and none of it is on its way. */
+/** Whether the source has accepted the order to keep the VM and is no longer migrating it. */
 function isKept({ masterState, state }: RelocatorTurn, { vm, owner }: Owned): boolean {
   const told = masterState.told[owner];
   const report = state.reports[owner];
@@ -237,14 +244,17 @@ export function breakOff(turn: RelocatorTurn, entry: Entry, why: string, hint?: 
   const { vm, owner, moving } = entry;
   entry.moving = null;
   if (moving !== null) entry.moveFailure = { to: moving.to, why, hint, atUs: turn.nowUs };
-  // There is no time to wait for.
+  // A stopping host has no time for a back-off.
   if (owner !== null && isLeaving(turn, owner)) entry.retryAtUs = turn.nowUs;
   if (moving !== null) turn.masterState.refusals[vm] = { to: moving.to, why: `it failed: ${why}` };
   const message = `The move of ${vm} from node ${owner} to node ${moving?.to} failed: ${why}.`;
   turn.say("VM_MOVE_FAILED", message, { vm, to: moving?.to ?? null });
 }
 
-/** Both hosts are there, and it does not go live: where its policy says so it goes by a restart, at once. */
+/**
+ * Handles a migration that failed although both hosts are up. If the VM's policy allows it, the VM is moved by a
+ * restart at once.
+ */
 function refuseMove(
   turn: RelocatorTurn,
   entry: Owned,
@@ -259,12 +269,12 @@ function refuseMove(
     return;
   }
   breakOff(turn, entry, failure.message.replace(/\.$/, ""), failure.hint);
-  // The source also cancels by itself, for example when it loses its lease. That says nothing against another attempt.
+  // The source also cancels by itself, for example when it loses its lease. That is no reason against another attempt.
   if (failure.code === "VM_MOVE_CANCELLED") return;
   if (isLeaving(turn, owner)) {
-    // The guest would be as busy on its way to any other host.
+    // The guest would be just as busy during a migration to any other host.
     if (isStalled) entry.moveBroken = true;
-    // Elsewhere first, where there is an elsewhere; a host that refuses to the end means it.
+    // Other hosts are tried first, if there are any. A host that still refuses after STOP_RETRY_US ends the attempts.
     const sinceUs = turn.masterState.stoppingHosts[owner] ?? turn.nowUs;
     if (!entry.refusedBy.includes(moving.to)) entry.refusedBy = [...entry.refusedBy, moving.to];
     else if (turn.nowUs - sinceUs >= STOP_PATIENCE_US) entry.moveBroken = true;
@@ -287,7 +297,7 @@ function refuseMove(
   turn.masterState.moves[vm] = { to: moving.to, askedAtUs: turn.nowUs };
 }
 
-/** Begins the moves that were asked for, and those off hosts that take nothing any more. */
+/** Begins the requested moves, and the moves of VMs whose host is drained, stopping or cut off from their network. */
 export function beginMoves(turn: RelocatorTurn): void {
   const { masterState, state, judgement } = turn;
   if (judgement.disarmed) return;
@@ -298,7 +308,8 @@ export function beginMoves(turn: RelocatorTurn): void {
     const asked = masterState.moves[vm];
     if (asked?.to === entry.owner) delete masterState.moves[vm];
     else if (asked !== undefined && isRefused(turn, entry, newest, asked)) continue;
-    // It would stand still between the two hosts until that disk is repaired.
+    // The source could not store the release, so the VM would stay paused between the two hosts until that disk is
+    // repaired.
     if (lacksDisk(turn, entry.owner)) continue;
     const leaves = isLeaving(turn, entry.owner);
     if (leaves && (entry.moveBroken || isHandingOver(turn))) continue;
@@ -328,7 +339,7 @@ export function beginMoves(turn: RelocatorTurn): void {
       bandwidthMibPerS: asked?.bandwidthMibPerS,
     };
     delete masterState.moves[vm];
-    // One that breaks off is not begun again at once.
+    // A migration that is aborted is not retried at once.
     entry.retryAtUs = turn.nowUs + RETRY_MOST_US;
     const why = lost === null ? "" : `, because it cannot be reached there on ${lost}`;
     const message = `${vm} is moved live from node ${entry.owner} to node ${target}${why}.`;
@@ -341,8 +352,8 @@ function goesLive(entry: Entry, record: VmRecord): boolean {
 }
 
 /**
- * Whether a VM that may be restarted has to be, because the host that was asked for, or every host that could take it, has
- * an unlike processor. `clearStoppingHosts` decides that for a host that is being stopped.
+ * Whether a VM that may be restarted has to be, because the requested host, or every host that could take it, has an
+ * incompatible CPU. For a stopping host, `clearStoppingHosts` decides that.
  */
 function restartsForProcessor(
   turn: RelocatorTurn,
@@ -357,15 +368,18 @@ function restartsForProcessor(
 }
 
 /**
- * The bridges on which nobody reaches the machine where it runs, while others do reach each other; null: none. One whose disk
- * stands still there too would not arrive.
+ * Returns the bridges on which the VM is unreachable while other hosts reach each other, or null. It also returns null
+ * if the host has lost the VM's storage, because a migration would not complete.
  */
 function unreachedAt(turn: RelocatorTurn, { vm, owner }: Owned, record: VmRecord): string | null {
   if (lacksStorage(turn, owner, record)) return null;
   return instanceAt(turn, owner, vm)?.cutOff?.join(", ") ?? null;
 }
 
-/** Network and memory of a host are shared by its live moves: all at once, none would arrive. The next report looks again. */
+/**
+ * Enforces `live_moves_per_node`. Migrations share a host's network and memory, and too many at once would never
+ * complete. The next report triggers another check.
+ */
 function waitsForTurn({ state, masterState }: RelocatorTurn, { vm }: Entry, node: NodeId): boolean {
   const most = state.config.policy.liveMovesPerNode;
   const under = Object.values(masterState.table).filter(
@@ -377,7 +391,10 @@ function waitsForTurn({ state, masterState }: RelocatorTurn, { vm }: Entry, node
   return true;
 }
 
-/** Waits a little for what stands against a move that was asked for, then drops it: nothing moves long after it was asked. */
+/**
+ * Whether a requested move cannot begin now. After a short wait the request is dropped, so that no VM moves long after
+ * it was requested.
+ */
 function isRefused(
   turn: RelocatorTurn,
   entry: Owned,
@@ -412,7 +429,7 @@ function whyNotMoved(turn: RelocatorTurn, entry: Owned, newest: Kept, to: NodeId
     return `${whyUnlike([[to, difference]])} (${restartHint(entry)})`;
   const { policy } = turn.state.config;
   const vm = planVmOf(turn, { ...entry, tries: [], leavingFor: null }, newest, difference !== undefined);
-  // The operator may part what belongs together: room is what counts.
+  // An operator may override the groups, so they are left out of this check.
   const reason = planFor(turn, [vm], nodes, { ...policy, together: [], apart: [] }).left.get(entry.vm);
   if (reason !== undefined) return reason.message.replace(/\.$/, "");
   return canReceive(turn, entry, record, to)
@@ -420,7 +437,10 @@ function whyNotMoved(turn: RelocatorTurn, entry: Owned, newest: Kept, to: NodeId
     : "another host has not reported yet whether it runs there";
 }
 
-/** Its owner is told to shut it down; once the owner's disk says that it is over, it is placed like any other. */
+/**
+ * Moves a VM by a restart. Its owner is ordered to shut it down, and it is placed like any other VM once the owner has
+ * stored the placement as released.
+ */
 function restartThere(turn: RelocatorTurn, entry: Entry, target: NodeId, by: Issuer | undefined): void {
   const { vm, owner } = entry;
   entry.leavingFor = target;
@@ -439,7 +459,7 @@ function isMovable(turn: RelocatorTurn, { owner, vm, placement }: Owned, record:
   return isSameInstance(copy, placement) && copy.state === "running" && copy.confirmed;
 }
 
-/** The best other host for it; null: none, and `blocked` says why. */
+/** Returns the best other host for the VM. If there is none, it returns null and notes the reason in `blocked`. */
 export function targetOf(
   turn: RelocatorTurn,
   entry: Entry,
@@ -457,8 +477,8 @@ export function targetOf(
 }
 
 /**
- * Those that run on one host with it by the configuration and leave that host too. They go one after the other, each to where
- * all of them have room: until the last has arrived they are apart.
+ * Returns the VMs in an affinity group with this one that leave its host too. They move one by one to a host with
+ * capacity for all of them, so they are apart until the last has arrived.
  */
 function companionsOf(turn: RelocatorTurn, { vm, owner }: Entry): PlanVm[] {
   const groups = turn.state.config.policy.together.filter((group) => group.includes(vm));

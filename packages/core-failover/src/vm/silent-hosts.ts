@@ -1,4 +1,7 @@
-/** The last report of a host is kept for ever, so that its records survive it. What it says about running VMs gets old. */
+/**
+ * A host's last report is retained for ever, so that its records survive it. What that report says about running VMs
+ * goes stale.
+ */
 import type { NodeId, VmId } from "@quorate/contracts";
 import { isHostAwaited } from "./relocate-after.ts";
 import type { RelocatorState } from "./relocator-state.ts";
@@ -9,8 +12,8 @@ import { isAwaited } from "./waiting.ts";
 const LATE_US = 3_000_000;
 
 /**
- * The hosts whose last report no longer says what runs there. Every host reports twice per token. `hasLease`: without one,
- * this host's list of members may be out of date.
+ * Returns the hosts whose last report is too old to show what runs there. Every host reports twice per token. Without a
+ * lease (`hasLease`), this host's list of members may be out of date and is not used.
  */
 export function silentHosts(state: RelocatorState, hasLease: boolean, nowUs: number): NodeId[] {
   const { config, judgement, reports, reportedAtUs } = state;
@@ -22,8 +25,8 @@ export function silentHosts(state: RelocatorState, hasLease: boolean, nowUs: num
 }
 
 /**
- * The VMs that are certainly down with their host: it is fenced well enough for them, and is no longer expected back with
- * their memory. Only the master knows that.
+ * Returns the VMs that are certainly down with their host: it is fenced for them, and is no longer expected back with
+ * their memory. Only the master knows this.
  */
 export function vmsDownWithHost(state: RelocatorState, nowUs: number): VmId[] {
   const { masterState, judgement } = state;

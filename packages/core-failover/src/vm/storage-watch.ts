@@ -3,21 +3,28 @@ import type { StepError } from "../step.ts";
 import { copyEach, sortedKeys, sortedValues } from "../turn.ts";
 import { backOffUs } from "../config.ts";
 
-/** A storage that answers is asked again after this long: its loss is known some three seconds later. */
+/**
+ * The interval between probes of a storage that answers. Its loss is known some three seconds after the next probe
+ * begins.
+ */
 const CALM_US = 2_000_000;
-/** A lost packet is sent anew by the kernel after a second: with less patience it would pass for a lost storage. */
+/**
+ * The kernel retransmits a lost packet after a second. With a shorter timeout, one lost packet would fail the probe.
+ */
 export const STORAGE_LOOK_LIMIT_US = 1_200_000;
-/** One look may fail by chance; so many in a row do not. */
+/** A storage counts as gone after this many consecutive failed probes, since a single one may fail by chance. */
 const GONE_AFTER = 3;
 const AGAIN_US = 250_000;
 const BACK_OFF_FIRST_US = 500_000;
 const BACK_OFF_MOST_US = 5_000_000;
-/** By then every host that runs has noticed, and said, that a storage is gone for all, or back. */
+/** Within this time every running host has noticed and reported that a storage is gone, or back. */
 export const STORAGE_KNOWN_US = 7_000_000;
-/** Of a host with very many storages the looks take turns. */
+/** The limit on concurrent probes. On a host with more storages, the others queue. */
 const LOOKS_AT_ONCE = 16;
 
-/** What one look said. `unknown`: the looking itself did not succeed, which says nothing about the storage. */
+/**
+ * The result of one probe. `unknown` means that the probe itself could not run, which says nothing about the storage.
+ */
 export type StorageLook =
   | { kind: "answers" }
   | { kind: "refused" | "silent"; message: string }
@@ -25,36 +32,39 @@ export type StorageLook =
 
 export interface SeenStorage {
   looking: boolean;
-  /** Looks in a row that failed, or told nothing. */
+  /** The number of consecutive probes that failed or were inconclusive. */
   failures: number;
-  /** It does not answer this host. */
+  /** The storage does not answer this host. */
   gone: boolean;
-  /** Why, in the words of the last look that failed; null while all is well. */
+  /** The error of the last probe that was inconclusive or found the storage gone. Null again once it answers. */
   trouble: StepError | null;
   lookAtUs: number;
 }
 
 type Storages = Record<string, SeenStorage>;
 
-/** Which of the machines' storages answer this host. Plain data. */
+/** Tracks which of the VMs' storages answer this host. It is plain data. */
 export interface StorageWatchState {
   storages: Storages;
 }
 
 export type StorageWatchInput =
   | { kind: "tick" }
-  /** All that machines need, by name; what is not named any more is forgotten. */
+  /** The names of all storages that VMs need. Any other storage is forgotten. */
   | { kind: "storages"; names: readonly string[] }
   | { kind: "seen"; name: string; look: StorageLook };
 
-/** To be looked at now; answered once, with `seen`. */
+/** Probes a storage now. The shell answers exactly once, with a `seen` input. */
 export type StorageWatchEffect = { kind: "look"; name: string };
 
 export function createStorageWatch(): StorageWatchState {
   return { storages: {} };
 }
 
-/** One turn. The given state is not changed. A storage is gone after a few failures in a row, and back with one answer. */
+/**
+ * The core that probes storages. It does not modify `before`. A storage is gone after several consecutive failures, and
+ * back after one answer.
+ */
 export function stepStorageWatch(
   before: StorageWatchState,
   input: StorageWatchInput,
@@ -66,7 +76,7 @@ export function stepStorageWatch(
   const names = sortedKeys(storages);
   const idle = sortedValues(storages).filter(({ looking }) => !looking);
   const free = Math.max(0, LOOKS_AT_ONCE - (names.length - idle.length));
-  // Who waited longest first, or the first names would be looked at for ever.
+  // The storage that has waited longest goes first, or the first names would starve the others.
   idle.sort((left, right) => left.lookAtUs - right.lookAtUs);
   for (const seen of idle.slice(0, free)) seen.looking = seen.lookAtUs <= nowUs;
   const wakeAtUs = idle.find(({ lookAtUs }) => lookAtUs > nowUs)?.lookAtUs ?? Number.MAX_SAFE_INTEGER;
@@ -76,7 +86,7 @@ export function stepStorageWatch(
   return { state: { storages }, effects, reasons, wakeAtUs };
 }
 
-/** Those that do not answer this host, sorted. */
+/** Returns the storages that do not answer this host, sorted. */
 export function storagesGone({ storages }: StorageWatchState): string[] {
   return sortedKeys(storages).filter((name) => storages[name]?.gone === true);
 }

@@ -22,32 +22,38 @@ import {
 import { comparePlacements, compareRecords, isGated, samePlacement } from "./words.ts";
 import { waitsUntil } from "../turn.ts";
 
-/** Whether a host has taken a statement of this reign, and so will obey nothing older. */
+/** Whether a host has accepted an assignment of this mastership, and so will obey no older one. */
 export function answered(turn: RelocatorTurn, node: NodeId): boolean {
   const adopted = turn.state.reports[node]?.adopted;
   const { term, startNumber } = turn.masterState;
   return adopted !== undefined && adopted.term === term && adopted.number >= startNumber;
 }
 
-/** What a host has, if it answered under this reign. */
+/** Returns a host's report if it has answered this master. */
 export function reportOf(turn: RelocatorTurn, node: NodeId): VmReport | null {
   return answered(turn, node) ? (turn.state.reports[node] ?? null) : null;
 }
 
-/** It is being stopped for good, as far as its newest word goes. */
+/** Whether the host is being stopped, according to its newest report. */
 export function isLeaving({ state }: Pick<RelocatorTurn, "state">, node: NodeId): boolean {
   return state.reports[node]?.leaving === true;
 }
 
-/** Being stopped only to come back in a moment: what cannot be moved live is better left alone there. */
+/**
+ * Whether the host's node is stopping only briefly, so that VMs which cannot be migrated live are better left running
+ * there.
+ */
 export function isBackSoon({ state }: Pick<RelocatorTurn, "state">, node: NodeId): boolean {
   return isLeaving({ state }, node) && state.reports[node]?.keepsLocal === true;
 }
 
-/** A master whose own host is being stopped gives the role away first; for so long he leaves the rest to the next one. */
+/**
+ * A master whose own host is stopping hands over first. For this many tokens it leaves the VMs of stopping hosts to its
+ * successor.
+ */
 const HAND_OVER_TOKENS = 2;
 
-/** Whether somebody else is about to lead, who would have to begin anew with what is begun here. */
+/** Whether another node is about to become master, so that moves are better left to it. */
 export function isHandingOver(turn: RelocatorTurn): boolean {
   const { state, judgement } = turn;
   const { ownLeavingSinceUs: sinceUs } = state;
@@ -55,33 +61,43 @@ export function isHandingOver(turn: RelocatorTurn): boolean {
   return waitsUntil(turn, sinceUs + HAND_OVER_TOKENS * state.config.tokenUs);
 }
 
-/** By its lapsed lease; so is a host that left the node list, for that takes one. */
+/**
+ * Whether the host is fenced by its expired lease. A host that was removed from the node list is too, since removal
+ * requires a fence.
+ */
 export function isFenced(turn: RelocatorTurn, node: NodeId): boolean {
   const fence = turn.judgement.fences.find((each) => each.node === node);
   return fence === undefined ? isRemoved(turn, node) : fence.verdict === "yes";
 }
 
-/** Fenced well enough for this machine: what passes by the gates needs a proof that the host is off, or was reset. */
+/**
+ * Whether the host is fenced for this particular VM. A VM that is not gated needs proof that the host is off or was
+ * reset; an unprotected VM needs proof that it is off.
+ */
 export function isFencedFor(turn: RelocatorTurn, node: NodeId, record: VmRecord | null): boolean {
   if (!isFenced(turn, node)) return false;
   if (record === null || turn.masterState.proofs[node] !== undefined) return true;
   if (unprotectedOn(turn, record.vm) === node) return false;
   if (isGated(record)) return true;
-  // It is counted for what it kept, not for the others' machines.
+  // A removed host matters only for the VMs whose newest record it holds.
   if (isRemoved(turn, node) && newestRecord(turn, record.vm)?.node !== node) return true;
   const atUs = resetAtUs(turn, node, record.vm);
   return atUs !== null && !waitsUntil(turn, atUs);
 }
 
-/** Timeouts are whole seconds, and a driver may count one more. */
+/** Watchdog timeouts are whole seconds, and a driver may add one more. */
 const WATCHDOG_GRAIN_US = 1_000_000;
 
 /**
- * By when the watchdog has reset a fenced host, on which the machine was started under one; null where the host itself
- * gave no such promise. What fed it last was decided under the lease, at most a token after the fence by any report;
- * that may have been carried out when the watchdog was all but over, and the end of the process that held it, which
- * feeds it once more, as late again: three times its timeout (ADR 21). Not before it has been silent of the machine for a
- * token; null, too, of one that still speaks of it after that.
+ * Returns the time by which the watchdog has certainly reset a fenced host that ran this VM, or null if that host gave
+ * no watchdog guarantee for it or has reported the watchdog lost (ADR 21).
+ *
+ * The last feed was decided under the lease, at most a token after the fence, whichever report caused the fence. It may
+ * be carried out just before the watchdog expires. The exit of the process that holds the device feeds it once more,
+ * and may be just as late. That makes three timeouts in all.
+ *
+ * The result is at least a token after the host last reported the VM. It is null if the host still reported the VM
+ * after it should have been reset.
  */
 export function resetAtUs(turn: RelocatorTurn, node: NodeId, vm: VmId): number | null {
   const { state, judgement } = turn;
@@ -108,9 +124,9 @@ export function recordAt(turn: RelocatorTurn, node: NodeId, vm: VmId): VmRecord 
 }
 
 /**
- * INV-4's question: has the host answered under this reign that it has no copy, and will none come of what it was
- * told? A statement on its way counts as carried out, until the host has taken its withdrawal or the one start that
- * the placement stands for is spent.
+ * The check behind INV-4: whether the host has answered this master that it has no instance, and none can result from
+ * orders sent to it. An order that was sent counts as carried out until the host has accepted its withdrawal, or the
+ * placement's one start is used up.
  */
 export function holdsNone(turn: RelocatorTurn, node: NodeId, vm: VmId): boolean {
   const report = reportOf(turn, node);
@@ -121,18 +137,21 @@ export function holdsNone(turn: RelocatorTurn, node: NodeId, vm: VmId): boolean 
   return isSpent(turn, node, vm, given.placement);
 }
 
-/** The host's own word, from its disk, that nothing is or will be there under this placement. */
+/** Whether the host's stored record shows that nothing runs there, or ever will, under this placement. */
 export function isSpent(turn: RelocatorTurn, node: NodeId, vm: VmId, placement: PlacementName): boolean {
   const record = recordAt(turn, node, vm);
   return record !== null && record.released !== null && comparePlacements(record.placement, placement) >= 0;
 }
 
-/** Hosts that may still have a copy: neither answered that they have none, nor fenced. */
+/**
+ * Returns the hosts that may still have an instance: they have not answered that they have none, and are not fenced for
+ * the VM.
+ */
 export function hindrances(turn: RelocatorTurn, vm: VmId, record: VmRecord | null): NodeId[] {
   return turn.nodes.filter((node) => !holdsNone(turn, node, vm) && !isFencedFor(turn, node, record));
 }
 
-/** What is known by the reports and the replica, which stay as they are for the whole turn. */
+/** Indexes the reports, the replica and the cluster's records. They do not change during the rest of the call. */
 export function knownOf({ reports, replica, desired }: RelocatorState): Known {
   const all = Object.values(reports);
   const newest = new Map<VmId, Kept>();
@@ -152,7 +171,7 @@ export function knownOf({ reports, replica, desired }: RelocatorState): Known {
   return { newest, names: [...newest.keys()].sort(), at, marks: marksOf(all, newest) };
 }
 
-/** A turn on a copy of what a master knows, for asking what would be done: nothing of it is kept. */
+/** Creates a context on a copy of the master's state, for a forecast. Changes to it are discarded. */
 export function supposedTurn(state: Reigning, nowUs: number): RelocatorTurn {
   const copy = { ...state, masterState: copyMasterState(state.masterState), blocked: {} };
   return new RelocatorTurn(copy, knownOf(state), state.config.nodes, nowUs);
@@ -164,23 +183,26 @@ function byName<Of extends { vm: VmId }>(all: readonly Of[]): ReadonlyMap<VmId, 
   return named;
 }
 
-/** Hosts whose record of a machine that no gate holds is the newest one, and not over. */
+/**
+ * Returns the hosts that may run a VM without a lease: those with the newest, unreleased record of a VM that is not
+ * gated, and those that a mark names.
+ */
 export function ungatedKeepers({ newest, marks }: Known): NodeId[] {
   const keepers = [...newest.values()].filter(({ record }) => record.released === null && !isGated(record));
   return [...keepers, ...marks.values()].map(({ node }) => node);
 }
 
-/** Neither on the node list nor in the view. */
+/** Whether the host is neither on the node list nor in the view. */
 export function isRemoved({ state, judgement }: RelocatorTurn, node: NodeId): boolean {
   return !state.config.nodes.includes(node) && !judgement.members.includes(node);
 }
 
-/** The newest record of a machine, the living's and the replica's, and whose it is. */
+/** Returns the newest known record of a VM, with the host that stores it. */
 export function newestRecord(turn: RelocatorTurn, vm: VmId): Kept | null {
   return turn.known.newest.get(vm) ?? null;
 }
 
-/** The machines in the table of which somebody has a record, sorted. */
+/** Returns the VMs in the master's table that have a record, sorted by name. */
 export function caredFor({ masterState, known }: RelocatorTurn): { entry: Entry; newest: Kept }[] {
   const all = [];
   for (const vm of known.names) {
@@ -191,7 +213,10 @@ export function caredFor({ masterState, known }: RelocatorTurn): { entry: Entry;
   return all;
 }
 
-/** Not heard since this host was started, a short while ago: after a power loss of the whole site it may just be booting. */
+/**
+ * Whether the host has not been heard since this host's recent boot. After a power failure of the whole site it may
+ * still be booting.
+ */
 export function mayBeBooting(turn: RelocatorTurn, node: NodeId): boolean {
   const { seen, reports, config } = turn.state;
   if (seen.includes(node) || reports[node] !== undefined) return false;
@@ -199,8 +224,8 @@ export function mayBeBooting(turn: RelocatorTurn, node: NodeId): boolean {
 }
 
 /**
- * Hosts outside of the view that have a copy of a machine which was given to another: what they said of themselves may
- * have been true before that. Empty on a node that is not master.
+ * Returns the strays: hosts outside the view that have an instance of a VM which was given to another host. Their own
+ * claim to be clean may predate that placement. The result is empty on a node that is not master.
  */
 export function straysOf({ masterState, judgement, reports }: RelocatorState): NodeId[] {
   if (masterState === null || judgement === null) return [];
@@ -213,15 +238,17 @@ export function straysOf({ masterState, judgement, reports }: RelocatorState): N
   return nodes.filter((node) => !judgement.members.includes(node) && hasAnothers(node)).sort((a, b) => a - b);
 }
 
-/** Every machine under care, sorted: somebody has a record of it. What merely runs on a host is nobody's business. */
+/**
+ * Returns the names of all managed VMs, sorted. A domain that merely runs on a host, without a record, is not included.
+ */
 export function knownVms({ known, masterState }: RelocatorTurn): readonly VmId[] {
   const others = Object.keys(masterState.table).filter((vm) => !known.newest.has(vm));
   return others.length === 0 ? known.names : [...known.names, ...others].sort();
 }
 
 /**
- * Until when a start waits for what fenced hosts may have sent: those that have not themselves said, under this reign,
- * that they have none. The master's clock.
+ * Returns the time, on the master's clock, until which a start must wait for the writes of fenced hosts to settle.
+ * Hosts that have answered this master that they have no instance are exempt.
  */
 export function settledAtUs(turn: RelocatorTurn, vm: VmId): number {
   let untilUs = 0;
@@ -229,7 +256,7 @@ export function settledAtUs(turn: RelocatorTurn, vm: VmId): number {
   const gated = (newest === null || isGated(newest.record)) && unprotectedOn(turn, vm) === undefined;
   for (const { node, verdict, atUs } of turn.judgement.fences) {
     if (verdict !== "yes" || atUs === null || holdsNone(turn, node, vm)) continue;
-    // What no gate holds may have been sent until the host was switched off, not until its lease was over.
+    // A VM that is not gated may have written until the host was switched off or reset, not only until its lease ended.
     const ends = [turn.masterState.proofs[node]?.atUs, resetAtUs(turn, node, vm)].flatMap((end) => end ?? []);
     const sentUntilUs = gated || ends.length === 0 ? atUs : Math.max(atUs, Math.min(...ends));
     untilUs = Math.max(untilUs, sentUntilUs + turn.state.config.storageSettleUs);
@@ -241,7 +268,10 @@ export function settledAtUs(turn: RelocatorTurn, vm: VmId): number {
   return untilUs;
 }
 
-/** A live move to there is complete: it waits for its word. */
+/**
+ * Whether a live migration to this instance is complete. The target stays paused until the master confirms the
+ * placement.
+ */
 export function hasArrived(copy: InstanceReport): boolean {
   return copy.state === "incoming-complete";
 }

@@ -12,7 +12,7 @@ export function waitFor(turn: RelocatorTurn, vm: VmId, node: NodeId, member: boo
   block(turn, vm, member ? "VM_WAITS_FOR_ANSWER" : "VM_OWNER_NOT_FENCED", message, node);
 }
 
-/** Its disk is there, whoever vouches for what. */
+/** Notes that the VM waits for the only host that has its disk. No proof about that host changes this. */
 export function waitForHome(turn: RelocatorTurn, vm: VmId, node: NodeId): void {
   const snapshot = newestRecord(turn, vm)?.record.snapshot ?? null;
   const message =
@@ -23,10 +23,13 @@ export function waitForHome(turn: RelocatorTurn, vm: VmId, node: NodeId): void {
 }
 
 export const WAITS_FOR_RETURN = "VM_WAITS_FOR_RETURN";
-/** For so long a node that said that it comes back may be away: a new image takes seconds, a slow host's start a minute. */
+/**
+ * How long a node that announced its return may stay away. Starting a new image takes seconds, or a minute on a slow
+ * host.
+ */
 const AWAY_FOR_US = 90_000_000;
 
-/** Whether a node is waited for that said it comes back to this machine, which runs on there. */
+/** Whether the VM keeps running on a node that announced its return and is still expected. */
 export function isAwaited(turn: RelocatorTurn, { node, record }: Kept): boolean {
   const atUs = turn.judgement.fences.find((fence) => fence.node === node)?.atUs ?? null;
   if (record.returns !== true || record.released !== null || atUs === null) return false;
@@ -43,11 +46,14 @@ export function waitForReturn(turn: RelocatorTurn, kept: Kept): boolean {
   return true;
 }
 
-/** For hosts that may still have a copy: time brings the fence or the answer, and for those that are fenced a proof. */
+/**
+ * Notes why the VM waits for hosts that may still have an instance: for an answer or a fence, or, if they are all
+ * fenced, for proof that they are off.
+ */
 export function waitForHolders(turn: RelocatorTurn, vm: VmId, holders: readonly NodeId[]): void {
   const early = holders.find((node) => !isFenced(turn, node));
   if (early !== undefined) return waitFor(turn, vm, early, turn.judgement.members.includes(early));
-  // What time brings by itself is waited for last.
+  // A host that needs a proof is named before one that its watchdog will reset anyway.
   const node = holders.find((each) => resetAtUs(turn, each, vm) === null) ?? holders[0];
   if (node === undefined) return;
   const resetUs = resetAtUs(turn, node, vm);
@@ -85,7 +91,9 @@ export function waitForHolders(turn: RelocatorTurn, vm: VmId, holders: readonly 
   wait("VM_WAITS_FOR_DEVICE", what, `It waits until the host's power device reports that it is off.${said}`);
 }
 
-/** What is to be said of a host whose watchdog should have reset it: it still speaks of the machine. */
+/**
+ * Returns a sentence on why the host's watchdog is not relied on although the VM has a guarantee, or an empty string.
+ */
 function trustOf(turn: RelocatorTurn, node: NodeId, vm: VmId): string {
   const newest = newestRecord(turn, vm);
   const copy = turn.state.reports[node]?.copies.find((each) => each.vm === vm);

@@ -1,5 +1,6 @@
 /**
- * The words that a master and the hosts of virtual machines exchange (their form is in contracts), and their order.
+ * Ordering and predicates for the placements and records that the master and the hosts exchange. Their schemas are in
+ * `contracts`.
  */
 import type { PlacementName, VmRecord } from "@quorate/contracts";
 
@@ -11,7 +12,7 @@ export function comparePlacements(left: PlacementName, right: PlacementName): nu
 
 type MaybePlacement = PlacementName | null | undefined;
 
-/** What has no placement is the same as nothing else. */
+/** A missing placement equals nothing, not even another missing one. */
 export function samePlacement(left: MaybePlacement, right: MaybePlacement): boolean {
   return left != null && right != null && left.term === right.term && left.number === right.number;
 }
@@ -22,28 +23,28 @@ export function nameOf(placement: PlacementName): string {
 
 type Revised = Pick<VmRecord, "placement" | "revision">;
 
-/** Newest of two records of one machine: by placement, then by revision. */
+/** Orders two records of one VM by placement, then by revision. The greater one is newer. */
 export function compareRecords(left: Revised, right: Revised): number {
   return comparePlacements(left.placement, right.placement) || left.revision - right.revision;
 }
 
-/** Whether a lapsed lease alone fences it: what was started, and what would be started next. */
+/** Whether an expired lease alone fences the VM. That must hold for the running instance and for the next start. */
 export function isGated({ gated, started }: VmRecord): boolean {
   return gated && started?.gated !== false;
 }
 
-/** Whoever takes over counts for it on the watchdog of its host. */
+/** Whether the VM is fenced by its host's watchdog: it is not gated, and its record has a watchdog guarantee. */
 export function isPromised(record: VmRecord): boolean {
   return record.watchdogUs !== undefined && !isGated(record);
 }
 
-/** Of two promises of a watchdog the shorter one is kept. */
+/** Combines two watchdog guarantees. The shorter timeout wins. */
 export function promiseOf(left: number | undefined, right: number | undefined): { watchdogUs?: number } {
   const watchdogUs = left === undefined || right === undefined ? (left ?? right) : Math.min(left, right);
   return watchdogUs === undefined ? {} : { watchdogUs };
 }
 
-/** By its owner, on an operator's word, and nothing is left of it there. */
+/** Whether an operator has told Quorate to forget the VM, and its owner has released it with nothing left. */
 export function isGivenUp({ wanted, released }: VmRecord): boolean {
   return wanted === "undefined" && released !== null && released.to === null;
 }
