@@ -14,7 +14,10 @@ function unsafe(message: string, hint: string): Objection {
   return { code: "UNSAFE", message, hint };
 }
 
-/** What every node must agree on at every instant, as heartbeats and the bus depend on it. */
+/**
+ * Refuses changes to settings on which all nodes must agree at every instant, because heartbeats and the bus depend on
+ * them.
+ */
 function wireObjection(before: ClusterConfig, after: ClusterConfig): Objection | null {
   if (before.clusterName !== after.clusterName) {
     return {
@@ -42,7 +45,9 @@ function wireObjection(before: ClusterConfig, after: ClusterConfig): Objection |
   return null;
 }
 
-/** Each change of who votes with how much, and of how long a vote binds, in words: the joint ones. */
+/**
+ * Describes each change of voters, votes or token. These are the joint changes, which need the old and the new quorum.
+ */
 function jointChanges(before: ClusterConfig, after: ClusterConfig): string[] {
   const changes: string[] = [];
   for (const node of before.nodes) {
@@ -54,7 +59,7 @@ function jointChanges(before: ClusterConfig, after: ClusterConfig): string[] {
   for (const node of after.nodes) {
     if (!before.nodes.some((candidate) => candidate.id === node.id)) changes.push(`node ${node.id} joins`);
   }
-  // expected_votes moving along with a node is part of that one change.
+  // A change of expected_votes that accompanies a change of a node is part of that one change.
   if (changes.length === 0 && before.totalVotes !== after.totalVotes) {
     changes.push(`expected_votes ${before.totalVotes} to ${after.totalVotes}`);
   }
@@ -62,7 +67,9 @@ function jointChanges(before: ClusterConfig, after: ClusterConfig): string[] {
   return changes;
 }
 
-/** Whether a tie must be broken follows from the others. */
+/**
+ * A node's votes without the tie-breaking one, which is derived from the other nodes and is not a change of its own.
+ */
 function ownVotes({ tieBreaker }: ClusterConfig, { id, votes }: NodeConfig): number {
   return id === tieBreaker ? votes - 1 : votes;
 }
@@ -72,12 +79,12 @@ function isOutAndFenced(node: number, quorum: QuorumMessage): boolean {
   return !inView && quorum.fences.some((fence) => fence.node === node && fence.verdict === "yes");
 }
 
-/** An address that others know the node by changes or goes; a further ring harms nobody. */
+/** Whether one of the node's existing addresses changes or is removed. An address on an additional ring is harmless. */
 function isReaddressed(node: NodeConfig, next: NodeConfig): boolean {
   return node.addresses.some((address, ring) => next.addresses[ring] !== address);
 }
 
-/** Why `after` must not follow `before` in a running cluster; null when it may. */
+/** Why a running cluster must not change from `before` to `after`. Null when it may. */
 export function objectionToChange(
   before: ClusterConfig,
   after: ClusterConfig,

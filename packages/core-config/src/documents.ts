@@ -1,40 +1,43 @@
 import type { ClusterConfig, ConfigRef, NodeId, Reason } from "@quorate/contracts";
 
-/** Reading a document: its meaning, or why it cannot be used (`file:line:column: what; what to do`). */
+/** The result of parsing a revision: the configuration, or why it is unusable (`file:line:column: problem; remedy`). */
 export type DocumentVerdict = { ok: true; config: ClusterConfig } | { ok: false; reason: Reason };
 
 export type EditedText = { ok: true; text: string } | { ok: false; reason: Reason };
 
 /**
- * The grammar and the hash, given from outside because this core imports neither. All pure: the same
- * arguments give the same answer for ever.
+ * The parser and the hash function, which are injected because this core imports neither. They have no side effects.
+ * Parsing may depend on the host's table of names, which is why `RecordedTools` records the results.
  */
 export interface DocumentTools {
-  /** SHA-256 of the text's bytes, hex. */
+  /** The SHA-256 of the text's bytes, in hex. */
   digest(text: string): string;
-  /** `fileName` stands in the messages only. */
+  /** `fileName` is used only in error messages. */
   read(text: string, fileName: string): DocumentVerdict;
   withVersion(text: string, version: number): EditedText;
-  /** The node ranks first by (prio, lowest id) afterwards; the same text when it does already. */
+  /** Edits the text so that `node` ranks first by priority and id. Returns the same text if it does already. */
   swapPrioWithHighest(text: string, node: NodeId): EditedText;
 }
 
-/** One content of the register, as it lies on the disk. */
+/** One config revision as it is stored on disk. */
 export interface StoredDocument {
   readonly ref: ConfigRef;
   readonly text: string;
-  /** The master that it came from under ref.term; this node itself when it proposed it; null: `quorate init`. */
+  /**
+   * The master of `ref.term` that it came from, or this node if it created the revision. Null if it came from `quorate
+   * init`, a repair, or a fetch while no master was known.
+   */
   readonly from: NodeId | null;
   readonly reason: Reason;
   /**
-   * This node stamped it as the first document of a mastership that it won, and has not yet made the
-   * mastership stick. Kept with the document so that a restart neither forgets it nor does it twice: doing
-   * it twice would undo what an operator decided in between.
+   * This node stamped the revision as the first of a mastership that it won, and has not yet taken the highest
+   * priority. The flag is stored with the revision, so that a restart neither skips the swap nor repeats it. Repeating
+   * it would undo what an operator decided in between.
    */
   readonly stickinessDue: boolean;
 }
 
-/** True when both name one content, whatever term they are stamped with. */
+/** Whether both refs name the same content, whatever term they are stamped with. */
 export function sameContent(left: ConfigRef, right: ConfigRef): boolean {
   return left.version === right.version && left.digest === right.digest;
 }
@@ -43,7 +46,7 @@ export function sameRef(left: ConfigRef, right: ConfigRef): boolean {
   return left.term === right.term && sameContent(left, right);
 }
 
-/** How a ref is written for people. */
+/** Formats a ref for messages. */
 export function formatRef(ref: ConfigRef): string {
   return `version ${ref.version} of term ${ref.term} (${ref.digest.slice(0, 12)})`;
 }

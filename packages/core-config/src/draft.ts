@@ -2,7 +2,7 @@ import { compareConfigRefs, type ConfigRef, type QuorumMessage, type Reason } fr
 import type { DocumentTools, StoredDocument } from "./documents.ts";
 import type { ProposalResult, ConfigStoreEffect, ConfigStoreEvent, ConfigStoreState } from "./state.ts";
 
-/** One step in the making: the state to be, and what is to be done about it. */
+/** The context of one step: the next state, and the effects collected so far. */
 export interface Draft {
   state: ConfigStoreState;
   readonly effects: ConfigStoreEffect[];
@@ -22,19 +22,22 @@ export function answer(draft: Draft, id: number, result: ProposalResult): void {
   draft.effects.push({ kind: "answer", id, result });
 }
 
-/** The evaluator's judgement while it is fresh; null when it is unknown: old data is unknown. */
+/** The evaluator's status, or null when there is none or it is too old to rely on. */
 export function freshQuorum(state: ConfigStoreState, nowUs: number): QuorumMessage | null {
   if (state.quorum === null) return null;
   const limitUs = Math.max(2_000_000, 2 * state.config.tokenMs * 1000);
   return nowUs - state.quorum.stampUs <= limitUs ? state.quorum : null;
 }
 
-/** What the leader of the evaluator's present term says to be committed; null: nothing counts yet. */
+/** The revision that is committed in the evaluator's current term. Null when there is none yet. */
 export function committedRef(quorum: QuorumMessage): ConfigRef | null {
   return quorum.committed !== null && quorum.committed.term === quorum.term ? quorum.committed : null;
 }
 
-/** The evaluator promised something newer than what lies here: this disk went back in time. */
+/**
+ * Whether the evaluator has reported a newer revision as stored than the disk holds, which means that the disk lost
+ * data.
+ */
 export function isBehindEvaluator(state: ConfigStoreState, quorum: QuorumMessage): boolean {
   return compareConfigRefs(quorum.stored, state.stored.ref) > 0;
 }
@@ -44,13 +47,13 @@ export function startPersist(draft: Draft, document: StoredDocument): void {
   draft.effects.push({ kind: "persist", document });
 }
 
-/** Tries again what may lie on the disk already. */
+/** Retries the write of a revision that may already be on disk. */
 export function persistAgain(draft: Draft, document: StoredDocument): void {
   change(draft, { persisting: document, persistingMayExist: true, persistAgain: null });
   draft.effects.push({ kind: "persist", document });
 }
 
-/** Whether a new document may go to the disk now: one at a time, and after a failure with a pause. */
+/** Whether a new revision may be written now. Only one write runs at a time, and a failure is followed by a pause. */
 export function canPersist(draft: Draft): boolean {
   const { persisting, persistAgain, persistNotBeforeUs } = draft.state;
   return persisting === null && persistAgain === null && draft.nowUs >= persistNotBeforeUs;

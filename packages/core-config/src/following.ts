@@ -28,12 +28,11 @@ import {
   type ConfigStoreInput,
 } from "./state.ts";
 
-/** The newest document that the leader has under the term in which it is followed. */
+/** The newest revision that the master is known to have under the current term. */
 function wantedFromLeader(draft: Draft, quorum: QuorumMessage): ConfigRef | null {
   const hint = draft.state.hints.find((candidate) => candidate.node === quorum.leader)?.ref ?? null;
   const committed = committedRef(quorum);
-  // A stamp of an older term is left alone: the leader is about to stamp its document anew, and only that
-  // one counts.
+  // A revision stamped with an older term is ignored. The master is about to restamp it, and only the new stamp counts.
   const candidates = [hint, committed].filter((ref) => ref !== null && ref.term === quorum.term);
   return candidates.reduce<ConfigRef | null>(
     (newest, ref) => (ref !== null && (newest === null || compareConfigRefs(ref, newest) > 0) ? ref : newest),
@@ -64,7 +63,7 @@ function mayFetch(draft: Draft, ref: ConfigRef): boolean {
   return refused === null || nowUs >= refused.untilUs || compareConfigRefs(refused.ref, ref) !== 0;
 }
 
-/** Compares what the leader has with what is here, and goes for it. */
+/** Brings this node up to the master's revision, by fetching it or by restamping the same content. */
 export function follow(draft: Draft, quorum: QuorumMessage): void {
   if (!canPersist(draft)) return;
   const { leader } = quorum;
@@ -79,7 +78,7 @@ export function follow(draft: Draft, quorum: QuorumMessage): void {
     if (wanted.digest !== stored.ref.digest) {
       refuse(draft, wanted, leader, forked(stored.ref, wanted), REFUSED_FOR_US);
     } else if (stored.from !== leader && compareConfigRefs(quorum.stored, stored.ref) < 0) {
-      // It came from somebody else while nobody led; the evaluator counts it only as the leader's own.
+      // The revision came from a peer while no master was known, and the evaluator accepts it only as the master's.
       startPersist(draft, { ...stored, from: leader });
     }
     return;
@@ -97,10 +96,10 @@ export function follow(draft: Draft, quorum: QuorumMessage): void {
 }
 
 /**
- * While this node was away the list of nodes may have changed, and somebody may lead whom the list here does not
- * name: then he is never heard, and nothing would ever be fetched from him. Any node with a newer document will do
- * to learn the list from. It is run on, as every document is before it is committed; the evaluator counts it only
- * when the leader himself turns out to have it.
+ * Fetches a newer revision from any peer when no master has been known for a while (ADR 14). The node list may have
+ * changed while this node was away, so that it does not name the current master, whose heartbeats would then never be
+ * accepted. The revision takes effect at once, as every revision does before it is committed. The evaluator accepts it
+ * only when the master turns out to have it.
  */
 function followAnybody(draft: Draft, quorum: QuorumMessage): void {
   const { state, nowUs } = draft;
@@ -111,12 +110,12 @@ function followAnybody(draft: Draft, quorum: QuorumMessage): void {
     null,
   );
   if (newest === null || compareConfigRefs(newest.ref, state.stored.ref) <= 0) return;
-  // Never back behind what the evaluator has promised.
+  // A revision older than the one that the evaluator has reported as stored is never fetched.
   if (compareConfigRefs(newest.ref, quorum.stored) < 0 || !mayFetch(draft, newest.ref)) return;
   startFetch(draft, newest.node, quorum.term, newest.ref, { repairing: null, leaderless: true });
 }
 
-/** Whether following the leader leads past what the evaluator has promised. */
+/** Whether the master's revision is at least as new as the one that the evaluator has reported as stored. */
 export function canCatchUp(draft: Draft, quorum: QuorumMessage): boolean {
   if (quorum.leader === null || quorum.leader === draft.state.self) return false;
   const wanted = wantedFromLeader(draft, quorum);
@@ -124,9 +123,9 @@ export function canCatchUp(draft: Draft, quorum: QuorumMessage): boolean {
 }
 
 /**
- * The disk went back in time (restored from a backup, say) behind what the evaluator has promised. Whoever
- * has that very content will do as a source: the evaluator's digest vouches for it. Until it is here this
- * node makes no document, even as master.
+ * Restores the revision that the evaluator has reported as stored after the disk lost it, for example through a
+ * restored backup. Any peer with that content will do as a source, because the evaluator's digest verifies it. Until
+ * then this node creates no revision, even as master.
  */
 export function repair(draft: Draft, quorum: QuorumMessage): void {
   if (!canPersist(draft)) return;
@@ -137,7 +136,7 @@ export function repair(draft: Draft, quorum: QuorumMessage): void {
     return;
   }
   const source = draft.state.hints.find((hint) => sameContent(hint.ref, quorum.stored));
-  // The cluster has gone on, perhaps under a master whom the list here does not name: then nobody has that any more.
+  // No peer has that content. The cluster may have moved on, under a master that the local node list does not name.
   if (source === undefined) return followAnybody(draft, quorum);
   if (!mayFetch(draft, quorum.stored)) return;
   startFetch(draft, source.node, quorum.term, quorum.stored, { repairing: quorum.stored, leaderless: false });
@@ -167,7 +166,7 @@ export function onFetchFailed(
   if (draft.state.fetching?.attempt === input.attempt) failed(draft);
 }
 
-/** Why a fetched document is not taken; null when it is. */
+/** Why a fetched revision is refused. Null when it is acceptable. */
 function objectionToFetched(
   draft: Draft,
   fetching: Fetching,
@@ -203,8 +202,9 @@ function objectionToFetched(
 }
 
 /**
- * A list without this node may be older than its own admission. Run on, it would make the node deaf to whoever admits
- * it (ADR 14). Only a master's word that is not older than the list with this node in it means that it was taken off.
+ * Refuses a revision without this node that may date from before the node was added. Applying it would cut the node off
+ * from the master that adds it (ADR 14). The node counts as removed only if the revision comes from a master, and its
+ * version is not lower than that of the stored revision that lists the node.
  */
 function objectionToMissingFrom(
   config: ClusterConfig,
@@ -221,7 +221,7 @@ function objectionToMissingFrom(
   return `The master, node ${from}, has version ${ref.version} of the configuration, which does not list this node. This node keeps version ${own}, which is newer and lists it.`;
 }
 
-/** What was asked for under one mastership must not arrive under the next as if it were its own. */
+/** Whether a fetch still applies. An answer to a request under one mastership must not be accepted under the next. */
 function isStillWanted(
   draft: Draft,
   quorum: QuorumMessage,

@@ -21,13 +21,14 @@ function failure(code: Failed["code"], message: string, hint: string): Failed {
 }
 
 /**
- * The newest document of this node, elected because its register is as new as each voter's of a quorum,
- * with its own term. Only after that is committed may anything follow: a commit counts ballots of one term.
+ * Stamps this node's newest revision with its own term. The election ensured that it is at least as new as those of a
+ * quorum. No change may follow until it is committed, because a commit counts voter states of one term only.
  */
 function restamp(draft: Draft, quorum: QuorumMessage): void {
   const { stored, self, mastershipIsNew } = draft.state;
   const ref: ConfigRef = { ...stored.ref, term: quorum.term };
-  // A master that lifts its term has won nothing anew: what an operator decided since must stay.
+  // A master that only raises its term has won no new mastership, so priorities that an operator has set since must
+  // stay.
   const isContinuation = stored.from === self && !mastershipIsNew;
   change(draft, { mastershipIsNew: false });
   startPersist(draft, {
@@ -43,15 +44,17 @@ function restamp(draft: Draft, quorum: QuorumMessage): void {
   });
 }
 
-/** The next version: stored here first, then fetched by the others, committed when a quorum has it. */
+/**
+ * Proposes the next version. It is stored here first, then fetched by the others, and committed once a quorum has it.
+ */
 function proposeDocument(draft: Draft, document: StoredDocument): void {
   tell(draft, { type: "proposed", old: draft.state.stored.ref, new: document.ref }, document.reason);
   startPersist(draft, document);
 }
 
 /**
- * Sticky mastership: a master that won while another ranked higher takes the highest priority itself.
- * False: there was nothing to do.
+ * Makes the mastership sticky: a master that won while another node ranked higher takes the highest priority itself.
+ * Returns whether it proposed a revision.
  */
 function stick(draft: Draft, quorum: QuorumMessage): boolean {
   const { stored, self } = draft.state;
@@ -89,8 +92,8 @@ function stick(draft: Draft, quorum: QuorumMessage): boolean {
 }
 
 /**
- * A node that lost its state may vote again once a version newer than the one it woke up to is committed: the
- * same document with the next number. With growing pauses, so that a node that never recovers does not fill
+ * Proposes the same content with the next version number, because an amnesic node may vote again only once a version
+ * newer than the first one that it saw is committed. The pauses grow, so that a node that never recovers does not fill
  * the history.
  */
 function readmit(draft: Draft, quorum: QuorumMessage): boolean {
@@ -122,12 +125,12 @@ function readmit(draft: Draft, quorum: QuorumMessage): boolean {
   return true;
 }
 
-/** Turns the oldest waiting proposal into a document, or answers why not. */
+/** Makes a revision from the oldest waiting proposal, or answers why it cannot. */
 function takeProposal(draft: Draft, quorum: QuorumMessage, proposal: Proposal): void {
   const { stored, config } = draft.state;
   change(draft, { proposals: draft.state.proposals.slice(1) });
   const reply = (result: ProposalResult) => answer(draft, proposal.id, result);
-  // By content, not by stamp: a new master's stamp changes nothing that the proposer looked at.
+  // Content is compared and not the term, because a new master's stamp changes nothing that the proposer saw.
   if (!sameContent(proposal.base, stored.ref)) {
     return reply(
       failure(
@@ -171,11 +174,13 @@ function takeProposal(draft: Draft, quorum: QuorumMessage, proposal: Proposal): 
   });
 }
 
-/** The master's next move: stamp, wait for the commit, make it stick, then one change after the other. */
+/**
+ * Takes the master's next action: restamp, wait for the commit, take the highest priority, then one change at a time.
+ */
 export function lead(draft: Draft, quorum: QuorumMessage): void {
   if (!canPersist(draft)) return;
   const { stored } = draft.state;
-  // A later master's document is here: this mastership is over, the evaluator has not said so yet.
+  // A later master's revision is stored, so this mastership is over, although the evaluator has not reported that yet.
   if (stored.ref.term > quorum.term) return;
   if (stored.ref.term < quorum.term) {
     if (draft.nowUs >= draft.state.stampNotBeforeUs) restamp(draft, quorum);
@@ -184,7 +189,7 @@ export function lead(draft: Draft, quorum: QuorumMessage): void {
   const committed = committedRef(quorum);
   if (committed === null || compareConfigRefs(committed, stored.ref) !== 0) return;
   if (!sameRef(committed, stored.ref)) return;
-  // Until both quorums have had their time, nothing follows a change of nodes or votes.
+  // No change may follow until a joint change has ended.
   if (quorum.joint) return;
   if (stored.stickinessDue && stick(draft, quorum)) return;
   if (readmit(draft, quorum)) return;

@@ -26,7 +26,7 @@ import { stepConfigStore } from "./step.ts";
 
 export type WriteResult =
   | { readonly ok: true }
-  /** `surelyAbsent`: no restart will find it. */
+  /** `surelyAbsent` means that the revision is certainly not on disk, so that no restart will find it. */
   | { readonly ok: false; readonly surelyAbsent: boolean; readonly reason: Reason };
 
 export type FetchResult =
@@ -37,13 +37,13 @@ export interface ProposalRequest {
   readonly base: ConfigRef;
   readonly text: string;
   readonly reason: Reason;
-  /** Another node's distributor asks. */
+  /** The request was forwarded by another node's config-distributor, and must not be forwarded again. */
   readonly forwarded: boolean;
-  /** An unchanged text becomes a new version too. */
+  /** Creates a new version even if the text is unchanged. */
   readonly renews?: boolean;
 }
 
-/** With what its tools answered. */
+/** The input of a step together with the results of its tool calls, which a replay needs. */
 export interface ConfigStoreGiven extends Given<ConfigStoreInput> {
   readonly answers: readonly ToolAnswer[];
 }
@@ -51,17 +51,17 @@ export interface ConfigStoreGiven extends Given<ConfigStoreInput> {
 export interface ConfigStoreWorld extends LoopWorld {
   readonly recorder: StepRecorder<ConfigStoreState, ConfigStoreGiven>;
   readonly tools: DocumentTools;
-  /** Makes it durable beside the loop, which goes on. */
+  /** Makes the revision durable in the background, without blocking the loop. */
   write(document: StoredDocument, answer: (result: WriteResult) => void): void;
-  /** Says to the node's other services what is stored. */
+  /** Publishes the stored revision to the node's other services. */
   announce(document: StoredDocument): void;
-  /** Asks another node for the document; answers within the limit. */
+  /** Fetches the revision from another node, and calls back within the time limit. */
   fetch(
     effect: Extract<ConfigStoreEffect, { kind: "fetch" }>,
     limitMs: number,
     answer: (result: FetchResult) => void,
   ): void;
-  /** Asks the master for the change; answers within the limit. */
+  /** Forwards a proposal to the master, and calls back within the time limit. */
   forward(
     to: NodeId,
     request: ProposalRequest,
@@ -69,15 +69,15 @@ export interface ConfigStoreWorld extends LoopWorld {
     answer: (result: ProposalResult) => void,
   ): void;
   tell(event: ConfigStoreEvent, reason: Reason, document: StoredDocument): void;
-  /** After every step. */
+  /** Called after each batch of steps. */
   stepped(): void;
 }
 
 const FETCH_LIMIT_MS = 1000;
-/** Longer than the master itself takes to answer, committed or not. */
+/** This is longer than the master takes to answer a proposal, whether or not it commits it. */
 const FORWARD_LIMIT_MS = 6500;
 
-/** Turns the register: inputs in, effects out to the disk and the bus. */
+/** Drives the config store's core, and carries out its effects on the disk and the bus. */
 export class ConfigStoreLoop {
   readonly #world: ConfigStoreWorld;
   readonly #tools: RecordedTools;
@@ -114,19 +114,21 @@ export class ConfigStoreLoop {
     this.#input({ kind: "peers", message });
   }
 
-  /** Says again what is stored: for a bus that has just come back. */
+  /** Publishes the stored revision again, for use after the bus has reconnected. */
   announce(): void {
     this.#world.announce(this.#state.stored);
   }
 
-  /** Compare-and-swap. */
+  /** Proposes a change, which succeeds only if `request.base` is still the current revision (compare-and-swap). */
   propose(request: ProposalRequest, answer: (result: ProposalResult) => void): void {
     const id = this.#nextProposal++;
     this.#waiting.set(id, answer);
     this.#input({ kind: "propose", id, ...request });
   }
 
-  /** Why another node, in `term`, that looks for `ref` or a newer one, must not be given what is stored here; or null. */
+  /**
+   * Why a node in `term` that asks for `ref` or newer must not be given the stored revision. Null when it may have it.
+   */
   refusalToGet(term: number, ref: ConfigRef): "NOT_MASTER" | "CONFIG_STALE" | null {
     const { stored, quorum } = this.#state;
     if (quorum !== null && quorum.term < term) return "NOT_MASTER";
@@ -135,7 +137,7 @@ export class ConfigStoreLoop {
 
   #input(input: ConfigStoreInput): void {
     this.#queue.push({ input, nowUs: this.#world.nowUs() });
-    // An effect's answer may come while its step still runs: one step at a time, in order.
+    // An effect may call back while its step is still running, so inputs are queued and processed in order.
     if (this.#isStepping) return;
     this.#isStepping = true;
     let wakeAtUs = 0;

@@ -7,28 +7,28 @@ export type OperatorFileContent =
   | { readonly kind: "text"; readonly text: string };
 
 export interface OperatorFileVerdict {
-  /** Replace the file's content with the running document. */
+  /** Whether to replace the file's content with the running revision. */
   readonly write: boolean;
-  /** What `status` says about the file; null when it is as it should be. */
+  /** What `quorate status` reports about the file. Null when there is nothing to report. */
   readonly note: Reason | null;
 }
 
 export interface OperatorFileQuestion {
   readonly fileName: string;
   readonly content: OperatorFileContent;
-  /** The document that runs. */
+  /** The running revision. */
   readonly ref: ConfigRef;
   readonly text: string;
-  /** The document that runs is known to be committed: only that is written back. */
+  /** Whether the running revision is known to be committed. Only a committed revision is written to the file. */
   readonly isCommitted: boolean;
-  /** Whether some document of the history has this digest: such a file is old, not edited. */
+  /** Whether a revision in the history has this digest. Such a file is outdated, not edited. */
   readonly isKnownDigest: (digest: string) => boolean;
 }
 
 /**
- * What to do about the operator's own copy. A file that equals any document of the history was left as
- * written and follows the register; anything else was edited by hand and is never overwritten.
- * Not promised: an edit that is saved in the instant between our last look and our rename is lost.
+ * Decides what to do with the operator's copy of the configuration. A file that equals a revision in the history was
+ * not edited, and is kept up to date. Any other file was edited by hand and is never overwritten, with one exception:
+ * an edit that is saved between the last check and the rename is lost.
  */
 export function evaluateOperatorFile(
   question: OperatorFileQuestion,
@@ -42,7 +42,7 @@ export function evaluateOperatorFile(
   }
   if (content.text === text) return { write: false, note: null };
   if (question.isKnownDigest(tools.digest(content.text))) return { write: isCommitted, note: null };
-  // Applied by `config apply` without a version of its own: the same document but for the number.
+  // The file was applied with `config apply`, and differs from the running revision only in its version number.
   const numbered = tools.withVersion(content.text, ref.version);
   if (numbered.ok && numbered.text === text) return { write: isCommitted, note: null };
   const verdict = tools.read(content.text, fileName);

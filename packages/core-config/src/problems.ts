@@ -3,7 +3,7 @@ import { formatRef } from "./documents.ts";
 import { freshQuorum, isBehindEvaluator } from "./draft.ts";
 import type { ConfigStoreState } from "./state.ts";
 
-/** What is degraded, worst first; empty when all is well. */
+/** The config store's current problems, worst first. Empty when it is healthy. */
 export function configStoreProblems(state: ConfigStoreState, nowUs: number): Reason[] {
   const problems: Reason[] = [];
   const quorum = freshQuorum(state, nowUs);

@@ -13,7 +13,7 @@ export function isMaster(quorum: QuorumMessage | null, self: number): boolean {
   return quorum !== null && quorum.role === "master" && quorum.leader === self;
 }
 
-/** Where a proposal goes that this node cannot decide. */
+/** The refusal for a proposal that this node can neither decide nor forward. */
 function notHere(draft: Draft, quorum: QuorumMessage | null): ProposalResult {
   if (quorum === null || quorum.quorate === "no") {
     return {
@@ -76,10 +76,10 @@ function unknownOutcome(ref: ConfigRef): ProposalResult {
   };
 }
 
-/** The document of a proposal surely never reached the disk: say so, and forget it. */
+/** Fails and forgets the proposal in flight when its revision certainly never reached the disk. */
 export function dropUnstored(draft: Draft, ref: ConfigRef, message: string): void {
   const { inFlight } = draft.state;
-  // A new stamp on it that failed says nothing about the document itself, which is stored.
+  // Refs must match exactly. If only a later restamp failed, the proposal's own revision is stored.
   if (inFlight === null || !sameRef(inFlight.ref, ref)) return;
   change(draft, { inFlight: null });
   answer(draft, inFlight.id, {
@@ -90,7 +90,7 @@ export function dropUnstored(draft: Draft, ref: ConfigRef, message: string): voi
   });
 }
 
-/** Answers what can be answered now: committed, overtaken, too late, no longer ours to decide. */
+/** Answers every proposal whose outcome is known: committed, superseded, timed out, or waiting on a former master. */
 export function settleProposals(draft: Draft): void {
   const { state, nowUs } = draft;
   const quorum = freshQuorum(state, nowUs);
@@ -101,7 +101,7 @@ export function settleProposals(draft: Draft): void {
     if (committed !== null && sameContent(committed, inFlight.ref)) {
       result = { ok: true, ref: committed };
     } else if (committed !== null && committed.version === inFlight.ref.version) {
-      // Committed versions rise and have one content each, so ours never was and never will be.
+      // Each committed version has exactly one content, so the proposed one was never committed and never will be.
       result = {
         ok: false,
         code: "CONFIG_STALE",
@@ -127,7 +127,7 @@ export function settleProposals(draft: Draft): void {
   if (waiting.length !== state.proposals.length) change(draft, { proposals: waiting });
 }
 
-/** Why a change did not get its turn. */
+/** The answer to a proposal that timed out while it was waiting in the queue. */
 function whyNotTaken(quorum: QuorumMessage | null): ProposalResult {
   const answer = { ok: false, code: "REQUEST_TIMEOUT" } as const;
   if (quorum?.joint === true)

@@ -1,11 +1,11 @@
 import type { DocumentTools } from "./documents.ts";
 
-/** One question that a step asked its tools, and what it was answered. */
+/** One call that a step made to its tools, and the result. */
 export type ToolAnswer = readonly [question: keyof DocumentTools, answer: unknown];
 
 /**
- * Tools that note their answers. They read this host's table of names, so the answers are part of what a step was
- * given; with them it can be replayed on another host.
+ * Tools that record their results. The results depend on this host's table of names, so they are part of a step's
+ * input. With them the step can be replayed on another host.
  */
 export class RecordedTools implements DocumentTools {
   readonly #tools: DocumentTools;
@@ -15,7 +15,7 @@ export class RecordedTools implements DocumentTools {
     this.#tools = tools;
   }
 
-  /** The list that is filled from now on. */
+  /** Starts a new list, to which the following results are appended. */
   begin(): readonly ToolAnswer[] {
     this.#answers = [];
     return this.#answers;
@@ -43,7 +43,7 @@ export class RecordedTools implements DocumentTools {
   }
 }
 
-/** Tools that answer what was noted, in that order. They throw when they are asked anything else. */
+/** Tools that return the recorded results in order. They throw when a call does not match the recording. */
 export function replayTools(answers: readonly ToolAnswer[]): DocumentTools {
   let next = 0;
   const answer = (question: keyof DocumentTools) => {

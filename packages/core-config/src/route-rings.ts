@@ -1,14 +1,19 @@
 import type { NodeId, Peer } from "@quorate/contracts";
 
-/** Over which ring the message server of each other node is dialled, and since when a lower one would do as well. */
+/**
+ * For each other node, the ring over which its message server is dialled, and since when a lower ring has been working.
+ */
 export type RouteRings = ReadonlyMap<NodeId, { readonly ring: number; readonly lowerSinceUs: number | null }>;
 
-/** A link that comes and goes would take the bus with it each time. */
+/**
+ * How long a lower ring must work before the route returns to it. A flapping link would otherwise interrupt the bus
+ * each time.
+ */
 const STEADY_US = 10_000_000;
 
 /**
- * The bus goes the way that heartbeats take: over the lowest ring that carries both ways. A higher one is left for it only
- * when it has carried for a while, and none at all while nothing carries.
+ * Routes the bus over the lowest ring on which heartbeats pass both ways. A route leaves a working ring for a lower one
+ * only when that has been stable for a while, and stays where it is while no ring works.
  */
 export function chooseRings(before: RouteRings, peers: readonly Peer[], nowUs: number): RouteRings {
   const rings = new Map<NodeId, { ring: number; lowerSinceUs: number | null }>();

@@ -9,26 +9,26 @@ import type {
 } from "@quorate/contracts";
 import type { StoredDocument } from "./documents.ts";
 
-/** What one peer's heartbeats say it has stored. */
+/** The revision that a peer's heartbeats report as stored. */
 export interface Hint {
   readonly node: NodeId;
   readonly ref: ConfigRef;
 }
 
 export interface Proposal {
-  /** Names the request towards the shell; unique per process. */
+  /** Identifies the request to the shell. It is unique within a process. */
   readonly id: number;
   readonly base: ConfigRef;
   readonly text: string;
   readonly reason: Reason;
-  /** Passed on by another node's distributor: never passed on again. */
+  /** The proposal was forwarded by another node's config-distributor, and must not be forwarded again. */
   readonly forwarded: boolean;
-  /** An unchanged text becomes a new version too. */
+  /** Creates a new version even if the text is unchanged. */
   readonly renews?: boolean;
   readonly deadlineUs: number;
 }
 
-/** A proposal whose document was made; `version` and `digest` name it through every re-stamp. */
+/** A proposal whose revision has been created. Its `version` and `digest` identify it through every restamp. */
 export interface ProposalInFlight {
   readonly id: number;
   readonly ref: ConfigRef;
@@ -39,33 +39,36 @@ export interface Fetching {
   readonly attempt: number;
   readonly from: NodeId;
   readonly term: number;
-  /** The term and leader under which it was asked; the answer counts only under the same. */
+  /** When the fetch began. */
   readonly sinceUs: number;
-  /** Asked to repair a register older than what the evaluator promised: exactly this content will do. */
+  /** Set when the fetch restores a revision that the disk has lost. Only exactly this content is accepted. */
   readonly repairing: ConfigRef | null;
-  /** Asked of any node, as none is known to lead: the list here may not name the one that does. */
+  /** The fetch goes to any peer, because no master is known and the local node list may not name the current one. */
   readonly leaderless: boolean;
 }
 
 export interface ConfigStoreState {
   readonly self: NodeId;
-  /** The newest document that is durably here. */
+  /** The newest revision that is durable on this node. */
   readonly stored: StoredDocument;
   readonly config: ClusterConfig;
-  /** The newest judgement of this node's evaluator; unknown when its stamp is old. */
+  /** The newest status from this node's evaluator. Read it through `freshQuorum`, which discards an old one. */
   readonly quorum: QuorumMessage | null;
   /** Sorted by node. */
   readonly hints: readonly Hint[];
-  /** Since when nobody is known to lead; null while somebody is. */
+  /** Since when no master has been known. Null while one is. */
   readonly leaderlessSinceUs: number | null;
-  /** The mastership in force began while we watched; false for one that only lifted its term, or at our start. */
+  /**
+   * This process saw the current mastership begin, and has not restamped for it yet. Raising the term or
+   * restarting does not set it.
+   */
   readonly mastershipIsNew: boolean;
-  /** A fresh master's first stamp waits until then. */
+  /** A new master does not restamp its revision before this instant. */
   readonly stampNotBeforeUs: number;
   readonly persisting: StoredDocument | null;
-  /** An earlier attempt at `persisting` may have left it on the disk. */
+  /** An earlier attempt to write `persisting` may have left it on disk. */
   readonly persistingMayExist: boolean;
-  /** A document that may or may not have reached the disk: it alone may take its (term, version). */
+  /** A revision whose write may or may not have succeeded. No other content may take its (term, version). */
   readonly persistAgain: StoredDocument | null;
   readonly persistNotBeforeUs: number;
   readonly storeProblem: Reason | null;
@@ -73,13 +76,13 @@ export interface ConfigStoreState {
   readonly fetchFailures: number;
   readonly fetchNotBeforeUs: number;
   readonly nextAttempt: number;
-  /** The newest document that was refused, and why. */
+  /** The newest revision that was refused, and why. */
   readonly refused: { readonly ref: ConfigRef; readonly reason: Reason; readonly untilUs: number } | null;
-  /** Waiting, oldest first; at most PROPOSALS_MAX. */
+  /** The waiting proposals, oldest first, at most `PROPOSALS_MAX`. */
   readonly proposals: readonly Proposal[];
   readonly inFlight: ProposalInFlight | null;
   readonly readmissions: { readonly inARow: number; readonly notBeforeUs: number };
-  /** The newest committed ref that was told as an event. */
+  /** The newest committed ref that has been considered for a `committed` event. */
   readonly committedTold: ConfigRef | null;
   readonly announcedAtUs: number;
 }
@@ -104,7 +107,7 @@ export type ConfigStoreInput =
   | {
       readonly kind: "persist-failed";
       readonly ref: ConfigRef;
-      /** False when a part of it may lie on the disk and be read after a restart. */
+      /** False when the revision may be on disk and be read after a restart. */
       readonly surelyAbsent: boolean;
       readonly reason: Reason;
     }
@@ -123,9 +126,11 @@ export type ProposalResult =
   | { readonly ok: false; readonly code: ErrorCode; readonly message: string; readonly hint: string };
 
 export type ConfigStoreEffect =
-  /** Make it durable, then say `persisted`; until then nothing may tell anybody of it. One at a time. */
+  /**
+   * The shell makes the revision durable and then reports `persisted`. Until then it must not be announced or served.
+   */
   | { readonly kind: "persist"; readonly document: StoredDocument }
-  /** Publish `local.stored` and `local.config`. */
+  /** The shell publishes `local.stored` and `local.config`. */
   | { readonly kind: "announce"; readonly document: StoredDocument }
   | {
       readonly kind: "fetch";
@@ -152,17 +157,19 @@ export type ConfigStoreEvent =
   | { readonly type: "store-recovered"; readonly ref: ConfigRef };
 
 export const PROPOSALS_MAX = 16;
-/** A proposal is answered within this, committed or not. */
+/** A proposal is answered within this time, whether or not it was committed. */
 export const PROPOSAL_LIMIT_US = 5_000_000;
-/** A new document, and a bus that is back, are announced at once; this heals what was lost in spite of it. */
+/**
+ * A new revision is announced at once, and again when the bus reconnects. This repetition covers any remaining loss.
+ */
 export const ANNOUNCE_EVERY_US = 3_000_000;
 export const PERSIST_RETRY_US = 1_000_000;
-/** A refused document is looked at again after this: its reader may have been repaired. */
+/** A refused revision is tried again after this time, because the cause may have been repaired. */
 export const REFUSED_FOR_US = 30_000_000;
-/** The shell gives every fetch up earlier; this only heals a lost answer. */
+/** The shell times every fetch out sooner. This limit only covers a lost callback. */
 export const FETCH_LIMIT_US = 5_000_000;
 export const READMISSION_PAUSE_US = 5_000_000;
-/** So long nobody must lead before a document is taken from whoever has a newer one; in tokens, and at least. */
+/** How long no master must be known before a newer revision is fetched from any peer: in tokens, and as a minimum. */
 export const LEADERLESS_TOKENS = 3;
 export const LEADERLESS_LEAST_US = 3_000_000;
 const FETCH_RETRY_MIN_US = 200_000;

@@ -29,17 +29,17 @@ import {
 } from "./state.ts";
 
 /**
- * A third of a token. A fresh master has an address to put up, which clients wait for; documents, with their
- * writes to every disk of the cluster, come after it.
+ * A third of a token. A new master first brings up the cluster address, for which clients are waiting. The restamp,
+ * which writes to every disk in the cluster, comes afterwards.
  */
 const STAMP_WAIT_US_PER_TOKEN_MS = 333;
 
-/** By then an evaluator that runs has heard what was announced: a fifth of a token. */
+/** A fifth of a token, within which a running evaluator has received an announcement. */
 const HEARD_WITHIN_US_PER_TOKEN_MS = 200;
 
 function onQuorum(draft: Draft, message: QuorumMessage): void {
   const before = draft.state.quorum;
-  // Both clocks are this host's: a message that was overtaken on the way is old data.
+  // Both stamps come from this host's clock, so an older one is a reordered message.
   if (before !== null && message.stampUs < before.stampUs) return;
   const { self } = draft.state;
   const leads = isMaster(message, self);
@@ -57,7 +57,10 @@ function onQuorum(draft: Draft, message: QuorumMessage): void {
   announceMissed(draft);
 }
 
-/** After a restart the evaluator may have missed what was announced; until it knows, nobody can lead with it. */
+/**
+ * Repeats an announcement that the evaluator missed, as after a restart. Its vote does not count for the revision until
+ * it knows of it.
+ */
 function announceMissed(draft: Draft): void {
   const { quorum, stored, announcedAtUs, config } = draft.state;
   if (quorum === null || quorum.term !== stored.ref.term) return;
@@ -107,7 +110,8 @@ function onPersistFailed(draft: Draft, input: Extract<ConfigStoreInput, { kind: 
   const isAbsent = input.surelyAbsent && !persistingMayExist;
   change(draft, {
     persisting: null,
-    // What may lie on the disk keeps its place in the order: another content there would fork the register.
+    // A revision that may be on disk keeps its (term, version), because other content there would fork the config
+    // store.
     persistAgain: isAbsent ? null : persisting,
     persistNotBeforeUs: draft.nowUs + PERSIST_RETRY_US,
     storeProblem: input.reason,
@@ -122,7 +126,7 @@ function tellCommitted(draft: Draft, quorum: QuorumMessage): void {
   if (committed === null || (committedTold !== null && compareConfigRefs(committed, committedTold) <= 0))
     return;
   change(draft, { committedTold: committed });
-  // A new master's stamp on the same content is told once as stored, not as another commit.
+  // A new master's stamp on the same content is reported as stored, but not as another commit.
   if (committedTold !== null && sameContent(committed, committedTold)) return;
   const message = `A quorum has stored the configuration: ${formatRef(committed)}.`;
   tell(
@@ -132,7 +136,7 @@ function tellCommitted(draft: Draft, quorum: QuorumMessage): void {
   );
 }
 
-/** Compare desired with actual, make one move: what every input ends with. */
+/** Compares the desired state with the actual one and takes the next action. Every step ends with this. */
 function converge(draft: Draft): void {
   const { state, nowUs } = draft;
   if (nowUs - state.announcedAtUs >= ANNOUNCE_EVERY_US) announce(draft);
@@ -148,7 +152,10 @@ function converge(draft: Draft): void {
   else follow(draft, quorum);
 }
 
-/** Between two looks at the clock while something waits for an answer, a disk or its time; and else: judgements come anyway. */
+/**
+ * The tick interval while something is pending, and while idle. An idle core is woken by the evaluator's statuses
+ * anyway.
+ */
 const TICK_BUSY_US = 250_000;
 const TICK_IDLE_US = 3_000_000;
 
@@ -160,8 +167,8 @@ function tickUs(state: ConfigStoreState, nowUs: number): number {
 }
 
 /**
- * One step of the register. Promises: nothing is announced or served as stored before `persisted`; one
- * `persist` runs at a time; every proposal is answered exactly once, or forwarded.
+ * One step of the config store. It guarantees that no revision is announced or served before `persisted`, that only one
+ * `persist` runs at a time, and that every proposal is either forwarded or answered exactly once.
  */
 export function stepConfigStore(
   state: ConfigStoreState,

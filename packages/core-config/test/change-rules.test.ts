@@ -16,8 +16,8 @@ function objection(after: ClusterConfig, part: Parameters<typeof quorumMessage>[
   return objectionToChange(before, after, quorumMessage(part));
 }
 
-describe("what a change may do in a running cluster", () => {
-  it("priorities, names, services, addresses of the cluster: whatever the file says", () => {
+describe("the rules for changing a running cluster", () => {
+  it("allow any change of priorities, names, services and cluster addresses", () => {
     expect(
       objection({ ...before, nodes: [node(1, { prio: 1 }), node(2), node(3, { prio: 500 })] }),
     ).toBeNull();
@@ -27,7 +27,7 @@ describe("what a change may do in a running cluster", () => {
     expect(objection({ ...before, clusterIps: [address] })).toBeNull();
   });
 
-  it("nodes, votes and the token one at a time", () => {
+  it("allow changes of nodes, votes and the token one at a time", () => {
     expect(objection(configOf({ nodes: [node(1), node(2), node(3), node(4)] }))).toBeNull();
     expect(objection({ ...before, totalVotes: 5 })).toBeNull();
     expect(objection({ ...before, tokenMs: 300 })).toBeNull();
@@ -43,7 +43,7 @@ describe("what a change may do in a running cluster", () => {
     ).toBe("CONFIG_INVALID");
   });
 
-  it("a node leaves, or moves, only when it is out of the view and fenced", () => {
+  it("allow removing or readdressing a node only when it is out of the view and fenced", () => {
     const without = configOf({ nodes: [node(1), node(2)] });
     expect(objection(without)).toMatchObject({
       code: "UNSAFE",
@@ -63,7 +63,7 @@ describe("what a change may do in a running cluster", () => {
     expect(objection(secondRing)).toBeNull();
   });
 
-  it("nothing that would part those who have it from those who have not", () => {
+  it("refuse a change that would cut off the nodes that have it from those that do not", () => {
     const ring = { ring: 0, mcastport: 5405, ttl: 1 };
     expect(objection({ ...before, clusterName: "Other" })?.code).toBe("CONFIG_INVALID");
     expect(objection({ ...before, transport: "udp" })?.code).toBe("UNSAFE");
@@ -72,7 +72,7 @@ describe("what a change may do in a running cluster", () => {
     expect(objection({ ...before, rings: [ring, { ring: 1, mcastport: 5407, ttl: 1 }] })).toBeNull();
   });
 
-  it("nothing that a node would refuse to start with", () => {
+  it("refuse a configuration with which a node would not start", () => {
     const entry = {
       key: "quorum.two_node",
       line: 3,

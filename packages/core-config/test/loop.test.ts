@@ -26,7 +26,7 @@ const world: ConfigStoreWorld = {
   stepped: () => undefined,
 };
 
-/** Master of term 1: it stamps the document, which is a write. */
+/** A loop that is master of term 1, and so restamps its revision and writes it. */
 function lead(): ConfigStoreLoop {
   const document = storedDocument(0, text);
   const loop = new ConfigStoreLoop(1, document, configFrom(text), world);
@@ -45,7 +45,7 @@ beforeEach(() => {
   calls = [];
 });
 
-it("looks at the clock four times a second while a disk writes, and every three seconds at rest", () => {
+it("ticks four times a second during a write, and every three seconds when idle", () => {
   const answers: ((result: WriteResult) => void)[] = [];
   write = (answer) => answers.push(answer);
   lead();
@@ -54,7 +54,7 @@ it("looks at the clock four times a second while a disk writes, and every three 
   expect(waitUs).toBe(3_000_000);
 });
 
-it("announces what was written, and nothing before, also when the disk answers at once", () => {
+it("announces a revision only after it is written, even when the disk answers synchronously", () => {
   write = (answer) => answer({ ok: true });
   const loop = lead();
   expect(calls).toEqual(["write", "announce"]);

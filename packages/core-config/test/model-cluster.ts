@@ -1,7 +1,7 @@
 /**
- * A small model of everything around the register, driven by a seed: evaluators that vote, follow and count;
- * a bus and heartbeats that lose, delay, double and reorder; disks that fail; processes that crash at any
- * point. It checks INV-5 as it goes and throws with the seed's story when it breaks.
+ * A small seeded model of everything around the config store: evaluators that vote, follow and count; a bus and
+ * heartbeats that lose, delay, duplicate and reorder messages; disks that fail; and processes that crash at any point.
+ * It checks INV-5 as it runs, and throws with the seed's trace on a violation.
  */
 import { compareConfigRefs, type ConfigRef, type NodeId } from "@quorate/contracts";
 import {
@@ -21,7 +21,7 @@ interface Evaluator {
   follows: NodeId | null;
   master: boolean;
   stored: ConfigRef;
-  /** Volatile: the newest ballots received, and what is known to be committed. */
+  /** The newest voter states received, and what is known to be committed. Both are lost in a crash. */
   ballots: Map<NodeId, { term: number; follows: NodeId | null; stored: ConfigRef }>;
   committed: ConfigRef | null;
 }
@@ -32,7 +32,7 @@ interface Node {
   register: ConfigStoreState;
   evaluator: Evaluator;
   pendingPersist: StoredDocument | null;
-  /** Rises with every crash of the distributor: what was on its way to the old process is lost. */
+  /** Counts the distributor's crashes, so that messages in transit to an earlier process are dropped. */
   process: number;
 }
 
@@ -57,10 +57,10 @@ export class ModelCluster {
   #mail: Mail[] = [];
   #nextProposal = 1;
   #faults: Faults;
-  /** Parents of every content ever made, by digest. */
+  /** The parents of every content ever created, by digest. */
   readonly #parents = new Map<string, Set<string>>();
   readonly #contents = new Map<string, string>();
-  /** The document that an open proposal became. */
+  /** The revision that was created from each open proposal. */
   readonly #madeFrom = new Map<number, string>();
 
   constructor(seed: number, size: number, faults: Faults) {
@@ -90,7 +90,7 @@ export class ModelCluster {
     }
   }
 
-  /** One random thing happens. */
+  /** Performs one random action. */
   step(): void {
     this.nowUs += Math.floor(this.#random() * 50_000);
     const node = this.#pick(this.nodes);
@@ -106,7 +106,7 @@ export class ModelCluster {
     else this.#input(node, { kind: "tick" });
   }
 
-  /** The faults are over: time goes on with everything arriving in order. */
+  /** Runs without faults, delivering every message in order. */
   settle(rounds: number): void {
     this.#faults = { loss: 0, crash: 0, diskFailure: 0, election: 0 };
     for (let round = 0; round < rounds; round++) {
@@ -118,7 +118,7 @@ export class ModelCluster {
     }
   }
 
-  /** A candidate wins if a quorum that it reaches finds its register as new as its own. */
+  /** A candidate wins if it reaches a quorum in which no node has a newer revision. */
   elect(candidate: Node): boolean {
     const others = this.nodes.filter((node) => node !== candidate);
     const quorum = Math.floor(this.nodes.length / 2) + 1;
@@ -152,7 +152,7 @@ export class ModelCluster {
   }
 
   #crash(node: Node): void {
-    // What was being written may have reached the disk, or not.
+    // A write in progress may or may not have reached the disk.
     if (node.pendingPersist !== null && this.#happens(0.5)) this.#write(node, node.pendingPersist);
     node.pendingPersist = null;
     node.process += 1;
@@ -164,7 +164,7 @@ export class ModelCluster {
     node.evaluator.committed = null;
   }
 
-  /** Everything that a node repeats by the clock. */
+  /** Sends everything that a node repeats periodically. */
   #speak(node: Node): void {
     const { evaluator, process } = node;
     const message = quorumMessage({
@@ -230,7 +230,7 @@ export class ModelCluster {
     },
   ): void {
     const { evaluator } = node;
-    // A lifted term of the master that is followed already, or the word of a master that won.
+    // The sender is the followed master in a raised term, or a newly elected master.
     if (voterState.master && voterState.term > evaluator.term) {
       Object.assign(evaluator, { term: voterState.term, follows: from, master: false, committed: null });
       evaluator.ballots.clear();
@@ -258,7 +258,7 @@ export class ModelCluster {
     }
   }
 
-  /** The evaluator persists what its distributor says, if it came from the master it follows. */
+  /** The evaluator persists the revision that its distributor announces, if it came from the master that it follows. */
   #takeStored(node: Node, document: StoredDocument): void {
     const { evaluator } = node;
     const { ref, from } = document;
@@ -365,7 +365,7 @@ export class ModelCluster {
   #send(what: string, deliver: () => void): void {
     if (this.#happens(this.#faults.loss)) return;
     this.#mail.push({ what, deliver });
-    // A request crosses the bus at most once; everything else may come twice.
+    // A proposal crosses the bus at most once. Every other message may be duplicated.
     const isRepeatable = !what.startsWith("propose");
     if (isRepeatable && this.#happens(this.#faults.loss / 4)) this.#mail.push({ what, deliver });
     if (this.#mail.length > 60) this.#mail.shift();
@@ -378,7 +378,7 @@ export class ModelCluster {
     mail?.deliver();
   }
 
-  /** One content per (term, version), on all disks, for ever. */
+  /** Writes a revision, and checks that no disk ever holds other content for its (term, version). */
   #write(node: Node, document: StoredDocument): void {
     const { ref } = document;
     const place = `${ref.term}/${ref.version}`;
@@ -409,7 +409,7 @@ export class ModelCluster {
     this.#checkRefusals();
   }
 
-  /** What was answered "not made" must never turn up as committed. */
+  /** Checks that no proposal that was answered as failed is ever committed. */
   #checkRefusals(): void {
     for (const [id, result] of this.answers) {
       if (result.ok || result.code === "REQUEST_TIMEOUT") continue;
@@ -432,7 +432,7 @@ export class ModelCluster {
     return false;
   }
 
-  /** INV-5: of any two committed contents the older is an ancestor of the newer, and versions rise. */
+  /** Checks INV-5: of any two committed contents the older is an ancestor of the newer, and versions increase. */
   #checkCommit(ref: ConfigRef): void {
     for (const other of this.committedEver) {
       const [older, newer] = compareConfigRefs(other, ref) <= 0 ? [other, ref] : [ref, other];

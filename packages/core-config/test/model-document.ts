@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { type ClusterConfig, type ConfigRef, type QuorumMessage, quorumOf } from "@quorate/contracts";
 import type { DocumentTools, StoredDocument } from "../src/index.ts";
 
-/** A document in a grammar of our own: `cluster NAME`, `version N`, `note TEXT`, `node ID PRIO VOTES`. */
+/** A configuration in a minimal test grammar: `cluster NAME`, `version N`, `note TEXT`, `node ID PRIO VOTES`. */
 export function documentText(
   version: number,
   nodes: ReadonlyArray<{ id: number; prio: number; votes?: number }>,

@@ -15,11 +15,11 @@ function judge(content: OperatorFileContent, isCommitted = true) {
 }
 
 describe("the operator's file", () => {
-  it("as it runs: nothing to do", () => {
+  it("is left alone when it equals the running revision", () => {
     expect(judge({ kind: "text", text: running })).toEqual({ write: false, note: null });
   });
 
-  it("old, missing, or the same but for its number: brought up to date, once that is committed", () => {
+  it("is updated after the commit when it is old, missing, or differs only in its version", () => {
     const sameButNumber = documentText(1, nodes, "running");
     for (const content of [
       { kind: "missing" as const },
@@ -30,7 +30,7 @@ describe("the operator's file", () => {
     }
   });
 
-  it("edited: never overwritten, offered when it can be read, named with its place when it cannot", () => {
+  it("is never overwritten when edited: a valid one is offered for applying, and a broken one is reported", () => {
     const offered = judge({ kind: "text", text: documentText(1, nodes, "edited") });
     expect(offered).toMatchObject({ write: false, note: { code: "FILE_OFFERED" } });
     expect(offered.note?.message).toContain("quorate config apply cluster.conf");

@@ -1,4 +1,4 @@
-/** A cluster around the real core: elections, a configuration register, a network that delays and loses, and disks. */
+/** A model cluster around the real records core, with elections, a config store, a lossy network and disks. */
 import type { NodeId, RecordsDelta, RecordsSync, RecordWrite } from "@quorate/contracts";
 import {
   createRecordsState,
@@ -25,7 +25,7 @@ interface Host extends Voter {
   disk: StoredRecords;
   isFull: boolean;
   leads: { term: number; members: NodeId[] } | null;
-  /** What a reply goes back to, by the id of the request. */
+  /** The callback for each pending reply, by request id. */
   replies: Map<number, (input: Extract<RecordsEffect, { kind: "reply" }>) => void>;
 }
 
@@ -33,7 +33,7 @@ export class RecordsModel {
   readonly hosts = new Map<NodeId, Host>();
   readonly voters = new Map<NodeId, Voter>();
   readonly outcomes = new Map<number, WriteOutcome>();
-  /** Every table that a master called committed, and its term. */
+  /** Every table that a master declared committed, and its term. */
   readonly commits: { table: RecordsTable; term: number }[] = [];
   readonly terms = new Map<number, number>();
   barriers = 0;
@@ -62,7 +62,10 @@ export class RecordsModel {
     return host;
   }
 
-  /** As the evaluator does it: by a quorum of which none has a newer configuration. The others keep their term. */
+  /**
+   * Elects a master as the evaluator does, by a quorum in which no node has a newer revision. Other nodes keep their
+   * term.
+   */
   elect(id: NodeId, by: readonly NodeId[] = [...this.voters.keys()]): boolean {
     const host = this.host(id);
     const members = [...new Set([id, ...by])].filter((node) => {
@@ -77,14 +80,14 @@ export class RecordsModel {
     return true;
   }
 
-  /** A voter that was not asked in the election learns of its term. */
+  /** Lets a voter that took no part in the election learn the master's term. */
   follow(id: NodeId, master: NodeId): void {
     const host = this.host(id);
     host.term = Math.max(host.term, this.host(master).term);
     this.#tellCluster(id);
   }
 
-  /** The process starts again with what is on its disk. */
+  /** Restarts the process from what is on its disk. */
   restart(id: NodeId): void {
     const host = this.host(id);
     host.isUp = true;
@@ -210,7 +213,9 @@ export class RecordsModel {
     this.#send(from, answer, ended);
   }
 
-  /** A voter of this term stores the new version; a host does so only after it has the master's records. */
+  /**
+   * Lets the voters of this term store a new config revision. A host does so only after it has the master's records.
+   */
   #barrier(id: NodeId, ended: (term: number | null) => void): void {
     const master = this.host(id);
     const { term } = master;

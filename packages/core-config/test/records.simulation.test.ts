@@ -14,7 +14,7 @@ describe.each([
     const check = (all: [number, number][]) => {
       const model = running(hosts, hasWitness);
       const keys = new Map<number, string>();
-      // Without the witness a write is on two disks at least, so one of them may be lost.
+      // Without a witness every write is on at least two disks, so one of them may be lost.
       let mayLoseFile = !hasWitness;
       for (const [kind, value] of all) {
         const id = (value % hosts) + 1;

@@ -11,7 +11,7 @@ const faults = fc.record({
   election: fc.constantFrom(0.001, 0.004, 0.02),
 });
 
-describe("the register under random schedules", () => {
+describe("the config store under random schedules", () => {
   it("loses and forks nothing that was committed (INV-5), and converges when the faults end", () => {
     let commits = 0;
     let taken = 0;
@@ -25,7 +25,7 @@ describe("the register under random schedules", () => {
         const won = cluster.nodes.find((node) => cluster.elect(node));
         expect(won, "somebody has a register as new as a quorum's").toBeDefined();
         cluster.settle(60);
-        // Everybody is up to date now, so anybody can win, and its mastership sticks.
+        // Every node is up to date now, so any can win and make its mastership sticky.
         const master = cluster.nodes.find((node) => node !== won && cluster.elect(node));
         expect(master).toBeDefined();
         cluster.settle(60);
@@ -42,7 +42,7 @@ describe("the register under random schedules", () => {
       }),
       { numRuns: 300 },
     );
-    // The runs did something worth checking.
+    // The runs must have committed enough to be a meaningful check.
     expect(commits).toBeGreaterThan(300);
     expect(taken).toBeGreaterThan(10);
   });

@@ -4,7 +4,7 @@ import { chooseRings, type RouteRings } from "../src/index.ts";
 
 const SECOND_US = 1_000_000;
 
-/** Node 4, heard on these rings. */
+/** Node 4, with each ring working or not. */
 function peer(...alive: boolean[]): Peer {
   const links = alive.map((isAlive, ring) => ({ ring, hears: isAlive, heard: isAlive, lossPercent: 0 }));
   const reason = { code: "heard", message: "" };
@@ -12,7 +12,7 @@ function peer(...alive: boolean[]): Peer {
   return { node: 4, state: "joined", links, ...rest };
 }
 
-it("dials over the lowest ring that carries, and returns to it when it has carried for ten seconds", () => {
+it("dials over the lowest working ring, and returns to it after it has worked for ten seconds", () => {
   let rings: RouteRings = new Map();
   const at = (seconds: number, ...alive: boolean[]) => {
     rings = chooseRings(rings, [peer(...alive)], seconds * SECOND_US);
@@ -31,6 +31,6 @@ it("dials over the lowest ring that carries, and returns to it when it has carri
   expect(at(25, true, false)).toBe(0);
 });
 
-it("dials over the first ring until anything is known", () => {
+it("dials over the first ring while nothing is known", () => {
   expect(chooseRings(new Map(), [peer(false, false)], 0).get(4)?.ring).toBe(0);
 });

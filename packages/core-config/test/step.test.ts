@@ -24,7 +24,7 @@ const nodes = [
 ];
 const first = documentText(1, nodes);
 
-/** A register of one node, fed by hand. */
+/** One node's config store, to which the test gives inputs one by one. */
 class Hand {
   state: ConfigStoreState;
   nowUs = 1_000_000;
@@ -50,7 +50,7 @@ class Hand {
     return this.give({ kind: "quorum", message });
   }
 
-  /** The disk does what is asked. */
+  /** Completes the requested write. */
   persist(effects: readonly ConfigStoreEffect[]): readonly ConfigStoreEffect[] {
     const [effect] = effects;
     if (effect?.kind !== "persist") throw new Error(`no persist but ${effect?.kind}`);
@@ -77,7 +77,7 @@ function master(): Hand {
 }
 
 describe("a master", () => {
-  it("stamps first, proposes nothing until that is committed, then one change at a time", () => {
+  it("restamps first, proposes nothing until that is committed, then one change at a time", () => {
     const hand = new Hand(1);
     const stamp = hand.quorum(leading);
     expect(stamp).toMatchObject([
@@ -89,14 +89,14 @@ describe("a master", () => {
     const taken = hand.committed(leading);
     expect(taken).toMatchObject([{ kind: "persist", document: { ref: { version: 2 } } }]);
     hand.persist(taken);
-    // The second was made against a document that is not the newest any more.
+    // The second proposal was based on a revision that is no longer the newest.
     expect(hand.committed(leading)).toMatchObject([
       { kind: "answer", id: 1, result: { ok: true, ref: { version: 2 } } },
       { kind: "answer", id: 2, result: { ok: false, code: "CONFIG_STALE" } },
     ]);
   });
 
-  it("believes no commit of an older term", () => {
+  it("ignores a commit of an older term", () => {
     const hand = new Hand(1, first, 0);
     hand.persist(hand.quorum({ ...leading, committed: hand.state.stored.ref }));
     expect(hand.quorum({ ...leading, committed: refOf(0, first) })).toEqual([]);
@@ -115,7 +115,7 @@ describe("a master", () => {
     expect(hand.committed(leading)).toMatchObject([{ kind: "persist" }]);
   });
 
-  it("is asked for re-admission: the next number and nothing else, then with growing pauses", () => {
+  it("readmits an amnesic node by raising only the version, and repeats that with growing pauses", () => {
     const hand = master();
     const made = hand.committed({ ...leading, readmit: [3] });
     expect(made).toMatchObject([
@@ -131,7 +131,7 @@ describe("a master", () => {
     expect(hand.committed({ ...leading, readmit: [3] })).toEqual([]);
   });
 
-  it("answers that the outcome is unknown when no quorum confirms in time, and keeps its place", () => {
+  it("answers that the outcome is unknown when no quorum confirms in time, and keeps the version reserved", () => {
     const hand = master();
     hand.persist(hand.propose(1, documentText(1, nodes, "a")));
     hand.nowUs += 5_000_000;
@@ -142,7 +142,7 @@ describe("a master", () => {
     expect(hand.propose(2, documentText(2, nodes, "b"))).toEqual([]);
   });
 
-  it("puts nothing else in the place of what may lie on the disk", () => {
+  it("gives no other content the version of a revision that may be on disk", () => {
     const hand = master();
     const [effect] = hand.propose(1, documentText(1, nodes, "a"));
     if (effect?.kind !== "persist") throw new Error("no persist");
@@ -158,7 +158,7 @@ describe("a master", () => {
     expect(configStoreProblems(hand.state, hand.nowUs)).toEqual([]);
   });
 
-  it("that lost its role answers what waits", () => {
+  it("answers the waiting proposals when it loses its role", () => {
     const hand = new Hand(1);
     hand.persist(hand.quorum(leading));
     hand.propose(1, documentText(1, nodes, "a"));
@@ -167,16 +167,16 @@ describe("a master", () => {
     ]);
   });
 
-  it("is not undone by its own lifted term: an operator's later prio stays", () => {
+  it("keeps an operator's later priorities when it only raises its term", () => {
     const hand = master();
     const raised = documentText(1, [nodes[0] ?? { id: 1, prio: 1 }, { id: 2, prio: 500 }], "raised");
     hand.state = createConfigStore(1, storedDocument(1, raised, { from: 1 }), configFrom(raised));
     hand.quorum(leading);
     hand.persist(hand.quorum({ ...leading, term: 2 }));
     expect(hand.committed({ ...leading, term: 2 })).toEqual([]);
-    // Won again after another led: this time it sticks.
+    // The node wins again after another master, so this time it takes the highest priority.
     hand.quorum({ role: "slave", leader: 2, term: 3 });
-    // The address goes first: a third of a token passes before a fresh master's first stamp.
+    // The address comes first: a new master waits a third of a token before it restamps.
     expect(hand.quorum({ ...leading, term: 4 })).toEqual([]);
     hand.nowUs += 333_000;
     hand.persist(hand.quorum({ ...leading, term: 4 }));
@@ -189,7 +189,7 @@ describe("a master", () => {
 describe("a follower", () => {
   const following = { role: "slave", leader: 2, term: 3 } as const;
 
-  it("takes a new stamp on what it has without asking, and asks for what it lacks", () => {
+  it("restamps content that it has without a fetch, and fetches what it lacks", () => {
     const hand = new Hand(1);
     const same = { ...refOf(3, first) };
     expect(hand.quorum({ ...following, committed: same })).toMatchObject([
@@ -202,7 +202,7 @@ describe("a follower", () => {
     ]);
   });
 
-  it("goes for nothing of an older term, and drops an answer that comes under another leader", () => {
+  it("fetches nothing of an older term, and drops an answer that arrives under another master", () => {
     const hand = new Hand(1);
     expect(hand.quorum({ ...following, committed: refOf(2, documentText(5, nodes)) })).toEqual([]);
     const text = documentText(2, nodes);
@@ -216,13 +216,13 @@ describe("a follower", () => {
     expect(hand.state.stored.ref.version).toBe(1);
   });
 
-  it("refuses a second content of what it has: the register is forked", () => {
+  it("refuses different content for the term and version that it has, as a fork", () => {
     const hand = new Hand(1, first, 3, 2);
     hand.quorum({ ...following, committed: { ...refOf(3, first), digest: "f".repeat(64) } });
     expect(configStoreProblems(hand.state, hand.nowUs)).toMatchObject([{ code: "CONFIG_FORKED" }]);
   });
 
-  it("whose disk went back in time behind its promise is repaired before it does anything, even as master", () => {
+  it("repairs a disk that lost a stored revision before it does anything else, even as master", () => {
     const hand = new Hand(1);
     const text = documentText(4, nodes, "promised");
     const promised = refOf(2, text);
@@ -256,7 +256,7 @@ describe("a follower", () => {
     expect(hand.state.persisting).toMatchObject({ ref: { term: 3, version: 4 }, from: 1 });
   });
 
-  it("does nothing on the word of a silent evaluator", () => {
+  it("does not act on the old status of a silent evaluator", () => {
     const hand = new Hand(1);
     const message = quorumMessage({
       ...following,
@@ -270,7 +270,7 @@ describe("a follower", () => {
   });
 });
 
-describe("a node that knows of no leader", () => {
+describe("a node that knows no master", () => {
   const alone = { role: "suspended", leader: null, term: 4, quorate: "no" } as const;
   const newest = documentText(8, [...nodes, { id: 4, prio: 200 }]);
 
@@ -305,7 +305,7 @@ describe("a node that knows of no leader", () => {
     return hand;
   }
 
-  /** Fetched while nobody led, and on the disk. */
+  /** A node that has fetched and stored a revision while no master was known. */
   function caughtUp(): Hand {
     const hand = leftBehind();
     hand.nowUs += 3_000_000;
@@ -327,13 +327,13 @@ describe("a node that knows of no leader", () => {
     return hand;
   }
 
-  it("waits for one, then takes the newest document from whoever has it, to learn who may lead", () => {
+  it("waits for one, then fetches the newest revision from any peer to learn the current node list", () => {
     const hand = caughtUp();
     expect(hand.state.config.nodes.map(({ id }) => id)).toEqual([1, 2, 3, 4]);
     expect(hand.quorum(alone)).toEqual([]);
   });
 
-  it("makes it the leader's own once the leader turns out to have it, so that the evaluator counts it", () => {
+  it("attributes that revision to the master once the master has it too, so that the evaluator accepts it", () => {
     const hand = caughtUp();
     hint(hand, 4, 5, newest);
     const led = { role: "slave", leader: 4, term: 5, stored: refOf(4, documentText(6, nodes)) } as const;
@@ -344,7 +344,7 @@ describe("a node that knows of no leader", () => {
     expect(hand.quorum({ ...led, stored: refOf(5, newest) })).toEqual([]);
   });
 
-  /** Answers what the hand has just asked for. */
+  /** Answers the fetch that the store has just started. */
   function answered(
     hand: Hand,
     [fetch]: readonly ConfigStoreEffect[],
@@ -357,7 +357,7 @@ describe("a node that knows of no leader", () => {
 
   const listed = [...nodes, { id: 4, prio: 50 }];
 
-  it("does not run on a document that it does not stand in: it may be older than its own admission", () => {
+  it("does not apply a revision that does not list it, which may predate its admission", () => {
     const hand = new Hand(4, documentText(1, listed));
     hand.quorum(alone);
     const without = documentText(7, nodes);
@@ -368,7 +368,7 @@ describe("a node that knows of no leader", () => {
     expect(configStoreProblems(hand.state, hand.nowUs).map(({ code }) => code)).toContain("NOT_LISTED");
   });
 
-  /** A document without this node, told by a master while the own list is of version 8. */
+  /** A node with version 8 that is offered, by a master, a revision that does not list it. */
   function toldWithout(version: number): Hand {
     const hand = new Hand(4, documentText(8, listed));
     const without = documentText(version, nodes);
@@ -378,17 +378,17 @@ describe("a node that knows of no leader", () => {
     return hand;
   }
 
-  it("does not run on what a master of long ago had, told in a datagram that was under way for seconds", () => {
+  it("does not apply an older revision that a much delayed datagram attributes to a master", () => {
     const { state, nowUs } = toldWithout(5);
     expect(state.config.nodes.map(({ id }) => id)).toEqual([1, 2, 3, 4]);
     expect(configStoreProblems(state, nowUs).map(({ code }) => code)).toContain("NOT_LISTED");
   });
 
-  it("runs on the list of a master who has taken it off", () => {
+  it("applies the revision of a master that has removed it from the list", () => {
     expect(toldWithout(8).state.config.nodes.map(({ id }) => id)).toEqual([1, 2, 3]);
   });
 
-  it("whose disk went back behind what nobody has any more takes what the cluster has by now", () => {
+  it("takes the cluster's current revision when no peer has the one that its disk lost", () => {
     const hand = new Hand(2, documentText(1, nodes));
     const promised = { ...alone, stored: refOf(4, documentText(6, nodes)) };
     hand.quorum(promised);
@@ -398,7 +398,7 @@ describe("a node that knows of no leader", () => {
     expect(hint(hand, 3, 5, newest)).toMatchObject([{ kind: "fetch", from: 3, ref: refOf(5, newest) }]);
   });
 
-  it("takes nothing that was asked for in vain: a leader is known again", () => {
+  it("discards the fetched revision when a master is known again", () => {
     const hand = leftBehind();
     hand.nowUs += 3_000_000;
     const [fetch] = hand.quorum(alone);
@@ -410,7 +410,7 @@ describe("a node that knows of no leader", () => {
   });
 });
 
-it("announces again what the evaluator has missed, as soon as it shows", () => {
+it("repeats an announcement as soon as the evaluator turns out to have missed it", () => {
   const hand = master();
   const { ref } = hand.state.stored;
   const heard = (stored: typeof ref, laterUs: number) => {

@@ -1,21 +1,21 @@
 import { type ClusterConfig, type NodeId, WITNESS_RING } from "@quorate/contracts";
 import { type Timing, timingOf } from "./timing.ts";
 
-/** What membership needs of the cluster's configuration. */
+/** The part of the cluster's configuration that membership needs. */
 export interface MembershipConfig {
   readonly clusterName: string;
   readonly timing: Timing;
-  /** Every other node of the node list, sorted by node. */
+  /** Every other node of the node list, sorted by id. */
   readonly peers: readonly { readonly node: NodeId; readonly rings: readonly number[] }[];
-  /** Which of the peers is the witness; null: none. */
+  /** The peer that is the witness. Null if there is none. */
   readonly witness: NodeId | null;
-  /** On which it is to be known who reaches whom; sorted by device. */
+  /** The networks on which to track which hosts reach each other, sorted by device. */
   readonly networks: readonly { readonly device: string; readonly addresses: readonly string[] }[];
 }
 
 /**
- * A peer is looked for on every ring that the configuration has and on which both ends have an address.
- * A node that is not in its own list listens to nobody: it has no peers.
+ * A peer is expected on every configured ring on which both ends have an address. A node that is not in its own node
+ * list has no peers, unless it is the witness.
  */
 export function membershipConfigOf(
   config: ClusterConfig,
@@ -46,7 +46,7 @@ export function membershipConfigOf(
   };
 }
 
-/** Those of the cluster addresses, two on one interface share one, and the bridges of virtual machines. */
+/** One network for each interface that has a cluster address, and one for each bridge of VMs. */
 function networksOf({ clusterIps }: ClusterConfig, bridges: readonly string[]): MembershipConfig["networks"] {
   return [...new Set([...clusterIps.map(({ device }) => device), ...bridges])].sort().map((device) => ({
     device,

@@ -1,60 +1,60 @@
 import type { CarriedVoterState, ConfigRef, NodeId } from "@quorate/contracts";
 
-/** What the sender hears of one peer. */
+/** What the sender of a heartbeat has received from one peer. */
 export interface Hears {
   readonly node: NodeId;
-  /** Which incarnation of the peer: a statement about an earlier one says nothing about the present one. */
+  /** The incarnation of the peer that was heard. Hearing an earlier one proves nothing about the current one. */
   readonly incarnation: number;
-  /** Sorted by ring; `ageUs` is the time since the newest datagram, on the sender's clock. */
+  /** Sorted by ring. `ageUs` is the time since the newest datagram, on the sender's clock. */
   readonly links: readonly { readonly ring: number; readonly ageUs: number }[];
 }
 
 /**
- * How a node learns whom it reaches on a network: by the ring that runs over its interface (`hears` says the rest), or,
- * where none does, by probes that the others send to its address there.
+ * How a node learns which hosts it reaches on a network: from the heartbeats of the ring that runs over that interface,
+ * or, where there is no ring, from probes that the others send to its address there.
  */
 export type Observed =
   | { readonly device: string; readonly ring: number }
   | { readonly device: string; readonly address: string };
 
-/** The same as the sender says it: of probes also how long ago each peer was heard. */
+/** `Observed` as it is sent in a heartbeat. For probes it adds how long ago each peer was heard. */
 export type Observation =
   | Extract<Observed, { ring: number }>
   | (Extract<Observed, { address: string }> & {
       readonly hears: readonly { readonly node: NodeId; readonly ageUs: number }[];
     });
 
-/** What the witness is told of the configuration, whose content it does not get. */
+/** The excerpt of a config revision that is sent to the witness, which does not get the full text. */
 export interface WitnessNote {
   readonly ref: ConfigRef;
   readonly text: string;
 }
 
-/** The sealed content of one datagram. The envelope repeats node and incarnation in the clear, authenticated. */
+/** The encrypted content of one datagram. The envelope repeats node and incarnation in authenticated clear text. */
 export interface Heartbeat {
   readonly cluster: string;
   readonly node: NodeId;
   readonly incarnation: number;
   readonly bootId: string;
-  /** The sender is going away for good; nothing of this incarnation follows. */
+  /** The sender is leaving the cluster, and this incarnation sends nothing but goodbyes from now on. */
   readonly goodbye: boolean;
-  /** What the sender's evaluator says to have stored; null until it said so. */
+  /** The revision that the sender's evaluator reports as stored. Null until it has reported one. */
   readonly config: ConfigRef | null;
   /** Sorted by node. */
   readonly hears: readonly Hears[];
-  /** Of the networks whose interface the sender has; an earlier version says nothing of any. */
+  /** One entry for each network whose interface the sender has. Earlier releases omit the field. */
   readonly networks?: readonly Observation[] | undefined;
-  /** For the witness, while it does not say that it has this or a newer one. */
+  /** Present while the witness has not reported this revision or a newer one as stored. */
   readonly note?: WitnessNote | undefined;
-  /** Only ever a ballot that was not sent before; null when the evaluator is silent. */
+  /** A voter state that has not been sent before. Null when the evaluator has provided no new one. */
   readonly ballot: CarriedVoterState | null;
 }
 
-/** What stands in the clear on every datagram. All of it is authenticated, none of it is believed before. */
+/** The clear-text header of every datagram. All of it is authenticated, and none of it is trusted before that check. */
 export interface Envelope {
   readonly node: NodeId;
   readonly incarnation: number;
   readonly ring: number;
-  /** Per sender, incarnation and ring; starts at 1 and rises by one with every datagram. */
+  /** Counts the datagrams of one sender, incarnation and ring, starting at 1. */
   readonly counter: number;
 }

@@ -1,17 +1,19 @@
-/** The wire has 48 bits for it; a clock in milliseconds fills them in the year 10889. */
+/** An incarnation has 48 bits on the wire, which a millisecond clock fills in the year 10889. */
 export const INCARNATION_MAX = 2 ** 48 - 1;
 
-/** A lift leaps by this, and by up to as much again as the clock has it: two lifts from one number end apart. */
+/**
+ * An incarnation is raised by this much, plus up to as much again from the clock, so that two raises from one number
+ * differ.
+ */
 const LEAP = 1_000_003;
 
-/** A clock beyond this (year 6429) is not believed: it would use up the numbers for ever. */
+/** A clock beyond this (the year 6429) is not trusted, because it would use up the numbers for good. */
 const CLOCK_MAX_MS = 2 ** 47 - 1;
 
 /**
- * The incarnation of a process that starts now: `max(persisted + 1, clock)`.
- * The persisted one makes it rise when the clock was stepped back, the clock makes it rise when the state was
- * lost. When both went, peers refuse us as stale and say in their heartbeats which incarnation they know:
- * then ours is lifted above it (`liftedIncarnation`).
+ * The incarnation of a process that starts now: `max(persisted + 1, clock)`. The persisted number keeps it rising when
+ * the clock was set back, and the clock keeps it rising when the state was lost. If both happen, peers refuse this node
+ * as stale and report the incarnation that they know, and the node raises its own above that (`liftedIncarnation`).
  */
 export function nextIncarnation(persisted: number | null, wallClockMs: number): number {
   const clock = Number.isFinite(wallClockMs) && wallClockMs > 0 ? Math.floor(wallClockMs) : 1;
@@ -20,9 +22,10 @@ export function nextIncarnation(persisted: number | null, wallClockMs: number): 
   return Math.max(counted, believed);
 }
 
-/** Above the one that a peer knows of us; null when there is no room left. */
+/** An incarnation above `known`, which a peer knows for this node. Null when the numbers are used up. */
 export function liftedIncarnation(known: number, nowUs: number): number | null {
-  // Not the next one: another peer may know that of an earlier life, would refuse it, and has no higher one to tell us of.
+  // `known + 1` is not enough: another peer may know exactly that number from an earlier process. It would refuse the
+  // heartbeats, and would have no higher number to report.
   const leap = LEAP + (Math.floor(nowUs) % LEAP);
   return known < INCARNATION_MAX ? Math.min(known + leap, INCARNATION_MAX) : null;
 }

@@ -2,9 +2,9 @@ import type { NodeId, PeerState, Reason } from "@quorate/contracts";
 import type { Instant, LinkState, MembershipState, PeerRecord } from "./state.ts";
 
 /**
- * Time since `instant` in which we did listen: what passed while our own loop slept is not the peer's silence.
- * Time that no tick has accounted for yet counts only as far as a tick in time would have come: whoever is
- * judged by another input of a thawed process (one datagram, a new configuration) is not accused by its sleep.
+ * The time since `instant` during which this node was listening. A stall of its own loop is not the peer's silence.
+ * Time after the last tick counts only until the next tick would be late, so that a process that was frozen does not
+ * blame a peer when a datagram or a new configuration reaches it before the tick.
  */
 export function silenceSince(instant: Instant, nowUs: number, state: MembershipState): number {
   const { lastTickUs, nextTickUs, blindUs } = state.health;
@@ -16,12 +16,12 @@ export interface LinkVerdict {
   readonly ring: number;
   readonly hearsUs: number;
   readonly heardUs: number;
-  /** Each way within the suspect limit. */
+  /** For each direction, whether its silence is within the suspect timeout. */
   readonly hears: boolean;
   readonly heard: boolean;
   /**
-   * Its heartbeats still arrive on time, without a confirmation. A dead peer's last confirmation is a heartbeat older than its
-   * last datagram and so runs out first, which must not be reported as a fault in one direction.
+   * The peer's heartbeats still arrive on time but do not confirm this node's. A dead peer's last confirmation is one
+   * heartbeat older than its last datagram and so expires first, which must not be reported as a one-way fault.
    */
   readonly isOneWay: boolean;
 }
@@ -37,7 +37,7 @@ export function evaluateLink(state: MembershipState, link: LinkState, nowUs: num
   return { ring: link.ring, hearsUs, heardUs, hears, heard, isOneWay };
 }
 
-/** As nearly always: there is nothing to judge, and nothing to put into words. */
+/** The fast path for the usual case: the peer is still joined on the same rings, so no new reason has to be built. */
 export function isJoinedAsBefore(state: MembershipState, peer: PeerRecord, nowUs: number): boolean {
   if (peer.state !== "joined" || peer.saidGoodbye) return false;
   let rings = "";
@@ -56,7 +56,7 @@ export interface Verdict {
 
 const ms = (us: number): number => Math.round(us / 1000);
 
-/** One function for every state a peer may be in; the first rule that fits decides. */
+/** Determines a peer's state and the reason for it. The first matching rule decides. */
 export function evaluatePeer(state: MembershipState, peer: PeerRecord, nowUs: number): Verdict {
   const { timing } = state.config;
   const deadUs = timing.deadUs * state.health.patience;
@@ -171,7 +171,9 @@ function missing(peer: PeerRecord, silentUs: number): Verdict {
   };
 }
 
-/** Three losses within 60 T are flapping; below that the figure only confuses. */
+/**
+ * Three losses within 60 T count as flapping. A smaller count is left out of the facts, where it would only confuse.
+ */
 const FLAPPING_FROM = 3;
 
 export function isFlapping(peer: PeerRecord): boolean {
@@ -182,7 +184,10 @@ function flapFacts(peer: PeerRecord): Record<string, number> {
   return isFlapping(peer) ? { flaps: peer.losses.length } : {};
 }
 
-/** Adds to "not heard" what else is known: a fault of our own, a wrong key, others who do hear the peer. */
+/**
+ * Builds the reason for a silent peer, with hints: a fault of this node, refused datagrams, or peers that still hear
+ * it.
+ */
 function withHints(
   state: MembershipState,
   peer: PeerRecord,
@@ -217,15 +222,17 @@ function withHints(
   };
 }
 
-/** Of several: that all others died is less likely than that this node is deaf. */
+/**
+ * Whether this node has several peers and hears none. A fault here is then more likely than the failure of all of them.
+ */
 function hearsNobody(state: MembershipState, nowUs: number): boolean {
   const isHeard = (peer: PeerRecord) => peer.links.some((link) => evaluateLink(state, link, nowUs).hears);
   return state.peers.length > 1 && !state.peers.some(isHeard);
 }
 
 /**
- * Joined peers which heard `node` within the suspect limit, half a token after this node last did: what they heard
- * before it fell silent for all is no witness.
+ * The joined peers that have heard `node` within the suspect timeout. That is well after this node last heard it, so a
+ * peer that heard it only before it fell silent for everyone is not listed.
  */
 function heardBy(state: MembershipState, node: NodeId, nowUs: number): NodeId[] {
   const limitUs = state.config.timing.suspectUs;

@@ -1,18 +1,19 @@
 import { COMMON_KEY, type NodeConfig, type NodeId } from "@quorate/contracts";
 
 export interface KeyKnowledge {
-  /** By which key each host is to be known; the others keep theirs. */
+  /** The desired key of each host. Hosts that are not in the map keep their key. */
   readonly wanted: ReadonlyMap<NodeId, string>;
-  /** Nodes that know everybody by the present node list. */
+  /** The nodes that use the keys of the current node list. */
   readonly agreeing: ReadonlySet<NodeId>;
-  /** Nodes that are there. */
+  /** The nodes that are up. */
   readonly present: readonly NodeId[];
 }
 
 /**
- * What the node list is to say next of the hosts' keys, where it is to say something else; null: those who are there have to
- * learn of the last change first. A new key comes in front of the one before, and that goes when the node speaks with the new
- * one. What is left to do follows from the list alone, so it can be interrupted anywhere. Who is away keeps his key.
+ * The next step of a key rotation: the entries of the node list whose keys must change. Null while a present node has
+ * not yet applied the previous step. A new key is put in front of the old one, which is dropped once the node uses the
+ * new one. The remaining work follows from the list alone, so a rotation can be interrupted at any point. An absent
+ * node keeps its old key.
  */
 export function nextKeys(
   nodes: readonly NodeConfig[],

@@ -2,8 +2,8 @@ import { sendDueUs } from "./send.ts";
 import type { Instant, MembershipState } from "./state.ts";
 
 /**
- * When the shell shall give the next tick: at the next instant at which silence would pass a limit or a heartbeat is
- * due by our own clock, at the latest 0.3 T from now. What comes in meanwhile only moves limits away.
+ * When the shell must deliver the next tick: when a silence would reach a timeout or a heartbeat is due by the clock,
+ * and at most 0.3 T from now. Datagrams that arrive meanwhile only postpone timeouts.
  */
 export function nextTickUs(state: MembershipState, nowUs: number): number {
   const { timing } = state.config;
@@ -21,7 +21,7 @@ export function nextTickUs(state: MembershipState, nowUs: number): number {
   return Math.max(nextUs, nowUs + timing.tickUs);
 }
 
-/** When a silence that began then passes its next limit. */
+/** When a silence that began at `since` reaches its next timeout, first suspect and then failed. */
 function nextLimitUs({ config, health }: MembershipState, since: Instant | null, nowUs: number): number {
   if (since === null) return Infinity;
   const fromUs = since.atUs + (health.blindUs - since.blindUs);
@@ -30,7 +30,7 @@ function nextLimitUs({ config, health }: MembershipState, since: Instant | null,
   return ahead(Math.ceil(fromUs + config.timing.deadUs * health.patience) + 1, nowUs);
 }
 
-/** What is past never comes. */
+/** Maps a past instant to Infinity, so that it sets no deadline. */
 function ahead(atUs: number, nowUs: number): number {
   return atUs > nowUs ? atUs : Infinity;
 }

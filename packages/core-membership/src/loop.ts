@@ -12,39 +12,41 @@ import type { MembershipEffect } from "./turn.ts";
 import type { MembershipState } from "./state.ts";
 import { type MembershipInput, type StartOptions, startMembership, stepMembership } from "./step.ts";
 
-/** What is done beside heartbeats: the bus, events and the kernel's sockets of the routes. */
+/** The effects that do not concern heartbeats: bus messages, events, and resetting the TCP routes of the bus. */
 export type MembershipNotice = Exclude<MembershipEffect, { kind: "persist" | "send" | "probe" }>;
 
 export interface MembershipWorld extends LoopWorld {
   readonly recorder: StepRecorder<MembershipState, Given<MembershipInput>>;
   /**
-   * Answers once every datagram that had come by some instant has been handed in, with that instant. A timer fires before
-   * the sockets are read, so after a pause of this process a tick of its own accord would find everybody silent.
+   * Calls back with an instant once every datagram that had arrived by then has been delivered. Timers fire before
+   * sockets are read, so after a pause of this process a plain timer tick would find every peer silent.
    */
   whenRead(answer: (untilUs: number) => void): void;
-  /** Done when it returns, if the disk lets it: a full one degrades, and never keeps a node silent. */
+  /**
+   * Stores the incarnation before it returns, if the disk allows. A full disk degrades the node but never silences it.
+   */
   persist(incarnation: number): void;
-  /** Tries again what the disk refused. */
+  /** Retries a write that the disk refused. */
   retryPersist(): void;
-  /** Seals it once per ring, for every peer on it. */
+  /** Seals the heartbeat and sends it to every peer on every ring. */
   send(heartbeat: Heartbeat): void;
-  /** Seals one probe for the network of this interface, and sends it to these addresses there. */
+  /** Seals one probe for the network of this interface, and sends it to these addresses on it. */
   probe(device: string, addresses: readonly string[]): void;
   perform(notice: MembershipNotice): void;
   tell(reason: Reason): void;
 }
 
-/** Ticks between two attempts to write down an incarnation that the disk refused. */
+/** Ticks between two attempts to persist an incarnation that the disk refused. */
 const RETRY_TICKS = 50;
 
-/** Turns the core: every input is one step, and its effects are done in order. */
+/** Drives the membership core. Every input is one step, whose effects are carried out in order. */
 export class MembershipLoop {
   readonly #world: MembershipWorld;
   readonly #begin: Stepped<MembershipState, MembershipEffect>;
   #state: MembershipState;
   #wakeAtUs: number;
   #ticks = 0;
-  /** A tick waits for the sockets to be read. */
+  /** A tick is waiting for the sockets to be read. */
   #isTicking = false;
   #hasLeft = false;
   readonly #tickWhenRead = () => {
@@ -55,7 +57,7 @@ export class MembershipLoop {
     });
   };
 
-  /** `options.incarnation` is on the disk already. */
+  /** The caller has already stored `options.incarnation`. */
   constructor(options: StartOptions, world: MembershipWorld) {
     this.#world = world;
     this.#begin = startMembership(options);
@@ -67,13 +69,13 @@ export class MembershipLoop {
     return this.#state;
   }
 
-  /** Says the first heartbeat, and goes on by the clock. */
+  /** Sends the first heartbeat and starts the timer. */
   start(): void {
     this.#perform(this.#begin.effects.filter((effect) => effect.kind !== "persist"));
     this.#arm();
   }
 
-  /** What was opened and is authentic. */
+  /** Takes a heartbeat that has been decrypted and authenticated. */
   heartbeat(envelope: Envelope, heartbeat: Heartbeat, receivedAtUs: number): void {
     this.input({ kind: "datagram", envelope, heartbeat, receivedAtUs });
   }
@@ -84,20 +86,23 @@ export class MembershipLoop {
     this.#step(input, nowUs);
     const waits = waitingVoterState === null && this.#state.waitingVoterState !== null;
     if (waits || this.#state.health.nextTickUs !== health.nextTickUs) this.#arm();
-    // A look at the clock costs little in a turn that comes anyway. After the own ballot has left, nobody waits for it, and
-    // no heartbeat is due before the next one.
+    // A tick is cheap while the process is awake anyway. Just after its own voter state was sent is the best moment:
+    // the tick delays nothing, and no heartbeat is due before the next voter state.
     if (input.kind === "ballot" && nowUs - health.lastTickUs >= config.timing.heartbeatUs)
       this.#tickWhenRead();
   }
 
-  /** Takes a new configuration of the same cluster; what is known of nodes that stay is kept. */
+  /** Applies a new configuration of the same cluster. The state of nodes that remain in it is preserved. */
   configure(config: MembershipConfig): void {
     const { tokenUs } = this.#state.config.timing;
     this.input({ kind: "configured", config });
     if (config.timing.tokenUs !== tokenUs) this.#tickWhenRead();
   }
 
-  /** Says goodbye, if the core says that it is one; to be called a few times. No tick comes any more. */
+  /**
+   * Stops the ticks, and sends a goodbye if the core decides that the node is leaving. Call it several times against
+   * loss.
+   */
   leave(): void {
     this.#hasLeft = true;
     this.input({ kind: "leave" });
@@ -132,7 +137,7 @@ export class MembershipLoop {
     for (const effect of effects) {
       switch (effect.kind) {
         case "persist":
-          // Nothing may be sent under a number that is not written down.
+          // The write is synchronous, so that it precedes every heartbeat under the new incarnation.
           this.#world.persist(effect.incarnation);
           break;
         case "send":

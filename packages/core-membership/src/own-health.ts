@@ -1,18 +1,18 @@
 import type { Timing } from "./timing.ts";
 
 /**
- * Lifeguard: a node whose own loop was late cannot tell a silent peer from its own deafness, so it blames
- * itself first. Two things follow: time in which we did not listen is no silence of the peer (`blindUs`),
- * and for a while all limits are stretched (`patience`), at most threefold.
- * Safety does not rest on this: leases and promises run by the clock whatever membership thinks.
+ * Local health awareness, as in Lifeguard. A node whose own loop ran late cannot tell a silent peer from its own stall,
+ * so it suspects itself first. Time in which it was not listening does not count as a peer's silence (`blindUs`), and
+ * for a while all timeouts are stretched by a factor of up to three (`patience`). Safety does not depend on this,
+ * because leases and promises expire by the clock whatever membership concludes.
  */
 export interface OwnHealth {
   readonly lastTickUs: number;
-  /** When the next tick shall come. */
+  /** When the next tick is due. */
   readonly nextTickUs: number;
-  /** All time so far in which our loop did not run when it should have. Never goes back. */
+  /** The total time so far during which the loop should have run and did not. It never decreases. */
   readonly blindUs: number;
-  /** 1 is healthy. */
+  /** The multiplier for the suspect and failure timeouts, from 1 (healthy) to `PATIENCE_MAX`. */
   readonly patience: number;
   /** The worst lateness since the start, and how often the loop was late. */
   readonly worstLateUs: number;
@@ -21,12 +21,13 @@ export interface OwnHealth {
 
 export const PATIENCE_MAX = 3;
 
-/** Time in which a fully stretched patience goes back to 1, in tokens. */
+/** The time in which the timeout multiplier falls from its maximum back to 1, in tokens. */
 const RECOVERY_TOKENS = 20;
 
 /**
- * What is read while our own loop is overdue may have waited in the socket since the loop stood still: it proves
- * nothing after that. Said to be fresh, it would make a way that was cut meanwhile look whole to the sender.
+ * The arrival time to credit a datagram with. One that is read while the loop is overdue may have waited in the socket
+ * since the stall began, so it proves nothing about later. Reporting it as fresh would hide from the sender a link that
+ * failed meanwhile.
  */
 export function earliestArrivalUs(health: OwnHealth, timing: Timing, receivedAtUs: number): number {
   return Math.min(receivedAtUs, health.nextTickUs + timing.tickUs);
@@ -36,7 +37,7 @@ export function healthyAt(nowUs: number): OwnHealth {
   return { lastTickUs: nowUs, nextTickUs: nowUs, blindUs: 0, patience: 1, worstLateUs: 0, lateCount: 0 };
 }
 
-/** Judges the loop by one tick; `lateUs` is 0 when it came within a tick of its time. */
+/** Updates the loop's health at a tick. `lateUs` is 0 when the tick came within `tickUs` of its due time. */
 export function tickHealth(
   health: OwnHealth,
   nowUs: number,

@@ -4,12 +4,13 @@ import { accept, EMPTY_WINDOW, isFresh } from "./replay-window.ts";
 import type { CounterName, MembershipState } from "./state.ts";
 import { type Draft, type MembershipEffect, replacePeer } from "./turn.ts";
 
-/*
- * Where no ring runs over the interface of a network, hosts send each other small probes there. Each says in its
- * heartbeats where it listens and whom it hears, so nothing has to be configured, and who says nothing gets no probe.
+/**
+ * Where no ring runs over a network's interface, hosts send each other small probes on it. Each host reports in its
+ * heartbeats where it listens and which hosts it hears, so nothing has to be configured. A host that reports no address
+ * gets no probes.
  */
 
-/** Whether both name the same ways of learning whom somebody reaches. */
+/** Whether both lists observe the same networks by the same ring or probe address. */
 export function sameWays(left: readonly Observed[], right: readonly Observed[]): boolean {
   return left.length === right.length && left.every((each, index) => isSameWay(each, right[index]));
 }
@@ -21,12 +22,12 @@ function isSameWay(left: Observed, right: Observed | undefined): boolean {
     : "address" in right && left.address === right.address;
 }
 
-/** How this node learns whom it reaches, of the networks that it is asked for. */
+/** How this node observes each of the configured networks. */
 function observesOn(state: MembershipState): readonly Observed[] {
   return state.observes.filter(({ device }) => state.config.networks.some((each) => each.device === device));
 }
 
-/** What this node says of them. */
+/** This node's observations of those networks, for its heartbeat. */
 export function observationsOf(state: MembershipState, nowUs: number): Observation[] {
   return observesOn(state).map((observed): Observation => {
     if ("ring" in observed) return observed;
@@ -39,7 +40,7 @@ export function observationsOf(state: MembershipState, nowUs: number): Observati
   });
 }
 
-/** They ride on heartbeats, at the pace of calm ones. */
+/** The probes to send along with a heartbeat. They are sent about every T/4. */
 export function probesDue(state: MembershipState, nowUs: number): MembershipEffect[] {
   if (nowUs - state.lastProbedUs < state.config.timing.calmUs * 0.9) return [];
   if (state.observes.every((observed) => "ring" in observed)) return [];
@@ -55,7 +56,10 @@ export function probesDue(state: MembershipState, nowUs: number): MembershipEffe
   });
 }
 
-/** What the clear part of a probe already forbids. Only who is heard on a ring is heard here: probes introduce nobody. */
+/**
+ * Checks a probe's clear-text header, and returns the refusal or null. A probe counts only from the incarnation that is
+ * already known from a ring.
+ */
 export function evaluateProbe(
   state: MembershipState,
   envelope: Envelope,

@@ -22,9 +22,9 @@ function peerOf(state: MembershipState, peer: PeerRecord, nowUs: number): Peer {
 }
 
 /**
- * The complete present statement to the other services of the node. Its stamp is the last tick: whatever had
- * come by then has been read and passed on. The evaluator holds silence against a peer only up to there, or a
- * thawed node would take its own unread queue for the death of everybody.
+ * The full membership status for the node's other services. Its stamp is the last tick, by which everything that had
+ * arrived was read and passed on. The evaluator counts a peer's silence only up to that stamp, or a node that was
+ * frozen would take its own unread queue for the failure of every peer.
  */
 export function peersMessage(state: MembershipState, nowUs: number): PeersMessage {
   return messageOf(
@@ -40,26 +40,26 @@ function messageOf(state: MembershipState, peers: readonly Peer[]): PeersMessage
     bootId: state.bootId,
     incarnation: state.incarnation,
     patience: Math.round(state.health.patience * 1000) / 1000,
-    // The witness has heard of the configuration, and has none to give.
+    // The witness has only an excerpt of the configuration, so it must not appear as a source to fetch from.
     peers: peers.map((peer) => (peer.node === state.config.witness ? { ...peer, config: null } : peer)),
     networks: [...state.networks],
   };
 }
 
-/** Whether a peer differs from what was told of it; ages and loss are no news. */
+/** Whether a peer has changed since it was last published. Ages and loss rates are ignored. */
 export function isNews(state: MembershipState, peer: PeerRecord, nowUs: number): boolean {
   const { told } = peer;
   if (told === null || told.state !== peer.state || told.sinceUs !== peer.sinceUs) return true;
   if (told.incarnation !== peer.incarnation || told.bootId !== peer.bootId) return true;
   if (told.reason.code !== peer.reason.code || !isSameJson(told.config, peer.config)) return true;
-  // Other rings come with a configuration, and that is always told.
+  // The links can be compared by index, because rings change only with a configuration, which always publishes.
   return peer.links.some((link, index) => {
     const { hears, heard } = evaluateLink(state, link, nowUs);
     return hears !== told.links[index]?.hears || heard !== told.links[index].heard;
   });
 }
 
-/** Tells the other services everything, now. */
+/** Publishes the full membership status to the node's other services. */
 export function publish({ state, nowUs, effects }: Turn): void {
   const peers = state.peers.map((peer) => ({ ...peer, told: peerOf(state, peer, nowUs) }));
   state.peers = peers;

@@ -4,14 +4,15 @@ import { silenceSince } from "./judge.ts";
 import type { Instant, MembershipState, PeerRecord, Parting } from "./state.ts";
 import type { Turn } from "./turn.ts";
 
-/*
- * Who reaches whom on a network. Each heartbeat says whom its sender hears on which ring, and by probes where no ring
- * is, so every node has the whole table. What somebody does not say is unknown, never a fault.
+/**
+ * Tracks which hosts reach each other on each network. Every heartbeat reports which hosts its sender hears, on each
+ * ring or by probes, so every node has the whole table. What a host does not report is unknown, and never counts as a
+ * fault.
  */
 
 /**
- * Looks at every network anew. That hosts reach each other again counts at once. That they don't has to last first:
- * they notice one after the other that a switch is gone, and the last to notice is not better off.
+ * Re-evaluates every network. A healed partition counts at once. A new one must last for a while first, because hosts
+ * notice a dead switch one after the other, and the last to notice is no better placed.
  */
 export function evaluateNetworks({ state, nowUs, effects, reasons }: Turn): void {
   const partings: Parting[] = [];
@@ -42,14 +43,14 @@ export function evaluateNetworks({ state, nowUs, effects, reasons }: Turn): void
 }
 
 /**
- * A bridge of virtual machines may lead to no other host on purpose. It counts from when two hosts have reached each other
- * there.
+ * Whether a network is expected to connect hosts. A bridge of VMs may be host-local on purpose, so it counts only once
+ * two hosts have reached each other on it.
  */
 function isShared({ addresses, sides }: Network, known: Network | undefined): boolean {
   return addresses.length > 0 || (known?.sides.length ?? 0) > 0 || sides.some((side) => side.length > 1);
 }
 
-/** "4 8 | 2" where hosts do not reach each other; null where all do of whom it is known. */
+/** Formats a partition as "4 8 | 2". Null when all hosts with known reach are connected. */
 function sidesText({ sides }: Network): string | null {
   return sides.length < 2 ? null : sides.map((side) => side.join(" ")).join(" | ");
 }
@@ -91,7 +92,7 @@ function groupsOn(
   for (const peer of present) {
     const theirs = peer.observes.find((each) => each.device === device);
     const sinceUs = Math.max(peer.sinceUs, peer.observesSinceUs);
-    // One that learns it by another way hears nothing of ours, whatever the network carries.
+    // A peer that observes this network by another method does not hear this node's packets, even if the network works.
     if (theirs === undefined || !isSameWay(own, theirs) || isNew(state, sinceUs, nowUs))
       unknown.push(peer.node);
     else witnesses.push({ node: peer.node, hears: hearingOf(state, peer, theirs, nowUs) });
@@ -105,12 +106,12 @@ function isSameWay(own: Observed, theirs: Observation): boolean {
   return "ring" in own ? "ring" in theirs && own.ring === theirs.ring : "address" in theirs;
 }
 
-/** Whom somebody hears everywhere is known a token after he began to look. */
+/** Whether observation began at most a token ago, which is too recent to know which hosts are heard. */
 function isNew(state: MembershipState, sinceUs: number, nowUs: number): boolean {
   return nowUs - sinceUs <= state.config.timing.deadUs;
 }
 
-/** Whom this node has heard there within a token. */
+/** Tests whether this node has heard a given node on the network within the failure timeout. */
 function ownHearing(state: MembershipState, own: Observed, nowUs: number): Witness["hears"] {
   const limitUs = state.config.timing.deadUs * state.health.patience;
   const heardOf = ({ links, probes }: PeerRecord): Instant | null =>
@@ -124,7 +125,7 @@ function ownHearing(state: MembershipState, own: Observed, nowUs: number): Witne
   };
 }
 
-/** Whom a peer has heard there within a token, by its newest heartbeat. */
+/** Tests whether a peer has heard a given node on the network within the failure timeout, by its newest heartbeat. */
 function hearingOf(
   state: MembershipState,
   peer: PeerRecord,
@@ -144,7 +145,7 @@ function hearingOf(
   };
 }
 
-/** Longer lists get an index: where a network has fallen apart, everybody is looked up in everybody's. */
+/** Longer lists get an index, because in a partition every node is looked up in every other node's list. */
 const SHORT_LIST = 8;
 const placesIn = memoized(
   (list: readonly { node: NodeId }[]) => new Map(list.map(({ node }, place) => [node, place])),
@@ -159,7 +160,10 @@ function hearEachOther(one: Witness, other: Witness): boolean {
   return one.hears(other.node) && other.hears(one.node);
 }
 
-/** Groups of those who hear each other both ways, directly or through others of the group. All come sorted by node. */
+/**
+ * Groups the nodes that hear each other in both directions, directly or through others. Input and groups are sorted by
+ * node, and the largest group comes first.
+ */
 function sidesOf(witnesses: readonly Witness[]): NodeId[][] {
   const [first] = witnesses;
   if (first !== undefined && witnesses.every((other) => other === first || hearEachOther(first, other)))

@@ -9,19 +9,21 @@ import { answerAtOnce, isNewerVoterState } from "./send.ts";
 import type { CounterName, Instant, LinkState, MembershipState, PeerRecord } from "./state.ts";
 import { replacePeer, type Turn } from "./turn.ts";
 
-/*
- * Reading what came: what may be opened at all, what it says of links and incarnations, which ballot is new.
+/**
+ * Handles incoming heartbeats: which may be decrypted, what they show about links and incarnations, and which voter
+ * states are new.
  */
 
 /**
- * What the clear part of a datagram already forbids, before anything is spent on opening it; null: go on.
+ * Checks a datagram's clear-text header before any work is spent on decrypting it. Returns the refusal, or null to
+ * continue.
  *
- * Replays: within an incarnation a counter is accepted once per ring. A recorded older incarnation is refused
- * while a newer one is known. After our own restart nothing is known and the newest wins: until the first
- * real heartbeat (T/10) a recording may pose as the peer. It can do little. It names an earlier incarnation
- * of ours, so it never makes a peer joined; it cannot acknowledge a ballot of ours that is younger than the
- * recording, so it extends no lease; the ballots in it are named by boot and time, and an evaluator that
- * knows a newer one ignores them, while one that knows none at most keeps a promise for longer.
+ * Against replays, a counter is accepted once per incarnation and ring, and an older incarnation is refused while a
+ * newer one is known. After this node restarts it knows none, so a replay can pose as the peer until the first real
+ * heartbeat (T/10). That does little harm. The replay names an earlier incarnation of this node, so it never makes the
+ * peer joined. It cannot acknowledge a voter state that is newer than itself, so it extends no lease. Its own voter
+ * state is named by boot and time: an evaluator that knows a newer one ignores it, and one that knows none at most
+ * keeps a promise for longer.
  */
 export function evaluateEnvelope(state: MembershipState, envelope: Envelope): CounterName | null {
   if (envelope.node === state.self) return "refused_own_node";
@@ -35,7 +37,7 @@ export function evaluateEnvelope(state: MembershipState, envelope: Envelope): Co
   return isFresh(link.window, envelope.counter) ? null : "refused_replayed";
 }
 
-/** An opened and authenticated heartbeat. Its peer is to be judged anew afterwards. */
+/** Handles a decrypted and authenticated heartbeat. The caller must re-evaluate the peer afterwards. */
 export function onDatagram(turn: Turn, receivedAtUs: number, envelope: Envelope, heartbeat: Heartbeat): void {
   const { state, nowUs } = turn;
   const refusal = evaluateEnvelope(state, envelope);
@@ -61,7 +63,8 @@ export function onDatagram(turn: Turn, receivedAtUs: number, envelope: Envelope,
   state.counters.heartbeats_accepted += 1;
   if (restarted && known.incarnation !== null) state.counters.peer_restarts += 1;
 
-  // Since when its sender is joined says what a ballot is worth: where that begins anew, it is told before the ballot.
+  // The evaluator needs to know since when the sender is joined, so a change of that is published before the voter
+  // state.
   if (peer.sinceUs !== greeted.sinceUs) publish(turn);
   if (voterState !== null) {
     const message = { stampUs: nowUs, receivedAtUs, from: peer.node, ballot: voterState };
@@ -88,12 +91,12 @@ function withNewIncarnation(
     hears: [],
     probes: peer.probes.map((probe) => ({ ...probe, window: EMPTY_WINDOW })),
     watched: { atUs: nowUs, blindUs: state.health.blindUs },
-    // After a reboot or a goodbye the old TCP routes are gone by themselves: nothing to break.
+    // After a reboot or a goodbye the old TCP routes are already gone, so the outage does not call for resetting them.
     notJoinedSinceUs:
       peer.notJoinedSinceUs !== null && (!sameBoot || peer.saidGoodbye) ? nowUs : peer.notJoinedSinceUs,
     links: peer.links.map((link) => ({
       ...link,
-      // What another boot confirmed says nothing of this one.
+      // A confirmation from an earlier boot proves nothing about this one.
       confirmed: sameBoot ? link.confirmed : null,
       window: EMPTY_WINDOW,
     })),
@@ -101,13 +104,13 @@ function withNewIncarnation(
 }
 
 interface Arrival {
-  /** When it was read. */
+  /** When the datagram was read from the socket. */
   readonly receivedAtUs: number;
   readonly envelope: Envelope;
   readonly heartbeat: Heartbeat;
-  /** What it says of this node. */
+  /** What the sender reports to have heard from this node. */
   readonly about: Hears | undefined;
-  /** Null unless it is new. */
+  /** The voter state, if it is new. */
   readonly ballot: CarriedVoterState | null;
 }
 
@@ -117,7 +120,7 @@ function withHeartbeat(
   { receivedAtUs, envelope, heartbeat, about, ballot: voterState }: Arrival,
 ): PeerRecord {
   const { blindUs } = state.health;
-  // The time to which it proves that its sender was heard.
+  // The datagram proves that its sender was heard at this instant, and no later.
   const cameAtUs = earliestArrivalUs(state.health, state.config.timing, receivedAtUs);
   const confirmations = about?.incarnation === state.incarnation ? about.links : [];
   const links = peer.links.map(({ ring, heard, confirmed, window, up }): LinkState => {
@@ -150,9 +153,9 @@ function withHeartbeat(
 }
 
 /**
- * Whether a joined peer was silent for a token, in either direction, and our patience did not hold that against it:
- * it is joined since now. A node that was removed comes back only when joined for a token, and patience must not
- * shorten that.
+ * Whether a joined peer was silent for a token in either direction, and stayed joined only because the timeouts were
+ * stretched. It then counts as joined from now. A removed node may return only after it has been joined for a token,
+ * and stretched timeouts must not shorten that wait.
  */
 function wasBroken(
   state: MembershipState,
@@ -176,7 +179,7 @@ function later(known: Instant | null, atUs: number, blindUs: number): Instant {
   return known === null || atUs > known.atUs ? { atUs, blindUs } : known;
 }
 
-/** The ballot to pass on, if it was never passed on before: over two rings, or doubled, it comes once. */
+/** The voter state to pass on, if it is new. One that arrives on two rings or as a duplicate is passed on once. */
 function newVoterStateOf(
   { state }: Turn,
   peer: PeerRecord,
@@ -193,12 +196,13 @@ function newVoterStateOf(
   return null;
 }
 
-/** Lifting more often than this within 60 T means that two machines use one node id. */
+/** A need to raise the incarnation more often than this within 60 T means that two hosts use the same node id. */
 const LIFTS_MAX = 3;
 
 /**
- * A peer knows a higher incarnation of this node than its own: the state was lost and the clock went back, so
- * everybody refuses us as stale. Lift ours above it; it was said in an authenticated, fresh heartbeat.
+ * Raises this node's incarnation above a higher one that a peer knows for it. That happens when the state was lost and
+ * the clock was set back, and the peers then refuse this node as stale. The number can be trusted, because it came in a
+ * fresh, authenticated heartbeat.
  */
 function liftAbove(turn: Turn, known: number, witness: NodeId): void {
   const { state, nowUs } = turn;

@@ -1,13 +1,13 @@
 /**
- * Which datagram counters of one sender, incarnation and ring were accepted. What lies below the window
- * cannot be told from a replay and is refused; reordering by more than `WINDOW_SIZE` datagrams counts as loss.
+ * The datagram counters that were accepted from one sender, incarnation and ring. A counter below the window cannot be
+ * distinguished from a replay and is refused, so reordering by `WINDOW_SIZE` datagrams or more counts as loss.
  */
 export interface ReplayWindow {
-  /** The highest counter accepted; 0 when none was (counters start at 1). */
+  /** The highest counter accepted, or 0 if none was. Counters start at 1. */
   readonly highest: number;
-  /** The first counter accepted: what came before it was never promised to us and is not a loss. */
+  /** The lowest counter accepted. Datagrams from before it do not count as lost. */
   readonly first: number;
-  /** Bit n set: `highest - n` was accepted. */
+  /** Bit n is set if `highest - n` was accepted. */
   readonly bits: bigint;
 }
 
@@ -16,7 +16,7 @@ const WINDOW_MASK = (1n << BigInt(WINDOW_SIZE)) - 1n;
 
 export const EMPTY_WINDOW: ReplayWindow = { highest: 0, first: 0, bits: 0n };
 
-/** True when the counter was never accepted and is not too old to know. */
+/** Whether the counter has never been accepted and is not below the window. */
 export function isFresh(window: ReplayWindow, counter: number): boolean {
   if (!Number.isSafeInteger(counter) || counter < 1) return false;
   if (counter > window.highest) return true;
@@ -43,7 +43,7 @@ export function lossPercent(window: ReplayWindow): number {
   return Math.round(((span - arrived) * 1000) / span) / 10;
 }
 
-/** By halves within each 32 bits ("Hacker's Delight", 5-1): bit by bit costs a bigint each. */
+/** Counts the set bits 32 at a time ("Hacker's Delight", 5-1), because going bit by bit allocates a bigint for each. */
 function countBits(bits: bigint): number {
   let count = 0;
   for (let rest = bits; rest > 0n; rest >>= 32n) {

@@ -6,12 +6,12 @@ import { SEND_BURST } from "./timing.ts";
 import type { Turn } from "./turn.ts";
 import { noteForWitness } from "./witness.ts";
 
-/** Whether the one was built after the other; one of another boot always counts as later. */
+/** Whether `name` was built after `than`. A voter state from a different boot always counts as newer. */
 export function isNewerVoterState(name: VoterStateName, than: VoterStateName | null): boolean {
   return than === null || name.bootId !== than.bootId || name.atUs > than.atUs;
 }
 
-/** What we hear of every peer ever heard in this process. */
+/** When this process last heard each peer on each ring. Peers that it has never heard are left out. */
 function hearsOf(state: MembershipState, nowUs: number): Hears[] {
   const hears: Hears[] = [];
   for (const peer of state.peers) {
@@ -48,7 +48,7 @@ function compose(
   return heartbeat;
 }
 
-/** Sends whatever the budget says: for the caller who has looked at it, and for goodbyes. */
+/** Sends a heartbeat even if the budget is used up. Callers check the budget where it applies. */
 function send({ state, nowUs, effects }: Turn, voterState: CarriedVoterState | null, goodbye = false): void {
   effects.push({ kind: "send", heartbeat: compose(state, nowUs, voterState, goodbye) });
   state.counters.heartbeats_sent += 1;
@@ -73,13 +73,16 @@ function refill({ state, nowUs }: Turn): void {
   state.budget = { tokens, filledAtUs };
 }
 
-/** A heartbeat without a ballot, out of turn: for a newcomer, who wants to know that he is heard. */
+/**
+ * Sends an extra heartbeat without a voter state, so that the peers learn of a new incarnation, theirs or this node's,
+ * at once.
+ */
 export function answerAtOnce(turn: Turn): void {
   refill(turn);
   if (turn.state.budget.tokens > 0 && !turn.state.leaving) send(turn, null);
 }
 
-/** A ballot of our evaluator: it leaves at once, within the budget, and never twice. */
+/** Handles a voter state from the local evaluator. It is sent at once if the budget allows, and never twice. */
 export function onVoterState(turn: Turn, stampUs: number, voterState: CarriedVoterState): void {
   const { state, nowUs } = turn;
   const { counters } = state;
@@ -103,8 +106,8 @@ function takeVoterState(turn: Turn, stampUs: number, voterState: CarriedVoterSta
 }
 
 /**
- * The clock's share of sending. The evaluator's ballots, one each T/4 or T/10, clock the heartbeats so that every
- * one carries a fresh ballot; only when they fail to come do we send by our own clock, without a ballot.
+ * Sends what is due at a tick. Normally the evaluator's voter states trigger the heartbeats, every T/4 or T/10, so that
+ * each carries a fresh one. Only when they stop does this node send heartbeats by its own clock, without a voter state.
  */
 export function sendByClock(turn: Turn): void {
   const { state, nowUs } = turn;
@@ -118,11 +121,12 @@ export function sendByClock(turn: Turn): void {
   } else if (nowUs >= sendDueUs(state)) send(turn, null);
 }
 
-/** When a heartbeat is due by our own clock, if no ballot comes before. */
+/** When a heartbeat is due by this node's own clock, unless a voter state triggers one first. */
 export function sendDueUs(state: MembershipState): number {
   const { heartbeatUs, calmUs } = state.config.timing;
   const { lastVoterStateUs, lastSentUs } = state;
-  // While the evaluator's ballots clock us, one that is half a pace late; a while after the last, our own pace.
+  // While voter states are arriving, the next may be half an interval late. Once they have stopped, the interval is
+  // T/10.
   const clockedUs = lastSentUs + calmUs * 1.5;
   return lastVoterStateUs !== null && clockedUs <= lastVoterStateUs + 2 * calmUs
     ? clockedUs
@@ -130,10 +134,10 @@ export function sendDueUs(state: MembershipState): number {
 }
 
 /**
- * This process is told to stop. A goodbye makes the others remove the node from the view, so it is said only
- * when the node really goes: its evaluator's ballots say so, or there is no evaluator any more. A restart of
- * this service alone keeps quiet and is back before anybody misses it.
- * Each call is one goodbye; the shell makes several, as datagrams get lost.
+ * Handles the stop of this process. A goodbye makes the master remove the node from the view, so it is sent only when
+ * the whole node is stopping: its evaluator reports that, or has fallen silent. A restart of this service alone sends
+ * none, and is over before the peers time out. Each call sends one goodbye, and the shell calls several times because
+ * datagrams can be lost.
  */
 export function onLeave(turn: Turn): void {
   const { state, nowUs, reasons } = turn;

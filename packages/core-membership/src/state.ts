@@ -13,25 +13,25 @@ import type { Hears, Observation, Observed, WitnessNote } from "./heartbeat.ts";
 import type { OwnHealth } from "./own-health.ts";
 import type { ReplayWindow } from "./replay-window.ts";
 
-/** An instant, and how much blindness of ours had added up by then (see `OwnHealth.blindUs`). */
+/** An instant, with the total stall time of this node's loop up to then (`OwnHealth.blindUs`). */
 export interface Instant {
   readonly atUs: number;
   readonly blindUs: number;
 }
 
-/** One direction pair between us and a peer on one ring. */
+/** Both directions between this node and a peer on one ring. */
 export interface LinkState {
   readonly ring: number;
-  /** The newest datagram of the peer on this ring. */
+  /** When the peer's newest datagram arrived on this ring. */
   readonly heard: Instant | null;
-  /** The newest instant of which the peer says that it heard our present incarnation on this ring. */
+  /** The latest instant at which the peer reports to have heard this node's current incarnation on this ring. */
   readonly confirmed: Instant | null;
   readonly window: ReplayWindow;
-  /** Whether it was last said to carry both ways. */
+  /** Whether the link was last reported as working in both directions. */
   readonly up: boolean;
 }
 
-/** What came of a peer on a network without a ring. */
+/** The probes received from a peer on a network without a ring. */
 export interface ProbeState {
   readonly device: string;
   readonly heard: Instant;
@@ -43,42 +43,42 @@ export interface PeerRecord {
   readonly state: PeerState;
   readonly sinceUs: number;
   readonly reason: Reason;
-  /** When we began to look for it, or it came back. */
+  /** When this node began to expect the peer, or when the peer restarted or came back. */
   readonly watched: Instant;
-  /** Since when it is not joined; null while it is. */
+  /** Since when the peer has not been joined. Null while it is joined. */
   readonly notJoinedSinceUs: number | null;
   readonly incarnation: number | null;
   readonly bootId: string | null;
   readonly lastHeardUs: number | null;
-  /** The goodbye of this incarnation was heard: whatever else it sent is late. */
+  /** This incarnation's goodbye has arrived, so any further datagram from it is a late one. */
   readonly saidGoodbye: boolean;
-  /** The newest ballot passed on. */
+  /** The name of the newest voter state that was passed on to the evaluator. */
   readonly newestVoterState: VoterStateName | null;
   readonly config: ConfigRef | null;
-  /** What the peer last said to hear, for the reasons we give. */
+  /** Which nodes the peer last reported to hear. It is used for reach and for hints in reasons. */
   readonly hears: readonly Hears[];
-  /** How it learns whom it reaches on which network; empty when it does not say. */
+  /** How the peer observes each network. Empty when it does not report that. */
   readonly observes: readonly Observation[];
   readonly observesSinceUs: number;
-  /** On networks without a ring: its probes. */
+  /** The peer's probes on networks without a ring. */
   readonly probes: readonly ProbeState[];
-  /** Instants at which it ceased to be joined, newest last, within 60 T. */
+  /** The instants within the last 60 T at which the peer stopped being joined, newest last. */
   readonly losses: readonly number[];
-  /** The last refused datagram that claimed to be of this peer: unauthenticated, so only ever a hint. */
+  /** The last refused datagram that claimed to come from this peer. It is unauthenticated, so it is only a hint. */
   readonly refused: { readonly code: string; readonly atUs: number } | null;
   /** Sorted by ring. */
   readonly links: readonly LinkState[];
-  /** What the other services were last told of it. */
+  /** What was last published about the peer to the other services. */
   readonly told: Peer | null;
 }
 
-/** Judged apart: since when, in the eyes of this node, and not told before that has lasted. */
+/** A partition that this node has seen since `sinceUs`, and that has not lasted long enough to be reported. */
 export interface Parting {
   readonly device: string;
   readonly sinceUs: number;
 }
 
-/** Heartbeats that may still go out in this burst. */
+/** A token bucket that limits bursts of heartbeats. */
 export interface SendBudget {
   readonly tokens: number;
   readonly filledAtUs: number;
@@ -92,31 +92,34 @@ export interface MembershipState {
   readonly health: OwnHealth;
   /** Sorted by node. */
   readonly peers: readonly PeerRecord[];
-  /** How this node learns whom it reaches on which network. */
+  /** How this node observes each network. */
   readonly observes: readonly Observed[];
   readonly observesSinceUs: number;
-  /** What follows from that and from what the others say, and where hosts seem to part just now. */
+  /** Which hosts reach each other on each network, and the partitions that are not reported yet. */
   readonly networks: readonly Network[];
   readonly partings: readonly Parting[];
-  /** What our evaluator says to have stored. */
+  /** The revision that the local evaluator reports as stored. */
   readonly storedConfig: ConfigRef | null;
-  /** For the witness, and since when; null: there is none, or the configuration is not known yet. */
+  /**
+   * The excerpt for the witness, and since when it is known. Null without a witness, or before the configuration is
+   * known.
+   */
   readonly witnessNote: (WitnessNote & { readonly sinceUs: number }) | null;
-  /** A ballot that waits for the budget; only the newest is kept. */
+  /** A voter state that is waiting for the send budget. Only the newest is kept. */
   readonly waitingVoterState: { readonly ballot: CarriedVoterState; readonly stampUs: number } | null;
   readonly newestOwnVoterState: VoterStateName | null;
-  /** When the newest own ballot came, and whether it says that this node leaves. */
+  /** When the local evaluator's newest voter state arrived, and whether it shows this node as leaving. */
   readonly lastVoterStateUs: number | null;
   readonly voterStateSaysLeaving: boolean;
   readonly lastSentUs: number;
   readonly lastProbedUs: number;
   readonly lastPublishedUs: number;
   readonly budget: SendBudget;
-  /** Instants at which the own incarnation was lifted, within 60 T. */
+  /** The instants within the last 60 T at which this node raised its incarnation. */
   readonly lifts: readonly number[];
-  /** What is wrong with our sockets, told in the reason of every peer not heard; null when nothing is. */
+  /** A fault of this node's sockets, which is added to the reason of every silent peer. Null when there is none. */
   readonly ownProblem: Reason | null;
-  /** Another machine uses our node id; null when none does. */
+  /** Set while another host uses this node's id. */
   readonly identityProblem: Reason | null;
   readonly leaving: boolean;
   readonly counters: Counters;

@@ -17,34 +17,34 @@ import { beginTurn, type MembershipEffect, replacePeer, type Turn } from "./turn
 
 export type MembershipInput =
   /**
-   * At `health.nextTickUs`, or before; a late one is how we learn that our own loop was late. The shell promises that all
-   * datagrams that had come by this tick's `nowUs` were given before it.
+   * Delivered at `health.nextTickUs` or earlier. A late tick is how the core learns that its loop has stalled. The
+   * shell guarantees that every datagram that had arrived by this tick's `nowUs` was delivered before it.
    */
   | { readonly kind: "tick" }
-  /** Opened, authenticated, of the agreed form; `receivedAtUs` was read at the socket. */
+  /** A heartbeat that was decrypted, authenticated and validated. `receivedAtUs` was taken at the socket. */
   | {
       readonly kind: "datagram";
       readonly receivedAtUs: number;
       readonly envelope: Envelope;
       readonly heartbeat: Heartbeat;
     }
-  /** A probe of a peer, authenticated, that came over this interface. */
+  /** An authenticated probe from a peer, received on this interface. */
   | {
       readonly kind: "probe";
       readonly receivedAtUs: number;
       readonly envelope: Envelope;
       readonly device: string;
     }
-  /** A datagram that claims to be of `node` could not be believed; for the reasons we give, nothing else. */
+  /** A datagram that claims to come from `node` was refused. This is used only for hints in reasons. */
   | { readonly kind: "refused"; readonly node: NodeId; readonly code: string }
-  /** From the own evaluator. */
+  /** A voter state from the local evaluator. */
   | { readonly kind: "ballot"; readonly stampUs: number; readonly ballot: CarriedVoterState }
   | { readonly kind: "configured"; readonly config: MembershipConfig }
-  /** What the witness is to know of the configuration that this node has. */
+  /** The excerpt for the witness of the revision that this node has. */
   | { readonly kind: "witness-note"; readonly note: WitnessNote }
-  /** How this host learns whom it reaches on which network. */
+  /** How this host observes each network. */
   | { readonly kind: "observes"; readonly observes: readonly Observed[] }
-  /** What is wrong with our own sockets; null when nothing is. */
+  /** A fault of this node's sockets. Null when there is none. */
   | { readonly kind: "own-problem"; readonly problem: Reason | null }
   | { readonly kind: "leave" };
 
@@ -57,7 +57,7 @@ export interface StartOptions {
   readonly nowUs: number;
 }
 
-/** The state of a process that knows nothing yet, its incarnation to be persisted, a first heartbeat to send. */
+/** Creates the state of a new process, with the effects that persist its incarnation and send a first heartbeat. */
 export function startMembership(options: StartOptions): Stepped<MembershipState, MembershipEffect> {
   const { self, bootId, incarnation, config, nowUs } = options;
   const empty: MembershipState = {
@@ -94,7 +94,9 @@ export function startMembership(options: StartOptions): Stepped<MembershipState,
   return stepped(turn);
 }
 
-/** One input. Effects are in the order in which they must be done: persist, send, act. */
+/**
+ * One step of the membership core. The effects are in the order in which they must be carried out: persist, send, act.
+ */
 export function stepMembership(
   state: MembershipState,
   input: MembershipInput,
@@ -107,7 +109,7 @@ export function stepMembership(
 
 function stepped({ state, nowUs, effects, reasons }: Turn): Stepped<MembershipState, MembershipEffect> {
   const { health, waitingVoterState, config } = state;
-  // A ballot that waits for the send budget came after the tick was agreed on.
+  // A voter state that waits for the send budget may have arrived after the next tick was scheduled.
   const wakeAtUs = waitingVoterState === null ? health.nextTickUs : nowUs + config.timing.refillUs;
   return { state, effects, reasons, wakeAtUs };
 }
@@ -151,7 +153,7 @@ function take(turn: Turn, input: MembershipInput): void {
   }
 }
 
-/** What came in moves limits away, and the agreed look at the clock with them: an idle process is not woken for it. */
+/** A heartbeat postpones timeouts, so the next tick is postponed with them to avoid waking an idle process. */
 function lookLater({ state }: Turn): void {
   const laterUs = nextTickUs(state, state.health.lastTickUs);
   if (laterUs > state.health.nextTickUs) state.health = { ...state.health, nextTickUs: laterUs };
@@ -176,7 +178,9 @@ function onTick(turn: Turn): void {
   state.health = { ...health, nextTickUs: nextTickUs(state, nowUs) };
 }
 
-/** Another machine with our id that has not contradicted us for 60 T is gone. */
+/**
+ * Clears the duplicate-id problem 60 T after the incarnation was last raised, when the other host is presumably gone.
+ */
 function forgetOld({ state, nowUs }: Turn): void {
   const newest = state.lifts.at(-1);
   if (newest === undefined || nowUs - newest <= state.config.timing.memoryUs) return;
@@ -189,7 +193,9 @@ function onRefused({ state, nowUs }: Turn, node: NodeId, code: string): void {
   if (peer !== undefined) replacePeer(state, { ...peer, refused: { code, atUs: nowUs } });
 }
 
-/** Peers that stay keep all that is known of them; a ring that is new to a peer starts unheard. */
+/**
+ * Applies a configuration. Remaining peers keep their state, and a ring that is new for a peer starts as never heard.
+ */
 function onConfigured(turn: Turn, config: MembershipConfig): void {
   const { state, nowUs } = turn;
   state.peers = config.peers.map(({ node, rings }): PeerRecord => {
@@ -212,7 +218,10 @@ function onConfigured(turn: Turn, config: MembershipConfig): void {
   publish(turn);
 }
 
-/** With a shorter token: peers go on at the old pace until they have it too, and that is no silence yet. */
+/**
+ * Discounts silence when the token gets shorter, because peers keep the old heartbeat interval until they have the new
+ * token.
+ */
 function withoutOldSilence({ config: before, health }: MembershipState, config: MembershipConfig): OwnHealth {
   if (config.timing.tokenUs >= before.timing.tokenUs) return health;
   return { ...health, blindUs: health.blindUs + before.timing.suspectUs - config.timing.suspectUs };
@@ -253,7 +262,7 @@ function evaluateEach(turn: Turn): void {
   for (const { node } of turn.state.peers) evaluateOne(turn, node);
 }
 
-/** Losses remembered per peer: enough to tell flapping from an accident. */
+/** How many losses are remembered per peer, which is enough to distinguish flapping from a single outage. */
 const LOSSES_MAX = 16;
 
 function evaluateOne(turn: Turn, node: NodeId): void {
@@ -324,7 +333,7 @@ function evaluateState({ state, nowUs, effects, reasons }: Turn, peer: PeerRecor
   };
 }
 
-/** Tells the other services at once what is news, and everything again each T. */
+/** Publishes the membership status at once when it has changed, and otherwise every T. */
 function publishNews(turn: Turn, only?: NodeId): void {
   const { state, nowUs, effects } = turn;
   const due = nowUs - state.lastPublishedUs >= state.config.timing.publishUs;

@@ -1,34 +1,39 @@
 import { calmUsOf, heartbeatUsOf, staleUsOf } from "@quorate/contracts";
 
-/** Every duration of failure detection follows from the token; microseconds throughout. */
+/** The durations of failure detection in microseconds, all derived from the token. */
 export interface Timing {
   /** T. */
   readonly tokenUs: number;
-  /** Between two heartbeats: T/10. */
+  /** The heartbeat interval: T/10. */
   readonly heartbeatUs: number;
-  /** Between two ballots of our evaluator while all is calm: T/4. */
+  /** The interval between the evaluator's voter states while the cluster is at rest: T/4. */
   readonly calmUs: number;
-  /** A look at the clock that comes later than this, T/20, was late; two never come closer together. */
+  /** The minimum interval between scheduled ticks, and the delay beyond which a tick counts as late: T/20. */
   readonly tickUs: number;
-  /** Between two looks at the clock when no limit is near: 0.3 T, so that they fall on heartbeats. See `nextTickUs`. */
+  /**
+   * The interval between ticks when no timeout is near: 0.3 T, so that they coincide with heartbeats. See `nextTickUs`.
+   */
   readonly lookUs: number;
-  /** Silence after which a peer is suspect: 0.6 T, six heartbeats; a process that restarts is back sooner. */
+  /** The silence after which a peer is suspect: 0.6 T, or six heartbeats. A restarting process is back sooner. */
   readonly suspectUs: number;
-  /** Silence after which a peer has failed: T. */
+  /** The silence after which a peer has failed: T. */
   readonly deadUs: number;
-  /** For so long hosts must have been apart on a network before it counts: 0.3 T, more than a calm pace. */
+  /** How long a partition of a network must last before it counts: 0.3 T, more than the heartbeat interval at rest. */
   readonly partedUs: number;
   /** A local message older than this is dropped: T/5. */
   readonly staleUs: number;
-  /** Between two complete statements to the other services of the node when nothing changed: T. */
+  /** The interval at which an unchanged membership status is published: T. */
   readonly publishUs: number;
-  /** Between two heartbeats out of turn, see `SEND_BURST`: T/40, at most 25 ms, as ballots may go by a shorter token. */
+  /**
+   * The time in which the send budget (`SEND_BURST`) regains one heartbeat: T/40. It is at most 25 ms, because the
+   * evaluator may be using a shorter token.
+   */
   readonly refillUs: number;
-  /** How far back flapping and lifted incarnations are counted: 60 T. */
+  /** How long flapping and raised incarnations are remembered: 60 T. */
   readonly memoryUs: number;
 }
 
-/** Heartbeats that may go out in one burst; bounds what a mad local service can make us send. */
+/** The most heartbeats in one burst. It limits what a misbehaving local service can make this one send. */
 export const SEND_BURST = 10;
 
 const REFILL_MOST_US = 25_000;

@@ -2,13 +2,13 @@ import type { HeardMessage, NodeId, PeerState, PeersMessage, Reason } from "@quo
 import type { Heartbeat } from "./heartbeat.ts";
 import type { CounterName, MembershipState, PeerRecord } from "./state.ts";
 
-/** What the shell has to do, in this order. */
+/** What the shell must do, in the order given. */
 export type MembershipEffect =
-  /** Make durable before anything after it in the list is done. */
+  /** The incarnation must be stored before any later effect is carried out. */
   | { readonly kind: "persist"; readonly incarnation: number }
-  /** Seal once per ring, send to every peer on it. */
+  /** The heartbeat is sealed and sent to every peer on every ring. */
   | { readonly kind: "send"; readonly heartbeat: Heartbeat }
-  /** Seal one probe for this network, and send it to these addresses there. */
+  /** One probe is sealed for this network and sent to these addresses on it. */
   | { readonly kind: "probe"; readonly device: string; readonly addresses: readonly string[] }
   | { readonly kind: "publish-heard"; readonly message: HeardMessage }
   | { readonly kind: "publish-peers"; readonly message: PeersMessage }
@@ -19,7 +19,7 @@ export type MembershipEffect =
       readonly new: PeerState;
       readonly reason: Reason;
     }
-  /** A link began or ceased to carry both ways. */
+  /** A link has started or stopped working in both directions. */
   | {
       readonly kind: "link-changed";
       readonly node: NodeId;
@@ -27,7 +27,7 @@ export type MembershipEffect =
       readonly up: boolean;
       readonly reason: Reason;
     }
-  /** The groups that reach each other on a network; null: nobody is apart there. */
+  /** The partition of a network has changed. Null stands for no partition. */
   | {
       readonly kind: "reach-changed";
       readonly device: string;
@@ -35,15 +35,18 @@ export type MembershipEffect =
       readonly new: string | null;
       readonly reason: Reason;
     }
-  /** The peer is back after an outage: its half-dead TCP routes only delay the bus. */
+  /** The peer is back after an outage. Its stale TCP routes must be reset, because they only delay the bus. */
   | { readonly kind: "break-route"; readonly node: NodeId };
 
-/** A step's own copy of the state and its counters. What the other fields hold is shared: replaced, never changed. */
+/**
+ * A step's shallow copy of the state, with its own counters. The values of other fields are shared and must not be
+ * mutated.
+ */
 export type Draft = { -readonly [Key in keyof MembershipState]: MembershipState[Key] } & {
   readonly counters: Record<CounterName, number>;
 };
 
-/** One step in the making: the state to be, and what comes of it. */
+/** The context of one step: the next state, and the effects and reasons collected so far. */
 export interface Turn {
   readonly state: Draft;
   readonly nowUs: number;

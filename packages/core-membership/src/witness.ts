@@ -2,12 +2,13 @@ import { compareConfigRefs } from "@quorate/contracts";
 import type { WitnessNote } from "./heartbeat.ts";
 import type { MembershipState } from "./state.ts";
 
-/** For so long the other hosts come first, in tokens. */
+/** How long the witness's excerpt is held back for hosts that lack the revision, in tokens. */
 const HOSTS_FIRST_TOKENS = 5;
 
 /**
- * What goes to the witness with the next heartbeat. Its word makes a configuration committed, and a host that lacks that can't
- * lead: so the witness hears of it when those who are there have it. One that cannot take it is not waited for for long.
+ * The excerpt to send to the witness with the next heartbeat, if any. The witness's vote can commit a revision, and a
+ * host that lacks a committed revision cannot become master. So the witness gets it only once all joined hosts have it,
+ * or after a timeout in case one of them cannot store it.
  */
 export function noteForWitness(state: MembershipState, nowUs: number): WitnessNote | null {
   const { witnessNote, config, peers } = state;

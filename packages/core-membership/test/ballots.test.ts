@@ -3,8 +3,8 @@ import { describe, expect, it } from "vitest";
 import { stepMembership } from "../src/index.ts";
 import { voterStateOf, T, TICK, World } from "./world.ts";
 
-describe("ballots out", () => {
-  it("leave at once in a heartbeat, each one once", () => {
+describe("outgoing voter states", () => {
+  it("are sent at once in a heartbeat, each only once", () => {
     const world = new World([1, 2]);
     world.run(T);
     const voterState = voterStateOf(1, world.nowUs);
@@ -19,7 +19,7 @@ describe("ballots out", () => {
     expect(world.wire.filter((sent) => sent.heartbeat.ballot !== null).length).toBe(1);
   });
 
-  it("clock the heartbeats: ten a token, all with a ballot", () => {
+  it("trigger the heartbeats: ten per token, each with a voter state", () => {
     const world = new World([1, 2], [0], true);
     world.run(3 * T);
     const from = world.wire.length;
@@ -29,7 +29,7 @@ describe("ballots out", () => {
     expect(sent.every((candidate) => candidate.heartbeat.ballot !== null)).toBe(true);
   });
 
-  it("missing, heartbeats go on by our own clock without one", () => {
+  it("are not needed for heartbeats, which continue by the node's own clock", () => {
     const world = new World([1, 2]);
     world.run(3 * T);
     const from = world.wire.length;
@@ -39,7 +39,7 @@ describe("ballots out", () => {
     expect(sent.length).toBeLessThanOrEqual(105);
   });
 
-  it("older than T/5, of another node or another boot are dropped and counted", () => {
+  it("are dropped and counted when older than T/5, or from another node or boot", () => {
     const world = new World([1, 2]);
     world.run(T);
     const voterState = voterStateOf(1, world.nowUs);
@@ -52,7 +52,7 @@ describe("ballots out", () => {
     expect(world.effectsOf(2, "publish-heard")).toEqual([]);
   });
 
-  it("cannot make us flood the network, and the newest is not lost", () => {
+  it("cannot flood the network, and the newest is not lost", () => {
     const world = new World([1, 2]);
     world.run(T);
     const from = world.wire.length;
@@ -66,7 +66,7 @@ describe("ballots out", () => {
     expect(world.effectsOf(2, "publish-heard").at(-1)?.message.ballot.name.atUs).toBe(lastAtUs);
   });
 
-  it("carry what the evaluator has stored as the hint, kept when ballots cease", () => {
+  it("set the advertised revision, which stays when they stop", () => {
     const world = new World([1, 2]);
     const stored = { term: 3, version: 7, digest: "b".repeat(64) };
     world.input(1, {
@@ -80,8 +80,8 @@ describe("ballots out", () => {
   });
 });
 
-describe("ballots in", () => {
-  it("are passed on once, over two rings, doubled and reordered", () => {
+describe("incoming voter states", () => {
+  it("are passed on once, despite two rings, duplicates and reordering", () => {
     fc.assert(
       fc.property(fc.array(fc.nat({ max: 40 }), { minLength: 1, maxLength: 60 }), (order) => {
         const world = new World([1, 2], [0, 1]);
@@ -109,7 +109,7 @@ describe("ballots in", () => {
     );
   });
 
-  it("of another node or boot than the heartbeat's are refused", () => {
+  it("are refused when their node or boot differs from the heartbeat's", () => {
     const world = new World([1, 2, 3]);
     world.run(T);
     const sample = world.wire.filter((sent) => sent.from === 2).at(-1);
@@ -122,7 +122,7 @@ describe("ballots in", () => {
 });
 
 describe("leaving", () => {
-  it("is quiet while the evaluator goes on, and a goodbye when its ballots say so or there is none", () => {
+  it("sends a goodbye only when the evaluator reports that it is leaving, or is silent", () => {
     const world = new World([1, 2], [0], true);
     world.run(T);
     const { state } = world.host(1);

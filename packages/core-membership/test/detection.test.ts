@@ -10,7 +10,7 @@ describe("failure detection", () => {
     expect(world.seen(1, 2)).toEqual({ state: "joined", code: "heard-both-ways" });
   });
 
-  it("says suspect after 0.6 T of silence and failed after T", () => {
+  it("reports suspect after 0.6 T of silence and failed after T", () => {
     const world = new World([1, 2, 3]);
     world.run(T);
     world.kill(2);
@@ -38,7 +38,7 @@ describe("failure detection", () => {
     expect(codes.toSorted()).toEqual(["heartbeats-missing", "link-silent", "silent"]);
   });
 
-  it("says never-heard for a peer that is not there, after T", () => {
+  it("reports never-heard after T for a peer that is absent", () => {
     const world = new World([1, 2]);
     world.kill(2);
     const lonely = new World([7, 8]);
@@ -49,7 +49,7 @@ describe("failure detection", () => {
     expect(lonely.seen(7, 8)).toEqual({ state: "failed", code: "never-heard" });
   });
 
-  it("tells a one-way link from a dead peer, on both ends", () => {
+  it("distinguishes a one-way link from a dead peer, on both ends", () => {
     const world = new World([1, 2, 3]);
     world.run(T);
     world.cut(1, 2);
@@ -59,7 +59,7 @@ describe("failure detection", () => {
     expect(world.host(2).state.peers[0]?.reason.facts?.["heardBy"]).toBe("3");
   });
 
-  it("names the firewall where a host hears nobody and all hear it, as after `ufw enable`", () => {
+  it("points to the firewall when a host hears no peer but all hear it, as after `ufw enable`", () => {
     const world = new World([1, 2, 3]);
     world.run(T);
     world.cut(2, 1);
@@ -107,7 +107,7 @@ describe("failure detection", () => {
     expect(world.effectsOf(1, "break-route")).toEqual([]);
   });
 
-  it("has the dead route broken when a peer of the same boot is back after more than T, once", () => {
+  it("resets the dead route once when a peer of the same boot is back after more than T", () => {
     const world = new World([1, 2]);
     world.run(T);
     world.cut(1, 2);
@@ -121,7 +121,7 @@ describe("failure detection", () => {
     expect(world.effectsOf(2, "break-route")).toEqual([{ kind: "break-route", node: 1 }]);
   });
 
-  it("breaks no route of a peer that was rebooted", () => {
+  it("resets no route to a peer that has rebooted", () => {
     const world = new World([1, 2]);
     world.run(T);
     world.kill(2);
@@ -133,7 +133,7 @@ describe("failure detection", () => {
     expect(world.lastPeers(1).peers[0]?.bootId).toBe(bootOf(2, 1));
   });
 
-  it("breaks no route after an outage of less than T", () => {
+  it("resets no route after an outage of less than T", () => {
     const world = new World([1, 2]);
     world.run(T);
     world.cut(2, 1);
@@ -145,7 +145,7 @@ describe("failure detection", () => {
     expect(world.effectsOf(1, "break-route")).toEqual([]);
   });
 
-  it("takes nothing that another boot of the peer confirmed", () => {
+  it("ignores confirmations from another boot of the peer", () => {
     const world = new World([1, 2]);
     world.run(T);
     world.kill(2);
@@ -198,7 +198,7 @@ describe("failure detection", () => {
     expect(peer?.reason.facts?.["flaps"]).toBe(3);
   });
 
-  it("names refused datagrams and own faults in the reason", () => {
+  it("names refused datagrams and local faults in the reason", () => {
     const world = new World([1, 2]);
     world.kill(2);
     world.run(1.5 * T);
@@ -212,7 +212,7 @@ describe("failure detection", () => {
 });
 
 describe("own health", () => {
-  it("does not hold its own freeze against the peers", () => {
+  it("does not count its own freeze as silence of the peers", () => {
     const world = new World([1, 2, 3]);
     world.run(2 * T);
     const before = world.effectsOf(1, "peer-changed").length;
@@ -228,7 +228,7 @@ describe("own health", () => {
     expect(world.lastPeers(1).patience).toBe(1);
   });
 
-  it("a silence that patience did not hold against a peer is one all the same: joined since it ended", () => {
+  it("counts a peer as joined only from the end of a silence that stretched timeouts have tolerated", () => {
     const world = new World([1, 2, 3]);
     world.run(2 * T);
     world.freeze(1);
@@ -246,7 +246,7 @@ describe("own health", () => {
     expect(joinedSinceUs()).toBeGreaterThan(before + 1.5 * T);
   });
 
-  it("tells since when a peer is joined before the ballot that ends its silence", () => {
+  it("publishes since when a peer is joined before the voter state that ends its silence", () => {
     const world = new World([1, 2, 3], [0], true);
     world.run(2 * T);
     world.freeze(1);
@@ -272,7 +272,7 @@ describe("own health", () => {
     expect(told).toBeLessThan(heard);
   });
 
-  it("accuses nobody by what it was reading when it was stopped, nor by a new configuration before its tick", () => {
+  it("blames no peer when a datagram or a new configuration comes before the first tick after a freeze", () => {
     const world = new World([1, 2, 3]);
     world.run(2 * T);
     world.freeze(1);
@@ -281,14 +281,14 @@ describe("own health", () => {
     const [first] = world.host(1).queue.splice(0);
     if (first === undefined) throw new Error("nothing was sent to the frozen node");
     world.host(1).frozen = false;
-    // It was taken from the socket, its time read, and then the process stood still.
+    // The datagram was read from the socket and timestamped, and then the process stalled.
     world.input(1, first.input);
     world.input(1, { kind: "configured", config: configOf(1, [1, 2, 3]) });
     world.input(1, { kind: "own-problem", problem: null });
     expect(world.effectsOf(1, "peer-changed").length).toBe(before);
   });
 
-  it("stamps what it tells with the last tick, by which everything was read", () => {
+  it("stamps its status with the last tick, by which everything was read", () => {
     const world = new World([1, 2]);
     world.run(2 * T);
     world.freeze(1);
@@ -304,7 +304,7 @@ describe("own health", () => {
     expect(world.lastPeers(1).stampUs).toBe(world.nowUs);
   });
 
-  it("does not say that it heard just now what waited in its socket while it stood still", () => {
+  it("does not report a datagram as fresh that waited in its socket during a stall", () => {
     const world = new World([1, 2]);
     world.run(2 * T);
     world.freeze(1);
@@ -327,7 +327,7 @@ describe("own health", () => {
     expect(world.seen(1, 2).state).toBe("joined");
   });
 
-  it("still finds a peer dead that died during the freeze, within the capped patience", () => {
+  it("still detects a peer that died during the freeze, within the capped timeout", () => {
     const world = new World([1, 2, 3]);
     world.run(2 * T);
     world.freeze(1);
@@ -353,7 +353,7 @@ describe("configuration at run time", () => {
     expect(world.lastPeers(1).peers.map((peer) => peer.node)).toEqual([2, 4]);
   });
 
-  it("forgives the silence of a longer token, and does not raise the dead", () => {
+  it("discounts silence when the token gets shorter, but does not revive a failed peer", () => {
     const world = new World([1, 2, 3]);
     world.run(3 * T);
     world.kill(2);
@@ -364,7 +364,7 @@ describe("configuration at run time", () => {
     expect(world.seen(1, 3).state).toBe("joined");
   });
 
-  it("publishes once a token, and at once on change", () => {
+  it("publishes once per token, and at once on a change", () => {
     const world = new World([1, 2]);
     world.run(T);
     const quiet = world.effectsOf(1, "publish-peers").length;

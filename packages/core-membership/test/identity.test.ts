@@ -33,7 +33,7 @@ describe("incarnation", () => {
     expect(world.host(1).state.counters.refused_stale_incarnation).toBe(recorded.length);
   });
 
-  it("never lets a recording of before its own restart make a peer joined", () => {
+  it("never lets a replay from before its own restart make a peer joined", () => {
     const world = new World([1, 2]);
     world.run(T);
     const recorded = world.wire.filter((sent) => sent.from === 2);
@@ -51,7 +51,7 @@ describe("incarnation", () => {
     expect(world.seen(1, 2).state).toBe("joined");
   });
 
-  it("lifts its own when the state was lost and the clock went back", () => {
+  it("is raised when the state was lost and the clock went back", () => {
     const world = new World([1, 2, 3]);
     world.run(T);
     world.kill(2);
@@ -64,7 +64,7 @@ describe("incarnation", () => {
     expect(world.host(2).persisted).toBe(world.host(2).state.incarnation);
   });
 
-  it("is heard by peers that know different earlier lives of it", () => {
+  it("is accepted by peers that know different earlier incarnations of the node", () => {
     const world = new World([1, 2, 3]);
     world.run(T);
     world.kill(2);
@@ -73,7 +73,7 @@ describe("incarnation", () => {
     world.run(5 * T);
     world.kill(2);
     world.heal();
-    // Node 1, which missed the last life, is the first to say what it knows.
+    // Node 1, which missed the last incarnation, is the first to report the one that it knows.
     world.cut(3, 2);
     world.start(2, { lose: true, wallClockMs: 5, boot: 7 });
     world.run(2 * T);
@@ -82,7 +82,7 @@ describe("incarnation", () => {
     expect(world.seen(3, 2).state).toBe("joined");
   });
 
-  it("stops lifting and names the trouble when another machine uses its id", () => {
+  it("stops being raised, and the problem is reported, when another host uses the same node id", () => {
     const world = new World([1, 2]);
     world.run(T);
     const { state } = world.host(1);
@@ -112,7 +112,7 @@ describe("incarnation", () => {
 });
 
 describe("replays", () => {
-  it("accepts every counter at most once, and whatever is in order", () => {
+  it("accepts every counter at most once, and every one that arrives in order", () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 400 }), { maxLength: 500 }), (counters) => {
         const seen = new Set<number>();
@@ -130,13 +130,13 @@ describe("replays", () => {
     );
   });
 
-  it("refuses what is no counter", () => {
+  it("refuses an invalid counter", () => {
     for (const counter of [0, -1, 1.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 60]) {
       expect(isFresh(EMPTY_WINDOW, counter)).toBe(false);
     }
   });
 
-  it("measures the loss of the last hundred", () => {
+  it("measures the loss over the last hundred datagrams", () => {
     let window = EMPTY_WINDOW;
     for (let counter = 1; counter <= 300; counter += 1) {
       if (counter % 4 !== 0) window = accept(window, counter);
@@ -145,7 +145,7 @@ describe("replays", () => {
     expect(lossPercent(accept(EMPTY_WINDOW, 77_777))).toBe(0);
   });
 
-  it("counts the loss of any pattern of the last hundred", () => {
+  it("counts any pattern of loss in the last hundred datagrams", () => {
     fc.assert(
       fc.property(fc.array(fc.boolean(), { minLength: 1, maxLength: 200 }), (arrives) => {
         let window = accept(EMPTY_WINDOW, 1);
@@ -157,7 +157,7 @@ describe("replays", () => {
     );
   });
 
-  it("refuses a doubled datagram, on the same ring and its copy of another", () => {
+  it("refuses a duplicated datagram on the same ring, and its copy on another", () => {
     const world = new World([1, 2], [0, 1]);
     world.run(T);
     const { state } = world.host(1);
@@ -178,7 +178,7 @@ describe("replays", () => {
 });
 
 describe("goodbye", () => {
-  it("is heard at once and not undone by what comes late", () => {
+  it("takes effect at once and is not undone by late datagrams", () => {
     const world = new World([1, 2]);
     world.run(T);
     const recorded = world.wire.filter((sent) => sent.from === 2);

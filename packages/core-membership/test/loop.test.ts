@@ -4,10 +4,10 @@ import { type Heartbeat, type MembershipInput, MembershipLoop, type MembershipWo
 import { voterStateOf, bootOf, configOf, T } from "./world.ts";
 
 let nowUs: number;
-/** Who waits until the sockets have been read. */
+/** The callbacks that wait for the sockets to be read. */
 let reading: ((untilUs: number) => void)[];
 
-/** A loop, what its core was given, its newest heartbeat, and its timer. */
+/** A loop with the inputs of its core, its newest heartbeat, and its timer. */
 class Member {
   readonly given: { nowUs: number; input: MembershipInput }[] = [];
   readonly loop: MembershipLoop;
@@ -66,7 +66,7 @@ beforeEach(() => {
   reading = [];
 });
 
-it("looks at the clock by the time until which its sockets were read", () => {
+it("ticks with the time up to which its sockets were read", () => {
   const one = new Member(1);
   const readUntilUs = nowUs + T / 10;
   nowUs += 3 * T;
@@ -76,7 +76,7 @@ it("looks at the clock by the time until which its sockets were read", () => {
   expect(one.ticks).toEqual([readUntilUs]);
 });
 
-it("looks along when its ballot has left, once for many", () => {
+it("ticks after sending a voter state, once for several", () => {
   const one = new Member(1);
   nowUs += T / 20;
   one.vote();
@@ -89,7 +89,7 @@ it("looks along when its ballot has left, once for many", () => {
   expect(reading).toHaveLength(1);
 });
 
-it("needs no wake of its own between calm ballots", () => {
+it("needs no timer wake-up between voter states at rest", () => {
   const [master, follower] = [new Member(1), new Member(2)];
   const thenRead = (act: () => void) => {
     act();
@@ -110,14 +110,14 @@ it("needs no wake of its own between calm ballots", () => {
   expect(wokenAtUs.filter((atUs) => atUs > nowUs - 3 * T)).toEqual([]);
 });
 
-it("reads its sockets before it judges by a new token", () => {
+it("reads its sockets before it applies the timeouts of a new token", () => {
   const one = new Member(1);
   one.loop.configure({ ...configOf(1, [1, 2]), timing: { ...configOf(1, [1, 2]).timing, tokenUs: T / 2 } });
   expect(one.ticks).toEqual([]);
   expect(reading).toHaveLength(1);
 });
 
-it("looks at no clock any more once it has said goodbye", () => {
+it("stops ticking once it has left", () => {
   const one = new Member(1);
   one.wake();
   one.loop.leave();

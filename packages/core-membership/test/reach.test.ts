@@ -1,7 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { configOf, PROBES, T, World } from "./world.ts";
 
-/** Ring 0 or none runs over the interface of the cluster address; another joins the hosts whatever happens there. */
+/**
+ * `way` is ring 0 or probes on the interface of the cluster address. Another ring keeps the hosts joined whatever
+ * happens there.
+ */
 function settled(way: number, silent: readonly number[] = [], nodes = [1, 2, 3]): World {
   const world = new World(nodes, way === PROBES ? [0] : [0, 1], true);
   const device = "vmbr0";
@@ -22,7 +25,7 @@ function networkOf(world: World, node: number) {
 describe.each([
   { by: "the ring there", way: 0 },
   { by: "probes", way: PROBES },
-])("who reaches whom on the network of the cluster address, by $by", ({ way }) => {
+])("reach on the network of the cluster address, by $by", ({ way }) => {
   const cutPort = (world: World, node: number, ways: readonly ("in" | "out")[]) => {
     for (const other of world.nodes) {
       if (ways.includes("out")) world.cut(node, other, way);
@@ -30,7 +33,7 @@ describe.each([
     }
   };
 
-  it("is known to everybody", () => {
+  it("is known to every node", () => {
     const world = settled(way);
     for (const node of world.nodes)
       expect(networkOf(world, node)).toEqual({
@@ -43,7 +46,7 @@ describe.each([
     expect(world.effectsOf(1, "reach-changed")).toEqual([]);
   });
 
-  it("parts one host of twelve", () => {
+  it("detects that one host of twelve is cut off", () => {
     const others = [1, 2, 3, 4, 5, 6, 8, 9, 10, 11, 12];
     const world = settled(way, [], others.toSpliced(6, 0, 7));
     cutPort(world, 7, ["in"]);
@@ -70,7 +73,7 @@ describe.each([
     },
   );
 
-  it("never takes two hosts for a side of their own while all notice one after the other that the switch is gone", () => {
+  it("never takes two hosts for a group while the hosts notice a dead switch one after the other", () => {
     const world = settled(way);
     for (const node of world.nodes) cutPort(world, node, ["in", "out"]);
     world.run(4 * T);
@@ -78,7 +81,7 @@ describe.each([
       expect(world.effectsOf(node, "reach-changed").map((effect) => effect.new)).toEqual(["1 | 2 | 3"]);
   });
 
-  it("leaves hosts that are gone out of it", () => {
+  it("leaves out hosts that are gone", () => {
     const world = settled(way);
     world.kill(3);
     world.run(3 * T);
@@ -86,7 +89,7 @@ describe.each([
     expect(world.effectsOf(1, "reach-changed")).toEqual([]);
   });
 
-  it("calls unknown, never out of reach, who says nothing of it, as the released version does", () => {
+  it("is unknown, and never unreachable, for a host that does not report it, as in an earlier release", () => {
     const world = settled(way, [3]);
     cutPort(world, 3, ["in", "out"]);
     world.run(3 * T);
@@ -94,7 +97,7 @@ describe.each([
     expect(networkOf(world, 3)).toMatchObject({ sides: [], unknown: [1, 2, 3] });
   });
 
-  it("reaches through a third where only two do not hear each other", () => {
+  it("connects two hosts that do not hear each other through a third", () => {
     const world = settled(way);
     world.cut(1, 2, way);
     world.run(3 * T);
@@ -102,7 +105,7 @@ describe.each([
   });
 });
 
-describe("who reaches whom on a bridge of virtual machines", () => {
+describe("reach on a bridge of VMs", () => {
   const world = (isCut: boolean) => {
     const device = "vmbr1";
     const made = new World([1, 2, 3], [0], true);
@@ -116,7 +119,7 @@ describe("who reaches whom on a bridge of virtual machines", () => {
     return made;
   };
 
-  it("is told from when they did: one that leads to no other host is no fault", () => {
+  it("is reported only once two hosts have reached each other, because a host-local bridge is not a fault", () => {
     const apart = world(true);
     expect(networkOf(apart, 1)).toMatchObject({ sides: [], unknown: [1, 2, 3] });
     expect(apart.effectsOf(1, "reach-changed")).toEqual([]);
@@ -125,7 +128,7 @@ describe("who reaches whom on a bridge of virtual machines", () => {
     expect(networkOf(apart, 1).sides).toEqual([[1, 2, 3]]);
   });
 
-  it("is told when nobody reaches anybody any more", () => {
+  it("is reported when no host reaches another any more", () => {
     const joined = world(false);
     expect(networkOf(joined, 1).sides).toEqual([[1, 2, 3]]);
     for (const node of joined.nodes) for (const other of joined.nodes) joined.cut(node, other, PROBES);

@@ -21,7 +21,7 @@ const act = fc.oneof(
 );
 
 describe("random schedules", () => {
-  it("never join a dead peer, never pass a ballot twice, and converge when the faults are over", () => {
+  it("never join a dead peer, never pass on a voter state twice, and converge when the faults are over", () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(act, fc.integer({ min: 1, max: 40 })), { maxLength: 25 }), (schedule) => {
         const world = new World(nodes, [0, 1], true);

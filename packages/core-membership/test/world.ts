@@ -84,7 +84,7 @@ interface Host {
   nextTickUs: number;
 }
 
-/** What stands for a ring where probes go. */
+/** The ring number that stands for the network of the probes. */
 export const PROBES = 8;
 
 export class World {
@@ -103,7 +103,7 @@ export class World {
     for (const node of nodes) this.start(node);
   }
 
-  /** Starts, or restarts, the process of a node; `lose` forgets what it persisted. */
+  /** Starts or restarts a node's process. With `lose`, its persisted incarnation is lost. */
   start(node: NodeId, options: { wallClockMs?: number; lose?: boolean; boot?: number } = {}): void {
     const persisted = options.lose === true ? null : (this.hosts.get(node)?.persisted ?? null);
     const wallClockMs = options.wallClockMs ?? this.nowUs / 1000;
@@ -142,7 +142,7 @@ export class World {
     this.host(node).frozen = true;
   }
 
-  /** The timer comes first, then what waited at the socket: as in a real event loop. */
+  /** Thaws a node. As in a real event loop, the timer fires before the waiting datagrams are read. */
   thaw(node: NodeId): void {
     const host = this.host(node);
     host.frozen = false;
@@ -210,7 +210,7 @@ export class World {
     }
   }
 
-  /** Node 3 listens at fe80::3 on every interface. */
+  /** Delivers a probe. Node N listens at fe80::N on every interface. */
   #probe(node: NodeId, host: Host, effect: Extract<MembershipEffect, { kind: "probe" }>): void {
     const counter = (host.counters.get(PROBES) ?? 0) + 1;
     host.counters.set(PROBES, counter);

@@ -2,9 +2,9 @@ import { type VoterState, compareConfigRefs, type Reason } from "@quorate/contra
 import { type QuorumState, remember } from "./state.ts";
 
 /**
- * A node that lost its state may have voted for anybody. It gets its vote back from a configuration that was
- * committed without it, after the loss, by a master that it hears: every voter of that commit stood in the
- * master's term by then, so no earlier vote of this node can still make somebody master.
+ * Gives an amnesic node its vote back when that is safe. The node may have voted for any candidate before it lost its
+ * state, so it waits until the master that it follows has committed a newer version without it, after the loss. Every
+ * voter of that commit was in the master's term by then, so no forgotten vote of this node can still elect a master.
  */
 export function considerReadmission(state: QuorumState, voterState: VoterState): Reason | null {
   const { durable } = state;
@@ -15,7 +15,7 @@ export function considerReadmission(state: QuorumState, voterState: VoterState):
     voterState.term !== durable.term
   )
     return null;
-  // A ballot from before the loss proves nothing: it must answer one that this process has sent.
+  // A voter state from before the loss proves nothing, so it must echo one that this process has sent.
   const echo = voterState.echoes.find((entry) => entry.node === durable.node)?.received;
   if (echo?.bootId !== state.bootId || echo.atUs < state.startedAtUs) return null;
   const { committed } = voterState;

@@ -15,14 +15,14 @@ import {
 import { whyNotAlone } from "./two-hosts.ts";
 import { publishFirstView } from "./view.ts";
 
-/** A peer unheard for this many heartbeats does not count as present when standing or ranking. */
+/** A peer that has been silent for this many heartbeats does not count as present in an election. */
 const FRESH_HEARTBEATS = 5;
 const CANDIDACY_HEARTBEATS = 3;
-/** A disk that takes longer than this to take a vote costs the candidacy. */
+/** A candidacy is extended by at most this long for the time that the disk takes to persist the vote. */
 const SLOW_DISK_HEARTBEATS = 5;
-/** Whoever cannot serve well stands this much later than everybody who can: a last resort. */
+/** An ineligible node stands this much later than an eligible one, as a last resort. */
 const LAST_RESORT_HEARTBEATS = 10;
-/** Others leave a named successor this much room. */
+/** Other nodes give a named successor this head start. */
 const SUCCESSOR_HEARTBEATS = 3;
 
 export function freshPeer(state: QuorumState, node: NodeId, nowUs: number): PeerRecord | null {
@@ -31,12 +31,12 @@ export function freshPeer(state: QuorumState, node: NodeId, nowUs: number): Peer
   return nowUs - peer.receivedAtUs <= FRESH_HEARTBEATS * promiseTiming(state).heartbeatUs ? peer : null;
 }
 
-/** Whether this node may vote at all. */
+/** Whether this node may vote for any candidate now. */
 export function mayVote(state: QuorumState, nowUs: number): boolean {
   return !state.durable.amnesic && nowUs >= state.silentUntilUs && !state.resuming;
 }
 
-/** This node's own fitness to be master, as it tells its peers. */
+/** Whether this node is eligible to be master, as it reports in its voter state. */
 export function ownAbility(state: QuorumState, nowUs: number): VoterState["able"] {
   const { report, trouble } = state;
   if (trouble !== null) return { ok: false, code: trouble.code, message: trouble.message };
@@ -53,12 +53,12 @@ export function ownAbility(state: QuorumState, nowUs: number): VoterState["able"
   return apart === null ? report.able : notReached(apart);
 }
 
-/** Whether the disk has lost a configuration that this node promised to have: as master it could commit no change. */
+/** Whether the disk has lost a revision that this node reported as stored. As master it could then commit no change. */
 export function isConfigStoreBehind({ register, durable }: QuorumState): boolean {
   return register !== null && compareConfigRefs(register, durable.stored) < 0;
 }
 
-/** Inabilities that most likely are everybody's: whoever was tried once is not tried again for them. */
+/** Causes of ineligibility that probably affect every node, so no node is tried twice for them. */
 const SHARED_INABILITIES: readonly string[] = [
   "SERVICE_FAILED",
   "SERVICE_SLOW",
@@ -69,7 +69,10 @@ const SHARED_INABILITIES: readonly string[] = [
   "CPU_SHORT",
 ];
 
-/** Of the address's network: a host knows them whether it has the role or not, so one that says nothing of them has none. */
+/**
+ * Faults of the cluster address's network. A host detects these whether or not it is master, so a host that reports
+ * none has none.
+ */
 const OF_THE_NETWORK: readonly string[] = [
   "INTERFACE_MISSING",
   "NO_CARRIER",
@@ -77,7 +80,7 @@ const OF_THE_NETWORK: readonly string[] = [
   "WITNESS_SILENT",
 ];
 
-/** Others that cost nobody the role for good, and that somebody may lead with when all have one. */
+/** Further causes that do not bar a node: when no node is eligible, one with such a cause may still become master. */
 const LAST_RESORTS = [...OF_THE_NETWORK, "SERVICE_STOPPING", "NODE_STOPPING", DRAINED];
 
 export function isOfTheNetwork(code: string): boolean {
@@ -89,15 +92,16 @@ export function isSharedInability(code: string): boolean {
 }
 
 /**
- * Better a degraded master than none: one that cannot hold the address still cares for machines, and takes the
- * corrected configuration where no host has the interface that the running one names. Its gate is of no use to it,
- * so nothing is risked; who can serve has a token's start, and is handed the role as soon as there is one.
+ * Whether a node that is ineligible for this cause may still stand. A degraded master is better than none: one that
+ * cannot hold the address still manages VMs, and can commit a corrected configuration when no host has the configured
+ * interface. That risks nothing, because it makes no use of its gate. Eligible nodes have a head start of one token,
+ * and the master hands over as soon as one appears.
  */
 function isLastResort(code: string): boolean {
   return isSharedInability(code) || LAST_RESORTS.includes(code);
 }
 
-/** Why this node may not stand now, or null when it may (its rank's delay apart). */
+/** Why this node may not stand now, or null when it may. The delay for its rank is not considered here. */
 function obstacle(state: QuorumState, nowUs: number): Reason | null {
   const { durable } = state;
   const own = votersEntry(durable.voters, durable.node);
@@ -155,20 +159,22 @@ function obstacle(state: QuorumState, nowUs: number): Reason | null {
   return null;
 }
 
-/** Whom the master that this node followed has named when it released its term. */
+/** The successor that the followed master named when it released its term. */
 function namedSuccessor(state: QuorumState): NodeId | null {
   const { follows, term } = state.durable;
   const released = follows === null ? null : state.peers.get(follows)?.ballot.released;
   return released != null && released.term >= term ? released.successor : null;
 }
 
-/** As a fact: the old master released its term in favour of that node. */
+/** The `releasedBy` fact for a reason, if the previous master released its term in favour of `successor`. */
 function releasedFor(state: QuorumState, successor: NodeId): { releasedBy?: NodeId } {
   const { follows } = state.durable;
   return follows !== null && namedSuccessor(state) === successor ? { releasedBy: follows } : {};
 }
 
-/** Who is present and ranks before this node: able ones first, then members of the view, then by prio and id. */
+/**
+ * The present nodes that rank before this one: eligible nodes first, then members of the view, then by priority and id.
+ */
 function nodesAhead(state: QuorumState, nowUs: number): NodeId[] {
   const { durable } = state;
   const rankOf = (node: NodeId, bootId: string | undefined, able: boolean) => {
@@ -193,8 +199,9 @@ function nodesAhead(state: QuorumState, nowUs: number): NodeId[] {
 }
 
 /**
- * How long to wait after becoming eligible: one heartbeat for each node that is present, able and ranks higher.
- * A delay, never a condition: whatever the others do, this node's turn comes.
+ * How long this node waits once it may stand: one heartbeat for each present node that ranks higher, and more if it is
+ * ineligible or another node is the named successor. Rank only delays a node and never bars it, so some node always
+ * stands.
  */
 function standDelayUs(state: QuorumState, nowUs: number): number {
   const named = namedSuccessor(state);
@@ -205,8 +212,9 @@ function standDelayUs(state: QuorumState, nowUs: number): number {
 }
 
 /**
- * Whether this node is about to stand and `rival` ranks behind it: then it does not help the rival, or both would
- * stand and neither win. Only for its first turn: one that nobody hears must not keep others from winning.
+ * Whether this node is about to stand and `rival` does not rank before it. It then refuses the rival's pre-vote, or
+ * both would stand and neither would win. This holds only for its first attempt, so that a node that no peer hears
+ * cannot block elections.
  */
 function isOwnTurn(state: QuorumState, rival: NodeId, nowUs: number): boolean {
   const { eligibleSinceUs } = state;
@@ -215,19 +223,22 @@ function isOwnTurn(state: QuorumState, rival: NodeId, nowUs: number): boolean {
   return nowUs < eligibleSinceUs + standDelayUs(state, nowUs) + turnUs;
 }
 
-/** Gives up a candidacy that has had its time. Comes before any vote is counted: a thawed candidate is late. */
+/**
+ * Abandons a candidacy that has timed out. This runs before votes are counted, so a candidate that was frozen cannot
+ * win late.
+ */
 export function expireCandidacy(state: QuorumState, nowUs: number): Reason[] {
   const { candidacy } = state;
   if (candidacy === null || state.wonTerm !== null) return [];
   const { heartbeatUs } = promiseTiming(state);
-  // Its time runs from when the others could first hear of it: writing the vote down may have taken long.
+  // The timeout runs from when the peers could first hear the request, because persisting the vote may have been slow.
   const { askedAtUs = Math.min(nowUs, candidacy.sinceUs + SLOW_DISK_HEARTBEATS * heartbeatUs) } = candidacy;
   state.candidacy = { ...candidacy, askedAtUs };
   const endUs = askedAtUs + CANDIDACY_HEARTBEATS * heartbeatUs;
   return nowUs >= endUs ? [abandon(state, nowUs)] : [];
 }
 
-/** Moves an election on by the clock: becoming eligible, asking, standing. */
+/** Advances an election with time: this node waits for its rank's delay, asks for pre-votes, and then stands. */
 export function advanceElection(state: QuorumState, nowUs: number): Reason[] {
   const timing = promiseTiming(state);
   const hindrance = obstacle(state, nowUs);
@@ -243,7 +254,8 @@ export function advanceElection(state: QuorumState, nowUs: number): Reason[] {
   const askedLongEnough =
     state.preVote !== null && nowUs >= state.preVote.sinceUs + CANDIDACY_HEARTBEATS * timing.heartbeatUs;
   if (askedLongEnough && isRivalAsking(state, nowUs)) {
-    // Each helps the first who asked for as long as that one asks: rivals who need each other would ask for ever.
+    // A voter supports the first node that asked for as long as it asks, so rivals that need each other would ask
+    // forever.
     state.preVote = null;
     state.standNotBeforeUs = nowUs + randomWaitUs(state);
     return [];
@@ -260,12 +272,12 @@ function isRivalAsking(state: QuorumState, nowUs: number): boolean {
   );
 }
 
-/** 2 to 5 heartbeats, so that rivals do not meet again. */
+/** A wait of 2 to 5 heartbeats, so that rivals do not collide again. */
 function randomWaitUs(state: QuorumState): number {
   return Math.round((2 + 3 * nextRandom(state)) * promiseTiming(state).heartbeatUs);
 }
 
-/** Stands once a quorum says that it would vote for this node. */
+/** Stands for election once a quorum has granted the pre-vote. */
 export function tryStand(state: QuorumState, nowUs: number): Reason[] {
   const { preVote, durable } = state;
   if (preVote === null || obstacle(state, nowUs) !== null) return [];
@@ -274,7 +286,7 @@ export function tryStand(state: QuorumState, nowUs: number): Reason[] {
     const answer = freshPeer(state, node, nowUs)?.ballot.preVoteFor;
     return answer?.node === durable.node && answer.term === preVote.term;
   };
-  // A named successor need not ask first: the release that names it has freed everybody.
+  // A named successor needs no pre-vote, because the release that names it has ended the promises to the old master.
   if (namedSuccessor(state) !== durable.node && !isQuorum(electoratesOf(state), wouldVote)) return [];
   state.preVote = null;
   const released = releasedFor(state, durable.node);
@@ -302,7 +314,7 @@ function highestTerm(state: QuorumState, nowUs: number): number {
   return term;
 }
 
-/** Gives a candidacy up for good and waits a random time. */
+/** Ends this node's candidacy of the current term for good, and backs off for a random time. */
 export function abandon(state: QuorumState, nowUs: number): Reason {
   const { term } = state.durable;
   remember(state, { overTerm: term, successor: null, tried: [] });
@@ -315,7 +327,7 @@ export function abandon(state: QuorumState, nowUs: number): Reason {
   };
 }
 
-/** A fraction in [0, 1) from the seeded generator (xorshift32: any spread will do, it only parts rivals). */
+/** A seeded random number in [0, 1). Xorshift32 is good enough, because it only has to separate rivals. */
 function nextRandom(state: QuorumState): number {
   let x = state.random || 0x9e3779b9;
   x ^= x << 13;
@@ -325,7 +337,7 @@ function nextRandom(state: QuorumState): number {
   return (x >>> 0) / 2 ** 32;
 }
 
-/** Answers a peer's question whether it could win. */
+/** Grants or refuses a peer's pre-vote, its question whether it could win an election. */
 export function considerPreVote(state: QuorumState, voterState: VoterState, nowUs: number): void {
   const { durable } = state;
   if (voterState.preVote === null) {
@@ -341,7 +353,7 @@ export function considerPreVote(state: QuorumState, voterState: VoterState, nowU
     isFreeFor(state, voterState.node, nowUs) &&
     configIsAsNew(state, voterState) &&
     !isOwnTurn(state, voterState.node, nowUs);
-  // The first to ask keeps the answer while it goes on asking: rivals do not take it from each other.
+  // The first node to ask keeps the pre-vote while it goes on asking, so that rivals do not take it from each other.
   const rival =
     state.preVoteFor !== null &&
     state.preVoteFor.node !== voterState.node &&
@@ -355,7 +367,7 @@ function configIsAsNew(state: QuorumState, voterState: VoterState): boolean {
   return order > 0 || (order === 0 && voterState.stored.digest === state.durable.stored.digest);
 }
 
-/** Votes for a candidate, or follows a winner; both bind alike. */
+/** Votes for a candidate or follows an elected master. Both make the same promise. */
 export function considerFollowing(state: QuorumState, voterState: VoterState, nowUs: number): Reason | null {
   const { durable } = state;
   if (voterState.follows !== voterState.node || voterState.amnesic) return null;
@@ -395,17 +407,17 @@ function follow(state: QuorumState, voterState: VoterState, nowUs: number): void
   state.candidacy = null;
   state.preVote = null;
   state.preVoteFor = null;
-  // Another has won: whoever gave the mastership away may stand again after it.
+  // Another node has won, so the wait after a release or a lost election is over.
   if (voterState.master) state.standNotBeforeUs = 0;
-  // The promise to the one before is over, or is to this very node.
+  // The previous promise has ended, or was made to this same node.
   promise(state, nowUs);
 }
 
-/** A candidate with a quorum of votes is master of its term. */
+/** Makes this node master of its term once a quorum has voted for it. */
 export function tryWin(state: QuorumState, nowUs: number, resumed = false): Reason[] {
   const { durable, candidacy } = state;
   if (candidacy === null || candidacy.term !== durable.term) return [];
-  // Its first view would have to be written down.
+  // A new master has to persist its first view.
   if (!mayPromise(state) && !resumed) return [];
   const votes: VoterState[] = [];
   const voted = (node: NodeId) => {
@@ -418,7 +430,7 @@ export function tryWin(state: QuorumState, nowUs: number, resumed = false): Reas
   };
   if (!isQuorum(electoratesOf(state), voted)) return [];
   state.candidacy = null;
-  // A lifted or resumed mastership is the same one under another name: what it knew stays.
+  // A mastership that raises its term or resumes is a continuation, so it keeps its handover history.
   const fresh = state.wonTerm === null && !resumed;
   if (fresh) {
     state.handedTo = new Set(inheritedFailures(state));
@@ -450,7 +462,7 @@ export function tryWin(state: QuorumState, nowUs: number, resumed = false): Reas
   return view === null ? [elected] : [elected, view];
 }
 
-/** Whoever could not serve before this node and handed the mastership on to it. */
+/** The nodes that were ineligible as master in the chain of handovers that led to this node. */
 function inheritedFailures(state: QuorumState): NodeId[] {
   const { durable } = state;
   for (const { ballot: voterState } of state.peers.values()) {

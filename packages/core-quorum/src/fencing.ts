@@ -10,10 +10,10 @@ import {
 } from "./state.ts";
 
 /**
- * At the master: collects, for every node outside the view, when each adopter of this view granted it for the
- * last time. `fence(X) = max over the adopters of this view, a quorum, of (receipt of the report - reported
- * age) + T(1 + 2 rho)`: any quorum that could have renewed X's lease shares a voter with the adopters, and an
- * adopter grants X nothing more.
+ * On the master, records when each adopter of the current view last granted a lease to each node X outside the view.
+ *
+ * `fence(X) = max(receipt of the report - reported age) + T(1 + 2 rho)`, over adopters that form a quorum. Any quorum
+ * that could have renewed X's lease shares a voter with them, and an adopter grants X nothing more.
  */
 export function collectFenceReports(state: QuorumState, voterState: VoterState, receivedAtUs: number): void {
   const { durable } = state;
@@ -22,7 +22,7 @@ export function collectFenceReports(state: QuorumState, voterState: VoterState, 
   for (const node of absentNodes(state)) {
     const fencing = fencingOf(state, node);
     if (voterState.node === node) {
-      // The node itself says that it is out, and its actuator that it holds nothing.
+      // The node itself may report that it is out of the view and that its actuator holds nothing.
       const clean = voterState.clean;
       const isClean =
         voterState.out &&
@@ -32,21 +32,23 @@ export function collectFenceReports(state: QuorumState, voterState: VoterState, 
       if (isClean) changeFencing(state, node, { ownReport: true });
     }
     const echo = voterState.echoes.find((entry) => entry.node === node);
-    // Without an echo the adopter has never heard of the node: nothing granted since it started.
+    // An adopter that sends no echo for the node has reported nothing about it, and is not counted.
     if (echo === undefined || fencing.reports.has(voterState.node)) continue;
     const reports = withEntry(fencing.reports, voterState.node, receivedAtUs - echo.sinceLastGrantUs);
     changeFencing(state, node, { reports });
   }
 }
 
-/** Judges which absent nodes are fenced. A verdict stands until the node is a member again. */
+/**
+ * Decides which nodes outside the view are fenced. A verdict holds until the node is a member again or the term ends.
+ */
 export function evaluateFences(state: QuorumState, nowUs: number): Reason[] {
   const { durable } = state;
   if (state.wonTerm !== durable.term) {
     if (state.fencing.size > 0) state.fencing = new Map();
     return [];
   }
-  // A thawed master whose lease has lapsed judges nobody.
+  // A master whose lease has lapsed, for example while it was frozen, declares no node fenced.
   if (nowUs >= state.masterLeaseEndUs) return [];
   const reasons: Reason[] = [];
   for (const node of absentNodes(state)) {
@@ -72,7 +74,7 @@ export function evaluateFences(state: QuorumState, nowUs: number): Reason[] {
   return reasons;
 }
 
-/** When the next verdict may fall, for the clock. */
+/** How long the core may sleep: one heartbeat while a verdict is pending, otherwise indefinitely. */
 export function nextFenceUs(state: QuorumState): number {
   for (const { fencedAtUs } of state.fencing.values())
     if (fencedAtUs === null) return promiseTiming(state).heartbeatUs;

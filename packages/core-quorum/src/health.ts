@@ -2,17 +2,17 @@ import { compareConfigRefs, type EvaluatorState, type Reason } from "@quorate/co
 import type { HostTrouble, QuorumState } from "./state.ts";
 
 /**
- * Whether this node may promise what must outlive a reboot. What ends with the boot anyway it may go on with: following a
- * master that others have elected, and giving its own mastership away (docs/adr/0038).
+ * Whether this node may make commitments that must survive a reboot. When it may not, it can still do what a reboot
+ * ends anyway: follow a master that others have elected, and give up its own mastership (docs/adr/0038).
  */
 export function mayPromise({ trouble }: QuorumState): boolean {
   return trouble?.refusesWrites !== true;
 }
 
-/** Of a node that its operator wants free. It serves as well as any; it is only the last that should. */
+/** The code of a host that the operator has drained. It is able to serve, but becomes master only as a last resort. */
 export const DRAINED = "NODE_DRAINED";
 
-/** For people; null where nothing is different. */
+/** The reason to record when the host's problem changes. Null when its code is the same. */
 export function changeOfHealth(before: HostTrouble | null, after: HostTrouble | null): Reason | null {
   if (after?.code === before?.code) return null;
   if (after !== null) return { code: after.code, message: after.message };
@@ -21,7 +21,10 @@ export function changeOfHealth(before: HostTrouble | null, after: HostTrouble | 
   return { code: "HOST_WELL", message: `This host is healthy again. The problem was: ${before?.message}` };
 }
 
-/** The parts that a reboot makes void: its silence outlasts every promise, and its masterships are over. */
+/**
+ * The part of the durable state that need not survive a reboot, because the silence after a boot outlasts every promise
+ * and a reboot ends every mastership.
+ */
 export type BootState = Pick<
   EvaluatorState,
   "bootId" | "term" | "follows" | "overTerm" | "successor" | "tried" | "stickyVersion" | "generation"
@@ -32,7 +35,10 @@ export function bootStateOf(state: EvaluatorState): BootState {
   return { bootId, term, follows, overTerm, successor, tried, stickyVersion, generation };
 }
 
-/** What a process starts on: the disk's, and what was kept for this boot while the disk refused, if that is newer. */
+/**
+ * The state that a process starts from: that on disk, overlaid with the boot state unless that is older or from another
+ * boot. The boot state is written while the disk refuses writes.
+ */
 export function withBootState(
   onDisk: EvaluatorState,
   kept: BootState | null,
@@ -46,8 +52,8 @@ export function withBootState(
 }
 
 /**
- * The last step could not be written down, and nothing of it was said. What it promised is taken back, as if its input had
- * been lost on the way; what it ended stays ended.
+ * Rolls back a step that could not be persisted, and of which nothing was sent. Its commitments are undone as if its
+ * input had been lost in transit. A mastership or candidacy that it ended stays ended.
  */
 export function takeBack(state: QuorumState, saved: EvaluatorState): void {
   const { overTerm, successor, tried, stickyVersion, generation, other } = state.durable;
@@ -64,7 +70,8 @@ export function takeBack(state: QuorumState, saved: EvaluatorState): void {
     state.wonTerm = null;
     state.masterLeaseEndUs = 0;
   }
-  // A majority by itself calls committed what it stores in the same step; one of two hosts, when it learns that it may decide alone.
+  // The commit may date from the failed step: a master that is a quorum alone commits a revision in the step that
+  // stores it, and one of two hosts commits in the step in which it learns that it may decide alone.
   const wasAlone = other?.is !== saved.other?.is;
   const isNewer = state.committed !== null && compareConfigRefs(state.committed, saved.stored) > 0;
   if (state.wonTerm !== null && (isNewer || wasAlone)) state.committed = null;

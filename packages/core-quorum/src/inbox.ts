@@ -1,9 +1,9 @@
 import { promiseTiming, type QuorumState } from "./state.ts";
 
 /**
- * Whether this node is master, or one of two hosts, and may soon judge somebody by his silence. Its shell then makes sure of what has been
- * read (`drainedUs` of the next inputs): what was sent while this process was stopped lies unread in its inbox, and a
- * thawed master must judge nobody before it has read that.
+ * Whether this node may soon act on the silence of a peer or of its actuator. Only a master or one of two hosts does.
+ * The loop then finds out how far its inbox has been read (`drainedUs` of the next inputs), because messages sent while
+ * this process was frozen are still waiting there and must not be taken for silence.
  */
 export function judgesBySilence(state: QuorumState, nowUs: number): boolean {
   if (!isJudge(state)) return false;
@@ -15,14 +15,14 @@ export function judgesBySilence(state: QuorumState, nowUs: number): boolean {
   return false;
 }
 
-/** Whether the actuator has been silent for a token, and nothing of it lies unread. */
+/** Whether the actuator has been silent for a token, counting only time for which the inbox has been read. */
 export function isActuatorSilent(state: QuorumState, drainedUs: number): boolean {
   return drainedUs - reportedAtUs(state) > promiseTiming(state).tokenUs;
 }
 
 /**
- * When the silence of the actuator or of a peer reaches a token, if nothing more is read of him: the earliest instants
- * at which a master may judge it. Empty at everybody else.
+ * The instants at which the actuator and each peer will have been silent for a token if nothing more arrives. The list
+ * is empty unless this node is master or one of two hosts.
  */
 export function silencesEndUs(state: QuorumState): number[] {
   if (!isJudge(state)) return [];
@@ -32,7 +32,10 @@ export function silencesEndUs(state: QuorumState): number[] {
   return endsUs;
 }
 
-/** Whether somebody who has been read until `beforeUs` has reached a silence of a token by `untilUs`: no time to lose. */
+/**
+ * Whether reading the inbox from `beforeUs` up to `untilUs` would prove a silence of one token, which calls for a step
+ * at once.
+ */
 export function isSilenceShown(state: QuorumState, beforeUs: number, untilUs: number): boolean {
   return silencesEndUs(state).some((endUs) => beforeUs < endUs && endUs <= untilUs);
 }
@@ -41,7 +44,7 @@ function isJudge({ wonTerm, durable }: QuorumState): boolean {
   return wonTerm !== null || durable.other !== undefined;
 }
 
-/** A restarted process has not heard its actuator yet: unknown is not unable. */
+/** A restarted process that has no report yet counts the actuator's silence from its own start. */
 function reportedAtUs(state: QuorumState): number {
   return state.report?.stampUs ?? state.startedAtUs;
 }

@@ -4,15 +4,15 @@ import { quorumValue } from "./quorum.ts";
 import { timingOf } from "./timing.ts";
 
 /**
- * Takes the acknowledgements out of a voter's ballot. A lease counts from the moment the acknowledged ballot
- * was built, as echoed, and lasts no longer than the voter's own promise.
+ * Records the acknowledgements in a peer's voter state. A lease counts from the instant at which this node built the
+ * acknowledged voter state, which the peer echoes back, and lasts no longer than that peer's promise.
  */
 export function takeAcknowledgements(state: QuorumState, voterState: VoterState): void {
   const echo = voterState.echoes.find((entry) => entry.node === state.durable.node);
   if (echo === undefined || voterState.amnesic) return;
   const leaseUs = Math.min(leaseTiming(state).leaseUs, timingOf(voterState.tokenMs).leaseUs);
   const follows = voterState.term === state.durable.term && voterState.follows === state.durable.node;
-  // When resuming: the voter's clock tells what this host's may have slept through.
+  // A resuming master ignores old acknowledgements by the voter's clock, because its own may have been suspended.
   const tooOld = state.resuming && (echo.received?.ageUs ?? 0) > 2 * leaseTiming(state).tokenUs;
   if (follows && !tooOld && isOwnName(state, echo.received)) {
     state.receivedBy = raised(state.receivedBy, voterState.node, echo.received.atUs + leaseUs);
@@ -33,12 +33,12 @@ function raised(ends: ReadonlyMap<NodeId, number>, node: NodeId, endUs: number):
   return present === undefined || endUs > present ? withEntry(ends, node, endUs) : ends;
 }
 
-/** Whether this node's adopted view has this boot of it as a member. */
+/** Whether the view that this node has adopted lists `node` with this boot id. */
 export function isMember(state: QuorumState, node: NodeId, bootId: string): boolean {
   return state.durable.view.members.some((member) => member.node === node && member.bootId === bootId);
 }
 
-/** Recomputes both leases from the acknowledgements in hand. The node itself acknowledges its newest ballot. */
+/** Recomputes both leases from the recorded acknowledgements. This node acknowledges its own newest voter state. */
 export function renewLeases(state: QuorumState): void {
   const { node, amnesic, out } = state.durable;
   const electorates = leaseElectoratesOf(state);
@@ -67,11 +67,14 @@ export function renewLeases(state: QuorumState): void {
   if (endUs > state.nodeLeaseEndUs) state.nodeLeaseEndUs = endUs;
 }
 
-/** Whether any voter's word could still be an acknowledgement of a predecessor's ballot: used when resuming. */
+/**
+ * When the master lease of the previous evaluator process ends, as far as the voters' echoes prove it. A restarted
+ * master uses this to decide whether it may resume.
+ */
 export function leaseFromPredecessorUs(state: QuorumState): number {
   const { node } = state.durable;
   return quorumValue(leaseElectoratesOf(state), (voter) =>
-    // The predecessor acknowledged itself at least as late as the others acknowledged it.
+    // The previous process acknowledged its own voter states at least as recently as any other voter did.
     voter === node ? Number.MAX_SAFE_INTEGER : (state.receivedBy.get(voter) ?? Number.NEGATIVE_INFINITY),
   );
 }

@@ -22,49 +22,57 @@ import { stepQuorum } from "./step.ts";
 
 export interface QuorumWorld extends LeaseWorld {
   readonly recorder: StepRecorder<QuorumState, Given<QuorumInput>>;
-  /** Whether an instant, as ISO 8601, is still to come by the host's wall clock. */
+  /** Whether an ISO 8601 instant is in the future by the host's wall clock. */
   isAhead(instant: string): boolean;
-  /** Must be durable when it returns. Throws when the disk refuses. */
+  /** Stores the state, which must be durable on return. Throws when the disk refuses the write. */
   persist(state: EvaluatorState): void;
   /**
-   * Must outlive this process when it returns, not this boot; null: the disk has it all again. Throws when that is refused
-   * too.
+   * Stores the boot state, which must survive this process but not a reboot. Null removes it, once the disk is up to
+   * date again. Throws when this write is refused too.
    */
   keepForBoot(state: BootState | null): void;
-  /** Nothing can be kept, so nothing is said; null: that is over. */
+  /** Reports that the state cannot be stored anywhere, so that nothing is sent. Null reports a successful write. */
   diskTrouble(error: Error | null): void;
   send(effect: Extract<QuorumEffect, { kind: "ballot" | "grant" }>): void;
   publish(message: QuorumMessage): void;
-  /** For people: why, and what it changed. */
+  /** Reports the status and the reasons behind it to logs, events and the journal. */
   tell(message: QuorumMessage, reasons: readonly Reason[]): void;
-  /** Does it as soon as what was sent has left. */
+  /** Runs `work` as soon as the messages already sent have left. */
   soon(work: () => void): void;
-  /** Does it within a fifth of a second, after what was put off before it. */
+  /** Runs `work` within 200 ms, after any work that was deferred earlier. */
   later(work: () => void): void;
-  /** Answers once all local messages sent before the call have been handed in; false if that is not known. */
+  /**
+   * Calls back once all local messages sent before this call have been delivered, or with false if that is not known.
+   */
   barrier(answer: (reached: boolean) => void): void;
-  /** Null when this version does not know its form. */
+  /** Parses a voter state. Null when this version does not know its format. */
   readVoterState(carried: CarriedVoterState): VoterState | null;
-  /** Null when it does not match its digest or cannot be read. Called with the same one again and again. */
+  /**
+   * Parses a revision. Null when it does not match its digest or is invalid. It is called repeatedly for the same
+   * revision.
+   */
   readDocument(message: StoredMessage): ClusterConfig | null;
 }
 
 const DISK_RETRY_US = 100_000;
 const BARRIER_EVERY_US = 10_000;
-/** Reading the other clock costs more than a decision: the gates in the kernel stand still with it anyway. */
+/**
+ * How often to check for a suspend. The check costs more than a step, and checking more often would not help, because
+ * the kernel's gate timers stop during a suspend too.
+ */
 const SUSPENDED_CHECK_US = 50_000;
 
 /**
- * Turns the core: every input is one step, and its effects leave in the order persist, send, act. A step that the disk
- * refuses is taken back, and the core goes on with what need not outlive the boot. Where even that can't be kept, nothing
- * leaves at all: leases then run out by themselves.
+ * Drives the quorum core. Every input is one step, whose effects are carried out in the order persist, send, act. A
+ * step that cannot be persisted is rolled back, and the core continues with what need not survive a reboot. If even
+ * that cannot be stored, nothing is sent, and the leases expire.
  */
 export class QuorumLoop {
   readonly #world: QuorumWorld;
   #state: QuorumState;
   #config: ClusterConfig;
   #unsaved: EvaluatorState | null = null;
-  /** What was written down last in this boot. */
+  /** The last state that was stored during this boot. */
   #saved: EvaluatorState | null;
   #held: Reason[] = [];
   #drainedUs = 0;
@@ -81,14 +89,14 @@ export class QuorumLoop {
     this.#saved = state.isBootKnown ? state.durable : null;
   }
 
-  /** The newest judgement; null before the first step. */
+  /** The newest status. Null before the first step. */
   get quorum(): QuorumMessage | null {
     return this.#message;
   }
 
-  /** How things stand now: what is published ages by up to a token, in which leases seem to run out. */
+  /** Computes the status as of now. The published one can be a token old, so that its leases seem to have expired. */
   judge(): QuorumMessage | null {
-    // What the disk has not taken yet is not so.
+    // State that has not been persisted yet must not be reported.
     if (this.#message === null || this.#unsaved !== null) return this.#message;
     return buildQuorumMessage(this.#state, this.#world.nowUs());
   }
@@ -97,7 +105,7 @@ export class QuorumLoop {
     return this.#state;
   }
 
-  /** After `drain`: the mastership is given away, and the view goes on without this node. */
+  /** After `drain`: whether this node is no longer master, and is out of the view or knows no master. */
   get isDrained(): boolean {
     const { wonTerm, durable } = this.#state;
     return wonTerm === null && (durable.out || this.#message?.leader === null);
@@ -133,7 +141,7 @@ export class QuorumLoop {
     if (trouble === null || trouble.code === DRAINED) this.health(null);
   }
 
-  /** What looking after this host has shown; null: all is well. */
+  /** Takes the result of a health check of this host. Null means healthy. */
   health(found: HostTrouble | null): void {
     const trouble = found ?? this.#drained();
     const refused = this.#state.trouble?.refusesWrites === true;
@@ -142,7 +150,7 @@ export class QuorumLoop {
     this.step({ kind: "health", trouble });
   }
 
-  /** One decision. Returns why an order was refused, or null. */
+  /** Runs one step. Returns why an operator's command was refused, or null. */
   step(input: QuorumLoopInput): Reason | null {
     const nowUs = this.#world.nowUs();
     if (nowUs >= this.#suspendedCheckUs) {
@@ -154,11 +162,11 @@ export class QuorumLoop {
   }
 
   #isStale(stampUs: number): boolean {
-    // The token may change at run time.
+    // The token is read each time, because it may change at run time.
     return this.#world.nowUs() - stampUs > staleUsOf(this.#config.tokenMs * 1000);
   }
 
-  /** Whoever drains a host is about to switch it off: the role would have to move once more. */
+  /** A drained host is about to be switched off, so making it master would cost another handover. */
   #drained(): HostTrouble | null {
     const { node } = this.#state.durable;
     const until = this.#config.nodes.find(({ id }) => id === node)?.maintenanceUntil;
@@ -218,11 +226,11 @@ export class QuorumLoop {
     if (isSilenceShown(this.#state, beforeUs, untilUs)) this.step({ kind: "tick" });
   }
 
-  /** Why it could not be written down, or null. */
+  /** Stores any unsaved state. Returns the error if that fails, otherwise null. */
   #save(): Error | null {
     const state = this.#unsaved;
     if (state === null) return null;
-    // A disk in trouble is not waited for: it may take seconds to refuse.
+    // A failing disk is bypassed, because it may take seconds to refuse a write.
     const isForBoot = this.#saved !== null && this.#state.trouble?.refusesWrites === true;
     try {
       if (isForBoot) this.#world.keepForBoot(bootStateOf(state));
@@ -236,7 +244,7 @@ export class QuorumLoop {
     return null;
   }
 
-  /** The disk takes writes again: first what was kept for this boot alone. */
+  /** Persists what was stored for this boot only, and returns whether the disk accepted it. */
   #catchUp(): boolean {
     const state = this.#unsaved ?? this.#saved;
     if (state === null) return true;
@@ -275,8 +283,9 @@ export class QuorumLoop {
 }
 
 /**
- * Between two masters: whoever acts upon a judgement waits for the next one, which is mostly there in a moment. Not for the
- * one that ends a mastership, or the distributor would go on taking changes in.
+ * Whether the status is a transient one between two masters. Its readers wait for the next status anyway, which usually
+ * follows in a moment, so it is published late or not at all. A status that ends this node's mastership is never
+ * delayed, or the config-distributor would go on accepting changes.
  */
 function isPassing({ role, leader }: QuorumMessage): boolean {
   return leader === null && role !== "suspended";

@@ -25,22 +25,25 @@ import { isElectionPossible } from "./spare-hosts.ts";
 import { leaseElectoratesOf, promiseTiming, type QuorumState, remember, votersEntry } from "./state.ts";
 
 /**
- * Hosts may share what fails them, a storage above all, and find out one after the other. A master that can't write still
- * serves: it waits until it is known who could be elected.
+ * How long a master with a host problem waits before it hands over. Hosts may share the cause, above all a storage, and
+ * notice it one after the other. A master that cannot write still serves, so it waits until it is known which nodes
+ * could be elected.
  */
 const SHARED_TROUBLE_US = 3_000_000;
-/** How long a restarted master listens. Nothing is sent meanwhile, so waiting costs no safety. */
+/** How long a restarted master listens for echoes. It sends nothing meanwhile, so the wait is safe. */
 const RESUME_HEARTBEATS = 5;
-/** A master that cannot hold the address at all may, after this long, hand over to those that were tried before. */
+/** After this long in office, a master with a fault of its own may hand over to nodes that were already tried. */
 const TRY_AGAIN_US = 30_000_000;
-/** Where the network is why, sooner to one that has been able for so many tokens: its cable is in again. */
+/**
+ * For a network fault, a node that was already tried qualifies sooner, once it has been eligible for this many tokens.
+ */
 const STEADY_TOKENS = 5;
-/** A master that could serve for so long without a break may hand over to anybody again. */
+/** A master that has continuously been eligible for this long forgets which nodes were tried. */
 const FORGIVE_US = 60_000_000;
-/** A node that gave the mastership away does not stand again before another won or this many tokens passed. */
+/** After a release, a node does not stand again until another node has won or this many tokens have passed. */
 const RELEASE_WAIT_TOKENS = 2;
 
-/** Ends this node's mastership or candidacy of its term for good. */
+/** Ends this node's mastership or candidacy of the current term for good. */
 function endMastership(state: QuorumState): void {
   remember(state, { overTerm: state.durable.term, successor: null });
   state.wonTerm = null;
@@ -52,7 +55,10 @@ function endMastership(state: QuorumState): void {
   state.fencing = new Map();
 }
 
-/** What the clock ends: a lapsed lease, a resumption that found nothing, an order to shut that ran out. */
+/**
+ * Handles the mastership's deadlines: it completes or gives up a resumption after a restart, releases the term when the
+ * lease ends before the gate is confirmed closed, and ends a mastership whose lease has lapsed.
+ */
 export function expireMastership(state: QuorumState, nowUs: number): Reason[] {
   const { durable } = state;
   const timing = promiseTiming(state);
@@ -64,7 +70,7 @@ export function expireMastership(state: QuorumState, nowUs: number): Reason[] {
     );
     if (voices && leaseUs + timing.tokenUs > nowUs) {
       state.resuming = false;
-      // The lease is the predecessor's; whether it still runs is for the next acknowledgements to say.
+      // The lease belongs to the previous process. The next acknowledgements decide whether it continues.
       state.candidacy = { term: durable.term, sinceUs: nowUs };
       const resumed: Reason[] = [
         {
@@ -107,7 +113,7 @@ export function expireMastership(state: QuorumState, nowUs: number): Reason[] {
   ];
 }
 
-/** A newer master shows that this node's own lapsed mastership, or its candidacy, is over. */
+/** Ends this node's lapsed mastership, or its candidacy, when it hears another master that supersedes it. */
 export function yieldTo(state: QuorumState, voterState: VoterState, nowUs: number): Reason[] {
   const { durable } = state;
   if (!voterState.master || voterState.term < durable.term || voterState.node === durable.node) return [];
@@ -126,7 +132,10 @@ export function yieldTo(state: QuorumState, voterState: VoterState, nowUs: numbe
   return [];
 }
 
-/** A master that hears a higher term from a joined node lifts its own above it; its followers may follow at once. */
+/**
+ * Raises this master's term above a higher one that a joined peer reports. Its followers may vote in the new term at
+ * once, because their promise is to the node.
+ */
 export function liftTerm(state: QuorumState, voterState: VoterState, nowUs: number): Reason | null {
   if (voterState.amnesic || state.peerStates.get(voterState.node)?.state !== "joined") return null;
   return liftAbove(
@@ -139,8 +148,8 @@ export function liftTerm(state: QuorumState, voterState: VoterState, nowUs: numb
 }
 
 /**
- * What the actuator knows outlives a state folder that was lost or made anew. It refuses what is granted under an older
- * term, and rightly: that may be a late word of the master of then.
+ * Raises this master's term above the one that its actuator knows, which survives a lost or re-created state directory.
+ * The actuator rightly refuses grants of an older term, because they may be late messages of an earlier mastership.
  */
 export function outgrowActuator(state: QuorumState, nowUs: number): Reason | null {
   const term = state.report?.term ?? 0;
@@ -168,7 +177,7 @@ function liftAbove(
   };
 }
 
-/** Whether `node` could take over now: present, able, allowed to lead, its configuration current. */
+/** Whether `node` could take over now: it is present, eligible, allowed to be master, and has the current revision. */
 export function canTakeOver(state: QuorumState, node: NodeId, nowUs: number): boolean {
   const entry = votersEntry(state.durable.voters, node);
   const peer = state.peers.get(node);
@@ -185,8 +194,8 @@ export function canTakeOver(state: QuorumState, node: NodeId, nowUs: number): bo
     !voterState.out &&
     voterState.term === state.durable.term &&
     voterState.follows === state.durable.node &&
-    // The same document under an earlier term is not current: a voter that has the newer one would refuse it. What
-    // this node alone had and lost, nobody can have.
+    // The same content under an earlier term is not current, because a voter with the newer stamp would refuse the
+    // node. The check is skipped when this node's disk has lost the revision, since no other node may have it.
     (isConfigStoreBehind(state) ||
       (compareConfigRefs(voterState.stored, state.durable.stored) === 0 &&
         voterState.stored.digest === state.durable.stored.digest))
@@ -200,14 +209,17 @@ function bestSuccessor(state: QuorumState, nowUs: number, accept: (node: NodeId)
   return candidates.toSorted(compareRank)[0]?.id ?? null;
 }
 
-/** Starts a hand-over: the actuator is told to shut the gate; the lease is not renewed any more. */
+/** Starts a handover. The next grant orders the actuator to close the gate, and the lease is no longer renewed. */
 export function startClosing(state: QuorumState, successor: NodeId | null, reason: Reason): void {
   remember(state, { generation: state.durable.generation + 1 });
   state.closing = { successor, reason };
   state.masterLeaseEndUs = 0;
 }
 
-/** The actuator read the shut gate back from the kernel: now, and not before, the term may be released. */
+/**
+ * Releases the term once the actuator has read the closed gate back from the kernel. Without that confirmation, the
+ * term is released only when the lease has ended.
+ */
 export function takeCloseConfirmation(
   state: QuorumState,
   report: ReportMessage,
@@ -234,7 +246,10 @@ function release(state: QuorumState, nowUs: number, how: string): Reason {
   };
 }
 
-/** Hand-overs that nobody asked for by name: a raised prio, or this node's inability. */
+/**
+ * Starts an automatic handover when another node's priority was raised above this master's, or this master is
+ * ineligible.
+ */
 export function considerHandOver(state: QuorumState, nowUs: number, drainedUs: number): Reason | null {
   const { durable } = state;
   if (state.wonTerm !== durable.term || state.closing !== null || state.disarmed) return null;
@@ -259,12 +274,12 @@ export function considerHandOver(state: QuorumState, nowUs: number, drainedUs: n
   if (ability.code === "NO_ACTUATOR" && !isActuatorSilent(state, drainedUs)) return null;
   if (state.trouble !== null && nowUs - state.troubleSinceUs < SHARED_TROUBLE_US) return null;
   if (ability.code === "SERVICE_SLOW" && isGivenTime(state, nowUs)) return null;
-  // A broken service is as broken elsewhere; a missing carrier or actuator is this node's own.
+  // A broken service is probably broken elsewhere too, but a missing carrier or actuator is this node's own fault.
   const again = !isSharedInability(ability.code) && nowUs - state.wonAtUs >= TRY_AGAIN_US;
   const steadyUs = isOfTheNetwork(ability.code) ? STEADY_TOKENS * promiseTiming(state).tokenUs : Infinity;
   const mayHave = (node: NodeId) =>
     again || !state.handedTo.has(node) || nowUs - (state.peers.get(node)?.ableSinceUs ?? nowUs) >= steadyUs;
-  // Of those who say nothing of that network it isn't known that they would do better.
+  // A node whose reach on that network is unknown might do no better, so only the better-placed group qualifies.
   const reached = ability.code === "NOT_REACHED" ? apartFrom(state)?.others : undefined;
   const successor = bestSuccessor(state, nowUs, (node) => mayHave(node) && reached?.includes(node) !== false);
   if (successor === null) return null;
@@ -278,14 +293,17 @@ export function considerHandOver(state: QuorumState, nowUs: number, drainedUs: n
   return reason;
 }
 
-/** A start that lasts on one host may last on all: each that is tried has twice the time of the one before. */
+/**
+ * Whether a slow start of the managed service is still tolerated. It may be slow on every host, so the time doubles for
+ * each host that was tried.
+ */
 function isGivenTime(state: QuorumState, nowUs: number): boolean {
   const sinceUs = nowUs - state.wonAtUs;
   state.slowAfterUs ??= sinceUs;
   return sinceUs < state.slowAfterUs * 2 ** state.handedTo.size;
 }
 
-/** An operator's order. Returns why it is refused, or null when it was taken. */
+/** Handles an operator's command to hand over to `target`. Returns why it is refused, or null when it is accepted. */
 export function orderMove(
   state: QuorumState,
   { target, by }: { target: NodeId; by?: Issuer | undefined },
@@ -313,14 +331,14 @@ export function orderMove(
   return null;
 }
 
-/** This node stops for good: first the mastership goes, then the node asks to leave the view. */
+/** Begins a clean stop of this node. It gives up the mastership first, and is then removed from the view. */
 export function orderDrain(state: QuorumState, nowUs: number): Reason[] {
   state.leaving = true;
   state.preVote = null;
   return state.candidacy !== null && state.wonTerm === null ? [abandon(state, nowUs)] : [];
 }
 
-/** A leaving node that is master, whenever it became it, gives the mastership away. */
+/** Starts a handover when a stopping node is master, even if it became master after the order to stop. */
 export function considerLeaving(state: QuorumState, nowUs: number): Reason | null {
   if (!state.leaving || state.wonTerm !== state.durable.term || state.closing !== null) return null;
   const reason: Reason = { code: "DRAINED", message: "This node was told to stop." };
@@ -333,8 +351,8 @@ export function considerLeaving(state: QuorumState, nowUs: number): Reason | nul
 }
 
 /**
- * The kernel stood still for `jumpUs` while the monotonic clock did not see it: every lease is void, and a
- * mastership that lapsed a token ago by the real time is over.
+ * Voids all leases after the host was suspended for `jumpUs`, which the monotonic clock did not count. A mastership
+ * whose lease lapsed more than a token ago in real time is over.
  */
 export function voidLeases(state: QuorumState, nowUs: number, jumpUs: number): void {
   const { wonTerm, masterLeaseEndUs } = state;

@@ -21,13 +21,13 @@ import { leaseElectoratesOf, listedNodes, promiseTiming, type QuorumState } from
 import { standingToOther } from "./two-hosts.ts";
 import { isClean, quarantines } from "./view.ts";
 
-/** What this node is right now. */
+/** This node's role at `nowUs`, which follows from its leases. */
 export function roleOf(state: QuorumState, nowUs: number): Role {
   if (state.wonTerm !== null && state.closing === null && nowUs < state.masterLeaseEndUs) return "master";
   return nowUs < state.nodeLeaseEndUs ? "slave" : "suspended";
 }
 
-/** Builds and names the next ballot. `changed` and, if it leaves, `echoes` are for the step to fill in. */
+/** Builds and names the next voter state. The step fills in `changed` and, if the voter state is sent, `echoes`. */
 export function buildVoterState(state: QuorumState, nowUs: number): VoterState {
   const { durable } = state;
   const atUs = Math.max(nowUs, state.lastNameUs + 1);
@@ -75,7 +75,7 @@ export function buildEchoes(state: QuorumState, nowUs: number): Echo[] {
       node,
       received: peer === undefined ? null : receivedOf(peer.ballot.name, nowUs - peer.receivedAtUs),
       granted: grant?.name ?? null,
-      // What a predecessor of this process granted is forgotten: it may have been just before the start.
+      // The grants of the previous process are unknown, so one is assumed at the start of this process.
       sinceLastGrantUs: nowUs - (grant?.atUs ?? state.startedAtUs),
     });
   }
@@ -86,11 +86,11 @@ function receivedOf({ bootId, atUs }: VoterStateName, ageUs: number): Echo["rece
   return { bootId, atUs, ageUs };
 }
 
-/** Whether a ballot says what the last one said; names, ages and the words for an inability are no news. */
+/** Whether a voter state is unchanged from the last one. Names, echoes and the text of an ineligibility are ignored. */
 export function saysTheSame(voterState: VoterState, last: VoterState): boolean {
   if (voterState.able.ok !== last.able.ok || (!voterState.able.ok && voterState.able.code !== last.able.code))
     return false;
-  // Field by field, as it is asked in every step; a test holds them against the schema.
+  // This runs in every step, so it compares field by field. A test checks the list of fields against the schema.
   return (
     voterState.tokenMs === last.tokenMs &&
     voterState.term === last.term &&
@@ -113,7 +113,7 @@ export function saysTheSame(voterState: VoterState, last: VoterState): boolean {
   );
 }
 
-/** Few of them leave: `reason` is for the step to fill in then, with `roleReason`. */
+/** Builds a grant. Few are sent, so the step fills in `reason` with `roleReason` only for those. */
 export function buildGrant(state: QuorumState, nowUs: number): GrantMessage {
   const { durable } = state;
   const role = roleOf(state, nowUs);
@@ -134,7 +134,7 @@ export function buildGrant(state: QuorumState, nowUs: number): GrantMessage {
   return grant;
 }
 
-/** Whether nothing has changed that must reach the actuator at once. */
+/** Whether a grant has no change that must reach the actuator at once. */
 export function grantsTheSame(grant: GrantMessage, last: GrantMessage): boolean {
   return (
     grant.term === last.term &&
@@ -196,13 +196,13 @@ function lapsed(term: number): Reason {
   return { code: "NO_LEASE", message };
 }
 
-/** What is the case, and why this node does nothing about it: it would have to stand, and may not. */
+/** Describes the situation, and appends what keeps this node from standing for election. */
 function withHindrance({ hindrance }: QuorumState, code: string, what: string): Reason {
   if (hindrance === null) return { code, message: what };
   return { ...hindrance, message: `${what} ${hindrance.message}` };
 }
 
-/** Whom this node is promised to and hears as a master. */
+/** The node that this node is promised to, if its last voter state shows it as master. */
 function knownMaster(state: QuorumState, nowUs: number): NodeId | null {
   const running = runningPromise(state, nowUs);
   if (running === null || running.to === state.durable.node) return null;
@@ -224,7 +224,7 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
           nowUs - peer.receivedAtUs < tokenUs &&
           state.peerStates.get(node)?.state === "joined";
   });
-  // Of two hosts a master needs nobody else's.
+  // The master of two hosts needs only its own vote.
   const { quorum } = countVotes(leaseElectoratesOf(state), () => false);
   const votes = { present, total, quorum };
   const settling = nowUs < state.startedAtUs + 3 * tokenUs;
@@ -232,7 +232,7 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
     stampUs: nowUs,
     node: durable.node,
     bootId: state.bootId,
-    // While a master lifts its term it is master of the old one, and of no other.
+    // While a master is raising its term, it is master of the old term only.
     term: role === "master" ? (state.wonTerm ?? durable.term) : durable.term,
     role,
     leader,
@@ -306,7 +306,7 @@ function problems(state: QuorumState, nowUs: number): Reason[] {
       facts: { master: master.node, why: master.able.code },
     });
   }
-  // That a node is drained is its operator's wish, and said with the way to end it by whoever reads the configuration.
+  // A drain is deliberate. It is reported from the configuration instead, together with the way to end it.
   if (!ability.ok && ability.code !== DRAINED) list.push({ code: ability.code, message: ability.message });
   if (state.setBack !== null) list.push(setBackReason(state.setBack));
   const cost = costOfDisks(state, nowUs);

@@ -2,17 +2,17 @@ import { type VoterState, calmUsOf, type Reason } from "@quorate/contracts";
 import { leaseTiming, listedNodes, promiseTiming, type QuorumState } from "./state.ts";
 import { type Timing, timingOf } from "./timing.ts";
 
-/** So long after the last loss ballots go on at the double pace, in tokens. */
+/** For this many tokens after the last loss, voter states are sent every T/10. */
 const RESTLESS_TOKENS = 3;
 
-/** A ballot is missed when the next has not come so long after it, in tokens: T/20 after its time. */
+/** A voter state counts as missed this many tokens after the previous one, which is T/20 after it was due. */
 const MISSED_TOKENS = 0.3;
 
 /**
- * How often unchanged ballots go out: every T/4 while all is settled and everybody present is heard in time and
- * says that he hears us; else every T/10. docs/adr/0010 and 0022 have the inequalities. Nothing of safety rests on
- * it: leases count from the echoed ballot, promises from its receipt, however rare they are. While a change of the
- * token is in flight the pace is that of the shortest, as the leases are: `renewalTiming`.
+ * The interval between unchanged voter states: T/4 while the cluster is settled and every present peer is heard on time
+ * and echoes this node, otherwise T/10. docs/adr/0010 and 0022 have the inequalities. Safety does not depend on it,
+ * because leases count from the echoed voter state and promises from its receipt. While the token is being changed, the
+ * interval follows the shortest token, as the leases do (`renewalTiming`).
  */
 export function paceUs(state: QuorumState, nowUs: number): number {
   const { heartbeatUs, tokenUs } = renewalTiming(state);
@@ -22,7 +22,10 @@ export function paceUs(state: QuorumState, nowUs: number): number {
   return calm ? calmUsOf(tokenUs) : heartbeatUs;
 }
 
-/** What a take-over waits for is said again every T/40 for a heartbeat, so that a lost datagram does not cost one. */
+/**
+ * Messages that a takeover waits for are repeated every T/40 for one heartbeat interval, so that a lost datagram does
+ * not delay it by a whole interval.
+ */
 const URGENT_PARTS = 4;
 
 const URGENT: readonly string[] = ["RELEASED", "STANDING", "VOTED"];
@@ -32,12 +35,12 @@ export function noteUrgency(state: QuorumState, reasons: readonly Reason[], nowU
   state.urgentUntilUs = nowUs + promiseTiming(state).heartbeatUs;
 }
 
-/** A request for votes, a release, and a vote for somebody who has not won yet, while they are new. */
+/** Whether this node has just requested votes, released its term or voted, and no master is established yet. */
 function isUrgent(state: QuorumState, nowUs: number): boolean {
   return nowUs < state.urgentUntilUs && state.wonTerm === null && !isSettled(state, nowUs);
 }
 
-/** Whether there is a master, this node or one that it hears, and nothing is under way. */
+/** Whether this node is master or hears its master, and takes part in no election. */
 function isSettled(state: QuorumState, nowUs: number): boolean {
   const { follows, node, term } = state.durable;
   if (follows === null || state.preVote !== null || state.candidacy !== null) return false;
@@ -49,7 +52,10 @@ function isSettled(state: QuorumState, nowUs: number): boolean {
   );
 }
 
-/** The newest ballot's lease lasts as leases did when it was built: what follows it must not take longer than that. */
+/**
+ * The timing for the shorter of the current token and the one under which the last voter state was sent. The lease from
+ * that voter state was derived from the token of its time, and must be renewed before it ends.
+ */
 function renewalTiming(state: QuorumState): Timing {
   const timing = leaseTiming(state);
   return timing.tokenUs <= state.lastVoterStateTokenUs
@@ -57,14 +63,14 @@ function renewalTiming(state: QuorumState): Timing {
     : timingOf(state.lastVoterStateTokenUs / 1000);
 }
 
-/** For how long a ballot may stay the newest before the next one is missed. */
+/** How long after a voter state the next one counts as missed. */
 export function missedAfterUs(state: QuorumState): number {
   return MISSED_TOKENS * renewalTiming(state).tokenUs;
 }
 
 /**
- * Whether a ballot of somebody present is overdue, or what he says to have heard of us is: a loss in either
- * direction. Whoever has been silent for a token is gone, and nobody waits for him.
+ * Whether a present peer's voter state, or its echo of this node's, is overdue, which indicates loss in either
+ * direction. A peer that has been silent for a token counts as gone and is ignored.
  */
 function missesSomebody(state: QuorumState, nowUs: number): boolean {
   const { tokenUs } = promiseTiming(state);
@@ -81,9 +87,10 @@ function missesSomebody(state: QuorumState, nowUs: number): boolean {
 }
 
 /**
- * Whether news of somebody are worth an answer at once that has none itself: of one who stands or leads, and of one who has
- * not heard us since he was started, for their leases. Everybody else hears us with our next ballot. Were all answered, a
- * hand-over in a cluster of three would be 25 ballots.
+ * Whether a changed voter state needs an immediate answer even if this node's own is unchanged. Only a candidate, a
+ * master, or a peer that has not heard this node since it started gets one, because their leases depend on it. Other
+ * peers wait for the next regular voter state. Answering every change would cost 25 voter states for a handover among
+ * three nodes.
  */
 export function isAnswerDue(state: QuorumState, voterState: VoterState): boolean {
   if (!voterState.changed) return false;
@@ -92,10 +99,13 @@ export function isAnswerDue(state: QuorumState, voterState: VoterState): boolean
 }
 
 /**
- * A follower lets its own unchanged ballot go with its master's, unless one has just gone: the master's lease is then
- * renewed at once, and one wake does for two. Never the other way round, or two would chase each other. What "just" is
- * the faster pace of the two says, for his token may be shorter than ours: `sinceLastUs` is the time since his last
- * ballot, which after a silence says nothing of his pace.
+ * Whether a follower sends its unchanged voter state on receiving its master's. It does unless it has just sent one, so
+ * that the master's lease is renewed at once and one wake-up serves both. A master never does the same, or the two
+ * would answer each other forever.
+ *
+ * "Just" is a quarter of the shorter of the two nodes' intervals, because the master's token may be shorter.
+ * `sinceLastUs`, the time since the master's previous voter state, estimates its interval but is too long after a
+ * silence.
  */
 export function ridesWithMaster(
   state: QuorumState,
@@ -107,7 +117,10 @@ export function ridesWithMaster(
   return nowUs - state.lastVoterStateUs >= Math.min(sinceLastUs, paceUs(state, nowUs)) / 4;
 }
 
-/** A follower's own clock is a little slower than its master's, so that the master's ballot comes first. */
+/**
+ * When the next unchanged voter state is due. At rest a follower waits slightly longer, so that its master's arrives
+ * first.
+ */
 export function nextVoterStateAtUs(state: QuorumState, nowUs: number): number {
   const { heartbeatUs } = renewalTiming(state);
   const pace = paceUs(state, nowUs);

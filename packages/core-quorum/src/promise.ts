@@ -2,8 +2,8 @@ import type { VoterState, NodeId } from "@quorate/contracts";
 import { promiseTiming, type QuorumState } from "./state.ts";
 
 /**
- * Whether nothing is owed to `node` any more: it said that its mastership or candidacy of `term` is over, or it
- * follows somebody else, which it may do only once its own lease has ended and its gate is shut.
+ * Whether the promise to `node` has ended early. That is so when `node` has released its mastership or candidacy of
+ * `term`, or follows another node, which it may do only once its own lease has ended and its gate is closed.
  */
 function hasReleased(state: QuorumState, node: NodeId, term: number): boolean {
   const voterState = state.peers.get(node)?.ballot;
@@ -17,12 +17,12 @@ function hasReleased(state: QuorumState, node: NodeId, term: number): boolean {
   );
 }
 
-/** Whom this node must not vote against, and until when; null when it is free. */
+/** The node that this node is promised to, and until when. Null when this node may vote for any candidate. */
 export function runningPromise(state: QuorumState, nowUs: number): { to: NodeId; untilUs: number } | null {
   const { follows, node, term } = state.durable;
   if (follows === null) return null;
   if (follows === node) {
-    // An unfinished mastership or candidacy of one's own; over, it still binds while its lease could run.
+    // This node's own mastership or candidacy binds it until it is over, and then for as long as its lease could run.
     if (state.durable.overTerm < term) return { to: node, untilUs: Number.POSITIVE_INFINITY };
     return nowUs < state.selfPromiseUntilUs ? { to: node, untilUs: state.selfPromiseUntilUs } : null;
   }
@@ -30,18 +30,24 @@ export function runningPromise(state: QuorumState, nowUs: number): { to: NodeId;
   return nowUs < state.promiseUntilUs ? { to: follows, untilUs: state.promiseUntilUs } : null;
 }
 
-/** Whether a vote for (or following) `candidate` breaks no promise. The promise is to the node, not to its term. */
+/**
+ * Whether this node can vote for or follow `candidate` without breaking a promise. A promise is made to a node, not to
+ * a term.
+ */
 export function isFreeFor(state: QuorumState, candidate: NodeId, nowUs: number): boolean {
   const promise = runningPromise(state, nowUs);
   return promise === null || promise.to === candidate;
 }
 
-/** Promises `node` T(1 + rho) from `fromUs`. Never shortens one that runs: leases were counted on it. */
+/** Extends the promise to T(1 + rho) after `fromUs`. It never shortens a promise, because leases rely on it. */
 export function promise(state: QuorumState, fromUs: number): void {
   state.promiseUntilUs = Math.max(state.promiseUntilUs, fromUs + promiseTiming(state).promiseUs);
 }
 
-/** A new ballot of the one this node follows renews the promise; one that lost its state holds no lease on it. */
+/**
+ * Renews the promise when the followed node sends a new voter state as candidate or master. An amnesic node holds no
+ * lease, so it renews nothing.
+ */
 export function renewPromise(state: QuorumState, voterState: VoterState, receivedAtUs: number): void {
   if (voterState.amnesic || voterState.follows !== voterState.node) return;
   if (voterState.node === state.durable.follows && voterState.node !== state.durable.node)

@@ -4,10 +4,10 @@ import { mayPromise } from "./health.ts";
 import { compareRank, otherHostOf } from "./quorum.ts";
 import { promiseTiming, type QuorumState, votersEntry } from "./state.ts";
 
-/** A switch that restarts a port, or a busy host, is no reason to cut anybody's power. */
+/** Tokens of silence before power may be cut, so that a restarting switch port or a busy host does not cause it. */
 const PATIENCE_TOKENS = 3;
 
-/** Whether the other one must be proved off, and may be switched off for it. */
+/** Decides whether the other of two hosts must be proved off, and whether its power may be cut for that. */
 export function considerProof(state: QuorumState, nowUs: number, drainedUs: number): Reason | null {
   const before = state.proveOff;
   const silentUs = silenceOfOther(state, nowUs, drainedUs);
@@ -17,7 +17,7 @@ export function considerProof(state: QuorumState, nowUs: number, drainedUs: numb
     state.proveOff = null;
     return null;
   }
-  // Whoever stood still himself begins anew: the other one may have spoken all the time.
+  // A host that stalled itself restarts the wait, because the other host may have been sending all the time.
   const wasAwake = before !== null && nowUs - before.lookedAtUs < tokenUs;
   const sinceUs = wasAwake ? before.sinceUs : nowUs;
   const patientUs = (PATIENCE_TOKENS - 1) * tokenUs * state.patience + holdBackUs(state);
@@ -32,7 +32,10 @@ export function considerProof(state: QuorumState, nowUs: number, drainedUs: numb
   };
 }
 
-/** How long the other one has been silent, as far as has been read; null: it need not be proved off, or must not be. */
+/**
+ * How long the other host has been silent, as far as input has been read. Null when it need not or must not be proved
+ * off.
+ */
 function silenceOfOther(state: QuorumState, nowUs: number, drainedUs: number): number | null {
   const { durable, headStartUs, peers, peerStates } = state;
   const { other, node, voters, jointWith } = durable;
@@ -46,9 +49,10 @@ function silenceOfOther(state: QuorumState, nowUs: number, drainedUs: number): n
 }
 
 /**
- * Both may be alive, and each have the other's power cut. So the second in rank holds back: by then the first has acted, or is
- * dead. A first that does not know whether the other one has the same ranks holds back for longer still. Who could not serve
- * cuts nobody's power: the other one does, or neither.
+ * The extra wait before cutting power. Both hosts may be alive and try to switch each other off, so the second in rank
+ * waits until the first has acted or must be dead. The first waits even longer if its revision is not known to be
+ * committed, because the other host may then have different ranks. An ineligible host never cuts power
+ * (`considerProof`), so either the other host does or neither.
  */
 function holdBackUs({ durable, committed, headStartUs }: QuorumState): number {
   const headStart = headStartUs ?? 0;

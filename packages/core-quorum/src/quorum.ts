@@ -1,8 +1,9 @@
 import { type NodeId, quorumOf, type Voters } from "@quorate/contracts";
 
 /**
- * The configurations whose quorum must be had: the stored one first, then those of a change in flight.
- * Any two strict majorities of one configuration share a voter; while a change is in flight both count.
+ * The sets of voters in each of which a quorum is needed: that of the stored configuration first, then the earlier ones
+ * of a joint change. Two strict majorities are sure to share a voter only within one set, so old and new sets both
+ * count during a change.
  */
 export type Electorates = readonly [Voters, ...Voters[]];
 
@@ -12,12 +13,12 @@ function votesOf(voters: Voters, has: (node: NodeId) => boolean): number {
   return votes;
 }
 
-/** Whether the nodes that `has` accepts are a quorum in every electorate. */
+/** Whether the nodes for which `has` is true form a quorum in every electorate. */
 export function isQuorum(electorates: Electorates, has: (node: NodeId) => boolean): boolean {
   return electorates.every((voters) => votesOf(voters, has) >= quorumOf(voters.totalVotes));
 }
 
-/** Votes present, of how many, and how many are needed, in the stored configuration. */
+/** Counts the votes present, the total and the quorum in the first electorate, that of the stored configuration. */
 export function countVotes(
   electorates: Electorates,
   has: (node: NodeId) => boolean,
@@ -31,8 +32,8 @@ export function countVotes(
 }
 
 /**
- * The latest instant at which a quorum's values are all at least that: the weighted k-th largest, and the
- * smallest of these over the electorates. -Infinity when no quorum has a value.
+ * The largest value that a quorum of voters has reached or exceeded in every electorate, weighted by votes. The result
+ * is -Infinity when no quorum has a value.
  */
 export function quorumValue(electorates: Electorates, valueOf: (node: NodeId) => number): number {
   let result = Number.POSITIVE_INFINITY;
@@ -40,7 +41,7 @@ export function quorumValue(electorates: Electorates, valueOf: (node: NodeId) =>
   return result;
 }
 
-/** Each value that is tried narrows the range of those still worth trying: that costs less than to sort them. */
+/** `quorumValue` for one electorate. Each value tried narrows the range that remains, which is cheaper than sorting. */
 function reachedBy({ nodes, totalVotes }: Voters, valueOf: (node: NodeId) => number): number {
   const entries = nodes.map(({ id, votes }) => ({ value: valueOf(id), votes }));
   let reached = Number.NEGATIVE_INFINITY;
@@ -55,7 +56,7 @@ function reachedBy({ nodes, totalVotes }: Voters, valueOf: (node: NodeId) => num
   return reached;
 }
 
-/** The only other voter, where neither of the two is a quorum by itself; null in every other cluster. */
+/** The other voter of a two-host cluster in which neither host is a quorum alone. Null in every other cluster. */
 export function otherHostOf({ nodes, totalVotes }: Voters, own: NodeId): NodeId | null {
   const voting = nodes.filter(({ votes }) => votes > 0);
   const other = voting.find(({ id }) => id !== own);
@@ -66,7 +67,10 @@ export function otherHostOf({ nodes, totalVotes }: Voters, own: NodeId): NodeId 
   return isPair && needsBoth ? other.id : null;
 }
 
-/** The same where the vote of the other one of two hosts is not waited for; every other electorate stays as it is. */
+/**
+ * Takes away the votes of `other` in each electorate that consists of `own` and `other`. Other electorates are
+ * unchanged.
+ */
 export function withoutOther(electorates: Electorates, own: NodeId, other: NodeId): Electorates {
   const [first, ...rest] = electorates.map((voters): Voters => {
     if (otherHostOf(voters, own) !== other) return voters;
@@ -76,7 +80,7 @@ export function withoutOther(electorates: Electorates, own: NodeId, other: NodeI
   return first === undefined ? electorates : [first, ...rest];
 }
 
-/** Every node that any electorate names, sorted. */
+/** The ids of all nodes in any electorate, sorted. */
 export function electorateNodes(electorates: Electorates): readonly NodeId[] {
   const ids = electorates.flatMap(({ nodes }) => nodes.map(({ id }) => id));
   return [...new Set(ids)].sort((left, right) => left - right);
@@ -94,7 +98,7 @@ export function sameElectorate(left: Voters, right: Voters): boolean {
   );
 }
 
-/** Orders nodes as leaders: highest prio first, then lowest id. */
+/** Orders nodes by their claim to be master: highest priority first, then lowest id. */
 export function compareRank(left: { id: NodeId; prio: number }, right: { id: NodeId; prio: number }): number {
   return right.prio - left.prio || left.id - right.id;
 }

@@ -1,12 +1,12 @@
 import { type VoterState, betterPlaced, type Network, type NodeId } from "@quorate/contracts";
 import type { QuorumState } from "./state.ts";
 
-/** A network of a cluster address on which others are better placed than this node, and who they are. */
+/** A network of a cluster address on which other hosts are better placed than this one, and those hosts. */
 export type Apart = { network: Network; others: readonly NodeId[] };
 
 /**
- * Whether more hosts reach each other on the network of a cluster address than reach this one: most likely the address
- * can be served there, and from here it can't.
+ * Finds a network of a cluster address on which more hosts reach each other than reach this one. The address can then
+ * probably be served from that group, and not from here.
  */
 export function apartFrom({ networks, durable }: QuorumState): Apart | null {
   for (const network of networks) {

@@ -22,16 +22,16 @@ import {
 } from "./state.ts";
 
 /**
- * Takes a document that config-distributor has made durable. Counts only when it came from the master that
- * this node follows, under the term it follows it in. Any change of who votes with how much, or of the token,
- * is joint: both quorums count from here on.
+ * Accepts a revision that the config-distributor has made durable. It counts only if it came from the master that this
+ * node follows, in the current term. A change of voters, votes or token is joint: the old and the new quorum both count
+ * from now on.
  */
 export function takeStored(state: QuorumState, stored: StoredInput): Reason | null {
   const { durable } = state;
   state.storedAhead = null;
   if (compareConfigRefs(stored.ref, durable.stored) <= 0 || !mayPromise(state)) return null;
-  // Also of one that was master of this term and has lost that by a restart: what it gave others is here too, or it could never
-  // be elected again where those others are a witness.
+  // This includes a node's own revision when a restart has ended its mastership of this term. The witness may have that
+  // revision already, and would otherwise never vote for this node again.
   if (stored.ref.term !== durable.term || stored.from !== durable.follows) return null;
   const isOthers = stored.from !== null && stored.from !== durable.node;
   const master = isOthers ? state.peers.get(stored.from) : undefined;
@@ -49,7 +49,8 @@ export function takeStored(state: QuorumState, stored: StoredInput): Reason | nu
   });
   const changed = joined.length > 0;
   if (changed) state.jointCommittedAtUs = null;
-  // From now on our ballots say the new token: what the master has had acknowledged may last as long.
+  // Voter states carry the new token from now on, so the master may count its lease by it. The promise must last as
+  // long.
   if (changed && master !== undefined) promise(state, master.receivedAtUs);
   const what = joined.every(({ tokenMs }) => tokenMs === voters.tokenMs) ? "votes" : "token";
   const joint = changed
@@ -63,8 +64,8 @@ export function takeStored(state: QuorumState, stored: StoredInput): Reason | nu
 }
 
 /**
- * Whose quorum begins to count beside that of `voters`: this node's until now, and any between the two that the master still
- * counts. A node that was away has missed those, and would be elected without them.
+ * The electorates that now begin to count beside `voters`: this node's previous one, and any intermediate ones that the
+ * master still counts. A node that was away has missed those, and could otherwise be elected without their quorum.
  */
 function joinedBy(
   { voters: before, jointWith }: EvaluatorState,
@@ -79,12 +80,15 @@ function joinedBy(
   return joined;
 }
 
-/** Whether a ballot was built with that document, or a later one, stored. */
+/** Whether the sender of a voter state had stored `ref` or a later revision when it built it. */
 function knowsOf(voterState: VoterState | undefined, ref: ConfigRef): voterState is VoterState {
   return voterState !== undefined && compareConfigRefs(voterState.stored, ref) >= 0;
 }
 
-/** The document that last changed the votes, up to `ref`: by the master's word and this node's own, whichever is newer. */
+/**
+ * The revision that last changed the votes, up to `ref`. It is the newer of what the master reports and what this node
+ * knows.
+ */
 function electorateRefOf(
   { voters: before, electorateRef }: EvaluatorState,
   ref: ConfigRef,
@@ -94,13 +98,15 @@ function electorateRefOf(
   const [term, version] = master?.votesSince ?? [];
   if (term === undefined || version === undefined)
     return sameElectorate(voters, before) ? electorateRef : ref;
-  // Its place is all that counts.
+  // Only term and version are ever compared, so the digest does not matter.
   const since = { ...ref, term, version };
   if (compareConfigRefs(since, ref) > 0) return ref;
   return compareConfigRefs(since, electorateRef) > 0 ? since : electorateRef;
 }
 
-/** Learns what is committed: the master counts its followers' ballots, the others believe their master. */
+/**
+ * Updates which revision is committed. The master counts its followers' voter states, and the others trust the master.
+ */
 export function learnCommitted(state: QuorumState, nowUs: number): Reason | null {
   const { durable } = state;
   const before = state.committed;
@@ -138,7 +144,7 @@ function voterStateShows(voterState: VoterState | undefined, state: QuorumState,
   );
 }
 
-/** The old electorate stops counting T(1 + rho) after the change was seen committed: no older promise runs then. */
+/** Ends a joint change T(1 + rho) after it was seen committed, when no promise from before the commit can still run. */
 function settleJoint(state: QuorumState, nowUs: number): void {
   const { durable } = state;
   if (durable.jointWith.length === 0 || !mayPromise(state)) return;
@@ -151,7 +157,7 @@ function settleJoint(state: QuorumState, nowUs: number): void {
   if (nowUs >= state.jointCommittedAtUs + promiseTiming(state).promiseUs) {
     remember(state, { jointWith: [] });
     state.jointCommittedAtUs = null;
-    // What one of two hosts may do alone ends when there are more.
+    // What one of two hosts may do alone ends when the cluster is no longer such a pair.
     if (otherHostOf(durable.voters, durable.node) === null) state.durable = withoutRights(state.durable);
   }
 }
@@ -164,7 +170,9 @@ function noteSticky(state: QuorumState, committed: ConfigRef): void {
   if (own !== undefined && first?.id === own.id) remember(state, { stickyVersion: committed.version });
 }
 
-/** The node that an operator has raised above this master since its own first commit; null when none. */
+/**
+ * The node that an operator has ranked above this master since the master first ranked highest. Null if there is none.
+ */
 export function raisedAboveMaster(state: QuorumState): NodeId | null {
   const { durable, committed } = state;
   const { stickyVersion } = durable;

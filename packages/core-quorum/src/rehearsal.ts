@@ -15,7 +15,7 @@ interface Actor {
   readonly id: NodeId;
   state: QuorumState;
   wakeAtUs: number;
-  /** What its actuator, which obeys at once, last heard and last shut. */
+  /** The grant that the node's simulated actuator last obeyed, and the one for which it last closed the gate. */
   obeyed: { term: number; generation: number };
   shut: { term: number; generation: number } | null;
 }
@@ -34,13 +34,13 @@ const HAND_OVERS: readonly (readonly [NodeId, NodeId])[] = [
 ];
 
 /**
- * Leads a cluster of three that exists only here through an election and three hand-overs, on a clock of its own, in
- * slices of some milliseconds; returns the codes of the reasons met. Touches nothing outside itself. `tell` is given
- * what the first node would tell its host.
+ * Runs an in-memory cluster of three nodes through an election and three handovers on a simulated clock. It yields
+ * every few milliseconds, has no side effects, and returns the reason codes that occurred. `onStatus` receives the
+ * first node's statuses.
  *
- * Functions are compiled when they are first called, so a process that has never seen a hand-over is slowest at the
- * one moment when it matters: the first hand-over of a node took 15 ms longer than its later ones (measured), and a
- * node may run for months before its first.
+ * V8 compiles a function when it is first called, so a process that has never seen a handover is slowest when speed
+ * matters. A node's first handover was measured to take 15 ms longer than later ones, and a node may run for months
+ * before its first.
  */
 export function* warmUpHandOvers(tell: Tell = () => {}): Generator<void, ReadonlySet<string>> {
   const stage = new Stage(tell);

@@ -4,7 +4,9 @@ import type { QuorumState } from "./state.ts";
 
 type Absence = Pick<QuorumMessage["fences"][number], "heardAtUs" | "gone" | "removedInTerm">;
 
-/** Called before a view is adopted. Every node keeps this, because any of them may be the next master. */
+/**
+ * Records the nodes that a view removes, before it is adopted. Every node does so, because any may be the next master.
+ */
 export function noteRemovals(state: QuorumState, view: View): void {
   const isMember = (node: NodeId) => view.members.some((member) => member.node === node);
   const removals = new Map([...state.removals].filter(([node]) => !isMember(node)));
@@ -26,7 +28,10 @@ export function absenceOf(state: QuorumState, node: NodeId): Absence {
   return absence;
 }
 
-/** At the master: changes when a removed node is joined again or known to be gone, which VMs that wait for it must learn at once. */
+/**
+ * On the master, a key that changes when a removed node is joined again or known to be gone. The actuator must learn
+ * that at once, because the node's VMs wait for it.
+ */
 export function absencesKey(state: QuorumState): string {
   let key = "";
   if (state.wonTerm !== state.durable.term) return key;
@@ -43,6 +48,6 @@ function isGone(state: QuorumState, node: NodeId, memberBootId: string | null): 
   const bootId = node === durable.node ? state.bootId : voterState?.name.bootId;
   if (memberBootId !== null && bootId !== undefined && bootId !== memberBootId) return true;
   if (voterState?.leaving === true || state.peerStates.get(node)?.state === "left") return true;
-  // Of two hosts, the other one also counts as off when it has only lost its stored votes.
+  // In a two-host cluster, `off` is also set when the other host has only lost its stored votes.
   return durable.other?.node === node && durable.other.is === "off" && voterState?.amnesic !== true;
 }

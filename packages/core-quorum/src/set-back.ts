@@ -8,9 +8,9 @@ import {
 import { electoratesOf, type PeerRecord, type QuorumState } from "./state.ts";
 
 /**
- * Whether a witness says less than it has said. Witnesses live on machines that are set back to a snapshot, and then have
- * forgotten votes, members that they removed, and configurations that were committed by their word. It is heard again once it
- * knows as much: from its master, by his heartbeats.
+ * Whether a witness reports an older term, view or revision than it did before. A witness often runs in a VM that may
+ * be restored from a snapshot, and has then forgotten votes, removals of members, and revisions that were committed
+ * with its vote. It is ignored until the master's heartbeats have brought it up to date.
  */
 export function isSetBack(state: QuorumState, last: PeerRecord | undefined, voterState: VoterState): boolean {
   if (last === undefined || voterState.amnesic || !isWitness(state, voterState.node)) return false;
@@ -28,7 +28,7 @@ function isWitness(state: QuorumState, node: NodeId): boolean {
   );
 }
 
-/** Once for each time. */
+/** Returns a reason only once for each rollback. */
 export function noteSetBack(state: QuorumState, { node }: VoterState): Reason | null {
   if (state.setBack === node) return null;
   state.setBack = node;

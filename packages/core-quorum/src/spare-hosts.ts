@@ -4,7 +4,7 @@ import { mayPromise } from "./health.ts";
 import { isQuorum } from "./quorum.ts";
 import { electoratesOf, type QuorumState } from "./state.ts";
 
-/** Of these a host says that it can write nothing down: it has no vote to give. */
+/** A host that reports one of these codes cannot persist a vote, so it gives none. */
 const WITHOUT_A_VOTE: readonly string[] = ["DISK_REFUSED", "DISK_SLOW"];
 
 const WITHOUT_A_DISK = [...WITHOUT_A_VOTE, "DISK_FULL"];
@@ -12,7 +12,10 @@ const UNHEALTHY = [...WITHOUT_A_DISK, "MEMORY_LOW", "CPU_SHORT"];
 
 type Unhealthy = NonNullable<QuorumMessage["unwell"]>[number];
 
-/** For who places machines. A host's last word counts, however old: one that is short of CPU time is often late. */
+/**
+ * On the master, the unhealthy members, for VM placement. A host's last voter state counts however old it is, because a
+ * host that is short of CPU is often late.
+ */
 export function unhealthyHosts({ durable, peers, trouble, wonTerm }: QuorumState): Unhealthy[] {
   const unhealthy: Unhealthy[] = [];
   if (wonTerm !== durable.term) return unhealthy;
@@ -29,24 +32,24 @@ function hasDiskTrouble(state: QuorumState, node: NodeId, nowUs: number): boolea
   return code !== undefined && WITHOUT_A_VOTE.includes(code);
 }
 
-/** Who is there and can write a vote down. */
+/** The nodes that are present and can persist a vote. */
 function electors(state: QuorumState, nowUs: number): { id: NodeId; votes: number }[] {
   const isThere = (node: NodeId) => node === state.durable.node || freshPeer(state, node, nowUs) !== null;
   return state.durable.voters.nodes.filter(({ id }) => isThere(id) && !hasDiskTrouble(state, id, nowUs));
 }
 
-/** Whether those who can write are a quorum. Others go on following a master, and can elect none. */
+/** Whether the nodes that can persist a vote form a quorum. The others can follow a master but cannot elect one. */
 export function isElectionPossible(state: QuorumState, nowUs: number): boolean {
   const able = electors(state, nowUs);
   return isQuorum(electoratesOf(state), (node) => able.some(({ id }) => id === node));
 }
 
-/** What it costs that hosts cannot write: how many of the others may still fail. Null: every host that is there can. */
+/** Reports the hosts that cannot write, and how many more hosts may fail. Null when every present host can write. */
 export function costOfDisks(state: QuorumState, nowUs: number): Reason | null {
   const { voters } = state.durable;
   const refusing = voters.nodes.map(({ id }) => id).filter((id) => hasDiskTrouble(state, id, nowUs));
   if (refusing.length === 0) return null;
-  // The heaviest go first: so many may fail whoever it is.
+  // The nodes with the most votes are removed first, so that the count holds for the worst case.
   const left = electors(state, nowUs).toSorted((one, other) => one.votes - other.votes);
   const isEnough = () => isQuorum(electoratesOf(state), (node) => left.some(({ id }) => id === node));
   let spare = -1;

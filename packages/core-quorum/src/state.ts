@@ -19,26 +19,26 @@ import {
 import { electorateNodes, type Electorates, withoutOther } from "./quorum.ts";
 import { type Timing, timingOf } from "./timing.ts";
 
-/** What this host cannot do as it should. */
+/** A problem of this host that makes it ineligible: its disk, memory or CPU, or a drain. */
 export type HostTrouble = Reason & {
-  /** Nothing new can be written down, so nothing new is promised: no vote, no view, no configuration. */
+  /** The disk takes no writes, so this node gives no new vote, adopts no view and accepts no config revision. */
   readonly refusesWrites: boolean;
 };
 
-/** What this process knows of one other node. Lost at a restart, on purpose. */
+/** What this process knows about one other node. It is deliberately not persisted. */
 export type PeerRecord = {
   ballot: VoterState;
-  /** First receipt of that ballot, own clock. */
+  /** When this node first received that voter state, on its own clock. */
   receivedAtUs: number;
-  /** Since when it has said without a break that it could serve; null when it says that it cannot. */
+  /** Since when the peer has continuously reported itself eligible. Null while it is ineligible. */
   ableSinceUs: number | null;
-  /** Since when it has said without a break that its failover-actuator is silent. */
+  /** Since when the peer has continuously reported that its failover-actuator is silent. */
   silentActuatorSinceUs: number | null;
 };
 
-/** An order to give the mastership away: first the gate is shut and read back, then the term is released. */
+/** A handover in progress. The gate is closed and read back first, and only then is the term released. */
 export type Closing = {
-  /** Null when nobody is named (a clean stop with no able successor). */
+  /** Null when no successor is named, as in a clean stop with no eligible peer. */
   successor: NodeId | null;
   reason: Reason;
 };
@@ -46,7 +46,7 @@ export type Closing = {
 export type Candidacy = {
   readonly term: number;
   readonly sinceUs: number;
-  /** The first step after the one that began it: what that one wrote and sent is out. */
+  /** The time of the first step after the candidacy began, by which the vote was persisted and the request sent. */
   readonly askedAtUs?: number;
 };
 
@@ -57,118 +57,133 @@ export type Fencing = {
 };
 
 /**
- * Volatile knowledge; everything that must survive a crash is in `durable`. A step changes a shallow copy: what the fields
- * hold is shared with the states before, and is replaced, never changed.
+ * The state of the quorum core. Only `durable` survives a crash. A step works on a shallow copy, so the values of the
+ * fields are shared with earlier states and must be replaced, never mutated.
  */
 export type QuorumState = {
   durable: EvaluatorState;
   readonly bootId: string;
   readonly startedAtUs: number;
-  /** Until then nothing is sent: the promises of the last boot may still run. */
+  /** No voter state or grant is sent before this instant, because forgotten promises may still be running. */
   silentUntilUs: number;
-  /** A restarted master sends nothing until it knows whether its lease lapsed while it was away. */
+  /** A restarted master sends no voter state or grant until it knows whether its lease lapsed while it was down. */
   resuming: boolean;
   peers: ReadonlyMap<NodeId, PeerRecord>;
-  /** Membership's word on each peer, and since when. */
+  /** The state of each peer according to the membership service, and since when it holds. */
   peerStates: ReadonlyMap<NodeId, { state: PeerState; sinceUs: number }>;
   peersStampUs: number;
-  /** Membership's word on who reaches whom where. */
+  /** Which hosts reach each other on each network, according to the membership service. */
   networks: readonly Network[];
-  /** Membership's, see `own-health.ts` there. */
+  /** The factor by which the membership service stretches failure timeouts. See `own-health.ts` in core-membership. */
   patience: number;
-  /** The last grant given to each node, own clock. */
+  /** The newest voter state of each node for which this node granted a node lease, and when it was received. */
   lastGrants: ReadonlyMap<NodeId, { name: VoterStateName; atUs: number }>;
-  /** End of the promise to `durable.follows` when that is another node. */
+  /** When the promise to `durable.follows` ends, if that is another node. */
   promiseUntilUs: number;
-  /** End of the promise to oneself: no lease of ours can be in force after it. */
+  /** When this node's promise to itself ends. No master lease of this node is in force after that. */
   selfPromiseUntilUs: number;
-  /** Lease end that each voter's acknowledgement carries, own clock. */
+  /** For each voter, the end of the master lease that its acknowledgement supports, on this node's clock. */
   receivedBy: ReadonlyMap<NodeId, number>;
   grantedBy: ReadonlyMap<NodeId, number>;
-  /** Acknowledgements of ballots built before this do not count (the host's clock was suspended). */
+  /** Acknowledgements of voter states built before this instant do not count, because the host was suspended. */
   voidBeforeUs: number;
-  /** The term of which this node is master, while it is. */
+  /** The term in which this node is master. Null when it is not master. */
   wonTerm: number | null;
   masterLeaseEndUs: number;
   nodeLeaseEndUs: number;
   preVote: Candidacy | null;
   preVoteFor: { node: NodeId; term: number } | null;
   candidacy: Candidacy | null;
-  /** No standing before this. */
+  /** This node does not stand for election before this instant, unless it is the named successor. */
   standNotBeforeUs: number;
-  /** When the conditions to stand came true; the rank's delay counts from it. */
+  /** Since when nothing has kept this node from standing. The delay for its rank counts from this instant. */
   eligibleSinceUs: number | null;
   closing: Closing | null;
   leaving: boolean;
-  /** Two hosts that go on without each other by their power devices: how long the second to act holds back; null: they don't. */
+  /**
+   * With `two_node`, how long the second-ranked host waits before it cuts the other's power. Null without `two_node`.
+   */
   headStartUs: number | null;
-  /** The other one of them, while it must be proved off, since when, and when that was last looked at. */
+  /**
+   * Set while the other of two hosts must be proved off: whether its power may be cut, since when, and the last check.
+   */
   proveOff: { node: NodeId; cut: boolean; sinceUs: number; lookedAtUs: number } | null;
-  /** When this process learnt that the other one had stopped. As master that one needed nobody's grant for its lease. */
+  /**
+   * When this process learnt that the other of two hosts had stopped. As master, that host held its node lease without
+   * a grant from this one, so fencing it counts from this instant.
+   */
   otherStoppedAtUs: number;
   report: ReportMessage | null;
-  /** What the config-distributor last said it has on its disk; null until it has said anything. */
+  /** The revision that the config-distributor last reported on its disk. Null until the first report. */
   register: ConfigRef | null;
-  /** A document that lies on this disk, while its master has not said yet whose quorum counts beside. */
+  /** A stored revision that is held back until the master's voter state shows which electorates count with it. */
   storedAhead: StoredInput | null;
-  /** Virtual machines are under care: their gates follow the node lease. True until the configuration has been heard. */
+  /** Whether VMs are managed, so that their gates depend on the node lease. True until the configuration is known. */
   hasMachines: boolean;
-  /** At the master: each absent node, when every adopter's last grant to it was, and the verdict. */
+  /** On the master, for each node outside the view: when each adopter of the view last granted it, and the verdict. */
   fencing: ReadonlyMap<NodeId, Fencing>;
   flaps: ReadonlyMap<NodeId, { count: number; lastUs: number }>;
-  /** Nodes whose removal this process saw: their boot and last heartbeat then, and the term if this node removed them. */
+  /**
+   * The nodes whose removal this process saw, with their boot id and last heartbeat at that time. `ownTerm` is set if
+   * this node removed them.
+   */
   removals: ReadonlyMap<NodeId, { bootId: string | null; heardAtUs: number | null; ownTerm: number | null }>;
   committed: ConfigRef | null;
-  /** When the change in flight was seen committed. */
+  /** When this process first saw the current joint change committed. */
   jointCommittedAtUs: number | null;
   disarmedUntil: string | null;
   disarmed: boolean;
-  /** The witness, while it says less than it has said; null: it does not. */
+  /** The witness, while it reports an older state than it did before. Otherwise null. */
   setBack: NodeId | null;
-  /** Two documents under one (term, version): somebody initialised nodes from different files. */
+  /**
+   * A peer with different content for the same (term, version), as when nodes were initialised from different files.
+   */
   forkedWith: NodeId | null;
-  /** The boot id of this start is not on disk yet. */
+  /** The boot id of this start has not been persisted yet. */
   unsaved: boolean;
-  /** The state that this process began with was written in this boot. */
+  /** The state that this process started from was written during this boot. */
   readonly isBootKnown: boolean;
-  /** What is wrong with this host itself, and since when anything is. */
+  /** The current problem of this host, and since when it has continuously had one. */
   trouble: HostTrouble | null;
   troubleSinceUs: number;
   lastNameUs: number;
-  /** When the newest ballot of this process left, and when the next unchanged one is due. */
+  /** When this process last sent a voter state, and when the next is due if nothing changes. */
   lastVoterStateUs: number;
   nextVoterStateUs: number;
-  /** By which token leases lasted when the newest ballot left. */
+  /** The token from which leases were derived when the last voter state was sent. */
   lastVoterStateTokenUs: number;
-  /** Ballots go out at the quarter of a heartbeat until then: see `pace.ts`. */
+  /** Until this instant, voter states may be repeated four times per heartbeat interval. See `pace.ts`. */
   urgentUntilUs: number;
-  /** Ballots go out at the double pace until then. */
+  /** Until this instant, voter states are sent every T/10 instead of every T/4, because one was missed. */
   restlessUntilUs: number;
   lastVoterState: VoterState | null;
-  /** What the actuator was told last, and whether it may not know that. */
+  /** The last grant sent to the actuator, and whether the actuator may have missed it. */
   lastGrant: GrantMessage | null;
   isGrantLost: boolean;
-  /** Of the judgement that was published last; null: it is to be said again. */
+  /** The `quorumKey` of the last published status. Null forces the status to be published again. */
   lastQuorumKey: readonly unknown[] | null;
   nextQuorumUs: number;
   random: number;
-  /** Why this node does not stand for master now; null when it may or is. */
+  /** Why this node cannot stand for election now. Null when it can. */
   hindrance: Reason | null;
-  /** The newest transition. */
+  /** The reason for the most recent transition. */
   reason: Reason;
-  /** Nodes to which the mastership was handed for inability, in this inability: once to each in turn. */
+  /**
+   * The nodes that were master before this one and handed over as ineligible. This keeps handovers from going in a
+   * circle.
+   */
   handedTo: ReadonlySet<NodeId>;
-  /** Since when this master could serve without a break. */
+  /** Since when this master has continuously been eligible. */
   ableSinceUs: number | null;
-  /** When the present mastership was won. */
+  /** When the current mastership was won. */
   wonAtUs: number;
-  /** How long after that its service was found to start slowly; null: it was not. */
+  /** How long after the election the managed service was first reported to start slowly. Null if it was not. */
   slowAfterUs: number | null;
-  /** Boots of each peer that are over: a late ballot of one is not heard. */
+  /** The earlier boot ids of each peer. A late voter state from one of these boots is ignored. */
   retiredBoots: ReadonlyMap<NodeId, string[]>;
 };
 
-/** A document that config-distributor has made durable, and the node it came from. */
+/** A revision that the config-distributor has made durable, and the node that it came from. */
 export type StoredInput = {
   readonly kind: "stored";
   readonly ref: ConfigRef;
@@ -176,7 +191,7 @@ export type StoredInput = {
   readonly config: ClusterConfig;
 };
 
-/** What came. */
+/** An input to the core, before the loop adds `drainedUs`. */
 export type QuorumLoopInput =
   | { kind: "tick" }
   | { kind: "heard"; ballot: VoterState; receivedAtUs: number }
@@ -184,7 +199,7 @@ export type QuorumLoopInput =
       kind: "peers";
       stampUs: number;
       peers: readonly { node: NodeId; state: PeerState; sinceUs: number }[];
-      /** How far membership stretches its limits because the node's own loop was late; 1 is healthy. */
+      /** The factor by which membership stretches its timeouts because its own loop ran late. It is 1 when healthy. */
       patience?: number;
       networks?: readonly Network[] | undefined;
     }
@@ -193,32 +208,37 @@ export type QuorumLoopInput =
   | { kind: "disarmed"; disarmed: boolean; until: string | null }
   | { kind: "move"; target: NodeId; by?: Issuer | undefined }
   | { kind: "drain" }
-  /** How this host is; `saved` when the step before could not be written down: what was, last. */
+  /** The health of this host. If the previous step could not be persisted, `saved` is the last state that was. */
   | { kind: "health"; trouble: HostTrouble | null; saved?: EvaluatorState }
-  /** CLOCK_BOOTTIME jumped against CLOCK_MONOTONIC: the host was suspended, leases may have lapsed unseen. */
+  /** CLOCK_BOOTTIME jumped against CLOCK_MONOTONIC: the host was suspended, and leases may have lapsed unnoticed. */
   | { kind: "suspended-host"; jumpUs: number };
 
 export type QuorumInput = QuorumLoopInput & {
-  /** All local messages published before this instant have been handed in; a thawed process has not seen them yet. */
+  /**
+   * All local messages published before this instant have been processed. A process that was frozen may still have
+   * later ones waiting.
+   */
   drainedUs: number;
 };
 
-/** In this order: persist, then send, then act. */
+/** Effects are carried out in the order persist, send, act. */
 export type QuorumEffect =
   | { kind: "persist"; state: EvaluatorState }
   | { kind: "ballot"; ballot: VoterState }
   | { kind: "grant"; grant: GrantMessage }
   | { kind: "quorum"; message: QuorumMessage }
-  /** The operator's order that was just given is not obeyed. */
+  /** The operator's command in this step's input is refused. */
   | { kind: "refused"; reason: Reason };
 
-/** More elections than anybody can have missed. */
+/** More elections than any node can have missed. */
 const TERMS_MISSED = 1000;
 
 /**
- * The state that `quorate init` writes: all nodes of the file, none of them ever seen. Made anew, it goes on above the
- * newest term that this node has known, and above what hosts that are gone may have known beyond it: gates, records of
- * machines and late messages of the old cluster would outrank the new one, and a term could get a second master.
+ * The state that `quorate init` writes: every configured node is a member whose boot id is still unknown.
+ *
+ * A re-created cluster continues well above `knownTerm`, the newest term that this node knew, because lost hosts may
+ * have known later ones. Otherwise gates, VM records and late messages of the old cluster would outrank the new one,
+ * and a term could get a second master.
  */
 export function initialState(
   config: ClusterConfig,
@@ -248,19 +268,19 @@ export function initialState(
   };
 }
 
-/** The state of a node that lost its own: it may listen, and nothing else, until it is re-admitted. */
+/** The state of a node that has lost its stored votes. It neither votes nor grants until it is readmitted. */
 export function amnesicState(config: ClusterConfig, ref: ConfigRef, node: NodeId): EvaluatorState {
   const state = initialState(config, ref, node);
   return { ...state, view: { term: 0, number: 0, members: [] }, out: true, amnesic: true };
 }
 
-/** Starts a process on what it remembers. `seed` makes its random waits differ from its peers'. */
+/** Builds the state of a new process from the persisted state. `seed` makes its random waits differ from its peers'. */
 export function startQuorum(
   remembered: EvaluatorState,
   world: { nowUs: number; bootId: string; seed: number },
 ): QuorumState {
   const newBoot = remembered.bootId !== world.bootId;
-  // While this host was away the other one of two may have decided alone.
+  // In a two-host cluster, the other host may have decided alone while this one was down.
   const durable = newBoot ? withoutRights(remembered) : remembered;
   const timing = termsOf(durable).promises;
   const ownTerm = durable.follows === durable.node && durable.overTerm < durable.term;
@@ -268,7 +288,7 @@ export function startQuorum(
     durable: {
       ...durable,
       bootId: world.bootId,
-      // A reboot ends every mastership: its gates went with the kernel.
+      // A reboot ends any mastership, because the gates were lost with the kernel.
       overTerm: newBoot && ownTerm ? durable.term : durable.overTerm,
     },
     bootId: world.bootId,
@@ -305,7 +325,7 @@ export function startQuorum(
     flaps: new Map(),
     removals: new Map(),
     committed: null,
-    // A change in flight waits its full time again after a restart.
+    // After a restart, a joint change waits for its full time again.
     jointCommittedAtUs: null,
     disarmedUntil: null,
     disarmed: false,
@@ -347,18 +367,18 @@ export function withEntry<Value>(
   node: NodeId,
   value: Value,
 ): ReadonlyMap<NodeId, Value> {
-  // Twice as fast as `new Map(map)`, which makes a list of each entry.
+  // This is twice as fast as `new Map(map)`, which allocates an array for each entry.
   const copy = new Map<NodeId, Value>();
   for (const [key, known] of map) copy.set(key, known);
   return copy.set(node, value);
 }
 
-/** Of two hosts one without what it may do alone: `two-hosts.ts`. */
+/** Drops `other`, and with it what one of two hosts may do alone. See `two-hosts.ts`. */
 export function withoutRights({ other: _given, ...rest }: EvaluatorState): EvaluatorState {
   return rest;
 }
 
-/** What follows from the voters. It is asked for dozens of times in a step, and what is durable seldom changes. */
+/** Timing and electorates. They are memoized because a step needs them dozens of times, and they seldom change. */
 const termsOf = memoized(({ node, voters, jointWith, other }: EvaluatorState) => {
   const all: Electorates = [voters, ...jointWith];
   const alone = other === undefined ? all : withoutOther(all, node, other.node);
@@ -372,7 +392,7 @@ const termsOf = memoized(({ node, voters, jointWith, other }: EvaluatorState) =>
   };
 });
 
-/** While a change of the token is in flight, promises last by the longest and leases by the shortest of them. */
+/** While the token is being changed, promises use the longest of the tokens and leases the shortest. */
 export function promiseTiming({ durable }: QuorumState): Timing {
   return termsOf(durable).promises;
 }
@@ -381,21 +401,24 @@ export function leaseTiming({ durable }: QuorumState): Timing {
   return termsOf(durable).leases;
 }
 
-/** Whose quorums count: of two hosts one alone while the other is known to be off (two-hosts.ts). */
+/**
+ * The electorates in which a quorum is needed. One of two hosts is a quorum alone while the other is off
+ * (`two-hosts.ts`).
+ */
 export function electoratesOf({ durable }: QuorumState): Electorates {
   return termsOf(durable).electorates;
 }
 
 /**
- * Whose acknowledgements a master's leases need. Where nobody can be elected without this node's own vote, while this boot
- * lasts, nobody else's: two-hosts.ts.
+ * The electorates whose acknowledgements the leases need. The master of two hosts needs only its own, because the other
+ * host cannot be elected without its vote while this boot lasts. See `two-hosts.ts`.
  */
 export function leaseElectoratesOf(state: QuorumState): Electorates {
   const isLeading = state.wonTerm !== null || state.resuming;
   return isLeading ? termsOf(state.durable).alone : electoratesOf(state);
 }
 
-/** Every node that any electorate names, sorted. */
+/** The ids of all nodes in any electorate, sorted. */
 export function listedNodes({ durable }: QuorumState): readonly NodeId[] {
   return termsOf(durable).nodes;
 }
@@ -407,7 +430,7 @@ export function votersEntry(
   return voters.nodes.find((entry) => entry.id === node);
 }
 
-/** Changes what is durable; the step persists it before anything else leaves. */
+/** Changes the durable state. The step persists it before anything is sent. */
 export function remember(state: QuorumState, change: Partial<EvaluatorState>): void {
   state.durable = { ...state.durable, ...change };
 }

@@ -68,8 +68,9 @@ import { silentActuatorSinceUs } from "./without-actuator.ts";
 const RETIRED_BOOTS = 8;
 
 /**
- * One decision of the quorum-evaluator. The given state is not changed. Answers with effects in the order persist, send, act, and a reason for every transition. All instants are
- * microseconds of this host's CLOCK_MONOTONIC; `nowUs` must never go back.
+ * One step of the quorum core. It does not mutate the given state. It returns effects in the order persist, send, act,
+ * and a reason for every transition. All instants are microseconds of this host's CLOCK_MONOTONIC, and `nowUs` must
+ * never decrease.
  */
 export function stepQuorum(
   before: QuorumState,
@@ -82,7 +83,7 @@ export function stepQuorum(
   let refusal: Reason | null = null;
   let answer = false;
 
-  // What the clock has ended comes first, so that a process that was stopped acts on no lapsed right.
+  // Deadlines are handled first, so that a process that was frozen does not act on a lapsed lease or candidacy.
   noteAll(reasons, expireMastership(state, nowUs));
   noteAll(reasons, expireCandidacy(state, nowUs));
   switch (input.kind) {
@@ -102,7 +103,8 @@ export function stepQuorum(
       if (state.report !== null && input.report.stampUs < state.report.stampUs) break;
       state.report = input.report;
       outgrowGeneration(state);
-      // As if nothing had been said yet: both go out with this step. The care for machines begins when it has heard both.
+      // Both the grant and the status are sent again in this step, because the actuator manages VMs only once it has
+      // both.
       if (isBehind(state, input.report)) {
         state.isGrantLost = true;
         state.lastQuorumKey = null;
@@ -159,7 +161,7 @@ export function stepQuorum(
   reconsiderPreVotes(state, nowUs);
   noteAll(reasons, reconsiderVotes(state, nowUs));
   noteAll(reasons, advanceElection(state, nowUs));
-  // A single voter is its own quorum.
+  // A node that is a quorum alone wins in the step in which it stands.
   noteAll(reasons, tryWin(state, nowUs));
   const last = reasons.at(-1);
   if (last !== undefined) state.reason = last;
@@ -178,7 +180,7 @@ function note(reasons: Reason[], reason: Reason | null): void {
   if (reason !== null) reasons.push(reason);
 }
 
-/** Nearly always there is none, and to spread nothing still costs a call. */
+/** The list is nearly always empty, and spreading an empty list still costs a call. */
 function noteAll(reasons: Reason[], more: readonly Reason[]): void {
   if (more.length > 0) reasons.push(...more);
 }
@@ -193,7 +195,7 @@ function withStatesOf(known: QuorumState["peerStates"], { peers }: Extract<Quoru
   return states;
 }
 
-/** Takes a ballot that was never heard before. Returns whether an answer is due at once. */
+/** Processes a peer's voter state, unless it is stale or was seen before. Returns whether an answer is due at once. */
 function takeVoterState(
   state: QuorumState,
   voterState: VoterState,
@@ -204,7 +206,7 @@ function takeVoterState(
   const timing = promiseTiming(state);
   const { node } = voterState;
   if (node === state.durable.node || nowUs - receivedAtUs > timing.staleUs) return false;
-  // Strangers are not heard. One who leads may be on a newer list than ours: it is to be had from him alone.
+  // Unlisted nodes are ignored, except a master: it may be in a newer node list, which this node must fetch from it.
   if (!voterState.master && !listedNodes(state).includes(node)) return false;
   const last = state.peers.get(node);
   const known = last?.ballot.name;
@@ -218,7 +220,7 @@ function takeVoterState(
   if (state.setBack === node) state.setBack = null;
   if (known !== undefined) {
     if (known.bootId === voterState.name.bootId) {
-      // Cached, doubled or reordered: not heard, acknowledges nothing, renews nothing.
+      // A repeated or reordered voter state does not count as a sign of life, acknowledges nothing and renews nothing.
       if (voterState.name.atUs <= known.atUs) return false;
     } else {
       const others = retired.filter((bootId) => bootId !== voterState.name.bootId);
@@ -244,7 +246,7 @@ function takeVoterState(
   if (state.storedAhead?.from === node) note(reasons, takeStored(state, state.storedAhead));
   note(reasons, hearOther(state, voterState, nowUs));
   if (mayPromise(state)) note(reasons, considerReadmission(state, voterState));
-  // Who has not stored the last change of the votes would go on counting by the old ones.
+  // A node that has not stored the last change of votes gets no grant, because it would count by the old votes.
   const counts = compareConfigRefs(voterState.stored, state.durable.electorateRef) >= 0;
   if (counts && mayVote(state, nowUs) && isMember(state, node, voterState.name.bootId)) {
     state.lastGrants = withEntry(state.lastGrants, node, { name: voterState.name, atUs: receivedAtUs });
@@ -259,8 +261,9 @@ function takeVoterState(
 }
 
 /**
- * A recording of an earlier boot, heard by a process that had just begun, makes the present one look like the past. Nothing but
- * recordings comes of the other one, though, and this one answers what was said in the last token.
+ * Whether a boot that was taken for retired is in fact the peer's current one. A replayed voter state from an earlier
+ * boot, heard just after this process started, retires the current boot by mistake. The current boot proves itself by
+ * echoing a voter state that this node built within the last token, while the other boot has been silent for a token.
  */
 function isAliveAfterAll(
   state: QuorumState,
@@ -274,7 +277,7 @@ function isAliveAfterAll(
   return isAnswer && (last === undefined || nowUs - last.receivedAtUs > tokenUs);
 }
 
-/** A lost count must not stay below what the actuator has seen, or it would refuse every grant of this term. */
+/** Raises a generation that was lost above the actuator's, which would otherwise refuse every grant of this term. */
 function outgrowGeneration(state: QuorumState): void {
   const { durable, report } = state;
   if (report !== null && report.term === durable.term && report.generation > durable.generation) {
@@ -282,13 +285,16 @@ function outgrowGeneration(state: QuorumState): void {
   }
 }
 
-/** An actuator that knows less than was granted has been started anew: it is told again, before its gate shuts. */
+/**
+ * Whether the actuator reports less than it was granted, as after its restart. It then needs the grant again before its
+ * gate closes.
+ */
 function isBehind(state: QuorumState, report: ReportMessage): boolean {
   const term = state.wonTerm ?? state.durable.term;
   return report.term < term || (report.term === term && report.generation < state.durable.generation);
 }
 
-/** A promise that has just ended frees the answer to a question that was asked while it ran. */
+/** Reconsiders recent pre-vote requests, because a promise that blocked one may just have ended. */
 function reconsiderPreVotes(state: QuorumState, nowUs: number): void {
   const { staleUs } = promiseTiming(state);
   for (const entry of state.durable.voters.nodes) {
@@ -299,8 +305,8 @@ function reconsiderPreVotes(state: QuorumState, nowUs: number): void {
 }
 
 /**
- * A promise that has just ended, by a release, frees the vote for a candidate whose request came before the news of
- * it. It is asked for again only with the candidate's next ballot, which a loss may delay.
+ * Reconsiders recent vote requests, because one may have arrived before the release that ended this node's promise.
+ * Otherwise the vote would wait for the candidate's next voter state, which packet loss may delay.
  */
 function reconsiderVotes(state: QuorumState, nowUs: number): Reason[] {
   const { staleUs } = promiseTiming(state);
@@ -315,7 +321,7 @@ function reconsiderVotes(state: QuorumState, nowUs: number): Reason[] {
   return [];
 }
 
-/** Neither ballots nor grants leave, and none is due. */
+/** Whether this node must send neither voter states nor grants. */
 function isSilent({ silentUntilUs, resuming }: QuorumState, nowUs: number): boolean {
   return nowUs < silentUntilUs || resuming;
 }
@@ -345,15 +351,15 @@ function outgoing(state: QuorumState, nowUs: number, answer: boolean, news: bool
       effects.push({ kind: "grant", grant });
     }
   }
-  // Most steps only renew: the whole judgement is put together when something in it may have changed.
-  // Due early by nearly a calm pace when something goes out anyway: one wake for both, here and at who reads it.
+  // Most steps only renew leases, so the status is built only when it is due or may have changed. It is due almost T/4
+  // early when something else is sent anyway, so that this process and its readers wake once for both.
   const due =
     nowUs >= state.nextQuorumUs - (effects.length > 0 ? tokenUs * 0.22 : 0) ||
     effects.some((effect) => effect.kind === "ballot" && effect.ballot.changed);
   const key = quorumKey(state, nowUs);
   if (due || news || key.some((part, index) => part !== state.lastQuorumKey?.[index])) {
     state.lastQuorumKey = key;
-    // Said again every T, with a ballot: its own time comes only when ballots fail to appear.
+    // The status is repeated about every T along with a voter state. This deadline is reached only when none is sent.
     state.nextQuorumUs = nowUs + tokenUs * 1.1;
     effects.push({ kind: "quorum", message: buildQuorumMessage(state, nowUs) });
   }
@@ -361,9 +367,10 @@ function outgoing(state: QuorumState, nowUs: number, answer: boolean, news: bool
 }
 
 /**
- * Just started, this process cannot know what lease its predecessor had, and "none" would shut the machines' gates. The
- * actuator lives on the last grant, as while no evaluator runs, until there is a lease again or that one must be over. What
- * has ended it before its time is known, and said at once.
+ * Whether a grant without a lease must be withheld. A process that has just started cannot know which lease its
+ * predecessor had, and "none" would close the VMs' gates. The actuator keeps its last grant, as it does while no
+ * evaluator runs, until there is a lease again or the old one must have ended. If the lease is known to have ended
+ * early, the grant is sent at once.
  */
 function isLeaseUnknown(state: QuorumState, grant: GrantMessage): boolean {
   const { durable, startedAtUs, voidBeforeUs, lastGrant } = state;
@@ -373,8 +380,9 @@ function isLeaseUnknown(state: QuorumState, grant: GrantMessage): boolean {
 }
 
 /**
- * News go at once. Leases grow with every acknowledgement. The actuator hears of the master's when it has grown by T/10, of the
- * node's by T/5 where virtual machines hang on it, and in any case with every second calm ballot.
+ * A changed grant is sent at once. Leases grow with every acknowledgement, so a mere renewal is sent only when the
+ * master lease has grown by T/10, when the node lease has grown by T/5 and VMs depend on it, or after 0.45 T, which is
+ * every second voter state at rest.
  */
 function isGrantDue(state: QuorumState, grant: GrantMessage): boolean {
   const { tokenUs } = leaseTiming(state);
@@ -387,7 +395,7 @@ function isGrantDue(state: QuorumState, grant: GrantMessage): boolean {
   );
 }
 
-/** What of the judgement changes without a reason or a ballot of our own to tell. */
+/** The parts of the status that can change without a reason or a changed voter state of this node. */
 function quorumKey(state: QuorumState, nowUs: number): (string | number | boolean | null)[] {
   const promised = runningPromise(state, nowUs)?.to ?? null;
   const leads = promised === null ? null : (state.peers.get(promised)?.ballot.master ?? null);
@@ -409,7 +417,7 @@ function wakeAtUs(state: QuorumState, nowUs: number): number {
   let nextUs = Math.min(state.nextQuorumUs, nowUs + nextFenceUs(state));
   if (!isSilent(state, nowUs)) nextUs = Math.min(nextUs, state.nextVoterStateUs);
   if (state.resuming) nextUs = Math.min(nextUs, state.startedAtUs + 5 * heartbeatUs);
-  // The instants at which something ends: silence, a promise, a lease, a wait, a rank's delay, a candidacy.
+  // The core wakes when a silence, promise, lease, back-off, rank's delay or candidacy ends.
   const ahead = (edgeUs: number) => (edgeUs > nowUs ? edgeUs : Infinity);
   nextUs = Math.min(
     nextUs,

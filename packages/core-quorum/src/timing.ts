@@ -1,21 +1,21 @@
 import { CLOCK_RATE_ERROR, heartbeatUsOf, staleUsOf } from "@quorate/contracts";
 
-/** Every duration of the protocol, derived from the token T. Microseconds. protocol.md, "Timing". */
+/** The durations of the protocol in microseconds, all derived from the token T. See "Timing" in docs/protocol.md. */
 export type Timing = {
   readonly tokenUs: number;
   /** T/10. */
   readonly heartbeatUs: number;
-  /** How long a lease lasts on its holder's clock, counted from the sending of the acknowledged ballot. */
+  /** How long a lease lasts on its holder's clock, from the instant at which the acknowledged voter state was built. */
   readonly leaseUs: number;
-  /** How long a promise lasts on the voter's clock, counted from its receipt. */
+  /** How long a promise lasts on the voter's clock, from the receipt of the voter state. */
   readonly promiseUs: number;
-  /** From a last grant, on anybody's clock, until the grantee's lease is surely over. */
+  /** The time after a last grant, on any node's clock, by which the grantee's lease has certainly ended. */
   readonly fenceUs: number;
   /** A local message older than this is dropped. */
   readonly staleUs: number;
 };
 
-/** Asked for with every ballot, and nearly always of the same token. */
+/** A cache of one entry. The timing is needed for every voter state, and nearly always for the same token. */
 let last: { readonly tokenMs: number; readonly timing: Timing } | null = null;
 
 export function timingOf(tokenMs: number): Timing {

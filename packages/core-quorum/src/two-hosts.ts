@@ -1,9 +1,10 @@
 /**
- * Two hosts without a third vote. Neither can be elected without the other one's vote, so a master needs no acknowledgement
- * to go on; and whoever wants to decide alone has the other one proved off first (docs/adr/0042).
+ * Rules for two hosts without a third vote. Neither can be elected without the other's vote, so a master needs no
+ * acknowledgement to continue. A host may decide alone only once the other is known to be off (docs/adr/0042).
  *
- * `met` says: without this node's vote the other one decides nothing, for as long as this boot lasts. `off` says: whatever
- * boot of the other one was `met` is over. At no instant is one of them `off` about the other, and that one `met` or `off`.
+ * `met` means that the other host decides nothing without this node's vote for as long as this boot lasts. `off` means
+ * that any boot of the other host that was `met` is over. At no instant is one host `off` about the other while that
+ * one is `met` or `off`.
  */
 import {
   type VoterState,
@@ -18,24 +19,24 @@ import { mayPromise } from "./health.ts";
 import { otherHostOf } from "./quorum.ts";
 import { promiseTiming, type QuorumState, remember, withoutRights } from "./state.ts";
 
-/** For the ballot. Undefined: this cluster goes by no such rule. */
+/** The `other` field of this node's voter state. Undefined when the two-host rules do not apply to this cluster. */
 export function standingToOther({ durable, headStartUs }: QuorumState): OtherHost | undefined {
   if (headStartUs === null || otherHostOf(durable.voters, durable.node) === null) return undefined;
   return durable.other?.is ?? "unknown";
 }
 
-/** What follows from the other one's word. */
+/** Updates `durable.other` from a voter state of the other host. */
 export function hearOther(state: QuorumState, voterState: VoterState, nowUs: number): Reason | null {
   const { durable } = state;
   const { node } = voterState;
   if (otherHostOf(durable.voters, durable.node) !== node || !mayPromise(state)) return null;
   if (durable.amnesic || state.leaving) return null;
-  // What it said before it heard this process may be from before this node was proved off.
+  // A voter state that does not echo this process may date from before this node was proved off.
   const heard = voterState.echoes.find((echo) => echo.node === durable.node)?.received;
   if (heard?.bootId !== state.bootId || heard.atUs < state.startedAtUs) return null;
   const known = durable.other?.node === node ? durable.other.is : "unknown";
   if (known === "met") {
-    // Whoever lost his state is silent first, for longer than any lease: he holds nothing any more, and has no vote.
+    // An amnesic node starts with a silence longer than any lease, so it holds nothing by now. It also has no vote.
     if (voterState.amnesic) return decideAlone(state, node, "has lost its stored votes");
     if (!voterState.leaving || voterState.other !== "unknown") return null;
     state.otherStoppedAtUs = nowUs;
@@ -49,14 +50,14 @@ export function hearOther(state: QuorumState, voterState: VoterState, nowUs: num
   return null;
 }
 
-/** Whether it may have decided something that this node has not got yet. */
+/** Whether the other host may have decided something that this node does not have yet. */
 function knowsMore({ durable }: QuorumState, { term, stored, view }: VoterState): boolean {
   const order = compareConfigRefs(stored, durable.stored);
   const isForked = order === 0 && stored.digest !== durable.stored.digest;
   return term > durable.term || order > 0 || isForked || compareViews(view, durable.view) > 0;
 }
 
-/** Once it has all that was decided without it, nothing is decided without it any more. */
+/** Stops deciding alone once the other host has everything that was decided without it. */
 function countAgain(state: QuorumState, voterState: VoterState): Reason | null {
   const { durable } = state;
   const { node, term, follows, other } = voterState;
@@ -71,7 +72,9 @@ function countAgain(state: QuorumState, voterState: VoterState): Reason | null {
   };
 }
 
-/** Who stops for good gives up what it could do alone, so that the other one need not cut its power. */
+/**
+ * A stopping host gives up its right to decide alone, so that the other host can continue without cutting its power.
+ */
 export function standBack(state: QuorumState, nowUs: number): void {
   const { durable, leaving, wonTerm } = state;
   if (!leaving || wonTerm !== null || durable.other?.is !== "met" || !mayPromise(state)) return;
@@ -91,7 +94,10 @@ function decideAlone(state: QuorumState, node: NodeId, why: string): Reason {
   };
 }
 
-/** The answer counts that was asked for after the last sign of life, and after this process began. */
+/**
+ * Accepts the power device's answer that the other host is off. The question must have been asked after that host's
+ * last voter state, and after this process started.
+ */
 export function takeProof(state: QuorumState, { provedOff }: ReportMessage): Reason | null {
   const { durable, proveOff } = state;
   if (provedOff === undefined || proveOff?.node !== provedOff.node || !mayPromise(state)) return null;
@@ -101,7 +107,7 @@ export function takeProof(state: QuorumState, { provedOff }: ReportMessage): Rea
   return decideAlone(state, provedOff.node, "is off, as its power device reports");
 }
 
-/** Why one of two hosts cannot decide alone yet, as the end of a sentence on votes; empty in every other cluster. */
+/** Why one of two hosts cannot decide alone yet, to append to a message about votes. Empty in every other cluster. */
 export function whyNotAlone({ durable, headStartUs, proveOff }: QuorumState): string {
   const other = otherHostOf(durable.voters, durable.node);
   if (headStartUs === null || other === null) return "";

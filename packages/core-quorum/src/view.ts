@@ -12,12 +12,14 @@ import { noteRemovals } from "./removals.ts";
 import { listedNodes, promiseTiming, type QuorumState, remember, withEntry } from "./state.ts";
 import { removalWithoutActuator } from "./without-actuator.ts";
 
-/** 32 T, half of what is remembered: whoever is quarantined is forgiven only after it has come back. */
+/**
+ * Caps the quarantine at 32 T, about half of `FLAP_MEMORY_TOKENS`, so that it ends before the flapping is forgotten.
+ */
 const MAX_FLAP_DOUBLINGS = 5;
-/** A node that stayed this many tokens is forgiven its flapping. */
+/** A node's flapping is forgotten this many tokens after its last removal. */
 const FLAP_MEMORY_TOKENS = 60;
 
-/** Adopts a newer view of the master that this node follows; learns from it whether it is out. */
+/** Adopts a newer view from the master that this node follows. The view shows whether this node is still a member. */
 export function adoptView(state: QuorumState, voterState: VoterState): Reason | null {
   const { durable } = state;
   if (!voterState.master || voterState.node !== durable.follows || voterState.term !== durable.term)
@@ -30,13 +32,13 @@ function takeView(state: QuorumState, view: View): Reason | null {
   if (compareViews(view, durable.view) <= 0) return null;
   if (!mayPromise(state)) return null;
   const entry = view.members.find((member) => member.node === durable.node);
-  // A member not yet seen under any boot is not out: nothing was ever granted to it.
+  // A member whose boot id is still unknown is not out, because nothing was ever granted to it.
   const out = entry === undefined || (entry.bootId !== null && entry.bootId !== state.bootId);
   noteRemovals(state, view);
-  // A new generation, so that the actuator's next report is known to have been made without a lease.
+  // A removed node starts a new generation, which proves that a later report of the actuator was made without a lease.
   remember(state, { view, out, generation: out ? durable.generation + 1 : durable.generation });
   if (out) {
-    // What was granted to the removed boot is void, whatever the clock says.
+    // Grants to the removed boot are void, even if they have not expired.
     state.nodeLeaseEndUs = 0;
     state.grantedBy = new Map();
   }
@@ -52,7 +54,10 @@ function takeView(state: QuorumState, view: View): Reason | null {
   };
 }
 
-/** The winner's first view: the newest that its voters have adopted, removing nobody. */
+/**
+ * Creates a new master's first view. It has the members of the newest view that it or a voter adopted, and removes
+ * none.
+ */
 export function publishFirstView(state: QuorumState, votes: readonly VoterState[]): Reason | null {
   const { durable } = state;
   if (durable.view.term === durable.term) return null;
@@ -62,8 +67,8 @@ export function publishFirstView(state: QuorumState, votes: readonly VoterState[
 }
 
 /**
- * At the master with a valid lease: the next view, when somebody has to go or may come in. Whom this node did
- * not hear counts as silent only up to the instant until which all input has been read.
+ * On a master with a valid lease, creates the next view when a node must be removed or may return. A peer's silence
+ * counts only up to the instant until which all input has been read.
  */
 export function reviseView(state: QuorumState, nowUs: number, drainedUs: number): Reason[] {
   const { durable } = state;
@@ -145,7 +150,7 @@ function removalReason(state: QuorumState, member: ViewMember, readUntilUs: numb
     return { code: "NODE_LEAVES", message: `Node ${node} is being stopped and leaves the cluster.`, facts };
   if (peer?.ballot.amnesic === true)
     return { code: "NODE_AMNESIC", message: `Node ${node} has lost its stored votes.`, facts };
-  // A node whose own loop was late lately blames itself first; it costs time, never safety.
+  // A master whose own loop ran late recently stretches the timeout. That delays failover but does not affect safety.
   const patientUs = tokenUs * state.patience;
   const silentSinceUs = peer?.receivedAtUs ?? state.startedAtUs;
   if (readUntilUs - silentSinceUs >= patientUs) {
@@ -164,7 +169,7 @@ function removalReason(state: QuorumState, member: ViewMember, readUntilUs: numb
   return removalWithoutActuator(state, node);
 }
 
-/** At the master: what each absent node still has to wait before it may come back. */
+/** On the master, how long each node outside the view must have been joined before it may return. */
 export function quarantines(state: QuorumState, nowUs: number): NonNullable<QuorumMessage["quarantines"]> {
   const { durable, peerStates } = state;
   const present = durable.view.members.map(({ node }) => node);
@@ -182,7 +187,7 @@ export function quarantines(state: QuorumState, nowUs: number): NonNullable<Quor
     });
 }
 
-/** The boot under which an absent node may come back, or null while it may not. */
+/** The boot id under which a node outside the view may return. Null while it may not. */
 function readmissibleBoot(state: QuorumState, node: NodeId, nowUs: number): string | null {
   const { durable } = state;
   if (node === durable.node) {
@@ -208,20 +213,20 @@ function readmissibleBoot(state: QuorumState, node: NodeId, nowUs: number): stri
   return nowUs - membership.sinceUs >= readmissionDelayUs(state, node, nowUs) ? voterState.name.bootId : null;
 }
 
-/** Whether this node is out and its actuator, without a lease since, holds nothing under this term. */
+/** Whether this node is out of the view, and its actuator has since reported that it holds nothing under this term. */
 export function isClean(state: QuorumState): boolean {
   const { durable, report } = state;
   return (
     durable.out &&
     report !== null &&
     (report.heard ?? report).generation === durable.generation &&
-    // The gate of the cluster address is the master's by another right than its membership.
+    // A master may keep the address gate open, because that depends on the master lease and not on being a member.
     (report.gate === "shut" || state.wonTerm === durable.term) &&
     report.cleanUnderTerm === durable.term
   );
 }
 
-/** One token for the first return, doubled for each removal that followed soon after another. */
+/** How long a node must be joined before it returns: one token, doubled for each removal that soon followed another. */
 export function readmissionDelayUs(state: QuorumState, node: NodeId, nowUs: number): number {
   const { tokenUs } = promiseTiming(state);
   const flap = state.flaps.get(node);

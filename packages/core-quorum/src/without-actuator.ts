@@ -1,11 +1,11 @@
 import type { VoterState, NodeId, Reason } from "@quorate/contracts";
 import { promiseTiming, type PeerRecord, type QuorumState } from "./state.ts";
 
-/** One that was killed is back within a lease; one that ends again and again is not. */
+/** An actuator that was killed is back within a lease. This timeout catches one that keeps crashing. */
 const PATIENCE_TOKENS = 5;
 const LEAST_PATIENCE_US = 5_000_000;
 
-/** Since when a peer says without a break that its failover-actuator is silent; null: it is not. */
+/** Since when a peer has continuously reported that its failover-actuator is silent. Null when it is not silent. */
 export function silentActuatorSinceUs(
   last: PeerRecord | undefined,
   voterState: VoterState,
@@ -17,8 +17,9 @@ export function silentActuatorSinceUs(
 }
 
 /**
- * At the master: a node that votes on and whose machines nobody cares for. Their gates have run out, and only a host that is
- * out of the view gives them up. Nobody is removed where the master could do no better.
+ * On the master, the reason to remove a node that still votes while no actuator manages its VMs. Their gates have
+ * closed, and they can start elsewhere only once the host is out of the view. No node is removed while the master's own
+ * actuator is silent too.
  */
 export function removalWithoutActuator(state: QuorumState, node: NodeId): Reason | null {
   const { hasMachines, disarmed, report } = state;
@@ -26,7 +27,8 @@ export function removalWithoutActuator(state: QuorumState, node: NodeId): Reason
   if (silentActuatorSinceUs === null || !hasMachines || disarmed) return null;
   const { tokenUs } = promiseTiming(state);
   if (report === null || receivedAtUs - report.stampUs > tokenUs) return null;
-  // By its own ballots, not by the time since: what a thawed master has not read yet may say otherwise.
+  // The silence is measured between the peer's voter states, not up to now, because unread ones may show that it has
+  // ended.
   const silentUs = receivedAtUs - silentActuatorSinceUs;
   if (silentUs < Math.max(LEAST_PATIENCE_US, PATIENCE_TOKENS * tokenUs)) return null;
   const seconds = Math.round(silentUs / 1_000_000);

@@ -20,7 +20,7 @@ describe("a drained host", () => {
     cluster.run(5000);
   });
 
-  it("leaves the role to one that ranks lower when the master dies, without a delay", () => {
+  it("lets a lower-ranked node take over without delay when the master dies", () => {
     drain(2);
     cluster.run(1000);
     cluster.kill(4);
@@ -28,7 +28,7 @@ describe("a drained host", () => {
     expect(cluster.masters()).toEqual([8]);
   });
 
-  it("leads where no other can, and hands over to the first that can", () => {
+  it("becomes master when no other node can, and hands over to the first that becomes eligible", () => {
     drain(2);
     drain(8);
     cluster.run(1000);
@@ -42,12 +42,12 @@ describe("a drained host", () => {
     expect(cluster.masters()).toEqual([8]);
   });
 
-  it("that is master hands over", () => {
+  it("hands over if it is master", () => {
     drain(4);
     cluster.runUntil(() => cluster.masters()[0] === 2, 10_000);
   });
 
-  it("was never unwell, and is not told so when it may lead again", () => {
+  it("is not reported as healthy again when the drain ends, because it was never unhealthy", () => {
     const drained = { code: DRAINED, message: "Node 4 is drained.", refusesWrites: false };
     expect(changeOfHealth(drained, null)?.message).toBe(
       "This host is no longer drained and may become master again.",

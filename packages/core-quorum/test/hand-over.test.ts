@@ -7,14 +7,14 @@ const NODES = [
   { id: 8, prio: 98 },
 ];
 
-/** Orders the move to node 8 and tells how long it takes until that one leads. */
+/** Orders a handover to node 8, and returns how many milliseconds it takes. */
 function move(cluster: TestCluster, limitMs = 5000): number {
   expect(cluster.give(4, { kind: "move", target: 8 })).toBeNull();
   return cluster.runUntil(() => cluster.masters()[0] === 8, limitMs);
 }
 
-describe("a hand-over", () => {
-  it("survives the loss of any one ballot without waiting for anything", () => {
+describe("a handover", () => {
+  it("survives the loss of any one voter state without waiting for a timeout", () => {
     for (let lost = 0; lost < 40; lost += 1) {
       const cluster = ledByFour();
       let count = 0;
@@ -25,7 +25,7 @@ describe("a hand-over", () => {
 
   it("does not wait when a voter hears the successor's request before the release", () => {
     const cluster = ledByFour();
-    // Node 4 gives up and is gone: the vote must come from node 2, which hears the release last.
+    // Node 4 releases the term and disappears, so the vote must come from node 2, which hears the release last.
     cluster.loses = (from, to) => from === 4 && to === 2;
     expect(cluster.give(4, { kind: "move", target: 8 })).toBeNull();
     cluster.runUntil(() => cluster.codes(8).includes("STANDING"), 200);
@@ -39,15 +39,15 @@ describe("a hand-over", () => {
     expect(cluster.runUntil(() => cluster.masters()[0] === 8, 100)).toBeLessThanOrEqual(5);
   });
 
-  it("bears a disk that takes longer to take the vote than a candidacy lasts", () => {
+  it("tolerates a disk that takes longer to persist the vote than a candidacy lasts", () => {
     const cluster = ledByFour();
     cluster.member(8).diskMs = 350;
-    // Two writes: to stand, and to have won.
+    // There are two writes, one to stand and one on winning.
     expect(move(cluster)).toBeLessThan(900);
     expect(cluster.codes(8)).not.toContain("ELECTION_LOST");
   });
 
-  it("is refused while the successor has the document under an earlier term only", () => {
+  it("is refused while the successor has the revision only under an earlier term", () => {
     const cluster = ledByFour();
     const next = makeConfig(NODES, 2);
     for (const id of [2, 4, 8]) cluster.store(id, 4, next);
@@ -59,9 +59,9 @@ describe("a hand-over", () => {
     expect(cluster.give(4, { kind: "move", target: 8 })?.code).toBe("UNSAFE");
   });
 
-  it("for a service that starts slowly comes once, and each further host is given twice the time", () => {
+  it("for a slowly starting service goes to each host once, and each further host gets twice the time", () => {
     const cluster = ledByFour();
-    /** The present master's service is found slow after so long; answers how long it goes on leading. */
+    /** Reports the master's service as slow after `ms`, and returns how much longer that node stays master. */
     const leadsOnFor = (ms: number) => {
       cluster.run(ms);
       const [master] = cluster.masters();
@@ -72,7 +72,7 @@ describe("a hand-over", () => {
     const second = leadsOnFor(3000);
     expect(second).toBeGreaterThan(2900);
     expect(second).toBeLessThan(3500);
-    // Nobody is left who has not tried.
+    // Every node has been tried by now.
     expect(() => leadsOnFor(1000)).toThrow("not reached");
   });
 });

@@ -3,15 +3,15 @@ import { beforeEach, expect, it } from "vitest";
 import { initialState, QuorumLoop, type QuorumWorld, startQuorum } from "../src/index.ts";
 import { makeConfig, refOf } from "./test-cluster.ts";
 
-/** A cluster of one node, its time in the test's hands: it elects itself when its start is a token ago. */
+/** A cluster of one node on a clock that the test controls. It elects itself a token after its start. */
 const config = makeConfig([{ id: 1, prio: 100 }]);
 let nowUs = 0;
 let wallClock = "";
 let document: ClusterConfig;
 let isDiskFull = false;
-/** Even the run directory takes nothing. */
+/** Even the run directory refuses writes. */
 let isAllFull = false;
-/** What the core is to judge in the next step. */
+/** A status that replaces the effects of the core's next step. */
 let judged: QuorumMessage | null = null;
 let calls: string[];
 let published: QuorumMessage[];
@@ -63,7 +63,7 @@ function start(): QuorumLoop {
   return loop;
 }
 
-/** Wakes it every 10 ms; its actuator obeys at once and says so. */
+/** Wakes the loop every 10 ms, each time with a report from an actuator that obeys at once. */
 function run(loop: QuorumLoop, forMs: number): void {
   for (const endUs = nowUs + forMs * 1000; nowUs < endUs; nowUs += 10_000) {
     wake();
@@ -95,7 +95,7 @@ beforeEach(() => {
   putOff = [];
 });
 
-it("takes back what the disk refuses, and goes on without it", () => {
+it("rolls back a step that the disk refuses, and continues without it", () => {
   const loop = start();
   isDiskFull = true;
   calls = [];
@@ -113,7 +113,7 @@ it("takes back what the disk refuses, and goes on without it", () => {
   expect(loop.snapshot.wonTerm).toBe(1);
 });
 
-it("says nothing while nothing at all can be kept", () => {
+it("sends nothing while the state cannot be stored anywhere", () => {
   isDiskFull = true;
   const loop = start();
   calls = [];
@@ -129,7 +129,7 @@ it("says nothing while nothing at all can be kept", () => {
   expect(calls).not.toContain("ballot");
 });
 
-it("puts a judgement between two masters off, and drops it when the next one has come", () => {
+it("defers a status between two masters, and drops it when the next one exists", () => {
   const loop = start();
   const judge = (role: QuorumMessage["role"], leader: number | null) => {
     if (loop.quorum !== null) judged = { ...loop.quorum, role, leader };
@@ -146,7 +146,7 @@ it("puts a judgement between two masters off, and drops it when the next one has
   expect(published.map(({ leader }) => leader)).toEqual([2, null]);
 });
 
-it("publishes at once that its mastership is over: the distributor takes no change in any more", () => {
+it("publishes the end of its mastership at once, so that the distributor stops accepting changes", () => {
   const loop = start();
   run(loop, 3000);
   expect(published.at(-1)?.role).toBe("master");
@@ -155,7 +155,7 @@ it("publishes at once that its mastership is over: the distributor takes no chan
   expect(published.at(-1)).toMatchObject({ role: "slave", leader: null });
 });
 
-it("goes by the wall clock alone when automation has been off for long enough", () => {
+it("rearms automatic failover by the wall clock, without a new revision", () => {
   const loop = start();
   const peers: PeersMessage = {
     stampUs: nowUs,
@@ -177,7 +177,7 @@ it("goes by the wall clock alone when automation has been off for long enough", 
   expect(loop.snapshot).toMatchObject({ disarmed: false, disarmedUntil: null });
 });
 
-it("is drained by the wall clock, beside which any other trouble counts more", () => {
+it("ends a drain by the wall clock, and reports any other host problem in preference to it", () => {
   const loop = start();
   const [node] = config.nodes;
   if (node === undefined) throw new Error("no node");

@@ -8,7 +8,10 @@ const NODES = [
   { id: 8, prio: 98 },
 ];
 
-/** What outlives the state folder: each actuator has known a mastership of the old cluster. */
+/**
+ * A re-created cluster in which each actuator remembers a mastership of the old one, which outlives the state
+ * directory.
+ */
 function restarted(knownTerm: number): TestCluster {
   const cluster = new TestCluster(NODES);
   const config = makeConfig(NODES, 2);
@@ -20,7 +23,7 @@ function restarted(knownTerm: number): TestCluster {
   return cluster;
 }
 
-/** Whether the master's actuator has taken the grant of the term that it leads in. */
+/** Whether the master's actuator has accepted the grant of the master's term. */
 function isServed(cluster: TestCluster): boolean {
   const [master] = cluster.masters();
   if (master === undefined) return false;
@@ -28,8 +31,8 @@ function isServed(cluster: TestCluster): boolean {
   return wonTerm === durable.term && cluster.member(master).report.term === wonTerm;
 }
 
-describe("a cluster made anew on hosts that remember an older one", () => {
-  it("goes on above every term that they and the lost ones have known", () => {
+describe("a cluster that is re-created on hosts that remember an older one", () => {
+  it("continues above every term that these hosts and the lost ones have known", () => {
     const cluster = restarted(8);
     cluster.runUntil(() => isServed(cluster), 3000);
     const [master = 0] = cluster.masters();
@@ -37,19 +40,19 @@ describe("a cluster made anew on hosts that remember an older one", () => {
     expect(cluster.codes(master)).not.toContain("TERM_LIFTED");
   });
 
-  it("lifts its term above what the master's actuator knows, though its state says nothing of it", () => {
+  it("raises its term above one that only the master's actuator knows", () => {
     const cluster = restarted(0);
     const afterMs = cluster.runUntil(() => isServed(cluster), 3000);
     const [master = 0] = cluster.masters();
     expect(cluster.core(master).wonTerm).toBe(9);
     expect(cluster.codes(master).filter((code) => code === "TERM_LIFTED")).toHaveLength(1);
-    // Nobody stands twice for it, and the lease of the lifted mastership never lapsed.
+    // One election and one raised term were enough, and the lease never lapsed.
     expect(cluster.codes(master).filter((code) => code === "ELECTED")).toHaveLength(2);
     expect(cluster.codes(master)).not.toContain("MASTERSHIP_OVER");
     expect(afterMs).toBeLessThan(2000);
   });
 
-  it("takes a node back that remembers more than the master", () => {
+  it("readmits a node that remembers a higher term than the master", () => {
     const cluster = restarted(0);
     cluster.member(4).report = { term: 0, generation: 0 };
     cluster.start(8);

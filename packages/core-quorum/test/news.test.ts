@@ -7,18 +7,18 @@ const cluster = new TestCluster([{ id: 1, prio: 100 }]);
 cluster.start();
 cluster.runUntil(() => cluster.masters().length === 1, 5000);
 
-/** Unlike what any field holds. */
+/** A value that differs from what any field holds. */
 const OTHER = { term: -1, number: -1 };
 
-describe("what leaves at once when it changes", () => {
-  it("is every field of a ballot but those that differ in each", () => {
+describe("a change is sent at once", () => {
+  it("for every field of a voter state except those that always differ", () => {
     const last: VoterState = buildVoterState(cluster.core(1), cluster.nowUs);
     const fields = Object.keys(VoterStateSchema.shape);
     const noNews = fields.filter((field) => saysTheSame({ ...structuredClone(last), [field]: OTHER }, last));
     expect(noNews).toEqual(["node", "name", "changed", "echoes"]);
   });
 
-  it("is every field of a grant but its time and its words", () => {
+  it("for every field of a grant except its stamp and its reason", () => {
     const last = { ...buildGrant(cluster.core(1), cluster.nowUs), masterLeaseEndUs: 1, nodeLeaseEndUs: 1 };
     const fields = Object.keys(GrantMessageSchema.shape);
     const noNews = fields.filter((field) =>

@@ -8,7 +8,7 @@ const NODES = [
   { id: 3, prio: 98 },
 ];
 
-/** A fraction in [0, 1), the same every time. */
+/** A seeded generator of numbers in [0, 1). */
 function dice(seed: number): () => number {
   let state = seed;
   return () => {
@@ -25,15 +25,15 @@ function settled(): TestCluster {
   return cluster;
 }
 
-/** How many ballots each node sends while `ms` pass. */
+/** How many voter states each node sends during `ms`. */
 function sentIn(cluster: TestCluster, ms: number): number[] {
   const before = NODES.map(({ id }) => cluster.member(id).ballots.length);
   cluster.run(ms);
   return NODES.map(({ id }, index) => cluster.member(id).ballots.length - (before[index] ?? 0));
 }
 
-describe("the pace of ballots", () => {
-  it("is four a token while everybody hears everybody, and followers answer their master", () => {
+describe("the rate of voter states", () => {
+  it("is four per token while all nodes hear each other, and followers answer their master", () => {
     const cluster = settled();
     for (const count of sentIn(cluster, 10_000)) {
       expect(count).toBeGreaterThanOrEqual(38);
@@ -53,7 +53,7 @@ describe("the pace of ballots", () => {
     }
   });
 
-  it("goes with the master's after a silence too, unless one has just gone", () => {
+  it("follows the master's after a silence too, unless one has just been sent", () => {
     const cluster = settled();
     const state = cluster.core(3);
     const master = state.peers.get(1)?.ballot;
@@ -62,11 +62,11 @@ describe("the pace of ballots", () => {
       ridesWithMaster(state, master, sinceLastUs, state.lastVoterStateUs + us);
     expect(after(70_000, 5_000_000)).toBe(true);
     expect(after(10_000, 5_000_000)).toBe(false);
-    // His token is shorter than ours.
+    // The master's token is shorter than this node's.
     expect(after(10_000, 25_000)).toBe(true);
   });
 
-  it("doubles with one loss, in whichever direction, and calms down after three tokens", () => {
+  it("more than doubles after one loss in either direction, and falls back after three tokens", () => {
     for (const direction of ["to node 3", "from node 3"] as const) {
       const cluster = settled();
       let lost = 0;
@@ -76,14 +76,14 @@ describe("the pace of ballots", () => {
       };
       cluster.run(500);
       expect(lost).toBeGreaterThan(0);
-      // The master: it knows from what node 3 says to have heard, or from its silence.
+      // The master notices the loss from node 3's echo, or from its silence.
       expect(sentIn(cluster, 2000)[0]).toBeGreaterThanOrEqual(18);
       cluster.run(3000);
       expect(sentIn(cluster, 2000)[0]).toBeLessThanOrEqual(9);
     }
   });
 
-  it("stays slow beside a node that is gone", () => {
+  it("stays low when a node is gone", () => {
     const cluster = settled();
     cluster.kill(3);
     cluster.run(6000);
@@ -91,7 +91,7 @@ describe("the pace of ballots", () => {
     expect([first, second].every((count) => (count ?? 0) <= 9)).toBe(true);
   });
 
-  it("keeps master and view through a minute of 30 % loss", () => {
+  it("keeps the master and the view through a minute of 30 % loss", () => {
     for (const seed of [1, 2, 3, 4, 5]) {
       const cluster = settled();
       const view = cluster.core(1).durable.view;

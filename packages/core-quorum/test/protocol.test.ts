@@ -10,7 +10,9 @@ const three = [
   { id: 8, prio: 98 },
 ];
 
-/** Started, with a master, everybody in the view under its present boot, the newest document committed. */
+/**
+ * A running cluster with a master, every node in the view under its current boot, and the newest revision committed.
+ */
 function settled(nodes: ConstructorParameters<typeof TestCluster>[0] = three): {
   cluster: TestCluster;
   master: number;
@@ -48,7 +50,7 @@ describe("election", () => {
     expect(cluster.core(2).durable.term).toBe(cluster.core(8).durable.term);
   });
 
-  test("rank is a delay, never a condition: an unable heir is passed over", () => {
+  test("rank is a delay, never a condition: an ineligible next in rank is passed over", () => {
     const { cluster } = settled();
     cluster.member(2).able = false;
     cluster.run(200);
@@ -82,7 +84,7 @@ describe("election", () => {
     },
   );
 
-  test("rivals do not help each other into a split vote: the higher rank goes first, but only for one turn", () => {
+  test("rivals do not cause a split vote: the higher rank goes first, but only for one attempt", () => {
     const { cluster } = settled();
     cluster.kill(4);
     cluster.runUntil(() => cluster.core(2).eligibleSinceUs !== null, 1400);
@@ -157,10 +159,10 @@ describe("restarts", () => {
     expect(cluster.codes(4)).toContain("RESUMED");
   });
 
-  test("one whose lease lapsed for a token meanwhile does not come back in the same term", () => {
+  test("a master whose lease lapsed for a token while it was down does not return in the same term", () => {
     const { cluster } = settled();
     const { term } = cluster.core(4).durable;
-    // Nobody may stand, so that the term would be free to come back.
+    // No other node may stand, so that no newer term prevents the return.
     cluster.member(2).able = false;
     cluster.member(8).able = false;
     cluster.run(200);
@@ -171,7 +173,7 @@ describe("restarts", () => {
     expect(cluster.core(4).durable.term).toBeGreaterThan(term);
   });
 
-  test("a restarted voter keeps its promise anew", () => {
+  test("a restarted voter starts its promise again", () => {
     const { cluster } = settled();
     cluster.kill(4);
     cluster.run(900);
@@ -195,7 +197,7 @@ describe("restarts", () => {
 });
 
 describe("views and fences", () => {
-  test("a dead node is removed, fenced one token after its last grant, and let in again clean", () => {
+  test("a dead node is removed, fenced one token after its last grant, and readmitted once it is clean", () => {
     const { cluster } = settled();
     const diedUs = cluster.nowUs;
     cluster.kill(8);
@@ -207,7 +209,7 @@ describe("views and fences", () => {
     cluster.runUntil(() => !cluster.core(8).durable.out, 100);
   });
 
-  test("a node that hears nobody is out for the others and suspends itself", () => {
+  test("a node that hears no peer is removed by the others and suspends itself", () => {
     const { cluster } = settled();
     cluster.member(8).deafTo = new Set([2, 4]);
     cluster.runUntil(() => cluster.core(8).nodeLeaseEndUs < cluster.nowUs, 1200);
@@ -228,8 +230,8 @@ describe("views and fences", () => {
   });
 });
 
-describe("hand-over", () => {
-  test("an ordered move takes a few round trips, and only after the gate was confirmed shut", () => {
+describe("handover", () => {
+  test("an ordered handover takes a few round trips, and happens only after the gate is confirmed closed", () => {
     const { cluster } = settled();
     const by = { user: "anna", host: "alpha", command: "quorate master move 8" };
     expect(cluster.give(4, { kind: "move", target: 8, by })).toBeNull();
@@ -243,7 +245,7 @@ describe("hand-over", () => {
     expect(cluster.codes(4)).toContain("RELEASED");
   });
 
-  test("a move to a node that cannot serve is refused with the reason", () => {
+  test("a handover to an ineligible node is refused with the reason", () => {
     const { cluster } = settled();
     cluster.member(8).able = false;
     cluster.run(200);
@@ -253,7 +255,7 @@ describe("hand-over", () => {
     expect(cluster.masters()).toEqual([4]);
   });
 
-  test("a master that cannot serve hands over, once to each, never in a circle", () => {
+  test("an ineligible master hands over, to each node once and never in a circle", () => {
     const { cluster } = settled();
     cluster.member(4).able = false;
     cluster.runUntil(() => cluster.masters()[0] === 2, 400);
@@ -280,14 +282,14 @@ describe("hand-over", () => {
     cluster.runUntil(() => cluster.masters()[0] === 2, 400);
   });
 
-  test("a drained master gives the mastership away, then leaves the view", () => {
+  test("a stopping master gives up the mastership, then leaves the view", () => {
     const { cluster } = settled();
     cluster.give(4, { kind: "drain" });
     cluster.runUntil(() => cluster.masters()[0] === 2, 300);
     cluster.runUntil(() => cluster.core(4).durable.out, 500);
   });
 
-  test("disarmed, nobody takes a dead master's place; armed again, somebody does", () => {
+  test("no node replaces a dead master while failover is disarmed, and one does once it is rearmed", () => {
     const { cluster } = settled();
     for (const id of [2, 8])
       cluster.give(id, { kind: "disarmed", disarmed: true, until: "2030-01-01T00:00:00Z" });
@@ -300,7 +302,7 @@ describe("hand-over", () => {
 });
 
 describe("disarmed", () => {
-  test("an ordered move still works: its successor is named", () => {
+  test("an ordered handover still works, because its successor is named", () => {
     const { cluster } = settled();
     for (const id of [2, 4, 8])
       cluster.give(id, { kind: "disarmed", disarmed: true, until: "2030-01-01T00:00:00Z" });
@@ -318,7 +320,7 @@ describe("amnesia", () => {
     cluster.start(8);
     cluster.run(2500);
     expect(cluster.core(8).durable.amnesic).toBe(true);
-    // Without the amnesic node's vote the other one alone is no quorum.
+    // The amnesic node has no vote, so the remaining node is not a quorum.
     cluster.kill(4);
     cluster.run(3000);
     expect(cluster.masters()).toEqual([]);
@@ -356,7 +358,10 @@ describe("changes of the votes", () => {
     expect(cluster.core(4).durable.jointWith).toHaveLength(0);
   });
 
-  /** Node 4 leads, node 8 is away while node 2 gets three votes, and takes the next change from node 4 alone. */
+  /**
+   * Node 4 is master. Node 8 is away while node 2 gets three votes, and then receives the next change from node 4
+   * alone.
+   */
   function withOneChangeMissed(): TestCluster {
     const { cluster } = settled();
     const heavier = makeConfig([{ id: 2, prio: 99, votes: 3 }, ...three.filter(({ id }) => id !== 2)], 2);
@@ -369,10 +374,10 @@ describe("changes of the votes", () => {
     return cluster;
   }
 
-  test("who has missed one counts by it too, until the next one is committed", () => {
+  test("a node that missed a change counts that quorum too, until the next change is committed", () => {
     const cluster = withOneChangeMissed();
     const back = makeConfig(three, 3);
-    // It is on the disk before the master has said whose quorum counts beside.
+    // The revision is on disk before the master has reported which other electorates count.
     cluster.store(8, 4, back);
     expect(cluster.core(8).durable.stored.version).toBe(1);
     cluster.store(4, 4, back);
@@ -381,13 +386,13 @@ describe("changes of the votes", () => {
     expect(stored.version).toBe(3);
     expect(jointWith.map(({ totalVotes }) => totalVotes)).toEqual([5]);
     expect(compareConfigRefs(electorateRef, cluster.core(4).durable.electorateRef)).toBe(0);
-    // Node 2, which goes by its three votes, may be elected elsewhere meanwhile.
+    // Node 2 still counts on its three votes, and might be elected in another partition meanwhile.
     cluster.kill(2);
     cluster.run(4000);
     expect(cluster.masters()).toEqual([]);
   });
 
-  test("a master of an earlier release, which says nothing of it, is followed as before", () => {
+  test("a master of an earlier release, which does not report its electorates, is followed as before", () => {
     const cluster = withOneChangeMissed();
     const back = makeConfig(three, 3);
     cluster.member(8).deafTo = new Set([2, 4]);
@@ -404,8 +409,8 @@ describe("changes of the votes", () => {
   });
 });
 
-describe("ballots", () => {
-  test("a ballot heard twice, or out of order, acknowledges nothing", () => {
+describe("voter states", () => {
+  test("a voter state that is heard twice, or out of order, acknowledges nothing", () => {
     const { cluster } = settled();
     const { ballots: voterStates } = cluster.member(4);
     const [old] = voterStates.slice(-5);
@@ -414,7 +419,7 @@ describe("ballots", () => {
     expect(cluster.core(2).promiseUntilUs).toBe(before);
   });
 
-  test("what must not be forgotten is persisted before anything is sent", () => {
+  test("durable state is persisted before anything is sent", () => {
     const { cluster } = settled();
     cluster.kill(4);
     cluster.runUntil(() => cluster.masters()[0] === 2, 1300);

@@ -10,7 +10,7 @@ function judgement(cluster: TestCluster): QuorumMessage {
 const isIn = (cluster: TestCluster) => cluster.core(4).durable.view.members.length === 3;
 
 describe("quarantine", () => {
-  it("doubles for a flapping node up to 32 tokens, and says until when", () => {
+  it("doubles for a flapping node up to 32 tokens, and reports when it ends", () => {
     const cluster = ledByFour(3000);
     const waits: number[] = [];
     for (let round = 0; round < 8; round += 1) {
@@ -25,14 +25,14 @@ describe("quarantine", () => {
       const untilUs = waiting?.untilUs ?? 0;
       waits.push(Math.round((waiting?.waitUs ?? 0) / 1_000_000));
       cluster.runUntil(() => isIn(cluster), 40_000);
-      // Said beforehand, and kept to within what a report and a ballot take.
+      // The announced end is met to within the time that a report and a voter state take.
       expect(Math.abs(cluster.nowUs - untilUs)).toBeLessThan(300_000);
       expect(judgement(cluster).quarantines).toEqual([]);
     }
     expect(waits).toEqual([1, 2, 4, 8, 16, 32, 32, 32]);
   });
 
-  it("is forgiven after 60 tokens without a removal", () => {
+  it("is reset after 60 tokens without a removal", () => {
     const cluster = ledByFour(3000);
     for (const after of [1000, 61_000, 1000]) {
       cluster.kill(8);
@@ -44,7 +44,7 @@ describe("quarantine", () => {
     expect(cluster.core(4).flaps.get(8)?.count).toBe(1);
   });
 
-  it("and removal: a master whose own loop was late waits for as long as its patience says", () => {
+  it("a master whose own loop ran late stretches the time until a removal by its timeout multiplier", () => {
     for (const patience of [1, 2.5]) {
       const cluster = ledByFour(3000);
       cluster.kill(8);

@@ -41,7 +41,7 @@ describe("quorum", () => {
     );
   });
 
-  test("while a change is in flight both quorums count", () => {
+  test("both quorums count during a joint change", () => {
     const before = {
       tokenMs: 1000,
       totalVotes: 3,

@@ -8,7 +8,7 @@ const THREE = [
   { id: 8, prio: 98 },
 ];
 
-/** Node 4 leads, and all reach each other. */
+/** A cluster in which node 4 is master and all nodes reach each other. */
 function settled(nodes: readonly { id: number; prio: number }[] = THREE): TestCluster {
   const cluster = new TestCluster(nodes);
   cluster.sides = [nodes.map(({ id }) => id)];
@@ -18,8 +18,8 @@ function settled(nodes: readonly { id: number; prio: number }[] = THREE): TestCl
   return cluster;
 }
 
-describe("a master that others don't reach on the network of the address", () => {
-  it("hands over at once to one that they do, once, and is not handed the role again", () => {
+describe("a master that the others do not reach on the network of the cluster address", () => {
+  it("hands over at once to a node that they reach, and does not get the role back", () => {
     const cluster = settled();
     cluster.sides = [[2, 8], [4]];
     cluster.runUntil(() => cluster.masters()[0] === 2, 150);
@@ -44,7 +44,7 @@ describe("a master that others don't reach on the network of the address", () =>
     ["a slave is the one that is apart", [[2, 4], [8]], []],
     ["the others are of a version that does not say whom it reaches", [[4]], [2, 8]],
     ["one of the others may be on its side", [[2, 8], [4]], [10]],
-  ])("keeps the role where no host would surely do better: %s", (_, sides, unknown) => {
+  ])("keeps the role when no host is certain to do better: %s", (_, sides, unknown) => {
     const cluster = settled();
     Object.assign(cluster, { sides, unknown });
     cluster.run(60_000);
@@ -52,7 +52,7 @@ describe("a master that others don't reach on the network of the address", () =>
     expect(cluster.codes(4)).not.toContain("NOT_REACHED");
   });
 
-  it("hands it to nobody but the better placed, whatever their rank", () => {
+  it("hands over only to a better-placed node, whatever its rank", () => {
     const cluster = settled([...THREE, { id: 10, prio: 10 }, { id: 12, prio: 9 }]);
     cluster.sides = [
       [8, 10, 12],
@@ -61,12 +61,12 @@ describe("a master that others don't reach on the network of the address", () =>
     cluster.runUntil(() => cluster.masters()[0] === 8, 150);
   });
 
-  it("hands it on to one that was tried before, when the network there has been well for five tokens", () => {
+  it("hands over to a node that was tried before, once its network has worked for five tokens", () => {
     const cluster = settled();
     const all = [2, 4, 8];
     let master = 4;
     for (const next of [2, 4, 2, 4]) {
-      // The same two ports again and again; node 8 has a fault of its own.
+      // The same two ports fail in turn. Node 8 has a fault of its own.
       cluster.member(8).able = false;
       cluster.sides = [all.filter((node) => node !== master), [master]];
       cluster.runUntil(() => cluster.masters()[0] === next, 150);
@@ -81,7 +81,7 @@ describe("a master that others don't reach on the network of the address", () =>
     }
   });
 
-  it("leads all the same, later than others would, when nobody else is left", () => {
+  it("still becomes master, after a delay, when no other node can", () => {
     const cluster = settled();
     cluster.sides = [[2, 4], [8]];
     cluster.run(500);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { warmUpHandOvers } from "../src/index.ts";
 
-test("the rehearsal plays an election and hand-overs to their end", () => {
+test("the warm-up runs an election and handovers to completion", () => {
   const warmUp = warmUpHandOvers();
   let turn = warmUp.next();
   while (turn.done !== true) turn = warmUp.next();

@@ -17,7 +17,7 @@ describe("a node that the master has removed", () => {
     expect(isGone(withoutTwo())).toBe(false);
   });
 
-  it("is gone if it said that it leaves", () => {
+  it("is gone if it announced that it is leaving", () => {
     const cluster = withoutTwo();
     const { nowUs } = cluster;
     const peers = [

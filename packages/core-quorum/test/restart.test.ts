@@ -15,7 +15,9 @@ function settled(): TestCluster {
   return cluster;
 }
 
-/** Ends this node's evaluator and begins another on what is stored; answers with what that one grants from then on. */
+/**
+ * Restarts this node's evaluator from its stored state, and returns the list that collects the new process's grants.
+ */
 function restart(cluster: TestCluster, id: number) {
   cluster.kill(id);
   const { grants } = cluster.member(id);
@@ -24,8 +26,8 @@ function restart(cluster: TestCluster, id: number) {
   return grants;
 }
 
-describe("an evaluator that was started again", () => {
-  it.each([1, 2])("takes no lease from its machines (node %i)", (id) => {
+describe("a restarted evaluator", () => {
+  it.each([1, 2])("does not take the lease from its VMs (node %i)", (id) => {
     const cluster = settled();
     const grants = restart(cluster, id);
     cluster.run(TOKEN_MS);
@@ -33,7 +35,7 @@ describe("an evaluator that was started again", () => {
     expect(grants.filter(({ nodeLeaseEndUs }) => nodeLeaseEndUs === 0)).toEqual([]);
   });
 
-  it("says nothing of a lease until its predecessor's must be over, however often that happens", () => {
+  it("sends no grant without a lease until its predecessor's lease must have ended, however often it restarts", () => {
     const cluster = settled();
     const member = cluster.member(3);
     member.deafTo = new Set([1, 2]);
@@ -47,7 +49,7 @@ describe("an evaluator that was started again", () => {
     expect(second[0]?.stampUs).toBeGreaterThanOrEqual(startedUs + TOKEN_MS * 1000);
   });
 
-  it("says at once that it has none when it was voted out, lost its state or stood still with its host", () => {
+  it("reports at once that it has no lease when it is out of the view or its host was suspended", () => {
     const cluster = settled();
     cluster.member(3).durable = { ...cluster.member(3).durable, out: true };
     expect(restart(cluster, 3)[0]).toMatchObject({ nodeLeaseEndUs: 0 });
@@ -59,7 +61,7 @@ describe("an evaluator that was started again", () => {
   });
 });
 
-it("sleeps after a boot until it may speak", () => {
+it("sleeps after a boot until its silence ends", () => {
   const cluster = settled();
   cluster.reboot(3);
   cluster.start(3);

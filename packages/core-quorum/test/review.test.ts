@@ -19,9 +19,9 @@ function settled(): TestCluster {
   return cluster;
 }
 
-/** Each of these was a hole once. */
-describe("holes that were closed", () => {
-  test("a member that never stored a change of votes loses its grants, so it cannot live on the old quorum", () => {
+/** Each test covers a bug that was found and fixed. */
+describe("regressions", () => {
+  test("a member that never stored a change of votes gets no grants, so the old quorum cannot keep its lease alive", () => {
     const cluster = settled();
     const heavier = makeConfig(
       [
@@ -42,7 +42,7 @@ describe("holes that were closed", () => {
     expect(cluster.core(2).nodeLeaseEndUs).toBeLessThan(cluster.nowUs);
   });
 
-  test("an actuator that knows nothing of the newest grant is told it and the judgement at once, any other in its time", () => {
+  test("an actuator that missed the newest grant gets the grant and the status at once, and any other when they are due", () => {
     const cluster = settled();
     const core = cluster.core(1);
     const { report } = core;
@@ -60,11 +60,11 @@ describe("holes that were closed", () => {
     expect(toldAfter({ term, generation })).toEqual([]);
   });
 
-  test("a thawed master hands over for a silent actuator only when it has read all, and asks for that at once", () => {
+  test("a master that was frozen hands over for a silent actuator only after reading its inbox, and checks that at once", () => {
     const cluster = settled();
     let core = cluster.core(1);
     const heardAtUs = core.report?.stampUs ?? 0;
-    // Its peers and its lease are as fresh as ever; only the actuator's reports are not read yet.
+    // The peers and the lease are fresh. Only the actuator's reports have not been read yet.
     const nowUs = heardAtUs + 1_100_000;
     for (const peer of core.peers.values()) peer.receivedAtUs = nowUs - 1000;
     core.masterLeaseEndUs = nowUs + 900_000;
@@ -80,7 +80,7 @@ describe("holes that were closed", () => {
     expect(isSilenceShown(core, nowUs, nowUs + 1)).toBe(false);
   });
 
-  test("a master that lifts its term is master of the old term until its followers came along", () => {
+  test("a master that raises its term is master of the old term until its followers have voted", () => {
     const cluster = settled();
     const { term } = cluster.core(1).durable;
     const voterState = cluster.member(2).ballots.at(-1);
@@ -99,7 +99,7 @@ describe("holes that were closed", () => {
     expect(cluster.core(1).wonTerm).toBe(term + 5);
   });
 
-  test("ballots from before a loss of state re-admit nobody", () => {
+  test("voter states from before a loss of state do not readmit a node", () => {
     const cluster = settled();
     const old = structuredClone(cluster.member(1).ballots.at(-1));
     cluster.kill(3);
@@ -126,21 +126,21 @@ describe("holes that were closed", () => {
     expect(cluster.core(3).durable.amnesic).toBe(true);
   });
 
-  test("with a service that is broken everywhere the mastership makes one round and stays", () => {
+  test("when the service is broken everywhere, the mastership visits each node once and then stays", () => {
     const cluster = settled();
     for (const member of cluster.members.values()) member.inability = "SERVICE_FAILED";
     const masters: number[] = [];
     for (let second = 0; second < 200; second += 1) {
       const [master] = cluster.masters();
       if (master !== undefined && masters.at(-1) !== master) masters.push(master);
-      // Able for a while after taking over, then not; and able again a minute after giving it away.
+      // The master is ineligible for half of the time, and every node is eligible again after it has handed over.
       for (const { id } of nodes) cluster.member(id).able = id !== master || second % 10 < 5;
       cluster.run(1000);
     }
     expect(masters).toEqual([1, 2, 3]);
   });
 
-  test("who is still stopping its service leads where nobody else can", () => {
+  test("a node that is still stopping its service becomes master when no other can", () => {
     const cluster = new TestCluster([
       { id: 1, prio: 100 },
       { id: 2, prio: 0 },
@@ -155,7 +155,7 @@ describe("holes that were closed", () => {
     cluster.runUntil(() => cluster.masters()[0] === 1, 6000);
   });
 
-  test("a master whose disk lost a configuration that it promised to have lets another lead, and leads where none can", () => {
+  test("a master whose disk lost a stored revision hands over, and stays master when no other node can take over", () => {
     const cluster = settled();
     const [master = 0] = cluster.masters();
     const { config } = cluster;
@@ -173,7 +173,7 @@ describe("holes that were closed", () => {
     expect(alone.masters()).toEqual([only]);
   });
 
-  test("a master that cannot hold the address does not keep it from an able node for ever", () => {
+  test("a master that cannot hold the address does not keep it from an eligible node forever", () => {
     const cluster = settled();
     for (const master of [1, 2, 3]) {
       cluster.runUntil(() => cluster.masters()[0] === master, 3000);
@@ -185,8 +185,8 @@ describe("holes that were closed", () => {
     cluster.runUntil(() => cluster.masters()[0] === 1, 2000);
   });
 
-  test("three who need each other and each promised the next to help it do not go on asking for ever", () => {
-    // Four votes, three nodes: the simulator's lost datagrams brought the circle about.
+  test("three nodes that need each other and gave their pre-votes in a circle do not ask forever", () => {
+    // There are four votes and three running nodes. The simulator found this circle through lost datagrams.
     const cluster = new TestCluster([...nodes, { id: 4, prio: 0 }]);
     cluster.start(1, 2, 3);
     const helped = new Map([
@@ -215,7 +215,7 @@ describe("holes that were closed", () => {
   });
 
   test("a node that was away while the list changed follows a master whom its own list does not name", () => {
-    // Found by the simulator: added while a node was cut off, and master by the time it came back.
+    // The simulator found this: a node was added while another was cut off, and was master when that one returned.
     const cluster = settled();
     const config = makeConfig([...nodes, { id: 4, prio: 40 }], 2);
     const { ballots: voterStates } = cluster.member(1);
@@ -244,7 +244,7 @@ describe("holes that were closed", () => {
     expect(cluster.core(2).durable.voters.nodes.map(({ id }) => id)).toEqual([1, 2, 3, 4]);
   });
 
-  test("a recording of an earlier boot does not shut its node out for good", () => {
+  test("a replayed voter state from an earlier boot does not exclude its node for good", () => {
     const cluster = settled();
     const said = cluster.core(3).lastVoterState;
     if (said === null) throw new Error("node 3 has said nothing");
@@ -257,7 +257,7 @@ describe("holes that were closed", () => {
     expect(bootOf3()).toBe(said.name.bootId);
   });
 
-  test("a master that restarts too late knows what it has stored: a witness has it too, and nobody else could lead", () => {
+  test("a master that restarts too late still accepts its own revision, which a witness may already have", () => {
     const cluster = settled();
     const config = { ...cluster.config, configVersion: cluster.config.configVersion + 1 };
     cluster.kill(1);
@@ -272,7 +272,7 @@ describe("holes that were closed", () => {
     expect(cluster.core(1).durable.stored).toEqual(refOf(config, term));
   });
 
-  test("a node that is told to stop while it stands does not stay master", () => {
+  test("a node that is stopped while it stands for election does not stay master", () => {
     const cluster = settled();
     cluster.kill(1);
     cluster.runUntil(() => cluster.core(2).candidacy !== null, 1300);
@@ -304,14 +304,14 @@ describe("holes that were closed", () => {
     cluster.runUntil(() => cluster.masters()[0] === 2, 1000);
   });
 
-  test("a kernel that stood still for longer than the lease and a token ends the mastership", () => {
+  test("a suspend that is longer than the lease plus a token ends the mastership", () => {
     const cluster = settled();
     cluster.give(1, { kind: "suspended-host", jumpUs: 10_000_000 });
     expect(cluster.core(1).wonTerm).toBeNull();
     expect(cluster.core(1).durable.overTerm).toBe(cluster.core(1).durable.term);
   });
 
-  test("a count of generations that was lost is brought above what the actuator has seen", () => {
+  test("a lost generation is raised above the one that the actuator has seen", () => {
     const cluster = settled();
     const { term, generation } = cluster.core(2).durable;
     const report = cluster.core(2).report;

@@ -21,8 +21,8 @@ function why(cluster: TestCluster, id: number): string {
   return buildQuorumMessage(cluster.core(id), cluster.nowUs).reason.message;
 }
 
-describe("a node says why it does nothing", () => {
-  test("a master whose lease ran out does not wait for itself", () => {
+describe("the reason that a node gives for its state", () => {
+  test("a master whose lease expired does not claim to wait for itself", () => {
     const cluster = settled();
     cluster.kill(2);
     cluster.kill(8);
@@ -30,7 +30,7 @@ describe("a node says why it does nothing", () => {
     expect(why(cluster, 4)).toBe("The master lease of term 1 expired: no quorum answers this master.");
   });
 
-  test("suspended: that it has no lease, and what keeps it from standing", () => {
+  test("a suspended node reports that it has no lease, and what keeps it from standing", () => {
     const cluster = settled();
     cluster.kill(2);
     cluster.kill(4);
@@ -41,7 +41,7 @@ describe("a node says why it does nothing", () => {
     );
   });
 
-  test("in the view without a master: that automation is off", () => {
+  test("a member without a master reports that automatic failover is off", () => {
     const cluster = settled();
     expect(why(cluster, 2)).toBe("Node 4 is master, and this node follows it.");
     for (const id of [2, 8])
@@ -53,7 +53,7 @@ describe("a node says why it does nothing", () => {
     );
   });
 
-  test("an ordered close gives the order's reason", () => {
+  test("an ordered handover gives the reason of the order", () => {
     const cluster = settled();
     expect(cluster.give(4, { kind: "move", target: 8 })).toBeNull();
     expect(cluster.core(4).closing).not.toBeNull();
@@ -61,7 +61,7 @@ describe("a node says why it does nothing", () => {
   });
 });
 
-test("what a version changes is said as it is: the token is no vote", () => {
+test("a change of the token is not described as a change of votes", () => {
   const cluster = settled();
   cluster.store(4, 4, { ...makeConfig(three), configVersion: 2, tokenMs: 900 });
   const said = cluster.reasons.findLast(({ reason }) => reason.code === "CONFIG_STORED");

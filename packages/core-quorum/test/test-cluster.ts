@@ -67,28 +67,31 @@ type Member = {
   inability: string;
   closed: { term: number; generation: number } | null;
   report: GrantName;
-  /** Since its start, unlike `report`, which may be remembered. */
+  /** The newest grant since the actuator started. `report`, by contrast, may be remembered from before. */
   heard: GrantName | null;
   deafTo: Set<NodeId>;
-  /** What a power device has told it. */
+  /** The answer that the actuator got from a power device. */
   provedOff: ReportMessage["provedOff"] | null;
-  /** How long its disk takes to write a state down. */
+  /** How long the disk takes to persist a state. */
   diskMs: number;
   busyUntilUs: number;
 };
 
 const DELAY_US = 1000;
 
-/** Real cores on a perfect network of 1 ms, one clock, an actuator that obeys at once; single-stepped in ms. */
+/**
+ * Real cores on one clock, with a network delay of 1 ms and actuators that obey at once. Time advances in steps of 1
+ * ms.
+ */
 export class TestCluster {
   nowUs = 10_000_000;
   readonly reasons: { node: NodeId; atUs: number; reason: Reason }[] = [];
   readonly members = new Map<NodeId, Member>();
   config: ClusterConfig;
-  /** Who reaches whom on the network of the cluster address, as every membership sees it. */
+  /** Which nodes reach each other on the network of the cluster address, as every membership service sees it. */
   sides: NodeId[][] = [];
   unknown: NodeId[] = [];
-  /** Whether a ballot is lost on its way. */
+  /** Whether a voter state is lost in transit. */
   loses: (from: NodeId, to: NodeId) => boolean = () => false;
   private readonly mail: { atUs: number; to: NodeId; ballot: VoterState }[] = [];
 
@@ -170,7 +173,8 @@ export class TestCluster {
       }
       if (effect.kind === "grant") {
         member.grants.push(effect.grant);
-        // As the real one: what is older than what it knows is refused, of what is remembered only what opens.
+        // Like the real actuator, this refuses grants older than one it has heard. A remembered one bars only grants
+        // that open the gate.
         const opens = effect.grant.role === "master";
         if (!isOlder(effect.grant, member.heard ?? (opens ? member.report : effect.grant))) {
           member.heard = effect.grant;
@@ -183,7 +187,7 @@ export class TestCluster {
     return result.effects.find((effect) => effect.kind === "refused")?.reason ?? null;
   }
 
-  /** Lets `ms` pass. */
+  /** Advances the time by `ms`. */
   run(ms: number): void {
     const endUs = this.nowUs + ms * 1000;
     while (this.nowUs < endUs) {
@@ -202,7 +206,7 @@ export class TestCluster {
     }
   }
 
-  /** Runs until `condition` holds; returns how many ms that took, or throws after `limitMs`. */
+  /** Runs until `condition` holds and returns how many milliseconds that took. Throws after `limitMs`. */
   runUntil(condition: () => boolean, limitMs: number): number {
     const startUs = this.nowUs;
     while (!condition()) {
@@ -225,7 +229,7 @@ export class TestCluster {
       .map(({ id }) => id);
   }
 
-  /** Hands `config` to a node as config-distributor would, from `from` under its term. */
+  /** Delivers `config` to a node as the config-distributor would, as a revision from `from` under that node's term. */
   store(id: NodeId, from: NodeId, config: ClusterConfig): void {
     const { term } = this.core(from).durable;
     this.give(id, { kind: "stored", ref: refOf(config, term), from, config });
@@ -290,7 +294,7 @@ export class TestCluster {
   }
 }
 
-/** Hosts 2, 4 and 8, led by 4, after so much quiet. */
+/** Hosts 2, 4 and 8 with node 4 as master, after `quietMs` without faults. */
 export function ledByFour(quietMs = 5000): TestCluster {
   const cluster = new TestCluster([
     { id: 2, prio: 99 },

@@ -9,7 +9,7 @@ const NODES = [
 
 describe("a change of the token", () => {
   for (const tokenMs of [2000, 10_000]) {
-    it(`from 1000 to ${tokenMs} ms: who learns of it last promises as long as his ballots say`, () => {
+    it(`from 1000 to ${tokenMs} ms: the last node to learn of it promises for as long as its voter states claim`, () => {
       const cluster = new TestCluster(NODES);
       cluster.start();
       cluster.runUntil(() => cluster.masters().length === 1, 10_000);
@@ -26,7 +26,7 @@ describe("a change of the token", () => {
       const cut = new Set(["1-2", "2-1"]);
       cluster.loses = (from, to) => cut.has(`${from}-${to}`);
       cluster.run(tokenMs * 0.95);
-      // Node 3 hears the master once more and never again, stores the document, and answers by the longer token.
+      // Node 3 hears the master one last time, stores the revision, and then answers with the longer token.
       const heardUs = () => cluster.core(3).peers.get(1)?.receivedAtUs;
       const before = heardUs();
       cluster.runUntil(() => heardUs() !== before, 10_000);

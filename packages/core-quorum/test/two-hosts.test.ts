@@ -13,7 +13,7 @@ function configOf(version: number) {
   return { ...makeConfig(NODES, version), twoNode: { headStartMs: HEAD_START_MS } };
 }
 
-/** Hosts 1 and 2, led by 1, which have met. */
+/** Hosts 1 and 2, both `met`, with host 1 as master. */
 function pair(): TestCluster {
   const cluster = new TestCluster(NODES);
   cluster.start();
@@ -34,7 +34,7 @@ function saysOff(cluster: TestCluster, node: NodeId, askedAtUs = cluster.nowUs):
 }
 
 describe("two hosts without a third vote", () => {
-  it("the master goes on when the other one dies, and decides nothing new until that one is proved off", () => {
+  it("the master continues when the other host dies, and commits nothing until that host is proved off", () => {
     const cluster = pair();
     cluster.kill(2);
     for (let ms = 0; ms < 4000; ms += 50) {
@@ -52,7 +52,7 @@ describe("two hosts without a third vote", () => {
     expect(wish(cluster, 1)).toBeUndefined();
   });
 
-  it("a disk that refuses the proof takes back what was decided by it", () => {
+  it("a commit that rests on a proof is rolled back when the disk refuses the proof", () => {
     const cluster = pair();
     cluster.kill(2);
     cluster.run(2000);
@@ -67,10 +67,10 @@ describe("two hosts without a third vote", () => {
     expect(cluster.core(1).committed?.version).not.toBe(3);
   });
 
-  it("the other one asks at once, has the power cut later than the master would, and leads on the proof alone", () => {
+  it("the slave asks for a proof at once, cuts power later than the master would, and becomes master only with the proof", () => {
     const cluster = pair();
     cluster.kill(1);
-    // A token after the last ballot, which was up to a quarter of one ago.
+    // The request comes a token after the last voter state, which was up to a quarter of a token ago.
     expect(cluster.runUntil(() => wish(cluster, 2)?.cut === false, 2000)).toBeGreaterThan(740);
     expect(cluster.runUntil(() => wish(cluster, 2)?.cut === true, 9000)).toBeGreaterThan(HEAD_START_MS);
     cluster.run(5000);
@@ -80,7 +80,7 @@ describe("two hosts without a third vote", () => {
     expect(cluster.masters()).toEqual([2]);
   });
 
-  it("a word that was asked for before the last sign of life proves nothing", () => {
+  it("an answer that was requested before the last sign of life proves nothing", () => {
     const cluster = pair();
     const earlierUs = cluster.nowUs;
     cluster.run(1000);
@@ -92,7 +92,7 @@ describe("two hosts without a third vote", () => {
     expect(cluster.core(2).durable.other?.is).toBe("met");
   });
 
-  it("who has booted waits for the other one, and counts again with all that was decided without it", () => {
+  it("a rebooted host waits for the other, and counts again once it has all that was decided without it", () => {
     const cluster = pair();
     cluster.kill(1);
     cluster.run(2000);
@@ -105,7 +105,7 @@ describe("two hosts without a third vote", () => {
     cluster.member(1).deafTo.add(2);
     cluster.member(2).deafTo.add(1);
     cluster.start(1);
-    // Its configuration says so, and it says that it waits.
+    // Node 1 learns from its configuration that the two-host rules apply, and reports that it waits.
     cluster.give(1, { kind: "stored", ref: cluster.core(1).durable.stored, from: null, config: configOf(2) });
     cluster.run(12_000);
     expect(wish(cluster, 1)).toBeUndefined();
@@ -126,7 +126,7 @@ describe("two hosts without a third vote", () => {
     for (const { id } of NODES) cluster.reboot(id);
     cluster.start();
     for (const { id } of NODES) cluster.store(id, 1, configOf(2));
-    // Node 2 votes, and does not learn that node 1 is a member again: it grants nothing to this boot.
+    // Node 2 votes but never learns that node 1 is a member again, so it grants nothing to this boot.
     cluster.runUntil(() => cluster.core(2).durable.follows === 1 && cluster.core(2).durable.term > 1, 6000);
     cluster.member(2).deafTo.add(1);
     cluster.runUntil(() => cluster.core(1).nodeLeaseEndUs > cluster.nowUs, 1000);
@@ -141,7 +141,7 @@ describe("two hosts without a third vote", () => {
     expect(cluster.nowUs).toBeGreaterThanOrEqual(leaseEndUs);
   });
 
-  it("nobody's power is cut who has said goodbye", () => {
+  it("a host that stopped cleanly is not switched off", () => {
     const cluster = pair();
     cluster.give(1, { kind: "drain" });
     cluster.runUntil(() => cluster.masters()[0] === 2, 2000);
@@ -152,7 +152,7 @@ describe("two hosts without a third vote", () => {
     expect(cluster.member(2).grants.some((grant) => grant.proveOff !== undefined)).toBe(false);
   });
 
-  it("nor while automation is off, nor by a host that could not serve", () => {
+  it("no power is cut while automatic failover is off, or by an ineligible host", () => {
     const disarmed = pair();
     disarmed.give(2, { kind: "disarmed", disarmed: true, until: "2100-01-01T00:00:00Z" });
     disarmed.kill(1);
@@ -166,11 +166,11 @@ describe("two hosts without a third vote", () => {
     expect(wish(unable, 2)).toEqual({ node: 1, cut: false });
   });
 
-  it("a host that stood still does not take that for the other one's silence", () => {
+  it("a host that stalled does not take the stall for the other host's silence", () => {
     const cluster = pair();
     cluster.member(2).busyUntilUs = cluster.nowUs + 20_000_000;
     cluster.run(19_900);
-    // The others of its processes are awake first, and have not read yet what came meanwhile.
+    // The host's other processes wake first, and have not yet read what arrived meanwhile.
     const { report } = cluster.core(2);
     if (report === null) throw new Error("no report yet");
     cluster.give(2, { kind: "report", report: { ...report, stampUs: cluster.nowUs } });
@@ -182,7 +182,7 @@ describe("two hosts without a third vote", () => {
     expect(cluster.masters()).toEqual([1]);
   });
 
-  it("one that has lost its state is decided without, and gets its vote back from that", () => {
+  it("a host decides without one that has lost its state, which thereby gets its vote back", () => {
     const cluster = pair();
     cluster.kill(2);
     cluster.member(2).durable = amnesicState(configOf(2), refOf(configOf(2), 0), 2);
@@ -199,7 +199,7 @@ describe("two hosts without a third vote", () => {
     expect(cluster.masters()).toEqual([1]);
   });
 
-  it("what one may do alone ends when there is a third", () => {
+  it("the right to decide alone ends when a third node is added", () => {
     const cluster = pair();
     for (const id of [1, 2]) cluster.store(id, 1, makeConfig([...NODES, { id: 3, prio: 5 }], 3));
     cluster.run(3000);
@@ -209,7 +209,7 @@ describe("two hosts without a third vote", () => {
     expect(cluster.masters()).toEqual([]);
   });
 
-  it("what the disk of the one that decides alone refuses is not committed", () => {
+  it("a revision that the disk of a host deciding alone refuses is not committed", () => {
     const cluster = pair();
     cluster.kill(1);
     cluster.run(2500);
@@ -223,11 +223,11 @@ describe("two hosts without a third vote", () => {
     expect(cluster.core(2).committed).toBeNull();
   });
 
-  it("an earlier version, which says nothing of this, is never decided without", () => {
+  it("a host never decides without one of an earlier release, which does not know these rules", () => {
     const cluster = new TestCluster(NODES);
     cluster.start();
     cluster.runUntil(() => cluster.masters()[0] === 1, 4000);
-    // Node 2 does not know the key.
+    // Node 2 does not know the `two_node` setting.
     cluster.store(1, 1, configOf(2));
     cluster.store(2, 1, makeConfig(NODES, 2));
     cluster.run(2000);

@@ -22,7 +22,7 @@ const NODES = [
   { id: 3, prio: 10 },
 ];
 
-/** Whether the master removes node 3 while its evaluator says for `ms` that its actuator is silent. */
+/** Whether the master removes node 3 when that node reports a silent actuator for `ms`. */
 function isRemovedAfter(ms: number, { machines = true } = {}): boolean {
   const cluster = new TestCluster(NODES);
   cluster.start();
@@ -36,8 +36,8 @@ function isRemovedAfter(ms: number, { machines = true } = {}): boolean {
   return cluster.reasons.some(({ reason }) => reason.code === "NODE_WITHOUT_ACTUATOR");
 }
 
-describe("a node that votes on without a failover-actuator", () => {
-  it("is removed after five seconds, for its machines' sake", () => {
+describe("a node that keeps voting without a failover-actuator", () => {
+  it("is removed after five seconds, so that its VMs can start elsewhere", () => {
     expect(isRemovedAfter(4500)).toBe(false);
     expect(isRemovedAfter(6000)).toBe(true);
     expect(isRemovedAfter(6000, { machines: false })).toBe(false);

@@ -27,27 +27,27 @@ import { SharedWake } from "./shared-wake.ts";
 export interface WitnessDeps extends LeaseWorld {
   readonly membershipRecorder: StepRecorder<MembershipState, Given<MembershipInput>>;
   readonly quorumRecorder: StepRecorder<QuorumState, Given<QuorumInput>>;
-  /** As `MembershipWorld.whenRead`. */
+  /** See `whenRead` of the membership loop's dependencies. */
   whenRead(answer: (untilUs: number) => void): void;
   persistIncarnation(incarnation: number): void;
   retryIncarnation(): void;
   send(heartbeat: Heartbeat): void;
-  /** Must be durable when it returns. Throws when the disk refuses. */
+  /** Stores the state, which must be durable on return. Throws when the disk refuses the write. */
   persist(state: EvaluatorState): void;
-  /** The same, of what is known of the configuration. */
+  /** Stores the excerpt of the configuration, with the same guarantees as `persist`. */
   keep(note: WitnessNote): void;
-  /** Null when it cannot be read. */
+  /** Parses the excerpt. Null when it is invalid. */
   readNote(note: WitnessNote): ClusterConfig | null;
   carryVoterState(voterState: VoterState): CarriedVoterState;
   readVoterState(carried: CarriedVoterState): VoterState | null;
-  /** Nothing can be kept, so nothing is said; null: that is over. */
+  /** Reports that a write has failed. Null reports a successful write of the state. */
   diskTrouble(error: Error | null): void;
   tell(reasons: readonly Reason[]): void;
 }
 
 export interface WitnessStart {
   readonly self: NodeId;
-  /** Of this start alone, also where the machine has not booted: what it was before may be a snapshot of long ago. */
+  /** A new id for every start, even without a reboot, because the stored state may come from an old snapshot. */
   readonly bootId: string;
   readonly incarnation: number;
   readonly seed: number;
@@ -64,9 +64,9 @@ const ABLE: ReportMessage["able"] = {
 const DISK_LOOK_US = 250_000;
 
 /**
- * A vote without a host: the loops of membership and of the quorum-evaluator, with each other in the place of a bus. What a
- * host's other processes do is said in a line here: it runs nothing, so its gates are shut, and of the configuration it keeps
- * what its master tells it.
+ * The witness: the membership loop and the quorum loop, connected directly instead of through a bus. A few lines stand
+ * in for a host's other services. The witness runs nothing, so it reports its gate as closed, and it stores the excerpt
+ * of the configuration that its master sends.
  */
 export class WitnessLoop {
   readonly #doors: WitnessDeps;
@@ -76,7 +76,7 @@ export class WitnessLoop {
   readonly #waiting: (() => void)[] = [];
   #isWorking = false;
   readonly #wake: SharedWake;
-  /** The disk has refused something: it is tried again by and by. */
+  /** A retry is scheduled after the disk refused a write. */
   #isDiskWatched = false;
 
   constructor({ self, bootId, incarnation, seed, durable, config }: WitnessStart, doors: WitnessDeps) {
@@ -111,7 +111,7 @@ export class WitnessLoop {
       suspendedUs: () => doors.suspendedUs(),
       isAhead: () => false,
       persist: (state) => doors.persist(state),
-      // A start is a boot here, so there is nothing that would outlive the one and not the other.
+      // Every start of a witness counts as a new boot, so a boot state would never be read back.
       keepForBoot: (state) => {
         if (state !== null) throw new Error("the disk refuses the state");
       },
@@ -148,15 +148,15 @@ export class WitnessLoop {
     });
   }
 
-  /** What was opened and is authentic. */
+  /** Takes a heartbeat that has been decrypted and authenticated. */
   heartbeat(envelope: Envelope, heartbeat: Heartbeat, receivedAtUs: number): void {
     this.#do(() => this.#membership.heartbeat(envelope, heartbeat, receivedAtUs));
     const { note } = heartbeat;
-    // After the ballot that came with it: it may be of a master who is followed only since then.
+    // The excerpt is handled after the voter state, which may be what makes the witness follow this master.
     if (note !== undefined) this.#do(() => this.#take(heartbeat.node, note));
   }
 
-  /** One after the other: what follows from something is done when that is done. */
+  /** Runs work serially. Work that is added meanwhile runs after the current item has finished. */
   #do(work: () => void): void {
     this.#waiting.push(work);
     if (this.#isWorking) return;
@@ -194,7 +194,7 @@ export class WitnessLoop {
     };
   }
 
-  /** Only from the master whom it follows, in the term in which it follows him. */
+  /** Stores an excerpt, but only from the master that the witness follows, and only in the current term. */
   #take(from: NodeId, note: WitnessNote): void {
     const { durable } = this.#quorum.snapshot;
     const isNewer = compareConfigRefs(note.ref, durable.stored) > 0;

@@ -5,7 +5,7 @@ interface Due {
   readonly wake: () => void;
 }
 
-/** One alarm of the world's for several loops. */
+/** Shares one timer among several loops. */
 export class SharedWake {
   readonly #world: LoopWorld;
   readonly #due = new Map<string, Due>();
@@ -14,7 +14,7 @@ export class SharedWake {
     this.#world = world;
   }
 
-  /** As `LoopWorld.wakeAfter`, for one of them. */
+  /** Schedules `wake` for one loop, and replaces that loop's previous wake-up. */
   after(who: string, delayUs: number, wake: () => void): void {
     this.#due.set(who, { atUs: this.#world.nowUs() + delayUs, wake });
     this.#arm();

@@ -43,7 +43,7 @@ import { KeyTable } from "./wire/key-table.ts";
 
 const LOOK_AROUND_MS = 1000;
 
-/** The service: bus and events around the loop. Heartbeats never wait for the bus. */
+/** Starts the membership service, which connects the heartbeat loop to the bus. Heartbeats never wait for the bus. */
 export async function startMembershipService(context: ServiceContext, lifecycle: Lifecycle): Promise<void> {
   const { nodeId, logger } = context;
   const firstText = decodeText(readRunningConf(context, encodeText));
@@ -140,7 +140,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
     },
   });
 
-  /** A text that is refused here is none that the witness could be told of. */
+  /** Gives the core the excerpt for the witness, which is always made from the last accepted configuration. */
   const note = (ref: ConfigRef): void => {
     const text = witnessText(current.config);
     if (text !== "") loop.input({ kind: "witness-note", note: { ref, text } });
@@ -155,7 +155,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
   bus.subscribeLocal("config", ({ ref, text }) => {
     if (text === current.text) return note(ref);
     const next = acceptConfig(text, current.config, logger);
-    // A refused text is remembered too: it comes every second and is refused once.
+    // A refused text is remembered too, so that it is logged once although it is announced repeatedly.
     current = { text, config: next ?? current.config };
     if (next === null) return;
     loop.configure(next, bridges);
@@ -178,7 +178,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
       until: certificateEnd(context.runDir),
     },
   }));
-  /** One that was made and never came into the node list is as good as new. */
+  /** A key that was created earlier but is not in the node list is reused. */
   bus.serve("membership", "renew-key", () => {
     const newest = readHostKeys(keysDir, nodeId).at(-1);
     const isListed = (name: string) => current.config.nodes.some((node) => node.keys?.includes(name));
@@ -206,7 +206,7 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
   lifecycle.onStop("health", () => health.close());
 }
 
-/** With the keys that peers have named themselves: the message server is to let them in. */
+/** Adds the keys that peers have announced themselves, so that the message server admits them. */
 function withKeys(message: PeersMessage, keys: KeyTable): PeersMessage {
   const peers = message.peers.map((peer) => {
     const key = keys.toldBy(peer.node);
@@ -226,7 +226,7 @@ function readiness(bus: Bus, loop: Heartbeats, keys: KeyTable) {
   };
 }
 
-/** Null when this process cannot take it over at run time. */
+/** Parses a new configuration. Null when it is invalid or cannot be applied at run time. */
 function acceptConfig(
   text: string,
   running: ClusterConfig,

@@ -7,15 +7,15 @@ import type { KeyTable } from "./wire/key-table.ts";
 export interface DatagramDoorOptions {
   readonly clusterName: string;
   readonly keys: KeyTable;
-  /** The present state, for what the envelope already forbids. */
+  /** Returns the core's current state, against which headers are checked before decryption. */
   readonly state: () => MembershipState;
   onHeartbeat(envelope: Envelope, heartbeat: Heartbeat, receivedAtUs: number): void;
   onProbe(envelope: Envelope, device: string, receivedAtUs: number): void;
-  /** At most one call per node and second; for the reasons given for a peer that is not heard. */
+  /** Supplies a hint for the reason of a silent peer. It is called at most once per node and second. */
   onRefusedPeer(node: NodeId, refusal: Refusal): void;
 }
 
-/** Refusals that say something about the node they claim to be of; a replay or a late one does not. */
+/** The refusals that may explain why the claimed sender is not heard. A replayed or late datagram does not. */
 const TELLING: ReadonlySet<Refusal> = new Set([
   "refused_foreign_key",
   "refused_unauthentic",
@@ -24,7 +24,7 @@ const TELLING: ReadonlySet<Refusal> = new Set([
 
 const HINT_EVERY_US = 1_000_000;
 
-/** Counts what is refused and hands on what is believed. Nothing that comes in can throw. */
+/** Passes on authentic datagrams and counts the refused ones. No datagram can make it throw. */
 export class DatagramDoor {
   readonly #options: DatagramDoorOptions;
   readonly #opener: Opener;
@@ -38,7 +38,7 @@ export class DatagramDoor {
     this.#opener = new Opener(options);
   }
 
-  /** All that ever came in. */
+  /** The number of datagrams received, including refused ones. */
   get received(): number {
     return this.#received;
   }
@@ -47,7 +47,7 @@ export class DatagramDoor {
     return this.#refused;
   }
 
-  /** By refusal, and all datagrams received. */
+  /** The count for each kind of refusal, and the total received. */
   get counters(): Record<string, number> {
     return { datagrams_received: this.#received, ...Object.fromEntries(this.#refusals) };
   }
@@ -65,12 +65,12 @@ export class DatagramDoor {
     if (opened.node === null || !TELLING.has(opened.refusal)) return;
     const lastUs = this.#hinted.get(opened.node);
     if (lastUs !== undefined && receivedAtUs - lastUs < HINT_EVERY_US) return;
-    // Bounded: `evaluateEnvelope` has refused every node that is not in the node list.
+    // The map is bounded, because `evaluateEnvelope` has refused every node that is not in the node list.
     this.#hinted.set(opened.node, receivedAtUs);
     this.#options.onRefusedPeer(opened.node, opened.refusal);
   }
 
-  /** What came on a network without a ring. */
+  /** Handles a datagram from a network without a ring. */
   takeProbe(datagram: Buffer, device: string, receivedAtUs: number): void {
     this.#received += 1;
     const opened = this.#opener.openProbe(datagram, device, (envelope) =>

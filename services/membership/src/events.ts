@@ -2,10 +2,10 @@ import type { MembershipNotice } from "@quorate/core-membership";
 import type { EventPublisher } from "@quorate/runtime";
 
 const REJECTED_EVERY_MS = 10_000;
-/** Patience counts as changed when it crosses this: small stutters are not news. */
+/** An event is published when the timeout multiplier crosses this value, so that brief stalls cause none. */
 const PATIENCE_NEWS = 1.2;
 
-/** The events of domain `membership`. */
+/** Publishes the events of the `membership` domain. */
 export class MembershipEvents {
   readonly #publisher: EventPublisher;
   #rejectedTold = 0;
@@ -43,7 +43,7 @@ export class MembershipEvents {
     });
   }
 
-  /** To be called every second or so; speaks at most every ten seconds. */
+  /** Reports newly refused datagrams. It is called about every second, and publishes at most every ten seconds. */
   rejected(refused: number, nowMs: number): void {
     if (refused === this.#rejectedTold || nowMs - this.#rejectedAtMs < REJECTED_EVERY_MS) return;
     const count = refused - this.#rejectedTold;

@@ -30,16 +30,16 @@ export interface HeartbeatsOptions {
   readonly keys: KeyTable;
   readonly incarnations: IncarnationFile;
   readonly logger: Logger;
-  /** The bus, events and the kernel's sockets of the routes. */
+  /** Carries out the effects that concern the bus, events and the TCP routes of the bus. */
   perform(notice: MembershipNotice): void;
-  /** Each decision of the core; before its effects are carried out. */
+  /** Called with each reason of the core, before the step's effects are carried out. */
   onReason?(reason: Reason): void;
 }
 
-/** Turns of the event loop after which a socket's queue has surely been read once from end to end. */
+/** The number of event loop iterations in which even a full socket queue is read completely. */
 const TURNS_MAX = Math.ceil(QUEUE_DATAGRAMS_MAX / READ_BATCH);
 
-/** The core's loop on real sockets, sealed for each peer. */
+/** Runs the membership loop on real sockets, and seals each heartbeat with the key for its receiver. */
 export class Heartbeats {
   readonly #options: HeartbeatsOptions;
   readonly #loop: MembershipLoop;
@@ -47,7 +47,7 @@ export class Heartbeats {
   readonly #witness: WitnessLink;
   readonly #door: DatagramDoor;
   readonly #clock = new LoopClock();
-  /** What the core was given and decided, as far back as it is kept. The key is not among it. */
+  /** The core's recent inputs and decisions. It contains no keys. */
   readonly recorder: InputRecorder<MembershipState, Given<MembershipInput>>;
   #sealer: Sealer;
   #closed = false;
@@ -114,7 +114,7 @@ export class Heartbeats {
     });
   }
 
-  /** Opens the sockets, says the first heartbeat, and goes on by the clock. */
+  /** Opens the sockets, sends the first heartbeat and starts the timer. */
   async start(): Promise<void> {
     await this.#rings.start();
     this.#loop.start();
@@ -137,7 +137,7 @@ export class Heartbeats {
     return this.#options.incarnations.durable;
   }
 
-  /** By name; what the door let pass and the core refused is added to the door's own refusals. */
+  /** All counters by name. Refusals by the core and by the receiver are added up under the same name. */
   get counters(): Record<string, number> {
     const counters: Record<string, number> = { ...this.state.counters, ...this.#rings.counters };
     for (const [name, count] of Object.entries(this.#door.counters)) {
@@ -154,7 +154,7 @@ export class Heartbeats {
     this.#loop.input(input);
   }
 
-  /** Takes a new configuration of the same cluster, and on which bridges its virtual machines are. */
+  /** Applies a new configuration of the same cluster, and the list of bridges that its VMs use. */
   configure(config: ClusterConfig, bridges: readonly string[]): void {
     const speakers = speakersOf(config);
     this.#options.keys.configure(speakers);
@@ -164,7 +164,7 @@ export class Heartbeats {
     this.#rings.configure(config, bridges);
   }
 
-  /** Several goodbyes, if the core says that it is one; then nothing more is sent or heard. */
+  /** Sends several goodbyes if the core decides that the node is leaving, and then closes the sockets. */
   async leave(): Promise<void> {
     this.#clock.stop();
     for (let count = 0; count < 3; count += 1) {
@@ -177,8 +177,8 @@ export class Heartbeats {
   }
 
   /**
-   * After a turn of the event loop that left no socket unread, or after so many that what had waited at the beginning must
-   * have been read even in a flood.
+   * Calls back after an event loop iteration that emptied every socket. In a flood it calls back after enough
+   * iterations to have read everything that was waiting at the start.
    */
   #whenRead(answer: (untilUs: number) => void, beganUs: number, turn: number): void {
     const turnUs = monotonicUs();
@@ -207,7 +207,10 @@ export class Heartbeats {
     }
   }
 
-  /** A working ring hides the fault of another from the peers' reasons; the log and the metrics name it. */
+  /**
+   * Reports the state of the sockets to the core. A ring's fault appears in the peers' reasons only when no ring is
+   * open. Otherwise the log and the metrics show it.
+   */
   #tellRings(): void {
     this.input({ kind: "observes", observes: this.#rings.observes });
     const [worst] = this.#rings.problems;

@@ -7,13 +7,13 @@ import { z } from "zod";
 
 const IncarnationFileSchema = z.object({ incarnation: z.int().min(1).max(INCARNATION_MAX) });
 
-/** Numbers that a start may skip when it cannot write down which one it took. */
+/** The upper bound on the numbers that a start skips when it cannot store its incarnation. */
 const SKIP_MAX = 4096;
 
 /**
- * Remembers the newest incarnation used. It is no part of the cluster's safety: losing it costs nothing while
- * the clock goes forward, and otherwise peers tell us (core: `liftIfOutdated`). So a full or broken disk
- * degrades and never keeps a node silent.
+ * Stores the newest incarnation. The cluster's safety does not depend on it: losing it is harmless while the clock
+ * moves forward, and otherwise peers report the number that they know (`liftAbove` in the core). So a full or broken
+ * disk degrades the node but never silences it.
  */
 export class IncarnationFile {
   readonly #path: string;
@@ -25,15 +25,15 @@ export class IncarnationFile {
     this.#logger = logger;
   }
 
-  /** The incarnation for this start, durable if the disk lets us. */
+  /** Chooses the incarnation for this start, and stores it if the disk allows. */
   next(): number {
     const incarnation = nextIncarnation(this.#read(), Date.now());
     if (this.write(incarnation)) return incarnation;
-    // The next start could not know this number: make it unlikely that it takes the same one.
+    // The next start will not know this number, so a random offset makes it unlikely to choose the same one.
     return Math.min(INCARNATION_MAX, incarnation + randomInt(1, SKIP_MAX));
   }
 
-  /** False when it could not be made durable; `retry` tries again. */
+  /** Returns false when the write failed. `retry` repeats it. */
   write(incarnation: number): boolean {
     try {
       writeStateFileSync(this.#path, { incarnation });

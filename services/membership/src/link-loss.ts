@@ -1,19 +1,19 @@
 import { calmUsOf, type PeersMessage, type Reason } from "@quorate/contracts";
 
-/** Told from here on, and as over below that: between the two it is neither. */
+/** A link is reported as lossy from the first threshold, and as clean again below the second. */
 const LOSSY_PERCENT = 5;
 const CLEAN_PERCENT = 2;
-/** Worse by so much is told again. */
+/** A lossy link is reported again when its loss has grown by this many percentage points. */
 const WORSE_PERCENT = 15;
-/** The share is that of the last hundred datagrams: after an outage it shows the outage until so many have come again. */
+/** Loss is measured over this many datagrams, so an outage distorts it until as many have been sent again. */
 const COUNTED = 100;
 
-/** Says when a link begins to lose datagrams and when it ceases to: nobody is removed for it, yet it explains much. */
+/** Reports when a link starts or stops losing datagrams. Loss alone removes no node, but it explains other symptoms. */
 export class LinkLoss {
   readonly #told = new Map<string, number>();
   readonly #unheardAtUs = new Map<string, number>();
 
-  /** To be called with each statement about the peers; answers what is new in it. */
+  /** Takes each membership status, and returns a reason for every link whose loss has changed enough to report. */
   look(message: PeersMessage, tokenUs: number): Reason[] {
     const news: Reason[] = [];
     const settledUs = COUNTED * calmUsOf(tokenUs);

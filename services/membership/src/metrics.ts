@@ -2,7 +2,7 @@ import { PEER_STATES } from "@quorate/contracts";
 import type { Metrics } from "@quorate/runtime";
 import type { Heartbeats } from "./heartbeats.ts";
 
-/** Everything is read when scraped. */
+/** Registers the service's metrics. All values are read at scrape time. */
 export function exportMetrics(metrics: Metrics, loop: Heartbeats): void {
   metrics.gauge(
     "quorate_membership_peer_state",

@@ -2,13 +2,13 @@ import type { Reason } from "@quorate/contracts";
 import type { Heartbeats } from "./heartbeats.ts";
 import type { KeyTable } from "./wire/key-table.ts";
 
-/** What of the loop is looked at. */
+/** The part of `Heartbeats` from which problems are derived. */
 export type Troubled = Pick<Heartbeats, "durable"> & {
   readonly rings: Pick<Heartbeats["rings"], "problems">;
   readonly state: Pick<Heartbeats["state"], "identityProblem">;
 };
 
-/** What is degraded in this process, worst first; empty when all is well. */
+/** This process's current problems, worst first. Empty when it is healthy. */
 export function membershipProblems(loop: Troubled, keys: Pick<KeyTable, "isLost">): Reason[] {
   const { identityProblem } = loop.state;
   const problems: Reason[] = identityProblem === null ? [] : [identityProblem];

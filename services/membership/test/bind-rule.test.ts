@@ -63,7 +63,7 @@ describe("the bind rule", () => {
     expect(choose(config, 2, hosts.slice(0, 1))).toContain("No address of this host fits ring 0");
   });
 
-  it("lets a network of its own carry multicast, and keeps unicast where the others send it", () => {
+  it("lets a separate network carry multicast, and binds unicast where the peers send it", () => {
     const dedicated = (totem: string) => configOf(totem.replace("172.31.223.47", "10.9.0.0"));
     const hosts = [host("172.31.223.46", 24), host("10.9.0.7", 16, "eth1")];
     expect(choose(dedicated(ORIGINAL), 2, hosts)).toBe("10.9.0.7 eth1 239.255.1.1");
@@ -89,7 +89,7 @@ describe("addresses", () => {
       expect(sameAddress(bad, bad)).toBe(false);
   });
 
-  it("lie in the network that the mask says", () => {
+  it("are matched to a network by its mask", () => {
     expect(inNetworkOf(host("10.1.2.3", 16), "10.1.0.0")).toBe(true);
     expect(inNetworkOf(host("10.1.2.3", 16), "10.2.0.0")).toBe(false);
     expect(inNetworkOf(host("fd00::5", 64), "fd00::")).toBe(true);

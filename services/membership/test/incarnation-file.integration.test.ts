@@ -22,7 +22,7 @@ it("rises with every start, also when the clock has gone back", () => {
   expect(new IncarnationFile(directory, logger).next()).toBe(ahead + 2);
 });
 
-it("whatever is cut off or flipped in the file, the number is the next one or the clock's", {
+it("falls back to the clock for every truncation and every flipped bit of the file", {
   timeout: 180_000,
 }, () => {
   const ahead = Date.now() + 3_600_000;
@@ -42,12 +42,12 @@ it("whatever is cut off or flipped in the file, the number is the next one or th
     const next = new IncarnationFile(directory, logger).next();
     expect(next).toBeGreaterThanOrEqual(before);
     expect(next).toBeLessThanOrEqual(Date.now());
-    // It is on the disk again; each look costs a write.
+    // The number is on disk again. Only every hundredth case checks that, because each check costs a write.
     if (index % 100 === 0) expect(new IncarnationFile(directory, logger).next()).toBeGreaterThan(next);
   }
 });
 
-it("a disk that takes nothing keeps no node silent", () => {
+it("still provides an incarnation when the disk refuses writes", () => {
   const file = new IncarnationFile(join(directory, "gone"), logger);
   expect(file.next()).toBeGreaterThan(Date.now());
   expect(file.durable).toBe(false);

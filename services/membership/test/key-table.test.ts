@@ -13,14 +13,14 @@ import { Opener } from "../src/wire/opener.ts";
 import { CLUSTER, heartbeatOf, KEY, sealerOf } from "./samples.ts";
 
 const NODES = [1, 2, 3];
-/** At rest a heartbeat comes four times in a token, and who is not heard for 0.6 of it is suspected. */
+/** At rest there are four heartbeats per token, and a peer that is silent for 0.6 tokens is suspect. */
 const ROUND_MS = 250;
 const CHANGES_MAX = 4;
 
 const directory = mkdtempSync(join(tmpdir(), "quorate-keys-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** Those that each host makes, one after the other. */
+/** The keys that each host will create, in order. */
 const MADE = new Map<NodeId, HostKey[]>(
   NODES.map((node) => {
     for (let count = 0; count < CHANGES_MAX; count += 1) makeHostKey(directory, node);
@@ -36,7 +36,7 @@ function listOf(keysOf: (node: NodeId) => readonly string[] | undefined): NodeCo
   });
 }
 
-/** A host as it speaks and hears, and what it remembers over a restart. */
+/** A host's sealer, opener and key table, and what it keeps across a restart. */
 class Host {
   readonly node: NodeId;
   held = 0;
@@ -75,7 +75,7 @@ class Host {
     return this.own.at(-1)?.name ?? "";
   }
 
-  /** To whom it may be, one heartbeat. */
+  /** Prepares one heartbeat, and returns a function that seals it for a given receiver. */
   say(): (to: NodeId) => Buffer {
     const heartbeat = heartbeatOf(this.node, this.#incarnation);
     const seal = this.#sealer.seal({ heartbeat, keys: this.table.note }, [0]);
@@ -90,7 +90,7 @@ class Host {
 
 let nowMs = 0;
 
-/** All speak at the same time, and then all hear. Gives who has not heard whom. */
+/** Lets all hosts send at once and then receive. Returns the pairs in which a heartbeat was refused. */
 function speak(hosts: readonly Host[]): Set<string> {
   nowMs += ROUND_MS;
   const there = hosts.filter(({ isThere }) => isThere);
@@ -103,16 +103,16 @@ function speak(hosts: readonly Host[]): Set<string> {
 }
 
 const round = fc.record({
-  /** Whose turn it is to learn of the newest list, to begin anew, and to be away. */
+  /** Which hosts learn the newest list and restart (bit masks), and which host is away. */
   learns: fc.nat({ max: 7 }),
   restarts: fc.oneof({ weight: 3, arbitrary: fc.constant(0) }, fc.nat({ max: 7 })),
   away: fc.oneof({ weight: 3, arbitrary: fc.constant(0) }, fc.constantFrom(1, 2, 3)),
-  /** What the command does, if it is at work. */
+  /** What the rotation command does in this round. */
   act: fc.constantFrom("nothing", "go on", "go on", "renew"),
 });
 
 describe("a change of the hosts' keys", () => {
-  it("leaves nobody deaf to another, whoever is away or begins anew meanwhile, and however often it is interrupted", () => {
+  it("never cuts two hosts off from each other, despite absences, restarts and interruptions", () => {
     fc.assert(
       fc.property(fc.array(round, { maxLength: 24 }), fc.boolean(), (rounds, endsCommon) => {
         const hosts = NODES.map((node) => new Host(node));
@@ -128,12 +128,12 @@ describe("a change of the hosts' keys", () => {
           if (next === null || next.size === 0) return;
           const before = newest;
           newest = listOf((id) => next.get(id) ?? before.find((node) => node.id === id)?.keys);
-          // Two of three have stored what is committed.
+          // A committed list is stored on two of the three hosts.
           for (const host of there.slice(0, 2)) host.take(newest);
         };
         const renew = () => {
           const there = hosts.filter(({ isThere }) => isThere);
-          // The first keys of all, and later ones of whoever is there.
+          // The first keys need all hosts. Later ones are created for the hosts that are present.
           if (there.length < 3 && !haveOwnKeys(newest)) return;
           if (newest.some(({ keys }) => (keys?.length ?? 1) > 1)) return;
           if (there.some(({ held }) => held === CHANGES_MAX)) return;
@@ -176,7 +176,7 @@ describe("a change of the hosts' keys", () => {
     );
   });
 
-  it("ends with hosts that nobody else can speak for", () => {
+  it("ends with hosts that no other can impersonate", () => {
     const hosts = NODES.map((node) => new Host(node));
     const list = listOf((node) => [hosts[node - 1]?.renew() ?? ""]);
     for (const host of hosts) host.take(list);
@@ -189,11 +189,11 @@ describe("a change of the hosts' keys", () => {
       if (seal === null) throw new Error("too large");
       return seal(0, key);
     };
-    // With the key that all have; with that which node 3 has with node 2; with one of nobody's.
+    // The forgeries use the common key, the key between nodes 3 and 2, and a random key.
     for (const key of [KEY, three.table.keyFor(2), clusterKeyOf(randomBytes(128))])
       expect(two.hears(forged(key))).toBe(false);
     expect(two.hears(forged(one.table.keyFor(2)))).toBe(true);
-    // Who has left the list opens nothing any more, nor does who comes back with a key of before.
+    // The key of a node that has left the list is no longer accepted.
     two.take(list.slice(1));
     expect(two.table.find(1, one.table.keyFor(2).id)).toBeUndefined();
   });

@@ -19,14 +19,14 @@ export function addressOf(node: number, ring: number, family: 4 | 6 = 4): string
   return family === 4 ? `10.${77 + ring}.0.${node}` : `fd00:77:${ring}::${node}`;
 }
 
-/** Fits all nodes; `more` goes into totem. */
+/** One configuration for all nodes. `more` is added to the totem section. */
 export function confOf(options: {
   nodes?: readonly number[];
   rings?: number;
   family?: 4 | 6;
   tokenMs?: number;
   transport?: "udp" | "udpu";
-  /** Where the cluster address is. */
+  /** The interface of the cluster address. */
   device?: string;
 }): string {
   const { nodes = NODES, rings = 2, family = 4, tokenMs = 1000, transport = "udpu", device } = options;
@@ -162,7 +162,7 @@ export class LabHost {
     return this.lastPeers?.peers.find((candidate) => candidate.node === peer)?.state;
   }
 
-  /** All states of a peer that were ever told after `fromMs`, without repeats. */
+  /** The sequence of a peer's states that were published after `fromMs`, without repeats. */
   pathOf(peer: number, fromMs: number): string[] {
     const path: string[] = [];
     for (const line of this.lines) {
@@ -174,7 +174,7 @@ export class LabHost {
     return path;
   }
 
-  /** Why a peer was ever said to have failed after `fromMs`, and what the loop said of itself by then. */
+  /** Each report of a peer as failed after `fromMs`, with this node's timeout multiplier at that time. */
   failuresOf(peer: number, fromMs: number): string[] {
     const failures: string[] = [];
     for (const line of this.lines) {
@@ -276,14 +276,14 @@ export class Lab {
     }
   }
 
-  /** Takes a host's port out of the switch, so that its carrier stays; or puts it back. */
+  /** Removes a host's port from the switch without dropping its carrier, or puts it back. */
   plug(node: number, ring: number, plugged: boolean): void {
     const port = `p${node}r${ring}`;
     const where = plugged ? ["master", `br${ring}`] : ["nomaster"];
     ip("-n", this.#namespaceOf("sw"), "link", "set", port, ...where);
   }
 
-  /** Drops what comes from one host at another, or lets it pass again. */
+  /** Drops the packets that `node` receives from `from`. Null lets them pass again. */
   deafen(node: number, from: number | null): void {
     const rules =
       from === null

@@ -5,7 +5,7 @@ import { bootOf } from "./samples.ts";
 
 const SECOND_US = 1_000_000;
 
-/** What is said of the link to node 4 at that second. */
+/** A membership status with the link to node 4 at the given second. */
 function linkAt(second: number, hears: boolean, lossPercent: number): PeersMessage {
   const link = { ring: 0, hears, heard: hears, lossPercent };
   return {
@@ -30,8 +30,8 @@ function linkAt(second: number, hears: boolean, lossPercent: number): PeersMessa
   };
 }
 
-describe("packets that get lost on a link", () => {
-  it("are told once, and when they arrive again", () => {
+describe("lost packets on a link", () => {
+  it("are reported once, and again when the loss ends", () => {
     const losses = new LinkLoss();
     const told = [0, 8, 9, 1].flatMap((percent, second) =>
       losses.look(linkAt(second, true, percent), SECOND_US),
@@ -45,7 +45,7 @@ describe("packets that get lost on a link", () => {
       losses.look(linkAt(second * token, hears, percent), token * SECOND_US);
     expect(look(0, true, 0)).toEqual([]);
     expect(look(2, false, 100)).toEqual([]);
-    // Four a second at a token of 1 s: the last hundred show it for 25 s.
+    // With four heartbeats per second at a token of 1 s, an outage stays among the last hundred for 25 s.
     for (const second of [3, 10, 26]) expect(look(second, true, 40)).toEqual([]);
     expect(look(28, true, 40).map(({ code }) => code)).toEqual(["link-lossy"]);
   });

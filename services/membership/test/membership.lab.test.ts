@@ -8,7 +8,7 @@ function each(run: (node: number) => void): void {
   for (const node of NODES) run(node);
 }
 
-describe("three real memberships, unicast over two rings", () => {
+describe("three real membership services, unicast over two rings", () => {
   beforeAll(async () => {
     lab = new Lab();
     await lab.up(confOf({}));
@@ -19,7 +19,7 @@ describe("three real memberships, unicast over two rings", () => {
     await lab.allJoined();
   });
 
-  it("carry every ballot once, within milliseconds", async () => {
+  it("carry every voter state once, within milliseconds", async () => {
     const host = lab.host(2);
     const from = host.lines.length;
     const heard = () => host.lines.slice(from).filter((line) => line.kind === "heard" && line["from"] === 4);
@@ -49,7 +49,7 @@ describe("three real memberships, unicast over two rings", () => {
     expect(tookMs).toBeGreaterThan(850);
     expect(tookMs).toBeLessThan(2500);
     await lab.host(4).until("it has lost both", () => lab.host(4).stateOf(2) === "failed");
-    // Only an outage of more than a token has the bus's dead routes reset.
+    // The bus's dead routes are reset only after an outage of more than a token.
     await lab.host(2).until("it is longer than a token", () => {
       const said = lab.host(2).lastPeers;
       const peer = said?.peers.find(({ node }) => node === 4);
@@ -62,7 +62,7 @@ describe("three real memberships, unicast over two rings", () => {
     await lab.host(2).until("ring 1 is back", () => links()?.[1]?.hears === true);
   });
 
-  it("tell a cut in one direction", async () => {
+  it("detect a cut in one direction", async () => {
     lab.deafen(8, 2);
     await lab.host(2).until("2 finds 8 one-way", () => lab.host(2).stateOf(8) === "one-way");
     await lab.host(8).until("8 finds 2 failed", () => lab.host(8).stateOf(2) === "failed");
@@ -84,7 +84,7 @@ describe("three real memberships, unicast over two rings", () => {
     expect(host.lastPeers?.patience).toBeGreaterThan(1);
   });
 
-  it("count and drop whatever a stranger sends", async () => {
+  it("count and drop whatever an unknown sender sends", async () => {
     const { keyFile } = lab.host(4);
     const before = await lab.host(2).status();
     const target = addressOf(2, 0);
@@ -114,7 +114,7 @@ describe("three real memberships, unicast over two rings", () => {
     expect(lab.host(2).stateOf(4)).toBe("joined");
   });
 
-  it("take over another node list and token without forgetting who stays", async () => {
+  it("apply a new node list and token, and keep the state of the remaining peers", async () => {
     const fromMs = performance.now();
     const text = confOf({ nodes: [2, 4], tokenMs: 500 });
     for (const node of [2, 4]) lab.host(node).order({ kind: "config", text });
@@ -126,7 +126,7 @@ describe("three real memberships, unicast over two rings", () => {
     expect(lab.host(2).pathOf(4, fromMs)).toEqual(["joined"]);
   });
 
-  it("probe each other where the cluster address is and no ring", async () => {
+  it("probe each other on the network of the cluster address when it has no ring", async () => {
     const sides = (node: number) =>
       lab.host(node).lastPeers?.networks?.find(({ device }) => device === "eth1")?.sides;
     const untilAll = async (wanted: number[][]) => {
@@ -155,7 +155,7 @@ describe("three real memberships, unicast over two rings", () => {
     await lab.host(2).until("ring 1 carries again", () => links()?.length === 4);
   });
 
-  it("live on without an address, say so, and recover when it is back", async () => {
+  it("keep running without an address, report that, and recover when it is back", async () => {
     const host = lab.host(4);
     for (const ring of [0, 1])
       host.inHost("ip", "addr", "del", `${addressOf(4, ring)}/24`, "dev", `eth${ring}`);
@@ -166,7 +166,7 @@ describe("three real memberships, unicast over two rings", () => {
     await lab.allJoined();
   });
 
-  it("stop quietly while the evaluator goes on, with a goodbye once its ballots say that it leaves", async () => {
+  it("stop without a goodbye while the evaluator continues, and with one once it reports that it is leaving", async () => {
     const fromMs = performance.now();
     expect(await lab.host(8).stopMembership("SIGTERM")).toBe(0);
     lab.host(8).startMembership();
@@ -207,8 +207,8 @@ describe("three real memberships, unicast over two rings", () => {
   });
 });
 
-// A start from the sources on a machine that other tests keep busy takes longer than from a bundle: hence T.
-describe("three real memberships, token 10000", () => {
+// The token is long because a start from source on a busy test computer is slower than one from a bundle.
+describe("three real membership services, token 10000", () => {
   beforeAll(async () => {
     lab = new Lab();
     await lab.up(confOf({ tokenMs: 10_000 }));
@@ -232,7 +232,7 @@ describe("three real memberships, token 10000", () => {
   });
 });
 
-/** Something else on the heartbeat port of a host's ring 0; answers how to end it. */
+/** Occupies the heartbeat port of a host's ring 0 with another process. Returns a function that ends it. */
 async function squat(at: Lab, node: number): Promise<() => void> {
   const code = `const s=require("dgram").createSocket("udp4");s.bind(5405,${JSON.stringify(addressOf(node, 0))},()=>console.log("up"))`;
   const child = spawn("nsenter", [
@@ -249,14 +249,14 @@ describe.each([
   { family: 4 as const, transport: "udp" as const },
   { family: 6 as const, transport: "udp" as const },
   { family: 6 as const, transport: "udpu" as const },
-])("three real memberships, IPv$family, transport $transport", ({ family, transport }) => {
+])("three real membership services, IPv$family, transport $transport", ({ family, transport }) => {
   beforeAll(async () => {
     lab = new Lab();
     await lab.up(confOf({ family, transport }));
   });
   afterAll(() => lab.down());
 
-  it("join over both rings and notice a death", async () => {
+  it("join over both rings and detect a dead peer", async () => {
     const links = () => lab.host(2).lastPeers?.peers.flatMap((peer) => peer.links) ?? [];
     await lab.host(2).until("all links carry", () => links().every((link) => link.hears && link.heard));
     expect(links().length).toBe(4);

@@ -11,7 +11,7 @@ function on(interfaceName: string, address: string): HostAddress {
   return { interfaceName, family, address, prefixLength: family === 4 ? 8 : 64 };
 }
 
-describe("where probes are heard", () => {
+describe("the address for probes", () => {
   const config = hostConfig(confOf({ rings: 1, device: "eth1" }), "test");
 
   it.each([
@@ -42,7 +42,7 @@ describe("sockets for probes", () => {
     return { set, config };
   };
 
-  it("carry one from host to host, and are shut where a ring runs", async () => {
+  it("carry a probe from host to host, and are closed where a ring runs", async () => {
     const heard: string[] = [];
     const { set: one, config } = await open("127.0.77.2", []);
     const { set: other } = await open("127.0.77.4", heard);
@@ -53,7 +53,7 @@ describe("sockets for probes", () => {
     expect(other.observes).toEqual([]);
   });
 
-  it("stay when the address is gone with the carrier", async () => {
+  it("stay open when the address disappears with the carrier", async () => {
     const { set, config } = await open("127.0.77.2", []);
     await set.reconcile(config, [], []);
     expect(set.observes).toHaveLength(1);

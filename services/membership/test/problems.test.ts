@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { membershipProblems } from "../src/problems.ts";
 
-describe("what membership says is degraded", () => {
-  it("is nothing when all is well", () => {
+describe("the problems that membership reports", () => {
+  it("are empty when all is well", () => {
     expect(
       membershipProblems(
         { durable: true, rings: { problems: [] }, state: { identityProblem: null } },
@@ -11,7 +11,7 @@ describe("what membership says is degraded", () => {
     ).toEqual([]);
   });
 
-  it("is a node id that is used twice, a ring that cannot open, and a disk that takes no writes", () => {
+  it("include a duplicate node id, a ring that cannot be opened, and a disk that refuses writes", () => {
     const twice = { code: "duplicate-node-id", message: "Another machine uses node id 4." };
     const problems = membershipProblems(
       {

@@ -18,7 +18,7 @@ async function take(address: string, port: number | undefined): Promise<() => Pr
   return () => new Promise((resolve) => socket.close(resolve));
 }
 
-it("tries again what could not be opened though no address changed, and follows those that do", async () => {
+it("retries a failed socket even if no address changed, and follows addresses that change", async () => {
   const read = hostConfig(confOf({ rings: 1, device: "eth1" }), "test");
   const nodes = read.nodes.map((node) => ({ ...node, addresses: [`127.0.78.${node.id}`] }));
   let hosts = [on("eth0", "127.0.78.2"), on("eth1", "127.0.79.2")];

@@ -52,7 +52,7 @@ export function heartbeatOf(node: NodeId, incarnation: number, more: Partial<Hea
     incarnation,
     bootId: bootOf(node),
     goodbye: false,
-    // The hint is what the evaluator has stored, as its ballot says.
+    // The advertised revision is the one that the voter state reports as stored.
     config: more.ballot?.stored ?? null,
     hears: [{ node: 2, incarnation: 77, links: [{ ring: 0, ageUs: 5 }] }],
     ballot: null,
@@ -64,13 +64,13 @@ export function sealerOf(node: NodeId, incarnation: number, more: { clusterName?
   return new Sealer({ clusterName: CLUSTER, node, incarnation, ...more });
 }
 
-/** Believes whoever has this key. */
+/** An opener that accepts any sender with this key. */
 export function openerOf(key: ClusterKey = KEY): Opener {
   const keys = { find: (_: NodeId, id: number) => (id === key.id ? key : undefined), heard: () => undefined };
   return new Opener({ clusterName: CLUSTER, keys });
 }
 
-/** One datagram on ring 0. */
+/** Seals one datagram, on ring 0 by default. */
 export function sealed(sealer: Sealer, heartbeat: Heartbeat, ring = 0, key: ClusterKey = KEY): Buffer {
   const seal = sealer.seal({ heartbeat, keys: { table: "0123abcd", own: null } }, [ring]);
   if (seal === null) throw new Error("too large");

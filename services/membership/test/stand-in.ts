@@ -1,6 +1,6 @@
 /**
- * Runs inside a lab host in the evaluator's place: sends ballots over the bus, writes what membership says to
- * stdout as JSON lines, and takes orders as JSON lines from stdin.
+ * Runs inside a lab host in place of the evaluator. It sends voter states over the bus, writes membership's messages to
+ * stdout as JSON lines, and reads commands as JSON lines from stdin.
  */
 import { createSocket } from "node:dgram";
 import { readFileSync } from "node:fs";
@@ -49,7 +49,7 @@ function vote(leaving: boolean): void {
   });
 }
 
-/** What somebody on the network can send: noise, parts, foreign seals, old incarnations, fifty times each. */
+/** Sends what any host on the network could: noise, fragments, foreign keys and old incarnations, fifty times each. */
 function attack(order: Extract<Order, { kind: "attack" }>): void {
   const socket = createSocket(order.target.includes(":") ? "udp6" : "udp4");
   const key = clusterKeyOf(readFileSync(order.keyFile));
@@ -73,7 +73,7 @@ function attack(order: Extract<Order, { kind: "attack" }>): void {
     own,
     later,
   ];
-  // One round at a time: more would overflow the receiver's queue and never reach the door.
+  // The rounds are sent one at a time, because more would overflow the receiver's queue and never be counted.
   let round = 0;
   const send = (): void => {
     round += 1;

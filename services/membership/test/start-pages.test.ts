@@ -2,11 +2,11 @@ import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { giveBackStartPages, untouched } from "../src/witness/start-pages.ts";
 
-/** Pages of a file that was copied just now are dirty, and nobody's own. */
+/** One smaps entry. It has dirty pages that are not anonymous, as a file that was just copied does. */
 const part = (range: string, rights: string, file: string, ownKb: number) =>
   `${range} ${rights} 00000000 fe:01 123 ${file}\nRss: 64 kB\nPrivate_Dirty: 8 kB\nAnonymous: ${ownKb} kB\nSwap: ${file.includes("swapped") ? 4 : 0} kB\n`;
 
-it("gives back read-only parts of files alone, and none that the loader has written to", () => {
+it("releases only read-only file mappings, and none that the loader has written to", () => {
   const smaps = [
     part("1000-3000", "r-xp", "                   /usr/bin/node", 0),
     part("3000-4000", "r--p", "                   /usr/bin/node", 8),
@@ -21,7 +21,7 @@ it("gives back read-only parts of files alone, and none that the loader has writ
   ]);
 });
 
-it("leaves a process that goes on, with less of Node's file in memory", async () => {
+it("leaves the process running, with less of Node's executable in memory", async () => {
   const ofFiles = () => Number(/^RssFile:\s+(\d+)/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1]);
   const before = ofFiles();
   expect(await giveBackStartPages()).toBeGreaterThan(50_000_000);

@@ -14,8 +14,8 @@ import { voterStateOf, CLUSTER, heartbeatOf, KEY, openerOf, sealed, sealerOf } f
 
 const pass = (): null => null;
 
-describe("the datagram's form", () => {
-  it("opens what was sealed, on every ring, with and without a ballot", () => {
+describe("the datagram format", () => {
+  it("opens what was sealed, on every ring, with and without a voter state", () => {
     const hears = fc.array(
       fc.record({
         node: fc.integer({ min: 1, max: 0xffff_ffff }),
@@ -45,7 +45,7 @@ describe("the datagram's form", () => {
     );
   });
 
-  it("fits an Ethernet frame with the ballots of three and of eight nodes", () => {
+  it("fits an Ethernet frame with the voter states of three and of eight nodes", () => {
     const eight = [1, 2, 3, 4, 5, 6, 7, 8];
     for (const voters of [[2, 4, 8], eight]) {
       const hears = voters.map((node) => ({
@@ -88,10 +88,10 @@ describe("the datagram's form", () => {
   });
 });
 
-describe("the datagram door", () => {
+describe("the opener", () => {
   const good = sealed(sealerOf(4, 9), heartbeatOf(4, 9, { ballot: voterStateOf(4, 1) }));
 
-  it("refuses garbage, cut, oversized and stretched datagrams without a throw", () => {
+  it("refuses garbage and truncated, oversized or extended datagrams without throwing", () => {
     const opener = openerOf();
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 600 }), (bytes) => {
@@ -116,7 +116,7 @@ describe("the datagram door", () => {
     }
   });
 
-  it("asks what the envelope forbids before it opens anything", () => {
+  it("checks the envelope before it decrypts anything", () => {
     expect(openerOf().open(good, 0, () => "refused_replayed")).toEqual({
       ok: false,
       refusal: "refused_replayed",
@@ -124,7 +124,7 @@ describe("the datagram door", () => {
     });
   });
 
-  it("refuses other clusters, other keys and other rings by name", () => {
+  it("refuses other clusters, other keys and other rings, each with its own code", () => {
     const other = clusterKeyOf(randomBytes(128));
     const heartbeat = heartbeatOf(4, 9);
     const cases: [Buffer, number, string][] = [
@@ -140,7 +140,7 @@ describe("the datagram door", () => {
     expect(openerOf().open(renamed, 0, pass)).toMatchObject({ refusal: "refused_version" });
   });
 
-  it("refuses what a holder of the key should not say", () => {
+  it("refuses invalid content even from a holder of the key", () => {
     const sealer = sealerOf(4, 9);
     const bad: unknown[] = [
       heartbeatOf(5, 9),
@@ -157,7 +157,7 @@ describe("the datagram door", () => {
     }
   });
 
-  it("hears a peer that says of networks what only a later version understands", () => {
+  it("accepts a heartbeat whose networks only a later release understands", () => {
     const open = (networks: unknown) => {
       const heartbeat = { ...heartbeatOf(4, 9), networks } as Heartbeat;
       const opened = openerOf().open(sealed(sealerOf(4, 9), heartbeat), 0, pass);
@@ -206,7 +206,7 @@ describe("the key file", () => {
     }
   }
 
-  it("is taken in corosync's sizes and refused when missing, small, large, flat or readable by others", () => {
+  it("is accepted in corosync's sizes, and refused when missing, small, large, uniform or readable by others", () => {
     expect(refusal("a", randomBytes(128))).toBe("taken");
     expect(refusal("b", randomBytes(256), 0o400)).toBe("taken");
     expect(refusal("none", null)).toBe("KEY_INVALID");
@@ -217,7 +217,7 @@ describe("the key file", () => {
     expect(refusal("g", randomBytes(128), 0o604)).toBe("KEY_MODE");
   });
 
-  it("decides: another key opens nothing", () => {
+  it("must match: another key opens nothing", () => {
     const other = openerOf({ ...clusterKeyOf(randomBytes(128)), id: KEY.id });
     const datagram = sealed(sealerOf(4, 9), heartbeatOf(4, 9));
     expect(other.open(datagram, 0, pass)).toMatchObject({ refusal: "refused_unauthentic" });
@@ -238,7 +238,7 @@ describe("a probe", () => {
     });
   });
 
-  it("is refused on another network, on a ring, without the key, and changed", () => {
+  it("is refused on another network, on a ring, without the key, or when altered", () => {
     const probe = probeOf();
     expect(openerOf().openProbe(probe, "vmbr2", pass)).toBe("refused_content");
     expect(openerOf().open(probe, 0, pass)).toMatchObject({ refusal: "refused_wrong_ring" });

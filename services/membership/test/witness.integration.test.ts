@@ -18,7 +18,7 @@ import { CLUSTER, heartbeatOf, sealerOf } from "./samples.ts";
 const MAIN = join(import.meta.dirname, "../src/witness/main.ts");
 const WITNESS = 9;
 const HOST = 2;
-/** The last there can be. */
+/** The highest possible ring number. */
 const RING = 7;
 const LIMIT_MS = 30_000;
 
@@ -26,7 +26,7 @@ const directory = mkdtempSync(join(tmpdir(), "quorate-witness-"));
 let port: number;
 let witness: ChildProcess;
 
-/** A cluster's folder on the witness's machine, and the keys of one of its hosts. */
+/** Creates a cluster's directory for the witness, and returns the key table of one of its hosts. */
 function clusterAt(name: string): KeyTable {
   const own = makeHostKey(join(directory, `host-${name}`), HOST);
   mkdirSync(join(directory, "state", name), { recursive: true });
@@ -50,7 +50,7 @@ afterAll(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** The next datagram for this host that it can open. */
+/** Waits for the next datagram that this host can open. */
 async function heard(socket: Socket, keys: KeyTable): Promise<number> {
   const opener = new Opener({ clusterName: CLUSTER, keys });
   const signal = AbortSignal.timeout(LIMIT_MS);
@@ -62,7 +62,7 @@ async function heard(socket: Socket, keys: KeyTable): Promise<number> {
 }
 
 describe("the witness", () => {
-  it("serves two clusters of one name on one port, each by its own key, and nobody else", async () => {
+  it("serves two clusters of the same name on one port, each with its own key, and no other sender", async () => {
     const clusters = ["one", "two"].map(clusterAt);
     const args = ["--state-dir", join(directory, "state"), "--port", String(port), "--address", "127.0.0.1"];
     witness = spawn(process.execPath, [MAIN, ...args], { stdio: ["ignore", "pipe", "inherit"] });

@@ -138,7 +138,7 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
         }
         diff.publish(message, reasons);
       };
-      // Without a reason it is mostly the judgement that is repeated every token.
+      // A call without reasons is usually the status that is repeated every token.
       if (reasons.length === 0) afterwards.addQuiet(work);
       else afterwards.add(work);
     },
@@ -248,7 +248,7 @@ function readMemory(): string {
   }
 }
 
-/** Reads a document once, however often it comes. */
+/** Returns a parser that caches the last revision, because the same one is announced repeatedly. */
 function documentReader({
   logger,
   runningConfFile,

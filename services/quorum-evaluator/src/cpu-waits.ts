@@ -2,8 +2,9 @@ import type { ReportMessage } from "@quorate/contracts";
 import type { HostTrouble } from "@quorate/core-quorum";
 
 /**
- * A wait is known by a timer that came late, and began up to a quarter of a token before that was due. So one of half a token
- * has often cost the lease already: the warning is in shorter ones that keep coming.
+ * The shortest wait that counts, in tokens. A wait is detected by a late timer, and may have begun up to a quarter of a
+ * token before the timer was due. A measured wait of half a token has therefore often cost the lease already, so
+ * repeated shorter ones serve as the warning.
  */
 const SHORT_TOKENS = 0.15;
 const KEPT_US = 60_000_000;
@@ -12,10 +13,13 @@ const TOO_OFTEN = [
   { tokens: 0.5, times: 3, withinUs: KEPT_US },
 ];
 
-/** Many waits, each too short to count, let the gate run out under a lease that holds: the role would stay for ever. */
+/**
+ * Many waits that are each too short to count can let the gate expire while the lease holds. Without this rule such a
+ * master would never hand over.
+ */
 const LAPSES = { times: 3, withinUs: 10_000_000, lateBeforeUs: 2_000_000 };
 
-/** Counts how often the host let this process wait for a CPU for so long that leases are in danger. Pure. */
+/** Counts how often this process waited for a CPU long enough to endanger its leases. It does no I/O. */
 export class CpuWaits {
   #waits: { atUs: number; forUs: number }[] = [];
   #shortAtUs = Number.NEGATIVE_INFINITY;
@@ -23,7 +27,7 @@ export class CpuWaits {
   #lateAtUs = Number.NEGATIVE_INFINITY;
   #wasOpen = false;
 
-  /** A gate that shuts counts when a renewal has just come too late. */
+  /** Counts a gate that closes shortly after a renewal came too late. */
   noteReport({ gate, problems }: Pick<ReportMessage, "gate" | "problems">, nowUs: number): void {
     if (problems.some(({ code }) => code === "GATE_LATE")) this.#lateAtUs = nowUs;
     const hasLapsed = this.#wasOpen && gate !== "open" && nowUs - this.#lateAtUs < LAPSES.lateBeforeUs;
@@ -37,7 +41,7 @@ export class CpuWaits {
     this.#waits.push({ atUs: nowUs, forUs });
   }
 
-  /** It ends a minute after the last wait that was one too many. */
+  /** The `CPU_SHORT` problem, or null. It lasts for a minute after the last wait or lapse that exceeded a limit. */
   trouble(nowUs: number, tokenUs: number): HostTrouble | null {
     this.#waits = this.#waits.filter(({ atUs }) => nowUs - atUs < KEPT_US);
     const longerThan = (tokens: number) => this.#waits.filter(({ forUs }) => forUs >= tokens * tokenUs);

@@ -13,7 +13,7 @@ import { setAside, takeStateFile, writeStateFileSync } from "@quorate/runtime";
 
 export const EVALUATOR_STATE_FILE = "evaluator.json";
 
-/** In the run directory, which a reboot empties. */
+/** This file is in the run directory, which a reboot empties. */
 const BOOT_STATE_FILE = "evaluator.json";
 const BootStateSchema = EvaluatorStateSchema.pick({
   bootId: true,
@@ -26,22 +26,25 @@ const BootStateSchema = EvaluatorStateSchema.pick({
   generation: true,
 });
 
-/** What a process that the disk refused kept for its successor; null: the disk has it all. Throws QuorateError DISK_FULL. */
+/**
+ * Stores the boot state for the next process while the disk refuses writes. Null removes it, once the disk is up to
+ * date. Throws QuorateError DISK_FULL.
+ */
 export function keepForBoot(runDir: string, state: BootState | null): void {
   const path = join(runDir, BOOT_STATE_FILE);
   if (state === null) rmSync(path, { force: true });
   else writeStateFileSync(path, state);
 }
 
-/** What the disk has, and what was kept since while it refused. */
+/** The state from disk, overlaid with any boot state that was stored while the disk refused writes. */
 export function withKept(durable: EvaluatorState, runDir: string, bootId: string): EvaluatorState {
   const { state } = takeStateFile(join(runDir, BOOT_STATE_FILE), BootStateSchema);
   return withBootState(durable, state, bootId);
 }
 
 /**
- * What this node remembers. Missing or refused state is not a new node: it starts without a vote, and says so.
- * A refused file is kept aside for whoever wants to know why.
+ * Loads this node's durable state. A node whose state is missing or refused is not treated as new: it starts amnesic,
+ * and `lost` gives the reason. A refused file is set aside for diagnosis.
  */
 export function loadDurableState(
   stateDir: string,

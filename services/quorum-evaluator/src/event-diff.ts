@@ -13,7 +13,7 @@ const REMOVALS: readonly string[] = [
 ];
 const HAND_OVERS: readonly string[] = ["MOVE_ORDERED", "PRIO_RAISED", "DRAINED"];
 
-/** The node that a transition is about; null when it names none. */
+/** The node that a reason is about. Null when it names none. */
 function peerOf(reason: Reason): number | null {
   const node = reason.facts?.["node"];
   return typeof node === "number" && node > 0 ? node : null;
@@ -24,7 +24,7 @@ function viewName(message: QuorumMessage) {
   return { term: view.term, number: view.number, members: view.members.map(({ node }) => node) };
 }
 
-/** Says what changed between two judgements, each with the transition that brought it about. */
+/** Publishes an event for each difference between two quorum statuses, with the reason that caused it. */
 export class EventDiff {
   private before: QuorumMessage | null = null;
   private readonly events: Pick<EventPublisher, "publish">;
@@ -33,7 +33,7 @@ export class EventDiff {
     this.events = events;
   }
 
-  /** The state was lost before there was any judgement. */
+  /** Reports lost state, which is found before the first status exists. */
   amnesiaFound(reason: Reason): void {
     this.events.publish("quorum", "amnesia_found", { old: null, new: "amnesic", reason, facts: {} });
   }
@@ -132,7 +132,7 @@ export class EventDiff {
         return;
       }
       default:
-        // Most transitions are told by what they change in the judgement.
+        // Most transitions are reported through the change that they make to the status.
         return;
     }
   }

@@ -1,9 +1,9 @@
-/** What is wrong with this host itself, as the core, the journal and `quorate status` are told. Pure. */
+/** Describes problems of this host for the core, the journal and `quorate status`. It does no I/O. */
 import { QuorateError, type QuorumMessage, type Reason } from "@quorate/contracts";
 import type { HostTrouble } from "@quorate/core-quorum";
 import type { DiskAnswer } from "@quorate/runtime";
 
-/** What trying the disk has shown, for the core to judge; null: it is well. */
+/** Converts the result of a disk check into a problem for the core. Null when the disk is healthy. */
 export function troubleOf(answer: DiskAnswer, directory: string): HostTrouble | null {
   const remedy = `Look at the disk: findmnt -T ${directory}; df -h ${directory}; dmesg`;
   const say = (code: string, message: string, refusesWrites: boolean): HostTrouble => ({
@@ -32,11 +32,13 @@ export function troubleOf(answer: DiskAnswer, directory: string): HostTrouble | 
   }
 }
 
-/** With less than this, or than a part of a small host's memory, the kernel begins to end processes. */
+/**
+ * Memory is low below this amount, or below this fraction on a small host. The kernel then begins to kill processes.
+ */
 const LITTLE_MEMORY_KB = 64 * 1024;
 const LITTLE_MEMORY_PART = 0.03;
 
-/** What /proc/meminfo says of it; null: there is enough, or it doesn't say. */
+/** Checks the content of /proc/meminfo. Null when there is enough memory or the figures are missing. */
 export function memoryTrouble(meminfo: string): HostTrouble | null {
   const read = (name: string) => Number(new RegExp(`^${name}: +(\\d+) kB$`, "m").exec(meminfo)?.[1]);
   const leftKb = read("MemAvailable");
@@ -62,9 +64,9 @@ export function diskReason(error: Error | null): Reason {
 }
 
 /**
- * The newest judgement as `quorate status` gets it. While the disk refuses, it is what was said before: what came
- * after could not be written down, so it was not said. Throws QuorateError DISK_FULL when nothing was ever judged for
- * that reason, REQUEST_TIMEOUT when it was not yet.
+ * The quorum status for `quorate status`. While the state cannot be stored, this is the last status that was published,
+ * with the disk's problem added. If there is no status yet, it throws QuorateError DISK_FULL when the disk is the
+ * cause, and REQUEST_TIMEOUT otherwise.
  */
 export function toldStatus(quorum: QuorumMessage | null, trouble: Error | null): { quorum: QuorumMessage } {
   const remedy = trouble instanceof QuorateError ? trouble.hint : "Free space, or repair the disk.";

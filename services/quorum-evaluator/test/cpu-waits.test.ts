@@ -5,7 +5,7 @@ const TOKEN_US = 1_000_000;
 const atUs = (seconds: number) => seconds * 1_000_000;
 const starved = (lateMs: number) => lateMs * 1000;
 
-it("tells of a host that keeps the CPU from us after three long waits in a minute, until a minute has none", () => {
+it("reports a CPU shortage after three long waits in a minute, until a minute passes without one", () => {
   const waits = new CpuWaits();
   waits.note(starved(700), atUs(10));
   waits.note(starved(700), atUs(30));
@@ -25,7 +25,7 @@ it("measures a wait by the token", () => {
   expect(waits.trouble(atUs(5), TOKEN_US / 2)).toMatchObject({ code: "CPU_SHORT" });
 });
 
-it("tells of waits that are too short to cost a lease, when eight come within ten seconds", () => {
+it("reports waits that are too short to cost a lease when eight occur within ten seconds", () => {
   const waits = new CpuWaits();
   for (const at of [1, 4, 5, 6, 7, 8, 10, 13, 13.5]) {
     expect(waits.trouble(atUs(at), TOKEN_US)).toBeNull();
@@ -37,7 +37,7 @@ it("tells of waits that are too short to cost a lease, when eight come within te
   expect(waits.trouble(atUs(74), TOKEN_US)).toBeNull();
 });
 
-it("tells of a gate that ran out three times in ten seconds, if renewals had come too late", () => {
+it("reports a gate that expired three times in ten seconds after late renewals", () => {
   const after = (seconds: number[], code: string) => {
     const waits = new CpuWaits();
     for (const at of seconds) {

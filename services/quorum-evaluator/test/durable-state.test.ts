@@ -11,7 +11,7 @@ const OLD_CODE_PAGE = join(
   "../../../packages/corosync-conf/test/corpus/old-code-page.conf",
 );
 
-it("without state names the running document as every other service does: by the bytes of its file", () => {
+it("without stored state, identifies the running revision by the bytes of its file, as the other services do", () => {
   const directory = mkdtempSync(join(tmpdir(), "quorate-evaluator-"));
   try {
     const bytes = readFileSync(OLD_CODE_PAGE);

@@ -27,7 +27,7 @@ nodelist {
 }
 `;
 
-/** As the publisher: refuses what the registry does not know. */
+/** Records events and, like the real publisher, validates them against the registry's schemas. */
 class Recorder implements Pick<EventPublisher, "publish"> {
   readonly told: Array<{ name: string; new: unknown; facts: object }> = [];
 
@@ -68,20 +68,20 @@ beforeEach(() => {
 });
 
 describe("the events of the evaluator", () => {
-  it("tell for how long the kernel stood still", () => {
+  it("report how long the host was suspended", () => {
     const { message, reasons } = pause();
     diff.publish(message, reasons);
     const paused = recorder.told.find(({ name }) => name === "kernel_paused");
     expect(paused).toMatchObject({ new: 2500, facts: { pauseMs: 2500 } });
   });
 
-  it("tell of lost state and of the order to leave", () => {
+  it("report lost state and the order to stop", () => {
     diff.amnesiaFound({ code: "STATE_MISSING", message: "It is missing." });
     diff.drainRequested();
     expect(recorder.told.map(({ name }) => name)).toEqual(["amnesia_found", "drain_requested"]);
   });
 
-  it("leave out what names no node, instead of failing on it", () => {
+  it("omit a node's event when the reason names no node, instead of failing", () => {
     const { message } = pause();
     const reason = (code: string, node?: number): Reason => ({
       code,

@@ -1,4 +1,4 @@
-/** A disk that takes no state: what `quorate status` is told meanwhile. The refusal is a real one. */
+/** Tests what `quorate status` receives while the disk refuses the state. The write really fails. */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -29,7 +29,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-/** A loop whose state goes into a folder that the test takes away. */
+/** A loop that stores its state in a directory that the test removes. */
 function loopOn(path: string): { loop: QuorumLoop; trouble: () => Error | null } {
   const ref = { term: 0, version: 1, digest: "ab".repeat(32) };
   const durable = initialState(config, ref, config.nodes[0]?.id ?? 0);
@@ -59,13 +59,13 @@ function loopOn(path: string): { loop: QuorumLoop; trouble: () => Error | null }
   return { loop, trouble: () => trouble };
 }
 
-it("names the file, the trouble and the remedy beside what was judged before", () => {
+it("adds the file, the problem and the remedy to the last status", () => {
   const { loop, trouble } = loopOn(join(state, "evaluator.json"));
   loop.step({ kind: "tick" });
   const judged = toldStatus(loop.judge(), trouble()).quorum;
   expect(judged.problems.map(({ code }) => code)).not.toContain("DISK_FULL");
   rmSync(state, { recursive: true });
-  // Which document it has is part of what it may not forget.
+  // A new revision changes the durable state, and so forces a write.
   const newer = { term: 0, version: 2, digest: "cd".repeat(32) };
   loop.step({ kind: "stored", ref: newer, from: null, config });
   expect(trouble()).not.toBeNull();
@@ -77,13 +77,13 @@ it("names the file, the trouble and the remedy beside what was judged before", (
   expect(told.quorum.problems.slice(1)).toEqual(judged.problems);
 });
 
-it("is judged when asked: in what was published a token ago, leases seem to have run out", () => {
+it("computes the status on request, because the leases in one that is a token old seem to have expired", () => {
   const { loop } = loopOn(join(state, "evaluator.json"));
   loop.step({ kind: "tick" });
   expect(loop.judge()?.stampUs).toBeGreaterThan(loop.quorum?.stampUs ?? Number.POSITIVE_INFINITY);
 });
 
-it("says so too when nothing could be judged at all", () => {
+it("reports the disk's problem even when there is no status yet", () => {
   rmSync(state, { recursive: true });
   const { loop, trouble } = loopOn(join(state, "evaluator.json"));
   loop.step({ kind: "tick" });
@@ -94,7 +94,7 @@ it("says so too when nothing could be judged at all", () => {
   expect(() => toldStatus(null, null)).toThrow("cannot answer yet");
 });
 
-it("tells what the disk answers to a block, and what that costs", () => {
+it("reports the result of a test write, and its consequence", () => {
   const cause = new Error("EROFS: read-only file system, open '/state/disk-watch'");
   const error = new Error("Cannot write /state/disk-watch.", { cause });
   const refused = troubleOf({ kind: "refused", error }, "/state");
@@ -105,7 +105,7 @@ it("tells what the disk answers to a block, and what that costs", () => {
   expect(troubleOf({ kind: "well" }, "/state")).toBeNull();
 });
 
-it("tells when the memory runs out, by the size of the host", () => {
+it("reports low memory, relative to the size of the host", () => {
   const memory = (total: number, left: number) =>
     memoryTrouble(`MemTotal:       ${total} kB\nMemFree:            12 kB\nMemAvailable:   ${left} kB\n`);
   expect(memory(32_000_000, 60_000)).toMatchObject({ code: "MEMORY_LOW", refusesWrites: false });
@@ -115,7 +115,7 @@ it("tells when the memory runs out, by the size of the host", () => {
   expect(memoryTrouble("")).toBeNull();
 });
 
-it("changes nothing while the disk is well", () => {
+it("changes nothing while the disk is healthy", () => {
   const quorum = { problems: [] } as unknown as QuorumMessage;
   expect(toldStatus(quorum, null)).toEqual({ quorum });
 });

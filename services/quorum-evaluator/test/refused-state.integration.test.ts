@@ -1,4 +1,6 @@
-/** Crash-only: whatever the disk gives back of what the evaluator wrote, it is the same, or the node has no vote. */
+/**
+ * Whatever the disk returns of the evaluator's state, it is either exactly what was written, or the node has no vote.
+ */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -25,7 +27,7 @@ let path: string;
 let good: Buffer;
 let written: ReturnType<typeof loadDurableState>["durable"];
 
-/** A state as the evaluator itself writes it: after a vote. */
+/** Writes a state as the evaluator does after a vote. */
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), "quorate-evaluator-"));
   path = join(directory, "evaluator.json");
@@ -57,7 +59,7 @@ it("every truncation is refused", () => {
   for (let length = 0; length < good.length; length++) {
     writeFileSync(path, good.subarray(0, length));
     expectNoVote();
-    // The next start stumbles over nothing: the state is missing then, which is as safe.
+    // The next start finds the state missing, which is just as safe.
     expect(load()).toMatchObject({ durable: { amnesic: true }, lost: { code: "STATE_MISSING" } });
   }
   writeFileSync(path, good);
@@ -73,21 +75,21 @@ it("every flipped bit is refused", { timeout: 180_000 }, () => {
   }
 });
 
-it("another node's state is refused, and so is a whole one of another form", () => {
+it("another node's state is refused, and so is an intact file with another schema", () => {
   writeStateFileSync(path, { ...written, node: node + 1 });
   expect(load()).toMatchObject({ durable: { amnesic: true }, lost: { code: "STATE_FOREIGN" } });
   writeStateFileSync(path, { ...written, format: 2 });
   expectNoVote();
 });
 
-it("a folder in the place of the file costs the vote and no crash", () => {
+it("a directory in place of the file costs the vote, but causes no crash", () => {
   rmSync(path);
   mkdirSync(path);
   expect(load()).toMatchObject({ durable: { amnesic: true }, lost: { code: "STATE_CORRUPT" } });
   expect(load()).toMatchObject({ durable: { amnesic: true }, lost: { code: "STATE_MISSING" } });
 });
 
-it("a node without vote votes for nobody, grants nothing, and says so in every ballot", () => {
+it("an amnesic node neither votes nor grants, and reports that in every voter state", () => {
   writeFileSync(path, good.subarray(0, 100));
   const { durable } = load();
   let state = startQuorum(durable, { nowUs: 1_000_000, bootId: BOOT, seed: 1 });

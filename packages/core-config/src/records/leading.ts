@@ -1,4 +1,6 @@
-/** The master's part: read enough hosts, then commit one batch of writes after the other. */
+/**
+ * The master's side of replicating the records: it reads enough hosts, and then commits one batch of writes at a time.
+ */
 import type { NodeId, RecordEntry, RecordsRef, RecordsStatus } from "@quorate/contracts";
 import {
   isBefore,
@@ -14,9 +16,11 @@ import {
 import { compareRecordsRefs, sameRecordsRef, withDelta } from "./table.ts";
 
 export const RETRY_US = 100_000;
-/** Hosts that are up to date are asked this often, in case one has lost its file. */
+/** Hosts that are up to date are polled this often, in case one has lost its file. */
 const REFRESH_US = 15_000_000;
-/** A host outside the view is probably dead, and one that never answers probably has an earlier version. */
+/**
+ * The retry interval for a host outside the view, which is probably dead, or one that probably runs an earlier release.
+ */
 const SLOW_RETRY_US = 2_000_000;
 
 const UNASKED: Peer = {
@@ -34,7 +38,7 @@ interface MasterTurn extends RecordsTurn {
 }
 
 export function lead(turn: MasterTurn): void {
-  // A later master has written, and the evaluator has not said so yet.
+  // A later master has written, although the evaluator has not reported the end of this mastership yet.
   const isReplaced = statuses(turn).some(({ ref }) => ref !== null && ref.term > turn.leading.term);
   if (!isReplaced && !turn.leading.isRead) read(turn);
   if (!isReplaced && turn.leading.isRead) {
@@ -70,8 +74,9 @@ function statuses(turn: MasterTurn): (RecordsStatus & { node: NodeId })[] {
 }
 
 /**
- * A write was committed by hosts with a quorum of votes, or behind a barrier, which this host passed to be elected. So all
- * are found once the hosts that were not read have no quorum. If every host was read, there is nothing more to find.
+ * Finds the newest table before the master may write. Every committed write is either on hosts with a quorum of votes,
+ * or behind a barrier, which this host had to pass to be elected. So all of them have been found once the unread hosts
+ * no longer form a quorum, or once every host has been read.
  */
 function read(turn: MasterTurn): void {
   const { state, leading, cluster } = turn;
@@ -90,27 +95,27 @@ function read(turn: MasterTurn): void {
     turn.effects.push({ kind: "fetch", from: newest.node });
     return;
   }
-  // A state that is known to be committed needs no write, so VMs fail over even when a disk is full.
+  // A table that is known to be committed needs no new write, so VMs fail over even when a disk is full.
   if (all.some(({ ref, isCommitted }) => isCommitted && sameRecordsRef(ref, own))) markCommitted(turn);
   else if (!store(turn, [])) {
-    // Records that cannot even be created must not keep VMs from starting.
+    // A failure to create the first table must not keep VMs from starting.
     leading.isUnused = isEmpty;
     return;
   }
   leading.isRead = true;
 }
 
-/** Above this host's state and every state that another host reported. */
+/** A ref above this host's own and above every ref that another host has reported. */
 function nextRef(turn: MasterTurn): RecordsRef {
   const { term, writer } = turn.leading;
   const own = turn.state.stored.table?.ref ?? null;
   const refs = [own, ...statuses(turn).map(({ ref }) => ref)].flatMap((ref) => ref ?? []);
-  // An earlier run in this term may have sent the next version, and this disk may have lost it since.
+  // An earlier process may have sent the next version in this term, and this disk may have lost it since.
   const step = own?.writer === writer ? 1 : 2;
   return { term, version: Math.max(0, ...refs.map(({ version }) => version)) + step, writer };
 }
 
-/** Puts the next state on this host's disk. No other host learns of it before. */
+/** Writes the next table to this host's disk. No other host learns of it before that. */
 function store(turn: MasterTurn, written: readonly Omit<RecordEntry, "version">[]): boolean {
   const { state, leading } = turn;
   if (isBefore(turn, leading.retryAtUs)) return false;
@@ -140,7 +145,10 @@ function isPending({ state, leading }: MasterTurn): boolean {
   return leading.committed !== state.stored.table;
 }
 
-/** The quorum that keeps this master in office includes the witness, or it is one of two hosts that decides alone. */
+/**
+ * Whether the available hosts lack a quorum, so that a write must be committed through a config revision. That is so
+ * when the master depends on the witness's vote, or is one of two hosts and decides alone.
+ */
 function needsBarrier(turn: MasterTurn): boolean {
   const { members, hasWitness, quorumVotes } = turn.cluster;
   const present = votesOf(
@@ -176,7 +184,10 @@ function markCommitted(turn: MasterTurn): void {
   turn.effects.push({ kind: "committed", ref: table.ref });
 }
 
-/** Writes what waits as one batch, once a quorum has answered since it came: without one, nothing is changed. */
+/**
+ * Writes the waiting proposals as one batch. Unless a barrier commits it, a proposal is written only once a quorum has
+ * answered a request sent after it arrived, so that a master without a quorum changes nothing.
+ */
 function write(turn: MasterTurn): void {
   const { state, leading, cluster } = turn;
   const { table } = state.stored;
@@ -199,7 +210,8 @@ function write(turn: MasterTurn): void {
     }
     return false;
   });
-  // A host that was away may have a write that no quorum got. A newer state keeps that from being committed much later.
+  // A host that was away may hold a write that no quorum stored. A newer table keeps it from being committed much
+  // later.
   const isOvertaken = statuses(turn).some(
     ({ ref }) => compareRecordsRefs(ref, table.ref) >= 0 && !sameRecordsRef(ref, table.ref),
   );

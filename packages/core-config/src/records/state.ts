@@ -8,13 +8,16 @@ import type {
 } from "@quorate/contracts";
 import type { RecordsTable } from "./table.ts";
 
-/** What this host's evaluator and configuration say. The evaluator has the term on disk, so it serves as the promise. */
+/**
+ * The cluster as this host's evaluator and configuration show it. The evaluator persists the term, so the term serves
+ * as this host's commitment to ignore older masters.
+ */
 export interface RecordsCluster {
   readonly term: number;
   readonly isMaster: boolean;
-  /** This host has lost its votes, so its term may be lower than one that it promised. */
+  /** This host has lost its stored votes, so its term may be lower than one that it has acknowledged. */
   readonly isAmnesic: boolean;
-  /** The hosts of the stored configuration. The witness is not one. */
+  /** The hosts of the stored configuration, without the witness. */
   readonly hosts: readonly { readonly id: NodeId; readonly votes: number }[];
   /** A majority of all votes, the witness's included. */
   readonly quorumVotes: number;
@@ -24,25 +27,28 @@ export interface RecordsCluster {
   readonly isSettled: boolean;
 }
 
-/** `unknown`: the write is on the master's disk, and may or may not be committed later. All others changed nothing. */
+/**
+ * `unknown` means that the write is on the master's disk and may or may not be committed later. The other failures
+ * changed nothing.
+ */
 export type WriteOutcome = "committed" | "conflict" | "not-master" | "no-quorum" | "disk" | "unknown";
 
 export interface RecordsProposal {
   readonly id: number;
   readonly writes: readonly RecordWrite[];
-  /** It can wait for a quorum of hosts, and is not worth a version of the configuration. */
+  /** The write can wait for a quorum of hosts, and does not justify a barrier, which costs a config revision. */
   readonly isOptional: boolean;
   readonly deadlineUs: number;
-  /** Only answers to this request and later ones show that a quorum was there when the proposal came. */
+  /** The id of the first request after the proposal arrived. Only answers from this one on prove a quorum for it. */
   readonly firstAsk: number;
 }
 
 export interface Peer {
-  /** The request that is not answered yet. */
+  /** The id of the request that has not been answered yet. */
   readonly asking: number | null;
-  /** What the last request said. */
+  /** The content of the last request. */
   readonly said: Pick<RecordsSync, "ref" | "isCommitted"> | null;
-  /** The newest request that was answered, and the answer. */
+  /** The id of the newest request that was answered, and the answer. */
   readonly answered: number;
   readonly status: RecordsStatus | null;
   readonly hasFailed: boolean;
@@ -50,14 +56,14 @@ export interface Peer {
   readonly atUs: number;
 }
 
-/** One term as master, in one run of the process. */
+/** The master's state for one term, within one process. */
 export interface Leading {
   readonly term: number;
   readonly writer: string;
   peers: Readonly<Record<NodeId, Peer>>;
-  /** Until enough hosts are read, this host's table may lack committed writes. */
+  /** Whether enough hosts have been read. Until then this host's table may lack committed writes. */
   isRead: boolean;
-  /** No host that answered has records, and not all hosts can take part yet. */
+  /** No host that answered has records, and not all hosts can take part yet or the first table could not be written. */
   isUnused: boolean;
   isFetching: boolean;
   /** After a failed fetch, write or barrier, the next attempt waits until then. */
@@ -65,19 +71,19 @@ export interface Leading {
   /** The newest table that is known to be committed. */
   committed: RecordsTable | null;
   waiting: readonly RecordsProposal[];
-  /** Those that the stored, uncommitted table contains. */
+  /** The proposals that are in the stored table, which is not committed yet. */
   written: readonly RecordsProposal[];
   barrier: "none" | "asked" | "done";
 }
 
-/** What is on this host's disk. */
+/** The records on this host's disk. */
 export interface StoredRecords extends Omit<RecordsStatus, "ref"> {
   readonly table: RecordsTable | null;
 }
 
 export interface RecordsState {
   readonly self: NodeId;
-  /** Different for every run of the process. */
+  /** An id that differs for every incarnation of the process. */
   readonly run: string;
   stored: StoredRecords;
   cluster: RecordsCluster | null;
@@ -88,15 +94,15 @@ export interface RecordsState {
 export type RecordsInput =
   | { kind: "tick" }
   | { kind: "cluster"; cluster: RecordsCluster }
-  /** The master's request, after this host has tried to fetch the state that it names. */
+  /** A request from the master, delivered after this host has tried to fetch the table that it names. */
   | { kind: "sync"; id: number; sync: RecordsSync }
-  /** The answer to `ask`. Null: there was none, or the host is in another term. */
+  /** The answer to an `ask` effect. The status is null if the host did not answer or refused the request. */
   | { kind: "status"; node: NodeId; ask: number; status: RecordsStatus | null }
-  /** From any host, with its documents on this disk already. */
+  /** Changes from any host. The documents that they refer to are already on this disk. */
   | { kind: "delta"; delta: RecordsDelta }
-  /** The effect `fetch` has ended, with or without a `delta` before. */
+  /** A `fetch` effect has ended, whether or not it delivered a `delta`. */
   | { kind: "fetch-ended" }
-  /** `term`: in which the new version of the configuration was committed. Null: it was not. */
+  /** `term` is the term in which the barrier's config revision was committed, or null if it was not. */
   | { kind: "barrier-ended"; ref: RecordsRef; term: number | null }
   | { kind: "propose"; id: number; writes: readonly RecordWrite[]; isOptional: boolean };
 
@@ -104,16 +110,16 @@ export type RecordsEffect =
   | { kind: "ask"; to: NodeId; ask: number; sync: RecordsSync }
   | { kind: "reply"; id: number; status: RecordsStatus | null }
   | { kind: "fetch"; from: NodeId }
-  /** Commit a new version of the configuration. No host stores that before it has these records. */
+  /** The shell commits a new config revision, which no host stores before it has these records. */
   | { kind: "barrier"; ref: RecordsRef }
   | { kind: "answer"; id: number; outcome: WriteOutcome }
   | { kind: "committed"; ref: RecordsRef };
 
-/** The disk, which answers at once. */
+/** Synchronous access to the disk. */
 export interface RecordsDisk {
-  /** Applies the delta durably and clears `isCommitted`. False: nothing was written. */
+  /** Applies the delta durably and clears `isCommitted`. Returns false if nothing was written. */
   write(delta: RecordsDelta): boolean;
-  /** Losing these flags costs only time, so they need not be durable. */
+  /** Stores the flags. Losing them costs only time, so they need not be durable. */
   note(flags: Omit<RecordsStatus, "ref">): void;
 }
 
@@ -133,7 +139,7 @@ export function statusOf({ stored: { table, isCommitted, isComplete } }: Records
   return { ref: table?.ref ?? null, isCommitted, isComplete };
 }
 
-/** Whether `atUs` is still to come. If so, the core is woken then. */
+/** Whether `atUs` is in the future. If so, it also schedules a wake-up for that instant. */
 export function isBefore(turn: RecordsTurn, atUs: number): boolean {
   if (turn.nowUs >= atUs) return false;
   turn.wakeAtUs = Math.min(turn.wakeAtUs, atUs);

@@ -15,8 +15,8 @@ import { compareRecordsRefs, sameRecordsRef, withDelta } from "./table.ts";
 export const RECORDS_WRITE_LIMIT_US = 5_000_000;
 
 /**
- * One turn of the cluster's records on one host. The given state is not changed. A write that was answered with
- * `committed` is in every table that a later master calls committed.
+ * One step of the records core on one host. It does not mutate the given state. A write that was answered with
+ * `committed` is in every table that a later master treats as committed.
  */
 export function stepRecords(
   before: RecordsState,
@@ -83,13 +83,13 @@ function take(turn: RecordsTurn, input: RecordsInput): void {
       if (leading?.isFetching !== true) return;
       leading.isFetching = false;
       if (leading.isRead) return;
-      // The host that has the newest state may have died, and others may be enough without it.
+      // The host with the newest table may have died, so all hosts are read again. The others may be enough without it.
       leading.peers = {};
       leading.retryAtUs = nowUs + RETRY_US;
       return;
     case "barrier-ended":
       if (leading?.barrier !== "asked" || !sameRecordsRef(input.ref, state.stored.table?.ref ?? null)) return;
-      // Another master may have committed the same text without these records.
+      // The term must match, because another master may have committed the same text without these records.
       leading.barrier = input.term === leading.term ? "done" : "none";
       if (leading.barrier === "none") leading.retryAtUs = nowUs + RETRY_US;
       return;
@@ -111,7 +111,10 @@ function take(turn: RecordsTurn, input: RecordsInput): void {
   }
 }
 
-/** A host answers only the master of its own term. So once a later master has read it, it acknowledges nothing older. */
+/**
+ * Answers a master's request, but only in this host's own term. So once a later master has read this host, it
+ * acknowledges nothing from an earlier one.
+ */
 function follow(turn: RecordsTurn, { term, ref, isCommitted }: RecordsSync) {
   const { state } = turn;
   if (state.cluster?.term !== term) return null;
@@ -122,7 +125,10 @@ function follow(turn: RecordsTurn, { term, ref, isCommitted }: RecordsSync) {
   return state.cluster.isAmnesic ? { ...statusOf(state), isComplete: false } : statusOf(state);
 }
 
-/** Any newer state may replace the stored one, because its writer had read all that was committed before. */
+/**
+ * Stores a newer table. Any newer one may replace the stored one, because its writer had read everything committed
+ * before.
+ */
 function adopt(turn: RecordsTurn, delta: RecordsDelta): void {
   const { state } = turn;
   if (compareRecordsRefs(delta.ref, state.stored.table?.ref ?? null) <= 0) return;

@@ -1,14 +1,14 @@
-/** One state of the cluster's records, and the differences by which hosts catch up. */
+/** One version of the cluster's records, and the deltas with which hosts catch up. */
 import type { RecordEntry, RecordsDelta, RecordsRef } from "@quorate/contracts";
 
 export interface RecordsTable {
   readonly ref: RecordsRef;
-  /** The state on which the writer of `ref` began. */
+  /** The table from which the writer of `ref` started. */
   readonly origin: RecordsRef | null;
   readonly entries: ReadonlyMap<string, RecordEntry>;
 }
 
-/** Orders states by age. No state at all is older than any. */
+/** Orders refs from oldest to newest. Null, which stands for no table, is the oldest. */
 export function compareRecordsRefs(left: RecordsRef | null, right: RecordsRef | null): number {
   if (left === null || right === null) return Number(left !== null) - Number(right !== null);
   return left.term - right.term || left.version - right.version;
@@ -18,7 +18,10 @@ export function sameRecordsRef(left: RecordsRef | null, right: RecordsRef | null
   return compareRecordsRefs(left, right) === 0 && left?.writer === right?.writer;
 }
 
-/** What a host in the state `since` lacks. That is everything unless `since` is known to precede this table. */
+/**
+ * The entries that a host at `since` lacks. That is all of them unless `since` is known to be an ancestor of this
+ * table.
+ */
 export function deltaSince({ ref, origin, entries }: RecordsTable, since: RecordsRef | null): RecordsDelta {
   const precedes = (later: RecordsRef | null) =>
     since !== null && later !== null && later.writer === since.writer && since.version <= later.version;
@@ -32,7 +35,7 @@ export function deltaSince({ ref, origin, entries }: RecordsTable, since: Record
   };
 }
 
-/** The table after the delta. Null: the delta was made for another state. */
+/** Applies a delta. Returns null if the delta was made for a different table. */
 export function withDelta(table: RecordsTable | null, delta: RecordsDelta): RecordsTable | null {
   const { ref, origin, since } = delta;
   if (since !== null && !sameRecordsRef(since, table?.ref ?? null)) return null;

@@ -10,7 +10,7 @@ export interface Binding {
   readonly interfaceName: string;
   readonly port: number;
   readonly ttl: number;
-  /** The group; null for unicast. */
+  /** The multicast group. Null for unicast. */
   readonly group: string | null;
 }
 
@@ -19,12 +19,13 @@ export type BindingChoice =
   | { readonly ok: false; readonly message: string; readonly hint: string };
 
 /**
- * Chooses among this host's addresses, never a cluster address (it moves away).
+ * Chooses the local address to which a ring is bound. It is never a cluster address, because those move between hosts.
  *
- * Multicast: `bindnetaddr` is matched as a network with the interface's mask, as corosync does, so one file
- * serves all nodes; the node's own ringN_addr is preferred among the matches. Without a match, ringN_addr.
- * Unicast: the others send to ringN_addr, so that one is bound wherever it exists; only without it
- * `bindnetaddr` may choose (a node behind address translation).
+ * With multicast, `bindnetaddr` is matched as a network with the interface's mask, as in corosync, so that one file
+ * serves all nodes. The node's own ringN_addr is preferred among the matches, and is the fallback if there is none.
+ *
+ * With unicast, the peers send to ringN_addr, so that is bound if the host has it. Otherwise, as behind NAT,
+ * `bindnetaddr` decides.
  */
 export function chooseBinding(
   config: ClusterConfig,

@@ -2,7 +2,7 @@ import { networkInterfaces } from "node:os";
 import { canonicalAddress, isInNetwork } from "@quorate/contracts/addresses";
 import type { HostAddress } from "@quorate/runtime";
 
-/** The addresses of all interfaces with carrier, loopback too, in the kernel's order. Costs next to nothing. */
+/** The addresses of all interfaces with carrier, including loopback, in the kernel's order. The call is cheap. */
 export function hostAddresses(): HostAddress[] {
   const found: HostAddress[] = [];
   for (const [interfaceName, entries] of Object.entries(networkInterfaces())) {
@@ -19,7 +19,7 @@ export function hostAddresses(): HostAddress[] {
   return found;
 }
 
-/** However they are spelled. A zone (`%eth0`) is left out. */
+/** Compares two addresses by value, whatever their notation. A zone (`%eth0`) is ignored. */
 export function sameAddress(left: string, right: string): boolean {
   const address = canonicalAddress(withoutZone(left));
   return address !== undefined && address === canonicalAddress(withoutZone(right));

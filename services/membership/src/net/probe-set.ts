@@ -13,8 +13,8 @@ export interface ProbeSetOptions {
 }
 
 /**
- * One socket for each network that is watched and whose interface carries no ring. It is bound to the link-local address
- * where there is one: that is on every interface without being configured, and what goes there goes by this interface.
+ * Keeps one socket for each watched network whose interface carries no ring. It binds the link-local address if there
+ * is one, because that exists without being configured, and traffic to it always uses this interface.
  */
 export class ProbeSet {
   readonly #options: ProbeSetOptions;
@@ -24,7 +24,7 @@ export class ProbeSet {
     this.#options = options;
   }
 
-  /** Where probes are heard. */
+  /** The addresses at which this host receives probes. */
   get observes(): Observed[] {
     return [...this.#open]
       .map(([device, { binding }]) => ({ device, address: withoutZone(binding.address) }))
@@ -43,8 +43,8 @@ export class ProbeSet {
   }
 
   /**
-   * `covered` are the interfaces that carry a ring. One whose address is gone with its carrier keeps its socket. False: one
-   * could not be opened.
+   * Opens and closes sockets to match the configuration. `covered` lists the interfaces that carry a ring. An interface
+   * that lost its address with its carrier keeps its socket. Returns false if a socket could not be opened.
    */
   async reconcile(
     config: ClusterConfig,
@@ -82,14 +82,14 @@ export class ProbeSet {
       const socket = await RingSocket.open(binding, {
         onDatagram: (datagram, receivedAtUs) => this.#options.onDatagram(datagram, device, receivedAtUs),
         onBroken: () => this.#open.delete(device),
-        // Nobody there to hear it is what a probe is for.
+        // An unreachable peer is what probes are meant to detect, so a failed send is not an error.
         onSendError: () => {},
       });
       this.#open.set(device, socket);
       this.#options.logger.info({ device, address: binding.address }, "probes are heard on this network");
       return true;
     } catch (error) {
-      // An address that has just come is not ready for a moment. It is tried again every second.
+      // A new address cannot be bound for a moment. The bind is retried every second.
       if (!(error instanceof QuorateError)) throw error;
       this.#options.logger.debug({ device, code: error.code }, error.message);
       return false;
@@ -97,7 +97,7 @@ export class ProbeSet {
   }
 }
 
-/** The address of an interface at which probes are heard; null while it has none of its own. */
+/** The address at which an interface receives probes. Null while it has none other than a cluster address. */
 export function probeBinding(
   config: ClusterConfig,
   device: string,
@@ -125,7 +125,7 @@ function isLinkLocal(address: string): boolean {
   return /^fe[89ab]/i.test(address);
 }
 
-/** A link-local address means something only together with its interface. */
+/** A link-local address is usable only together with its interface. */
 function withZone(address: string, device: string): string {
   return isLinkLocal(address) && !address.includes("%") ? `${address}%${device}` : address;
 }

@@ -19,19 +19,21 @@ export interface RingSetOptions {
   readonly logger: Logger;
   onDatagram(datagram: Buffer, ring: number, receivedAtUs: number): void;
   onProbe(datagram: Buffer, device: string, receivedAtUs: number): void;
-  /** Another set of rings is open, over other interfaces, or with other problems. */
+  /** Called when the open rings, their interfaces, the probe sockets or the problems have changed. */
   onChange(): void;
-  /** For tests; the host's own otherwise. */
+  /** Replaces the host's addresses in tests. */
   readonly addresses?: () => HostAddress[];
 }
 
 const RETRY_MS = 1000;
-/** An address that no interface with carrier has is looked for by another program: not each time. */
+/**
+ * How long the list of all addresses is cached. Listing those of interfaces without carrier runs an external program.
+ */
 const LOOK_AGAIN_MS = 10_000;
 
 /**
- * Keeps one set of sockets per configured ring: every second, and on every change, what is open is compared
- * with what should be. An address that vanishes degrades the ring and never ends the process.
+ * Keeps one set of sockets for each configured ring. The open sockets are reconciled with the configuration every
+ * second and on every change. An address that disappears degrades its ring, but never ends the process.
  */
 export class RingSet {
   readonly #options: RingSetOptions;
@@ -46,9 +48,9 @@ export class RingSet {
   #told = "";
   #sendErrors = 0;
   #reopened = 0;
-  /** All addresses as they were when those with carrier were `key`. */
+  /** The cached list of all addresses. `key` identifies the wanted addresses and those with carrier at that time. */
   #seen: { key: string; hosts: readonly HostAddress[]; untilMs: number } = { key: "", hosts: [], untilMs: 0 };
-  /** What the last comparison went by, if it left nothing to be tried again. */
+  /** The inputs of the last reconciliation, if it left nothing to retry. */
   #settled: unknown = null;
 
   constructor(config: ClusterConfig, options: RingSetOptions) {
@@ -77,7 +79,7 @@ export class RingSet {
     return [...this.#problems.values()].sort((left, right) => left.ring - right.ring);
   }
 
-  /** By what it is known on which network who is reached: the rings first. */
+  /** How this host observes each network, rings first and then probes. */
   get observes(): Observed[] {
     const rings = this.rings.flatMap((ring) => {
       const device = this.#open.get(ring)?.binding.interfaceName;
@@ -90,7 +92,10 @@ export class RingSet {
     return { send_errors: this.#sendErrors, sockets_opened: this.#reopened };
   }
 
-  /** What is the same for all goes to the group, where the ring has one. */
+  /**
+   * Sends each peer its datagram. If all peers get the same one, it goes to the ring's multicast group where there is
+   * one.
+   */
   send(ring: number, datagramFor: (node: NodeId) => Buffer): void {
     const socket = this.#open.get(ring);
     if (socket === undefined) return;
@@ -111,7 +116,7 @@ export class RingSet {
     this.#probes.send(device, datagram, addresses);
   }
 
-  /** One comparison at a time. */
+  /** Reconciles the sockets. Calls run one at a time. */
   reconcile(): Promise<void> {
     this.#working = this.#working.then(() => this.#reconcile());
     return this.#working;
@@ -149,8 +154,9 @@ export class RingSet {
   }
 
   /**
-   * A ring whose cable is out keeps its sockets: it is heard again with the first frame that comes. Who asks for an
-   * address that is nowhere (a node behind address translation) is told what was seen, for some seconds.
+   * The host's addresses, including those of interfaces without carrier if a wanted one is missing. A ring whose cable
+   * is unplugged thus keeps its sockets, and works again with the first frame. The full list is cached for some
+   * seconds, because a node behind NAT never finds its wanted address.
    */
   async #addressesWith(wanted: readonly string[]): Promise<readonly HostAddress[]> {
     const ready = hostAddresses();
@@ -209,7 +215,7 @@ export class RingSet {
     void this.reconcile();
   }
 
-  /** Says what is wrong once, and again only when it changes. */
+  /** Logs the problems and calls `onChange`, but only when something has changed. */
   #tell(): void {
     const problems = this.problems;
     const told = JSON.stringify([problems, this.observes]);

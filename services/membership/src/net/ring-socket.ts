@@ -5,24 +5,26 @@ import { monotonicUs } from "@quorate/runtime";
 import type { Binding } from "./bind-rule.ts";
 
 export interface RingSocketEvents {
-  /** `receivedAtUs` is read before anything else is done. */
+  /** `receivedAtUs` is taken before any other work on the datagram. */
   onDatagram(datagram: Buffer, receivedAtUs: number): void;
-  /** The socket is of no more use; it has been closed. */
+  /** The socket has failed and has been closed. */
   onBroken(error: Error): void;
-  /** A datagram did not leave; the next one may. */
+  /** One datagram could not be sent. The socket remains usable. */
   onSendError(error: Error): void;
 }
 
-/** Asked of the kernel, which doubles it; bounds how many datagrams can wait, see `QUEUE_DATAGRAMS_MAX`. */
+/**
+ * The requested buffer size, which the kernel doubles. It limits how many datagrams can wait (`QUEUE_DATAGRAMS_MAX`).
+ */
 const RECEIVE_BUFFER_BYTES = 212_992;
 
-/** The kernel books at least 704 bytes for the smallest datagram. */
+/** The kernel charges at least 704 bytes of the buffer for even the smallest datagram. */
 export const QUEUE_DATAGRAMS_MAX = Math.ceil((2 * RECEIVE_BUFFER_BYTES) / 704);
 
-/** libuv reads at most this many datagrams of one socket before it goes on to something else. */
+/** libuv reads at most this many datagrams from one socket per event loop iteration. */
 export const READ_BATCH = 32;
 
-/** No name is ever looked up: only addresses are given, and a resolver could block us. */
+/** Creates a socket that never resolves names. It is only given addresses, and a resolver could block. */
 function createRawSocket(binding: Binding, reuseAddr: boolean): Socket {
   return createSocket({
     type: binding.family === 6 ? "udp6" : "udp4",
@@ -33,9 +35,9 @@ function createRawSocket(binding: Binding, reuseAddr: boolean): Socket {
 }
 
 /**
- * The sockets of one ring. One is bound to the node's own address: it sends everything and hears unicast. With
- * multicast a second one is bound to the group. The first takes the port for itself, so that a second process
- * on the same address is noticed; the group's is shared, for other rings and programs may use the group too.
+ * The sockets of one ring. One is bound to the node's own address, sends everything and receives unicast. With
+ * multicast, a second one is bound to the group. The first binds its port exclusively, so that a second process on the
+ * same address is noticed. The second shares its port, because other rings and programs may use the group too.
  */
 export class RingSocket {
   readonly binding: Binding;
@@ -76,7 +78,7 @@ export class RingSocket {
 
   async #bind(socket: Socket, address: string): Promise<Socket> {
     this.#sockets.push(socket);
-    // Before bind: with our own lookup it may be listening when bind returns.
+    // The listener is added first, because with the synchronous `lookup` the event may fire before `bind` returns.
     const listening = once(socket, "listening");
     socket.bind({ port: this.binding.port, address, exclusive: true });
     await listening;
@@ -92,7 +94,7 @@ export class RingSocket {
     return socket;
   }
 
-  /** Sends to the group, or to each of the addresses. Nothing is promised. */
+  /** Sends to the multicast group if there is one, otherwise to each address. Delivery is not guaranteed. */
   send(datagram: Buffer, addresses: readonly string[]): void {
     this.sendTo(datagram, this.binding.group === null ? addresses : [this.binding.group]);
   }
@@ -112,7 +114,7 @@ export class RingSocket {
       try {
         socket.close();
       } catch {
-        // It was never bound: there is nothing to close.
+        // The socket was never bound, so there is nothing to close.
       }
     }
   }

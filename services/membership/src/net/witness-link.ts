@@ -4,8 +4,8 @@ import type { WitnessConfig } from "@quorate/contracts";
 import { monotonicUs } from "@quorate/runtime";
 
 /**
- * A host's way to the witness: whatever carries it, from a port that the kernel chooses, so that nothing has to be opened for
- * the answers. A socket that broke is opened anew with the next heartbeat.
+ * A host's socket to the witness. It uses any route and an ephemeral port, so that no firewall port has to be opened
+ * for the answers. A socket that fails is reopened with the next heartbeat.
  */
 export class WitnessLink {
   readonly #onDatagram: (datagram: Buffer, receivedAtUs: number) => void;
@@ -46,7 +46,7 @@ export class WitnessLink {
 
   #open(address: string): Socket {
     const family = isIPv6(address) ? 6 : 4;
-    // No name is ever looked up: the configuration has an address.
+    // Names are never resolved, because the configuration holds an address.
     const socket = createSocket({
       type: family === 6 ? "udp6" : "udp4",
       lookup: (host, _options, callback) => callback(null, host, family),

@@ -5,8 +5,8 @@ import { TAG_BYTES } from "./envelope.ts";
 const CIPHER = "aes-256-gcm";
 
 /**
- * The key of one sender in one incarnation. The session, random in every process, keeps keys (and with them
- * nonces) apart even if an incarnation were ever used twice: on a restored disk, or one that took no write.
+ * Derives the key of one sender in one incarnation. The session is random in every process. It keeps keys distinct, and
+ * so prevents nonce reuse, even if an incarnation is used twice after a disk was restored or refused a write.
  */
 export function deriveKey(
   clusterKey: Buffer,
@@ -17,7 +17,7 @@ export function deriveKey(
   return Buffer.from(hkdfSync("sha256", clusterKey, clusterHash, info, 32));
 }
 
-/** Unique per key: the counter never repeats on a ring. */
+/** The nonce is unique per key, because the counter never repeats on a ring. */
 function nonceOf(ring: number, counter: number): Buffer {
   const nonce = Buffer.alloc(12);
   nonce.writeUInt32BE(ring, 0);
@@ -39,7 +39,7 @@ export function sealContent(
   return Buffer.concat([header, sealed, cipher.getAuthTag()]);
 }
 
-/** Null when it was not sealed with this key, or anything was changed on the way. */
+/** Decrypts the content. Null when it was not sealed with this key, or was changed in transit. */
 export function openContent(
   key: Buffer,
   ring: number,

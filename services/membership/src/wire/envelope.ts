@@ -20,10 +20,10 @@ import type { Envelope } from "@quorate/core-membership";
 export const PROTOCOL_VERSION = 2;
 export const HEADER_BYTES = 48;
 export const TAG_BYTES = 16;
-/** Larger ones are dropped before anything is spent on them; 64 nodes with full ballots need about 6 kB. */
+/** Larger datagrams are dropped before any work is spent on them. 64 nodes with full voter states need about 6 kB. */
 export const DATAGRAM_BYTES_MAX = 16 * 1024;
 export const FLAG_DEFLATED = 1;
-/** Stands for a ring in probes, which go where none is. Rings are 0 to 7. */
+/** The ring number in probes, which travel where there is no ring. Real rings are 0 to 7. */
 export const PROBE_RING = 8;
 
 const MAGIC = Buffer.from("QRTE", "latin1");
@@ -53,7 +53,7 @@ export function writeEnvelope(envelope: WireEnvelope, clusterHash: Buffer): Buff
   return header;
 }
 
-/** Why the clear part of a datagram cannot be read; each is a counter. */
+/** Why a datagram's header is refused. Each value is also the name of a counter. */
 export type EnvelopeRefusal =
   | "refused_oversized"
   | "refused_truncated"
@@ -61,7 +61,7 @@ export type EnvelopeRefusal =
   | "refused_version"
   | "refused_foreign_cluster";
 
-/** Costs next to nothing: for everybody may send us datagrams. */
+/** Parses the header. This must stay cheap, because any host on the network can send datagrams. */
 export function readEnvelope(datagram: Buffer, clusterHash: Buffer): WireEnvelope | EnvelopeRefusal {
   if (datagram.length > DATAGRAM_BYTES_MAX) return "refused_oversized";
   if (datagram.length < HEADER_BYTES + TAG_BYTES) return "refused_truncated";

@@ -10,17 +10,18 @@ import { type Heartbeat, INCARNATION_MAX } from "@quorate/core-membership";
 import { z } from "zod";
 import type { KeyNote } from "./key-table.ts";
 
-/** 64 nodes with two keys each. */
+/** Enough for 64 nodes with two keys each. */
 const NOTE_TEXT_MAX = 16 * 1024;
 
-/** The kernel's names have 15 bytes at most. */
+/** The kernel's interface names have at most 15 bytes. */
 const DeviceSchema = z.string().min(1).max(15);
 
 const IncarnationSchema = z.int().min(1).max(INCARNATION_MAX);
 
-/*
- * The content of a datagram: one line of JSON and, if there is a ballot, its text, which nobody here reads. What a
- * ballot has in the open is said once: its node and boot are the heartbeat's, its configuration is the hint.
+/**
+ * A datagram's content is one line of JSON, followed by the text of the voter state if there is one. This service does
+ * not parse that text. The voter state's node, boot id and stored revision are not repeated: they are the heartbeat's
+ * `node`, `bootId` and `config`.
  */
 const HeadSchema = z.object({
   cluster: z.string().min(1).max(64),
@@ -38,7 +39,7 @@ const HeadSchema = z.object({
       }),
     )
     .max(1024),
-  // What a later version says there may look otherwise: it is unknown then, and no reason to hear nothing.
+  // A later release may change this field. It then counts as unknown, and the rest of the heartbeat is still accepted.
   networks: z
     .array(
       z.union([
@@ -81,7 +82,7 @@ export function writeHeartbeat({ heartbeat, keys }: Said): Buffer {
   );
 }
 
-/** What a peer that holds the key may say; null for anything else. */
+/** Parses and validates decrypted content. Null when it is malformed. */
 export function readHeartbeat(content: Buffer): Said | null {
   const end = content.indexOf(10);
   let value: unknown;

@@ -8,7 +8,7 @@ export const KEY_BYTES_MAX = 4096;
 
 export interface ClusterKey {
   readonly bytes: Buffer;
-  /** Tells keys apart on the wire; says nothing about the key. */
+  /** Identifies the key on the wire without revealing it. */
   readonly id: number;
 }
 
@@ -18,8 +18,8 @@ export function clusterKeyOf(bytes: Buffer): ClusterKey {
 }
 
 /**
- * Reads the cluster key, which has corosync's authkey form: random bytes, nothing else.
- * Throws QuorateError KEY_INVALID (missing, unreadable, wrong size) or KEY_MODE (others may read it).
+ * Reads the cluster key, which has the format of corosync's authkey: random bytes and nothing else. Throws QuorateError
+ * KEY_INVALID (missing, unreadable, wrong size) or KEY_MODE (group or others have access).
  */
 export function readClusterKey(path: string): ClusterKey {
   let file: number;

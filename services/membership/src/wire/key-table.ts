@@ -2,34 +2,34 @@ import { COMMON_KEY, type NodeId, type Speaker } from "@quorate/contracts";
 import { type HostKey, keyTableName, sharedSecret } from "@quorate/runtime";
 import { type ClusterKey, clusterKeyOf } from "./key-file.ts";
 
-/** What a node says of keys in each heartbeat. */
+/** What a node reports about keys in each heartbeat. */
 export interface KeyNote {
-  /** Tells the node list by which it knows whom by which key; null: its version knows the common key alone. */
+  /** Identifies the keys in the sender's node list. Null if the sender's release knows only the common key. */
   readonly table: string | null;
-  /** The key with which it speaks, as long as somebody may not know it. */
+  /** The name of the sender's own key. It is sent only while some peer may not know it. */
   readonly own: string | null;
 }
 
 export interface KeyTableOptions {
   readonly self: NodeId;
-  /** That all hosts have. */
+  /** The key that all hosts share. */
   readonly common: ClusterKey;
-  /** This host's, oldest first. */
+  /** This host's own keys, oldest first. */
   readonly own: readonly HostKey[];
   readonly nodes: readonly Speaker[];
-  /** For tests; the host's own clock otherwise. */
+  /** Replaces the host's clock in tests. */
   readonly nowMs?: () => number;
 }
 
-/** For so long who has no new node list yet is still heard by the one before. */
+/** How long the keys of the previous node list are still accepted, for peers that do not have the new list yet. */
 const FORMER_MS = 10_000;
 
 /**
- * Who speaks by which key. Two hosts that have keys of their own speak by what only they two can reckon: nobody else can
- * speak in the name of either. Where one of them has none it is the key that all have.
+ * Chooses the key for each peer. Two hosts with keys of their own use a shared secret that only they can compute, so no
+ * third party can pose as either. If one of them has no key of its own, they use the common key.
  *
- * Node lists change host by host. Whoever has the same list is spoken to by that; another one by the key with which it was
- * last heard, which it is sure to understand.
+ * A new node list reaches the hosts one by one. For a peer with the same list, that list decides the key. Any other
+ * peer gets the key with which it was last heard, which it is sure to have.
  */
 export class KeyTable {
   readonly #self: NodeId;
@@ -59,7 +59,7 @@ export class KeyTable {
     this.#former = { listed: this.#listed, untilMs: this.#nowMs() + FORMER_MS };
     this.#listed = listed;
     this.#name = name;
-    // What was said with a key that is none of the node's any more counts for nothing.
+    // What a node sent under a key that is no longer listed for it is forgotten.
     for (const [node, { key }] of this.#heard) {
       if (this.#keyIn(listed.get(node) ?? [], key.id) === undefined) this.#heard.delete(node);
     }
@@ -69,7 +69,7 @@ export class KeyTable {
     this.#own = own;
   }
 
-  /** With it the node seals what it says to us; undefined: whoever has that key is not the node. */
+  /** The key with this id, if `node` may seal its datagrams to this node with it. Otherwise undefined. */
   find(node: NodeId, id: number): ClusterKey | undefined {
     const names = this.#namesOf(node);
     if (id === this.#common.id) {
@@ -79,12 +79,12 @@ export class KeyTable {
     return this.#keyIn(names, id);
   }
 
-  /** The node has proved itself by this key. */
+  /** Records that a datagram from `node` was authenticated with this key. */
   heard(node: NodeId, key: ClusterKey, note: KeyNote): void {
     this.#heard.set(node, { key, note });
   }
 
-  /** With what is sealed for this node. */
+  /** The key with which to seal datagrams for `node`. */
   keyFor(node: NodeId): ClusterKey {
     const known = this.#heard.get(node);
     if (known !== undefined && known.note.table !== this.#name) return known.key;
@@ -94,8 +94,8 @@ export class KeyTable {
   }
 
   /**
-   * This host's key, by which the node list knows it; where that is lost the newest, which a later list may have. Null: it
-   * speaks with the common one.
+   * This host's key according to the node list. If that key is lost, it is the newest one here, which a later list may
+   * name. Null when this host uses the common key.
    */
   get speaks(): HostKey | null {
     const [name = COMMON_KEY] = this.#listed.get(this.#self) ?? [];
@@ -103,7 +103,7 @@ export class KeyTable {
     return this.#own.find((key) => key.name === name) ?? this.#own.at(-1) ?? null;
   }
 
-  /** The node list has a key for this host, which is not here. */
+  /** Whether the node list names a key for this host that the host does not have. */
   get isLost(): boolean {
     const [name = COMMON_KEY] = this.#listed.get(this.#self) ?? [];
     return name !== COMMON_KEY && this.speaks?.name !== name;
@@ -115,12 +115,12 @@ export class KeyTable {
     return { table: this.#name, own: isKnown ? null : (this.speaks?.name ?? null) };
   }
 
-  /** Nodes that know everybody by the same keys as this one. */
+  /** The peers whose node list has the same keys as this node's. */
   get agreeing(): NodeId[] {
     return [...this.#heard].flatMap(([node, { note }]) => (note.table === this.#name ? [node] : []));
   }
 
-  /** The key that the node has named itself, where the node list here does not have it. */
+  /** The key that `node` has announced as its own, if the local node list does not have it. */
   toldBy(node: NodeId): string | null {
     const own = this.#heard.get(node)?.note.own ?? null;
     return own === null || this.#listed.get(node)?.includes(own) === true ? null : own;
@@ -129,7 +129,7 @@ export class KeyTable {
   #namesOf(node: NodeId): ReadonlySet<string> {
     const listed = this.#listed.get(node) ?? [];
     const former = this.#nowMs() < this.#former.untilMs ? this.#former.listed.get(node) : undefined;
-    // Who has left the list is not heard any more at all.
+    // A node that has left the list is refused at once, even with its former keys.
     return new Set(listed.length === 0 ? [] : [...listed, ...(former ?? [])]);
   }
 
@@ -144,7 +144,7 @@ export class KeyTable {
     return undefined;
   }
 
-  /** Reckoned once for each two keys. */
+  /** The shared secret of two keys, which is computed once for each pair. */
   #secretWith(own: HostKey, name: string): ClusterKey | null {
     const pair = `${own.name} ${name}`;
     let key = this.#secrets.get(pair);

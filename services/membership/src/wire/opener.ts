@@ -14,7 +14,7 @@ import { readHeartbeat, type Said } from "./heartbeat-schema.ts";
 import type { ClusterKey } from "./key-file.ts";
 import type { KeyTable } from "./key-table.ts";
 
-/** What a deflated content may grow to; it is inflated only after it proved to come from a holder of the key. */
+/** The size limit for inflated content. Content is inflated only after it has been authenticated. */
 export const CONTENT_BYTES_MAX = 256 * 1024;
 
 export type Refusal =
@@ -27,22 +27,22 @@ export type Refusal =
 
 export type Opened =
   | { readonly ok: true; readonly envelope: Envelope; readonly heartbeat: Heartbeat }
-  /** `node` is who the datagram claims to be of, when that much could be read: nobody vouches for it. */
+  /** `node` is the claimed sender, if the header could be read. It may be forged. */
   | { readonly ok: false; readonly refusal: Refusal; readonly node: NodeId | null };
 
 interface KnownKey {
-  /** From which it was derived. */
+  /** The key from which `key` was derived. */
   readonly source: ClusterKey;
   readonly incarnation: number;
   readonly session: bigint;
   readonly key: Buffer;
-  /** The newest content and what it says: the same one comes over every ring and is read once. */
+  /** The newest content and its parsed form. The same content arrives on every ring and is parsed only once. */
   readonly newest: { readonly content: Buffer; readonly said: Said } | null;
 }
 
 /**
- * The datagram door. Cheapest checks first; without a node's key nothing beyond one key derivation and one
- * failed decryption can be caused, and nothing is remembered of a sender that did not prove itself.
+ * Authenticates and decrypts datagrams, with the cheapest checks first. A sender without a node's key can cause no more
+ * than one key derivation and one failed decryption per datagram, and nothing is stored about it.
  */
 export class Opener {
   readonly #clusterName: string;
@@ -56,7 +56,9 @@ export class Opener {
     this.#keys = options.keys;
   }
 
-  /** `judge` says what the envelope already forbids (`evaluateEnvelope` of the core); null lets it pass. */
+  /**
+   * `checkEnvelope` (the core's `evaluateEnvelope`) checks the header before decryption, and returns null to accept it.
+   */
   open(datagram: Buffer, ring: number, judge: (envelope: Envelope) => CounterName | null): Opened {
     const unsealed = this.#unseal(datagram, ring, judge);
     if ("refusal" in unsealed) return { ok: false, ...unsealed };
@@ -69,7 +71,7 @@ export class Opener {
     return { ok: true, envelope, heartbeat: said.heartbeat };
   }
 
-  /** A probe that came over this interface: its envelope, or why it is not believed. */
+  /** Opens a probe that arrived on this interface. Returns its envelope, or why it is refused. */
   openProbe(
     datagram: Buffer,
     device: string,
@@ -112,7 +114,10 @@ export class Opener {
     for (const node of this.#known.keys()) if (!nodes.has(node)) this.#known.delete(node);
   }
 
-  /** Null for a second session of one incarnation: only one of the two can be the node, and we know the first. */
+  /**
+   * Returns null for a second session of one incarnation. Only one of them can be the node, and the first one seen
+   * wins.
+   */
   #keyOf(envelope: WireEnvelope, source: ClusterKey): KnownKey | null {
     const { node, incarnation, session } = envelope;
     const known = this.#known.get(node);

@@ -14,24 +14,27 @@ import { type Said, writeHeartbeat } from "./heartbeat-schema.ts";
 import type { ClusterKey } from "./key-file.ts";
 
 /**
- * Above this content is deflated, so that a datagram fits an Ethernet frame where possible: 1500 bytes less the
- * headers of IPv6, UDP and ours. Three nodes are just below, or just above; deflating costs more than all else in a heartbeat.
+ * Larger content is deflated, so that a datagram fits an Ethernet frame where possible: 1500 bytes less the IPv6, UDP
+ * and Quorate headers. A cluster of three nodes is close to this limit. Deflating costs more than all other work on a
+ * heartbeat.
  */
 const DEFLATE_ABOVE_BYTES = 1380;
 
-/** zlib takes a quarter of a megabyte from the kernel each time unless it is told otherwise. Up to its window this packs as well. */
+/**
+ * By default zlib allocates 256 kB for each call. These options compress as well for content that fits their window.
+ */
 const SMALL = { windowBits: 12, memLevel: 5, chunkSize: 4096 };
 const SMALL_BYTES = 3800;
 
-/** Seals one content on one ring with a key; who is sent the same key's gets the same datagram. */
+/** Seals one content for a ring with a key. Peers that share a key get the same datagram. */
 export type Seal = (ring: number, key: ClusterKey) => Buffer;
 
-/** Seals the heartbeats of one node in one incarnation; owns the counters, so that no nonce comes twice. */
+/** Seals the heartbeats of one node in one incarnation. It owns the counters, so that no nonce is used twice. */
 export class Sealer {
   readonly incarnation: number;
   readonly #node: NodeId;
   readonly #clusterHash: Buffer;
-  /** Derived once for each key that is spoken with. */
+  /** The derived key for each key in use, computed once. */
   readonly #keys = new WeakMap<ClusterKey, Buffer>();
   readonly #session: bigint;
   readonly #counters: number[] = new Array<number>(PROBE_RING + 1).fill(0);
@@ -44,7 +47,7 @@ export class Sealer {
     this.#clusterHash = clusterHashOf(options.clusterName);
   }
 
-  /** The same content for each of the rings, under a counter of its own; null when it is too large to send. */
+  /** Prepares the same content for each ring, under that ring's own counter. Null when it is too large to send. */
   seal(said: Said, rings: readonly number[]): Seal | null {
     invariant(said.heartbeat.incarnation === this.incarnation, "the heartbeat is of the sealed incarnation");
     const plain = writeHeartbeat(said);
@@ -54,13 +57,16 @@ export class Sealer {
     return this.#prepare(rings, content, deflated);
   }
 
-  /** For the network of this interface, of which the content is the name: recorded there it is of no use elsewhere. */
+  /** Prepares a probe. Its content is the interface's name, so that it cannot be replayed on another network. */
   sealProbe(device: string): (key: ClusterKey) => Buffer {
     const seal = this.#prepare([PROBE_RING], Buffer.from(device), false);
     return (key) => seal(PROBE_RING, key);
   }
 
-  /** One counter for all keys: with none of them it comes twice, and nobody misses what others were sent. */
+  /**
+   * All keys share one counter value per ring. It never repeats under any key, and no peer sees gaps from datagrams to
+   * others.
+   */
   #prepare(rings: readonly number[], content: Buffer, deflated: boolean): Seal {
     const counters = new Map(
       rings.map((ring) => {

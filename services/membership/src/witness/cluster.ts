@@ -25,10 +25,10 @@ interface Known {
   readonly durable: ConstructorParameters<typeof WitnessLoop>[0]["durable"];
 }
 
-/** Nothing of what was decided is kept here: the hosts keep what they heard. */
+/** The witness records none of its steps. The hosts record what they heard from it. */
 const unrecorded = { run: <Result>(_state: unknown, _input: unknown, step: () => Result): Result => step() };
 
-/** The witness of one cluster. It answers each host whence that was heard last. */
+/** The witness for one cluster. It answers each host at the address from which it last heard that host. */
 export class WitnessOfCluster {
   readonly #loop: WitnessLoop;
   readonly #door: DatagramDoor;
@@ -43,7 +43,7 @@ export class WitnessOfCluster {
     const { clusterName } = config;
     const keys = new KeyTable({
       self: node,
-      // The hosts' common key never comes here.
+      // The witness never gets the hosts' common key, so a random one takes its place.
       common: clusterKeyOf(randomBytes(KEY_BYTES_MIN)),
       own: readHostKeys(store.folder, node),
       nodes: speakersOf(config),
@@ -129,7 +129,7 @@ export class WitnessOfCluster {
     this.#from = null;
   }
 
-  /** Without a goodbye: it is back, or it is missed. */
+  /** Stops without a goodbye. The witness either returns, or the hosts notice its silence. */
   stop(): void {
     this.#clock.stop();
   }

@@ -10,11 +10,13 @@ import { WitnessOfCluster } from "./cluster.ts";
 import { giveBackStartPages } from "./start-pages.ts";
 import { WitnessStore } from "./store.ts";
 
-/** `quorate witness join` leaves a new cluster's folder there while this runs. */
+/**
+ * How often the state directory is scanned, because `quorate witness join` may add a cluster while the witness runs.
+ */
 const LOOK_MS = 1000;
-/** By then it has voted, where it has a vote. */
+/** By this time after its start, the witness has voted wherever it has a vote. */
 const STARTED_MS = 10_000;
-/** Where a datagram says of which cluster it is. */
+/** The offset of the cluster name's hash in a datagram. */
 const HASH_AT = 8;
 
 const { values } = parseArgs({
@@ -49,7 +51,10 @@ async function bindAll(): Promise<Socket> {
   }
 }
 
-/** Whether a cluster's state can be read there. A directory that cannot be entered is logged once, and added to `reported`. */
+/**
+ * Whether the directory holds a cluster's state. A directory that cannot be entered is logged once, and added to
+ * `reported`.
+ */
 function hasState(directory: string, reported: Set<string>): boolean {
   try {
     return statSync(join(directory, "witness.state")).isFile();
@@ -66,12 +71,15 @@ function hasState(directory: string, reported: Set<string>): boolean {
   }
 }
 
-/** One socket for all clusters. */
+/** Serves all clusters on one socket. */
 async function run(): Promise<void> {
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
   await holdDirectory(stateDir);
   const socket = values.address === undefined ? await bindAll() : await bind(values.address);
-  /** By what datagrams say of their cluster. Two may have one name: their keys tell them apart. */
+  /**
+   * The witnesses by the hash of the cluster's name. Two clusters may share a name, and their keys then distinguish
+   * them.
+   */
   const clusters = new Map<string, WitnessOfCluster[]>();
   const directories = new Set<string>();
   const reported = new Set<string>();

@@ -3,11 +3,12 @@ import { readFileSync } from "node:fs";
 const MADV_DONTNEED = 4;
 
 /**
- * Gives back what only the start needed of Node's program file, two thirds of a small process's memory: the kernel maps it
- * again where it is used. Gives the bytes that it looked through.
+ * Drops the mapped pages of Node's executable and libraries. Most were needed only at start-up, and they are two thirds
+ * of a small process's memory. The kernel maps a page again when it is used. Returns the size of the ranges that were
+ * released.
  *
- * Only for who has time. A host's services keep theirs: what is not mapped may have to come from the disk in the moment of
- * a failover.
+ * Only the witness does this. A host's services keep their pages, because a dropped page might have to be read from
+ * disk during a failover.
  */
 export async function giveBackStartPages(): Promise<number> {
   const { dlopen } = await import("node:ffi");
@@ -25,8 +26,8 @@ function isNone(part: string, kind: string): boolean {
 }
 
 /**
- * Parts of files, read-only, of which no page was ever written: others hold what the loader has put there, and would lose
- * it.
+ * The read-only file mappings in which no page was ever written. The others hold what the loader put there, which would
+ * be lost.
  */
 export function untouched(smaps: string): { from: bigint; length: bigint }[] {
   return smaps.split(/\n(?=[0-9a-f]+-[0-9a-f]+ )/).flatMap((part) => {

@@ -17,7 +17,7 @@ const NoteSchema = z.object({ node: z.int(), ref: ConfigRefSchema, text: z.strin
 const NOTE_FILE = "witness.state";
 const VOTE_FILE = "evaluator.json";
 
-/** What a witness knows of one cluster, each file durable as a whole. */
+/** The witness's stored state for one cluster. Each file is written atomically and durably. */
 export class WitnessStore {
   readonly folder: string;
   readonly #votes: StateInSlots;
@@ -27,7 +27,10 @@ export class WitnessStore {
     this.#votes = new StateInSlots(join(directory, VOTE_FILE));
   }
 
-  /** Null: there is no cluster here, or nothing is left by which it could be found. */
+  /**
+   * Loads the state. Null when the excerpt of the configuration is missing or unreadable, so that the cluster is
+   * unknown.
+   */
   open(logger: Logger): { node: number; config: ClusterConfig; durable: EvaluatorState } | null {
     const { state: note, refused } = takeStateFile(join(this.folder, NOTE_FILE), NoteSchema);
     const config = note === null ? null : readNote(note);
@@ -40,7 +43,8 @@ export class WitnessStore {
       return null;
     }
     const votes = takeStateFile(join(this.folder, VOTE_FILE), EvaluatorStateSchema);
-    // What is known of the configuration is written first: where it is older the folder was put together of two times.
+    // The excerpt is always written before the votes. If it is older, the files date from different times and cannot be
+    // trusted.
     const isWhole = votes.state !== null && compareConfigRefs(note.ref, votes.state.stored) >= 0;
     if (!isWhole)
       logger.warn(
