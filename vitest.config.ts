@@ -6,7 +6,7 @@ import { defineConfig, type TestUserConfig } from "vitest/config";
 const setupFile = (name: string) => join(import.meta.dirname, "packages/testing/src", name);
 const testFiles = (suffix: string) => [`{packages,services,deploy}/*/test/**/*${suffix}.test.ts`];
 
-/** These mostly wait for a lease to end or a process to start, so there are more workers than cores. */
+/** These tests mostly wait for a lease to end or a process to start, so there are more workers than cores. */
 const parallel = {
   maxWorkers: availableParallelism() + 1,
   testTimeout: 60_000,
@@ -14,14 +14,14 @@ const parallel = {
   setupFiles: [setupFile("fixed-seed.ts")],
 };
 
-/** These measure time, so each file has the machine to itself. */
+/** These tests measure time, so only one file runs at a time. */
 const serial = (timeoutMs: number) => ({
   fileParallelism: false,
   testTimeout: timeoutMs,
   hookTimeout: timeoutMs,
 });
 
-/** These start no process, open no socket and need no root. pure-setup.ts fails a test that tries. */
+/** These tests start no process, open no socket and need no root. pure-setup.ts fails a test that tries. */
 const pure = {
   maxWorkers: availableParallelism(),
   // Files share a process, so that a module is loaded and optimised once.
@@ -47,7 +47,7 @@ const suffixed: Record<string, TestUserConfig> = {
 
 export const projectNames = ["unit", ...Object.keys(suffixed)];
 
-/** vitest.package.config.ts runs the same for one package. */
+/** The options of the unit tests. vitest.package.config.ts reuses them for a single package. */
 export const unit = {
   ...pure,
   exclude: ["**/node_modules/**", ...Object.keys(suffixed).map((name) => `**/*.${name}.test.ts`)],

@@ -1,4 +1,5 @@
-// The `test` script of a package: its unit tests, with a report for deploy/checks/run-check.ts.
+// The configuration for a package's `test` script. It runs the unit tests and writes a report for
+// deploy/checks/run-check.ts.
 import { defineConfig } from "vitest/config";
 import { unit } from "./vitest.config.ts";
 

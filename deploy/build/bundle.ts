@@ -1,8 +1,9 @@
-// Makes one file of a service or a command line: `node bundle.ts` in its folder turns src/main.ts into dist/main.js, and
-// `node bundle.ts ENTRY NAME` another entry into dist/NAME.
-// Bundles start faster and need a quarter less memory, and Node refuses to run TypeScript from a real node_modules.
+// Bundles a service or a command-line program into one file. In a package's directory, `node bundle.ts` turns
+// src/main.ts into dist/main.js, and `node bundle.ts ENTRY NAME` turns another entry into dist/NAME. Bundles start
+// faster and need a quarter less memory, and Node refuses to run TypeScript from a real node_modules.
 //
-// Every process of a node holds its source in memory. Lines and the names of functions stay, for who reads a stack.
+// Bundles are minified because every process holds its source in memory. Line breaks and function names are kept, so
+// that stack traces stay readable.
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "rolldown";
@@ -28,16 +29,20 @@ await build({
     minify: { compress: true, mangle: { toplevel: false }, codegen: { removeWhitespace: false } },
     comments: false,
     sourcemap: true,
-    // A lazy import would make a second file.
+    // Code splitting would put each dynamic import in a second file.
     codeSplitting: false,
   },
 });
 
-// V8 keeps a text with one character past Latin-1 in twice the memory. Comments are gone: what is left can be written so.
+// V8 needs twice the memory for a string with any character beyond Latin-1. Comments are gone by now, so every
+// remaining non-ASCII character can be escaped.
 const ascii = readFileSync(file, "utf8").replace(/[\u0080-\uffff]/g, escaped);
 writeFileSync(file, ascii.replace(/^import ([\w$]+)?(?:, )?(\{.*\})? from ("node:[\w/]+");$/gm, taken));
 
-/** An import of a module of Node loads all that it would load on demand, Web Crypto and streams among it. */
+/**
+ * Replaces the import of a Node module with `getBuiltinModule`. An import would eagerly load everything that the module
+ * otherwise loads on demand, including Web Crypto and streams.
+ */
 function taken(_line: string, whole: string | undefined, names: string | undefined, module: string): string {
   const patterns = [whole, names?.replaceAll(" as ", ": ")].filter((pattern) => pattern !== undefined);
   return `const ${patterns.map((pattern) => `${pattern} = globalThis.process.getBuiltinModule(${module})`).join(", ")};`;

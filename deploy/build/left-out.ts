@@ -1,13 +1,14 @@
-// What libraries load for features that we don't use. Each of a node's six processes would hold it in memory.
+// Removes from the bundles the modules that libraries load for features that Quorate does not use. Each of a node's six
+// processes would otherwise hold them in memory.
 import type { Plugin } from "rolldown";
 
-/** By library: the modules that it asks for in vain. */
+/** The modules to replace with stubs, by the library that imports them. */
 const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
-  // A process logs in to its own host's server, by a password.
+  // NKeys are not needed, because a process logs in to its own host's server with a password.
   "@nats-io/nats-core": ["@nats-io/nkeys"],
-  // Its transport, with TLS and the resolver: packages/runtime/src/loopback-transport.ts stands in.
+  // packages/runtime/src/loopback-transport.ts replaces this transport, which includes TLS and the DNS resolver.
   "@nats-io/transport-node": ["./connect"],
-  // Lines are written by LogOutput, as they are.
+  // LogOutput writes the log lines unchanged, so pino's transports and redaction are not needed.
   pino: [
     "./lib/transport",
     "./transport",
@@ -16,7 +17,7 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
     "@pinojs/redact",
     "worker_threads",
   ],
-  // No schemas, plugins or HTTP/2: services/journal/src/http-server.ts.
+  // services/journal/src/http-server.ts uses no schemas, plugins or HTTP/2.
   fastify: [
     "@fastify/ajv-compiler",
     "@fastify/fast-json-stringify-compiler",
@@ -28,7 +29,7 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
 
 const PREFIX = "\0left-out:";
 
-/** Puts in the place of each a function that throws and says where it went. */
+/** Replaces each of these modules with a function that throws an error pointing to this file. */
 export const leaveOut: Plugin = {
   name: "leave-out",
   resolveId(id, importer = "") {

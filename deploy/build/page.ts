@@ -1,4 +1,5 @@
-// Makes the console's page: `node page.ts` in packages/console writes dist/, static files, small enough for a slow line to a host in trouble.
+// Builds the console's page: `node page.ts` in packages/console writes static files to dist/. Their size is limited, so
+// that the page loads over a slow link to an overloaded host.
 import { cpSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";

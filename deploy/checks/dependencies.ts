@@ -1,5 +1,5 @@
-// Who may import whom, and what from the registry. `turbo boundaries` sees to it that an import is a dependency in the
-// package.json; this, that the table below allows the dependency.
+// Checks which workspace and npm packages each package may depend on. `turbo boundaries` verifies that every import is
+// declared in package.json, and this script verifies that the table below allows every declared dependency.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
@@ -20,7 +20,7 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   "packages/core-quorum": own("contracts"),
   "packages/core-witness": own("contracts", "core-membership", "core-quorum"),
   "packages/runtime": [...own("contracts"), ...shellKit],
-  // libvirt speaks XML.
+  // libvirt's definitions are XML.
   "packages/host": [...own("contracts"), ...shellKit, "@xmldom/"],
   "packages/answers": [...own("contracts", "corosync-conf", "journal-file", "runtime"), "zod"],
   "packages/cli": [
@@ -36,9 +36,9 @@ const allowed: Readonly<Record<string, readonly string[]>> = {
   "packages/testing": [],
   "services/config-distributor": [...serviceKit, ...own("core-config", "journal-file")],
   "services/failover-actuator": [...serviceKit, ...own("core-failover")],
-  // Serves the console.
+  // The journal needs `answers` because it serves the console.
   "services/journal": [...own("answers", "contracts", "journal-file", "runtime"), "fastify", "zod"],
-  // With the witness, which has a vote too.
+  // This package also contains the witness, which votes and therefore needs core-quorum.
   "services/membership": [...serviceKit, ...own("core-membership", "core-quorum", "core-witness")],
   "services/quorum-evaluator": [...serviceKit, ...own("core-quorum")],
 };
@@ -57,7 +57,8 @@ for (const group of ["packages", "services"]) {
       continue;
     }
     const { dependencies = {}, devDependencies = {} } = JSON.parse(readFileSync(file, "utf8")) as Manifest;
-    // A test may use any tool from the registry, and no other rooms than the code that it tests and the test helpers.
+    // Tests may use any npm package. Of the workspace they may use only the test helpers and what the tested code may
+    // use.
     const ownOfTests = Object.keys(devDependencies).filter(
       (dependency) => dependency.startsWith("@quorate/") && dependency !== "@quorate/testing",
     );

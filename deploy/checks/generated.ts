@@ -1,7 +1,7 @@
-// Sees that what is generated is what its generator writes: each workspace package with a script "generate" is asked.
-// A generator prints nothing and writes its files; given --check it writes nothing and fails when one differs.
-//   node deploy/checks/generated.ts          judge
-//   node deploy/checks/generated.ts --write  write
+// Checks that generated files are up to date, by running the "generate" script of each workspace package that has one.
+// A generator prints nothing and writes its files. With --check it writes nothing and fails if a file differs.
+// `node deploy/checks/generated.ts` checks the files.
+// `node deploy/checks/generated.ts --write` regenerates them.
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -23,7 +23,7 @@ async function runAll({ chosen, forVitest }: Request): Promise<Outcome[]> {
     outcomes.push({ ...result, name: check.name, seconds: (performance.now() - startMs) / 1000 });
   };
 
-  // The set-up often waits for a mirror or a disk. Checks that need nothing of it, and measure no time, run meanwhile.
+  // The set-up often waits for a mirror or a disk. Checks that do not depend on it and measure no time run meanwhile.
   const preparing = prepare(chosen);
   for (const check of chosen.filter(({ needs }) => needs === undefined)) await run(check);
   const waitStartMs = performance.now();

@@ -1,11 +1,11 @@
-// Sets up what the chosen checks need, and finds those that cannot run on this machine.
+// Sets up what the chosen checks need, and finds the checks that cannot run on this computer.
 import { setup } from "../setup/setup.mjs";
 import { SetupStop } from "../setup/steps/report.mjs";
 import type { Failure } from "./summary.ts";
 import type { Check, Prerequisite } from "./table.ts";
 
 export type Preparation = {
-  /** Why a check cannot run, by its name. */
+  /** The reason why a check cannot run, by the check's name. */
   readonly obstacles: ReadonlyMap<string, string>;
   /** Set when the set-up itself failed. */
   readonly failure?: Failure;
@@ -32,9 +32,9 @@ export async function prepare(chosen: readonly Check[]): Promise<Preparation> {
   return { obstacles, failure: { what, details } };
 }
 
-/** Returns why the set-up stopped, with the remedy. */
+/** Runs the set-up for these prerequisites. If it fails, returns the reason and the remedy. */
 async function provide(needs: readonly Prerequisite[]): Promise<string | undefined> {
-  // The guests' kernel is for x86-64. Elsewhere the tests do without guests.
+  // The guests' kernel is built for x86-64. On other architectures the tests run without guests.
   const hasGuests = process.arch === "x64";
   try {
     await setup({

@@ -1,15 +1,15 @@
-// Runs a program of a check to its end, or to its time limit, with all it started.
+// Runs a check's program until it exits or times out, and then kills every process that it started.
 import { spawn } from "node:child_process";
 
 export type ProgramEnd = { readonly exitCode: number; readonly timedOut: boolean };
 
-/** How long a program that was asked to stop may clean up after itself (hosts of the lab, temporary folders). */
+/** How long a program that was asked to stop may take to remove its lab hosts and temporary directories. */
 const cleanUpMs = 20_000;
 
 /** The running programs, and whether each was asked to stop. */
 const running = new Map<number, { isAsked: boolean }>();
 
-/** Asks every running program to stop; a second call ends them and what they started at once. */
+/** Asks every running program to stop. A second call kills them and their children at once. */
 export function endPrograms(): void {
   for (const [pid, state] of running) {
     if (state.isAsked) {
@@ -21,8 +21,8 @@ export function endPrograms(): void {
 }
 
 /**
- * Only the program itself is asked, not the processes that it started: vitest whose workers vanish waits for ever. What
- * does not stop in time is killed with all it started.
+ * Signals only the program itself and not its children, because vitest waits for ever if its workers disappear. A
+ * program that does not stop in time is killed with its whole process group.
  */
 function askToStop(pid: number, state: { isAsked: boolean }): void {
   state.isAsked = true;
@@ -42,11 +42,11 @@ function send(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
   } catch {
-    // It ended in this moment.
+    // The process has already exited.
   }
 }
 
-/** Runs with our own stdout and stderr. A program that cannot be started counts as exit 127. */
+/** Runs a program with this process's stdout and stderr. A program that cannot be started counts as exit code 127. */
 export async function runProgram(
   command: readonly [string, ...string[]],
   place: { readonly cwd: string; readonly timeoutMs: number; readonly env?: NodeJS.ProcessEnv | undefined },
@@ -76,7 +76,7 @@ export async function runProgram(
   });
   clearTimeout(limit);
   running.delete(pid);
-  // What it left behind would disturb the next check.
+  // Leftover child processes would disturb the next check.
   killGroup(pid);
   return { exitCode, timedOut };
 }

@@ -1,11 +1,11 @@
-// The command line of the test runner.
+// Parses the command line of the test runner.
 import { type Check, checks, SUITES } from "./table.ts";
 
 export type Request = {
   readonly chosen: readonly Check[];
   /** Files and options that select some of the tests. */
   readonly forVitest: readonly string[];
-  /** A check that cannot run on this machine counts as failed. */
+  /** Whether a check that cannot run on this computer counts as failed. */
   readonly isStrict: boolean;
 };
 

@@ -1,4 +1,4 @@
-// The end of a run's output. It may be all that is kept of a CI run, so it names every failure.
+// Formats the summary at the end of a run. It may be all that is kept of a CI run, so it names every failure.
 import type { FileDuration } from "./test-report.ts";
 
 export type Failure = {
@@ -11,7 +11,7 @@ export type Failure = {
 export type Result = {
   readonly passed: number;
   readonly failures: readonly Failure[];
-  /** For tests only. */
+  /** The duration of each test file. Only test checks have this. */
   readonly files?: readonly FileDuration[];
 };
 

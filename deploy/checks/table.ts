@@ -29,11 +29,11 @@ type CheckBase = {
   readonly timeoutMs: number;
 };
 
-/** A program that judges the whole checkout by its exit code. */
+/** A check that runs one program on the whole checkout and passes if it exits with 0. */
 export type ProgramCheck = CheckBase & {
   readonly kind: "program";
   readonly command: readonly [string, ...string[]];
-  /** What usually repairs it; shown when it fails. */
+  /** The command that usually fixes a failure. It is shown when the check fails. */
   readonly remedy?: string;
 };
 
@@ -52,7 +52,7 @@ export type Check = ProgramCheck | TestCheck;
 const minuteMs = 60_000;
 const typesFile = ".toolchain/types.tsbuildinfo";
 
-/** Node then strips the types of a source file once, not once in each process. */
+/** With this cache, Node strips the types of a source file once instead of once per process. */
 const compileCache = { NODE_COMPILE_CACHE: join(import.meta.dirname, "../../.toolchain/test-compile-cache") };
 
 export const checks: readonly Check[] = [
@@ -78,7 +78,7 @@ export const checks: readonly Check[] = [
     name: "types",
     suite: "quick",
     judges: "tsc over every package, service and test",
-    // What has not changed since the last time is not judged anew.
+    // The check is incremental, so unchanged files are not checked again.
     command: [
       "sh",
       "-c",

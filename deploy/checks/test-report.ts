@@ -1,4 +1,4 @@
-// What vitest's JSON report says, counted so that nothing that went wrong counts as passed.
+// Counts the results in vitest's JSON report, so that no kind of failure can be counted as a pass.
 
 export type TestCount = { readonly passed: number; readonly failures: readonly TestFailure[] };
 
@@ -6,7 +6,10 @@ export type TestFailure = {
   readonly file: string;
   readonly name: string | undefined;
   readonly reason: string;
-  /** What the message says beyond that, and where it was thrown; for the summary, which may be all that is kept of a run. */
+  /**
+   * The rest of the message and the top of the stack. The summary prints them, because it may be all that is kept of a
+   * run.
+   */
   readonly details: readonly string[];
 };
 
@@ -28,7 +31,7 @@ export type Report = {
   }[];
 };
 
-/** A report as vitest writes it; throws when it is not one. */
+/** Parses vitest's JSON report. Throws if the text is not one. */
 export function parseReport(text: string): Report {
   const report: unknown = JSON.parse(text);
   if (typeof report !== "object" || report === null || !("testResults" in report)) {
@@ -38,9 +41,9 @@ export function parseReport(text: string): Report {
 }
 
 /**
- * Counts each test as one. A test that was skipped or left to do counts as failed, unless only some were asked for
- * (`isPartial`): then they are what was not asked for. A file that could not run counts as one failure, and so does a
- * run that ended badly though each test passed (an unhandled error), or in which no test ran.
+ * Counts passed and failed tests. A skipped or todo test counts as failed, unless the run selected only some tests
+ * (`isPartial`). Each of these also counts as one failure: a file that could not run, a non-zero exit code although
+ * every test passed (an unhandled error), and a run without any test.
  */
 export function countReport(
   report: Report,
@@ -51,7 +54,7 @@ export function countReport(
   for (const file of report.testResults) {
     let failedHere = 0;
     for (const test of file.assertionResults) {
-      // As `vitest -t` wants it.
+      // This is the form that `vitest -t` matches.
       const name = [...test.ancestorTitles, test.title].join(" > ");
       if (test.status === "passed") {
         passed += 1;

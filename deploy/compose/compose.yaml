@@ -1,24 +1,25 @@
-# One node per host: the same file on every host, with QUORATE_NODE_ID in .env beside it.
-# First: quorate init, see README.md here.
+# Runs one node. Use the same file on every host, and set QUORATE_NODE_ID in a .env file next to it.
+# Run quorate init first; see README.md in this directory.
 services:
   node:
     image: ${QUORATE_IMAGE:-quorate}
     build:
       context: ../..
       dockerfile: deploy/compose/Dockerfile
-    # The container ends for each new image: VMs that cannot be moved live run on meanwhile.
+    # Every new image stops the container. With this flag, VMs that cannot be live-migrated keep running meanwhile.
     command: ["node", "run", "--node-id", "${QUORATE_NODE_ID:?set it in .env}", "--keep-local-machines"]
     # The cluster address, its gate and the heartbeats belong to the host's own network.
     network_mode: host
-    # It signals and recognises processes by their numbers.
+    # The supervisor signals and identifies processes by pid, so exited processes must be reaped.
     init: true
     cap_drop: [ALL]
     cap_add:
-      # Addresses, nftables, ending the sockets of a dead route.
+      # Needed for addresses, nftables and resetting the sockets of a dead route.
       - NET_ADMIN
-      # ARP and NDP are spoken through raw sockets.
+      # ARP and NDP use raw sockets.
       - NET_RAW
-      # Ports below 1024 of a managed service; files of other owners; signals to a service that changed its user.
+      # The rest are for a managed service's ports below 1024, files of other users, and signals to a service that has
+      # changed its user.
       - NET_BIND_SERVICE
       - DAC_OVERRIDE
       - CHOWN
@@ -27,26 +28,29 @@ services:
       - SETUID
       - SETGID
     volumes:
-      # Keys and configuration; votes, the committed configuration, the journal. They are the host's, whatever image comes next.
+      # Keys and configuration, then votes, the committed configuration and the journal. They stay on the host across
+      # images.
       - /etc/quorate:/etc/quorate
       - /var/lib/quorate:/var/lib/quorate
-      # What ends with the boot, and only with it: it must outlive the container.
+      # This state must last until the host reboots, so it must outlive the container.
       - /run/quorate:/run/quorate
-      # Virtual machines are the host's, and so is the libvirt that runs them: nothing of them ends with the container. Who
-      # reaches its socket is root on the host. Where libvirt is not installed, these are empty folders.
+      # VMs and libvirt run on the host, so they do not stop with the container. Access to libvirt's socket is
+      # equivalent to root on the host. If libvirt is not installed, these directories are empty.
       - /run/libvirt:/run/libvirt:ro
-      # Each VM's process has a user of its own, and Debian's libvirt lets only its own one through here.
+      # Each VM's process runs as its own user, and Debian's libvirt lets only its own user traverse this directory.
       - /var/lib/libvirt/qemu:/var/lib/libvirt/qemu
-      # The state of the VMs' TPMs, which is copied to the other hosts, as their UEFI variables in the directory above are.
+      # The state of the VMs' TPMs. It is replicated to the other hosts, like the UEFI variables in the directory above.
       - /var/lib/libvirt/swtpm:/var/lib/libvirt/swtpm
-      # VMs that libvirt runs by itself keep their storage: whose they are stands here. Nothing can be signalled through it.
+      # Quorate reads the users of unmanaged VMs here, so that they keep access to their storage. This mount does not
+      # allow sending signals.
       - /proc:/host/proc:ro
-    # On a busy host it is served before others, and goes last when memory runs out: it holds the leases of the rest.
+    # The node holds the leases of everything on the host, so it gets CPU priority and is the last to be killed when
+    # memory runs out.
     cpu_shares: 10240
     oom_score_adj: -900
     restart: always
-    # Handing over and leaving takes a moment; without it the others wait a token. VMs that move to other hosts first take
-    # theirs: the node ends within this time by itself.
+    # The node needs time to hand over and leave; otherwise the others wait for a token. Moving its VMs to other hosts
+    # takes longer. The node exits by itself within this period.
     stop_grace_period: 15m
     healthcheck:
       test: ["CMD", "node", "/opt/quorate/healthy.mjs"]

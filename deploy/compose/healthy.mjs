@@ -1,8 +1,8 @@
-// The container's health check: all five services answer that they are ready. Losing quorum is a state of the cluster
-// and not of this container: it stays healthy.
+// The container's health check passes if all five services report that they are ready. Lost quorum is a state of the
+// cluster, not of this container, so the container stays healthy then.
 
-// It runs every few seconds on the node's share of the processors. `fetch`, and an `import` of this, load a client that costs
-// more than all the rest.
+// This check runs every few seconds on the node's CPU share. Using `fetch`, or importing node:http, would load an HTTP
+// client that costs more than the rest of the check.
 const { get } = process.getBuiltinModule("node:http");
 
 /** @param {number} port @returns {Promise<string | null>} */

@@ -1,8 +1,9 @@
-# Alerts for Prometheus. What they need, and what to do for each: docs/manual/monitoring.md
+# Alert rules for Prometheus. docs/manual/monitoring.md lists their prerequisites and the remedy for each.
 groups:
   - name: quorate
     rules:
-      # node_exporter serves an old file for ever. The next three rules ignore such a host, which would hide what the others report.
+      # node_exporter serves a stale file for ever. The next three rules ignore such a host, because it would mask what
+      # the others report.
       - alert: QuorateNoQuorum
         expr: 'max by (cluster) (quorate_is_quorate unless on (instance) (time() - node_textfile_mtime_seconds{file=~"(.*/)?quorate[.]prom"} > 300)) == 0'
         for: 1m

@@ -1,5 +1,5 @@
-// Tells a web hook of each change of the master. As root on any host: HOOK=https://… node webhook.mjs
-// First, beside this file: npm install nats@npm:@nats-io/transport-node@3
+// Calls a webhook on every change of master. Run it as root on any host: HOOK=https://… node webhook.mjs
+// Install the client in this directory first: npm install nats@npm:@nats-io/transport-node@3
 import { readFileSync } from "node:fs";
 import { connect } from "nats";
 

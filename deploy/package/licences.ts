@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-/** What the bundles contain of the registry, by name, with the licence of each; told by their source maps. */
+/** Finds the npm packages in the bundles from their source maps. Returns each package's directory by its name. */
 function bundled(bundles: readonly string[]): Map<string, string> {
   const directories = new Map<string, string>();
   for (const bundle of bundles) {
@@ -15,7 +15,7 @@ function bundled(bundles: readonly string[]): Map<string, string> {
   return new Map([...directories].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** Debian's `copyright`: ours, and the licences of all that comes inside. */
+/** Generates Debian's `copyright` file, with Quorate's notice and the licences of Node and all bundled packages. */
 export function copyright(bundles: readonly string[], node: string): string {
   const parts = [...bundled(bundles)].map(([name, directory]) => ({ name, text: licenceIn(directory) }));
   return [

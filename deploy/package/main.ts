@@ -1,5 +1,5 @@
-// `npm run package`: dist/quorate_VERSION_ARCH.deb for Debian 12 and 13, for each architecture or those that are named
-// (`npm run package -- amd64`). dpkg-deb packs a plain tree; the same commit gives the same bytes.
+// `npm run package` builds dist/quorate_VERSION_ARCH.deb for Debian 12 and 13, for all architectures or the named ones
+// (`npm run package -- amd64`). dpkg-deb packs a plain file tree, and the same commit gives the same bytes.
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -31,7 +31,7 @@ for (const architecture of chosen) {
     const tree = join(directory, "tree");
     await stage({ root, tree, node, architecture, release });
     const name = `quorate_${release.version}_${architecture}.deb`;
-    // xz would save a sixth, and take ten times as long.
+    // xz would save a sixth of the size but take ten times as long.
     execFileSync(
       "dpkg-deb",
       ["--root-owner-group", "-Zgzip", "-z6", "--build", tree, join(directory, name)],
@@ -40,7 +40,7 @@ for (const architecture of chosen) {
         stdio: ["ignore", "ignore", "inherit"],
       },
     );
-    // One of each architecture: `dist/quorate_*_amd64.deb` is the newest.
+    // Older packages are removed, so that `dist/quorate_*_amd64.deb` matches only the newest.
     for (const old of readdirSync(target)) {
       if (old.startsWith("quorate_") && old.endsWith(`_${architecture}.deb`)) rmSync(join(target, old));
     }

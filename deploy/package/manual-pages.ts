@@ -1,11 +1,11 @@
-// What `man` shows, made of the program's own help and of the manual.
+// Generates the man pages from the CLI's own help and from the manual.
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { runCommand } from "../../packages/cli/src/index.ts";
 import type { Release } from "./release.ts";
 
-/** What the command line prints for these words. */
+/** Returns what the CLI prints for these arguments. */
 export async function said(...words: string[]): Promise<string> {
   let text = "";
   const write = (more: string) => {
@@ -16,7 +16,7 @@ export async function said(...words: string[]): Promise<string> {
   return text;
 }
 
-/** The pages by their file names. */
+/** Returns the man pages by file name. */
 export async function manualPages(root: string, release: Release): Promise<Map<string, string>> {
   const page = (name: string) => readFileSync(join(root, "docs", name), "utf8");
   const help = await said("--help");
@@ -48,7 +48,7 @@ export async function manualPages(root: string, release: Release): Promise<Map<s
   ]);
 }
 
-/** `--help` of the program and of every command below, as it is. */
+/** Collects the unmodified `--help` output of a command and of all its subcommands. */
 async function helpOf(path: readonly string[], help: string): Promise<string[]> {
   const [, list = ""] = help.split("\nCommands:\n");
   const names = list.split("\n").flatMap((line) => /^ {2}([a-z]\S*)/.exec(line)?.[1] ?? []);
@@ -69,7 +69,7 @@ function toMan(title: string, section: number, markdown: string, { epoch, versio
   const date = new Date(epoch * 1000).toISOString().slice(0, 10);
   const facts = { title, section, date, source: `Quorate ${version}` };
   const about = Object.entries(facts).flatMap(([name, value]) => ["-m", `${name}=${value}`]);
-  // Paper knows no links.
+  // Man pages cannot show links, so only their text is kept.
   const text = markdown.replaceAll(/\[([^\]]+)\]\([^)]+\)/g, "$1").replaceAll(/<!--.*?-->/g, "");
   return execFileSync("lowdown", ["-s", "-tman", ...about], { input: text, encoding: "utf8" });
 }

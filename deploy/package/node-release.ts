@@ -1,10 +1,11 @@
-// The Node that goes into a package: the one that the toolchain's lock file names, also for another architecture.
+// Provides the Node release for the Debian package: the version in the toolchain's lock file, for any supported
+// architecture.
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
-/** Debian's names, and Node's. */
+/** Maps Debian's architecture names to Node's. */
 export const ARCHITECTURES = { amd64: "x64", arm64: "arm64" } as const;
 export type Architecture = keyof typeof ARCHITECTURES;
 
@@ -12,7 +13,10 @@ interface Lock {
   packages: Record<string, { version: string; integrity: string }>;
 }
 
-/** Unpacked, with its licence; fetched from npm's registry when the toolchain has another one. */
+/**
+ * Returns the directory of the unpacked release, including its licence. It is fetched from npm if the toolchain does
+ * not have it.
+ */
 export function nodeDirectory(root: string, architecture: Architecture): string {
   const name = `node-linux-${ARCHITECTURES[architecture]}`;
   const lock = JSON.parse(

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Puts the programs of a node into FOLDER: bundles, launchers, and NODE to run them. The Debian package and the container's
-# image are made of it.
+# Copies a node's programs into FOLDER: the bundles, the launchers, and the NODE binary that runs them. The Debian
+# package and the container image are both built from the result.
 # Usage: deploy/package/programs.sh FOLDER [NODE]    (after npm run setup; FOLDER must not exist)
 set -eu
 root=$(dirname "$(readlink -f "$0")")/../..
@@ -11,7 +11,7 @@ if [ -e "$target" ]; then
   exit 1
 fi
 if [ ! -x "$node" ]; then
-  # The machine brings a good Node of its own.
+  # The toolchain has no Node when the system's is recent enough.
   node=$(command -v node)
 fi
 mkdir -p "$target/deploy/setup" "$target/packages/cli"

@@ -3,9 +3,12 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 export interface Release {
-  /** `0.1.0+20261219.224814`: each commit's package is newer to apt than those before. */
+  /**
+   * For example `0.1.0+20261219.224814`. The commit time in it makes apt treat each commit's package as newer than the
+   * last.
+   */
   version: string;
-  /** Of the commit, in seconds: the date of every file in the package. */
+  /** The commit time in seconds, which is the date of every file in the package. */
   epoch: number;
   commit: string;
 }

@@ -1,4 +1,4 @@
-// The package as a tree of files, as dpkg-deb wants it.
+// Lays out the Debian package as the file tree that dpkg-deb packs.
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
@@ -14,9 +14,9 @@ const MAINTAINER = "Quorate maintainers <quorate@noreply.invalid>";
 
 interface Plan {
   root: string;
-  /** Does not exist yet. */
+  /** The directory to create. It must not exist yet. */
   tree: string;
-  /** Unpacked Node for this architecture. */
+  /** The directory of the unpacked Node release for this architecture. */
   node: string;
   architecture: Architecture;
   release: Release;
@@ -35,8 +35,8 @@ export async function stage({ root, tree, node, architecture, release }: Plan): 
     writeFileSync(join(tree, path), content);
   };
 
-  // One program; it answers to these names. Debian's corosync has its tool in /usr/sbin: where both are installed, root
-  // finds corosync's first, as long as corosync is there.
+  // One program serves all three names. Debian's corosync installs its tool in /usr/sbin, so while both packages are
+  // installed, root finds corosync's first.
   link("usr/bin/quorate", "../lib/quorate/packages/cli/bin/quorate");
   link("usr/bin/corolistener", "quorate");
   link("usr/bin/corosync-quorumtool", "quorate");
@@ -73,11 +73,14 @@ export async function stage({ root, tree, node, architecture, release }: Plan): 
   save("DEBIAN/control", control(architecture, release, kilobytes));
   save("DEBIAN/md5sums", sums.join(""));
   cpSync(join(import.meta.dirname, "maintainer-scripts"), join(tree, "DEBIAN"), { recursive: true });
-  // Whatever the umask and the checkout say.
+  // Permissions must not depend on the umask or the checkout.
   execFileSync("chmod", ["-R", "u=rwX,go=rX", tree]);
 }
 
-/** What Node links against, and the tools that the node calls; a host of machines has libvirt already. */
+/**
+ * Generates the control file. It depends on the libraries that Node links against and the tools that Quorate calls.
+ * libvirt is only suggested, because a VM host already has it.
+ */
 function control(architecture: Architecture, { version }: Release, kilobytes: number): string {
   return `Package: quorate
 Version: ${version}
@@ -121,7 +124,7 @@ function bundles(root: string): string[] {
   });
 }
 
-/** Regular files, in a fixed order. */
+/** Lists all regular files in a fixed order. */
 function filesIn(directory: string): string[] {
   return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())

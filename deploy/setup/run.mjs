@@ -1,5 +1,5 @@
-// `npm start`, `npm test`, `npm run bench:…`: the set-up first, then the command, with the arguments that follow.
-// stdout belongs to the command alone, so that its last line is the last line.
+// The entry point of `npm start`, `npm test` and `npm run bench:…`. It runs the set-up, then the command with the
+// remaining arguments. Only the command writes to stdout, so its last line is the last line of the output.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { root, setup, setupTools } from "./setup.mjs";
@@ -7,7 +7,10 @@ import { explainStop, SetupStop } from "./steps/report.mjs";
 import { runToEnd } from "./steps/run-to-end.mjs";
 import { toolchainEnvironment, toolchainNode } from "./steps/toolchain.mjs";
 
-/** `machines`: needs what the virtual machines need, also without --vms. `packaging`: needs what makes a package, and no other. */
+/**
+ * `vms` means that the command needs the VM prerequisites even without --vms. `packaging` means that it needs only the
+ * packaging tools.
+ */
 /** @type {Readonly<Record<string, { file: string, needsRoot: boolean, machines?: boolean, packaging?: boolean }>>} */
 const commands = {
   lab: { file: "packages/lab/src/start.ts", needsRoot: true },
@@ -44,7 +47,7 @@ async function main() {
     // The test runner sets up the rest, because it knows which checks will run.
     await setupTools();
   } else {
-    // Guests are for x64; elsewhere the commands do without them.
+    // The guests are built for x64. On other architectures the commands run without them.
     const machines = command.machines === true && process.arch === "x64";
     await setup({
       machines: machines || args.some((word) => /^--vms(=|$)/.test(word)),
@@ -68,7 +71,7 @@ try {
 } catch (error) {
   process.exitCode = explainStop(error);
   if (process.argv[2] === "test") {
-    // Whoever reads the count gets one: the set-up is a check that failed.
+    // CI reads the final count, so a failed set-up is reported as one failed check.
     process.stdout.write("0 passed, 1 failed\n");
   }
 }

@@ -1,5 +1,5 @@
-// `npm run setup`: everything that this checkout and this machine need, done once and checked quickly after that.
-// Plain JavaScript that Debian's Node 18 runs, as it is what fetches the newer Node.
+// `npm run setup` installs everything that this checkout and this computer need. Later runs only verify it, which is
+// quick. This is plain JavaScript for Debian's Node 18, because it is what fetches the newer Node.
 import { mkdirSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -23,15 +23,17 @@ import { explainStop, SetupStop, say } from "./steps/report.mjs";
 import { ensureToolchain, toolchainNode } from "./steps/toolchain.mjs";
 import { ensureBuild, ensureDependencies, ensurePackage, linkCommands } from "./steps/workspace.mjs";
 
-/** The checkout. */
+/** The root of the checkout. */
 export const root = dirname(dirname(dirname(realpathSync(fileURLToPath(import.meta.url)))));
 
 /**
- * Does the whole set-up; throws SetupStop with what is wrong and what to do. With `machines` it also brings what the
- * lab's virtual machines need, with `hosts` the Debian systems that the tests boot whole hosts from and the package for
- * them, with `containers` what the tests on containers need, with `browser` what opens the console, with `ceph` what the
- * test on Ceph runs, with `alerts` what judges our alert rules. With `onlyBuild` it leaves out the Debian packages of all
- * else: bundles are made without them, and with `packaging` our own package. `firmware` adds UEFI and a TPM for guests.
+ * Runs the whole set-up. Throws a SetupStop with the problem and its remedy. The options add prerequisites:
+ * - `vms`: what the lab's VMs need; `firmware` adds UEFI and a TPM for guests
+ * - `hosts`: the Debian systems from which tests boot whole hosts, and Quorate's package for them
+ * - `containers`, `browser`, `ceph`: what the tests of containers, of the console and of Ceph need
+ * - `alerts`: promtool, which checks the alert rules
+ * - `packaging`: the tools that build Quorate's Debian package
+ * `onlyBuild` skips the base list of Debian packages, which building and packaging do not need.
  * @param {{ machines?: boolean, hosts?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, alerts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
  */
 export async function setup({
@@ -62,7 +64,7 @@ export async function setup({
     await ensureToolchain(root);
     if (alerts) await ensurePromtool(root);
     if (machines) await ensureGuestKernel(root);
-    // Side by side: each waits for a mirror or a disk now and then.
+    // These run concurrently, because each spends time waiting for a mirror or a disk.
     const ends = await Promise.allSettled([
       ensureWorkspace({ hosts }),
       hosts && ensureDebianTrees(root),

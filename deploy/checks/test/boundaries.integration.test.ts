@@ -1,5 +1,5 @@
-// A boundary that nobody has seen hold is a wish: wrong imports are planted in a copy of the sources, and the same
-// commands that `npm test` runs must refuse them.
+// These tests prove that the import boundaries are enforced. They plant forbidden imports in a copy of the sources, and
+// the commands that `npm test` runs must reject them.
 import { spawnSync } from "node:child_process";
 import {
   appendFileSync,
@@ -82,21 +82,21 @@ test("the untouched copy passes", () => {
   expect(lintPlanted(harmless)).toMatchObject({ exitCode: 0 });
 });
 
-test("an import of a room that is no dependency is refused", () => {
+test("an import of a package that is not a dependency is refused", () => {
   plantImport("packages/core-quorum/src/index.ts", "@quorate/core-membership");
   const end = run("turbo", "boundaries");
   expect(end.exitCode).toBe(1);
   expect(end.output).toContain("cannot import package `@quorate/core-membership`");
 });
 
-test("an import that leaves the package by its path is refused", () => {
+test("a relative import that leaves the package is refused", () => {
   plantImport("services/membership/src/main.ts", "../../quorum-evaluator/src/main.ts");
   const end = run("turbo", "boundaries");
   expect(end.exitCode).toBe(1);
   expect(end.output).toContain("leaves the package");
 });
 
-test("making the wrong room a dependency does not help", () => {
+test("declaring a forbidden package as a dependency is refused", () => {
   plantDependency("services/membership", "@quorate/core-failover");
   const end = run("node", "deploy/checks/dependencies.ts");
   expect(end.exitCode).toBe(1);
@@ -110,7 +110,7 @@ test("a service may not use another service", () => {
   expect(run("node", "deploy/checks/dependencies.ts").exitCode).toBe(1);
 });
 
-test("files may not import each other in a circle, not even for types", () => {
+test("circular imports are refused, even of types", () => {
   const files = ["packages/sim/src", "packages/cli/src", "services/membership/src"].map((directory) => {
     const plant = (name: string, other: string) =>
       writeFileSync(
@@ -126,7 +126,7 @@ test("files may not import each other in a circle, not even for types", () => {
   for (const file of files) expect(output).toMatch(new RegExp(`${file}:.*no-cycle`));
 });
 
-test("a registry package that is not for the room is refused", () => {
+test("an npm package that the table does not allow is refused", () => {
   plantDependency("packages/core-quorum", "zod");
   const end = run("node", "deploy/checks/dependencies.ts");
   expect(end.exitCode).toBe(1);

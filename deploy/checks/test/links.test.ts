@@ -12,7 +12,7 @@ function markdownIn(directory: string): string[] {
     .sort();
 }
 
-/** As GitHub makes them of headings. */
+/** Derives anchors from a page's headings the way GitHub does. */
 function anchorsOf(path: string): string[] {
   const text = readFileSync(path, "utf8").replaceAll(/^( *)```[^]*?^\1```/gm, "");
   return [...text.matchAll(/^#+ (.*)$/gm)].map((match) =>
@@ -29,7 +29,7 @@ const pages = [
   ...markdownIn(join(root, "deploy")),
 ];
 
-describe("the documents' links", () => {
+describe("links in the documentation", () => {
   it.each(pages.map((page) => relative(root, page)))("of %s lead somewhere", (page) => {
     const text = readFileSync(join(root, page), "utf8").replaceAll(/^( *)```[^]*?^\1```/gm, "");
     const broken = [...text.matchAll(/\]\(([^)\s]+)\)/g)]

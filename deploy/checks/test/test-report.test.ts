@@ -1,4 +1,4 @@
-// The count is what people and machines trust: nothing that went wrong may count as passed, or vanish.
+// People and CI rely on the final count, so no failure may be counted as a pass or go uncounted.
 import { expect, test } from "vitest";
 import { countReport, fileDurations, parseReport } from "../test-report.ts";
 

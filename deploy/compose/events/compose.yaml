@@ -1,15 +1,16 @@
-# A program that hears all that happens in the cluster. It runs beside the node, on one host or on each.
+# An example subscriber to all events of the cluster. It runs next to the node, on one host or on each.
 services:
   events:
     image: ${QUORATE_IMAGE:-quorate}
     entrypoint: ["node", "/events.mjs"]
-    # The node's message server listens on loopback alone.
+    # The node's nats-server listens only on loopback.
     network_mode: host
-    # Or it would not heed Docker's word to end.
+    # Without an init process, the program would ignore Docker's stop signal.
     init: true
     cap_drop: [ALL]
     restart: always
     volumes:
       - ./events.mjs:/events.mjs:ro
-      # The folder, because each boot fills it anew. Only reader.json of it is needed, whose user may listen and nothing else.
+      # The whole directory is mounted because its files are recreated at each boot. Only reader.json is needed, whose
+      # user may only subscribe.
       - /run/quorate:/run/quorate:ro

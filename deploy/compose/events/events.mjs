@@ -1,4 +1,4 @@
-// Every event of the cluster, a line of JSON each: put what you do with it in the place of console.log.
+// Prints every event of the cluster as one line of JSON. Replace console.log with your own handler.
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
@@ -10,4 +10,4 @@ for await (const line of createInterface({ input: server })) {
   if (line === "PING") server.write("PONG\r\n");
   if (line.startsWith("{")) console.log(line);
 }
-process.exitCode = 1; // The node was stopped; Docker starts this again.
+process.exitCode = 1; // The node has stopped. Docker restarts this program.

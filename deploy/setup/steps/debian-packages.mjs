@@ -1,5 +1,5 @@
-// Every Debian package that Quorate, its lab or its tests call, with the reason. The one place: set-up installs what
-// is missing, the manual quotes it.
+// The single list of the Debian packages that Quorate, its lab and its tests use, each with its reason. The set-up
+// installs the missing ones, and the manual quotes the list.
 
 /** @type {readonly { name: string, why: string }[]} */
 export const debianPackages = [
@@ -21,8 +21,8 @@ export const debianPackages = [
 ];
 
 /**
- * What the lab's virtual machines need on top; installed only where they are asked for. Not libvirt-daemon-system: it
- * brings units and a network for this machine, and the lab's hosts start a libvirtd of their own.
+ * The additional packages for the lab's VMs, installed only on request. libvirt-daemon-system is left out because it
+ * would add units and a network to this computer, and each lab host starts its own libvirtd.
  * @type {readonly { name: string, why: string }[]}
  */
 export const machinePackages = [
@@ -52,7 +52,7 @@ const mmdebstrap = {
 };
 
 /**
- * What the tests on containers need on this machine.
+ * The packages for the container tests.
  * @type {readonly { name: string, why: string }[]}
  */
 export const containerPackages = [
@@ -65,18 +65,18 @@ export const containerPackages = [
   mmdebstrap,
 ];
 
-/** What the test of UEFI variables and TPM state needs on this machine. */
+/** The packages for the test of UEFI variables and TPM state. */
 export const firmwarePackages = [
   { name: "ovmf", why: "the UEFI firmware of a test's guest" },
   { name: "swtpm", why: "that guest's TPM" },
   { name: "swtpm-tools", why: "libvirt creates a TPM's first state with swtpm_setup" },
 ];
 
-/** What the tests of the console need on this machine. */
+/** The packages for the console's tests. */
 export const browserPackages = [{ name: "chromium", why: "opens the console's page as people do" }];
 
 /**
- * What the test on a real Ceph needs on this machine.
+ * The packages for the test against a real Ceph.
  * @type {readonly { name: string, why: string }[]}
  */
 export const cephPackages = [
@@ -85,14 +85,14 @@ export const cephPackages = [
   { name: "ceph-common", why: "makes images in it" },
 ];
 
-/** What makes the Debian package (`npm run package`), beside dpkg. */
+/** The tools that `npm run package` needs besides dpkg. */
 export const packagingPackages = [{ name: "lowdown", why: "turns the manual into pages for `man`" }];
 
-/** Its kernel is what the guests boot. It is fetched and unpacked beside the toolchain, not installed. */
+/** The guests boot this package's kernel. It is fetched and unpacked next to the toolchain, not installed. */
 export const guestKernelPackage = "linux-image-cloud-amd64";
 
 /**
- * What the tests on whole Debian hosts need on this machine.
+ * The packages for the tests that boot whole Debian hosts.
  * @type {readonly { name: string, why: string }[]}
  */
 export const hostPackages = [
@@ -100,17 +100,18 @@ export const hostPackages = [
   { name: "openssh-client", why: "their keys, by which one host reaches the other" },
 ];
 
-/** As Debian's installer leaves a host, with ifupdown and sshd. */
+/** The packages that Debian's installer leaves on a host, including ifupdown and sshd. */
 const installed =
   "systemd systemd-sysv dbus udev ifupdown iproute2 iputils-ping openssh-server ca-certificates procps less rsync " +
   "curl nano kmod libpam-systemd libnss-systemd cron logrotate tzdata netbase nftables";
-/** A host of virtual machines. */
+/** The additional packages of a VM host. */
 const virtualisation =
   "bridge-utils libvirt-daemon-system libvirt-clients qemu-system-x86 qemu-utils dmidecode dnsmasq-base iptables " +
   "netcat-openbsd";
 
 /**
- * The Debian systems of the test hosts. `later`: what the manual or a test installs on them, from apt's own cache.
+ * The Debian systems of the test hosts. `later` lists the packages that the manual or a test installs on them
+ * afterwards, from apt's cache.
  * @type {readonly { suite: string, packages: readonly string[], later: readonly string[] }[]}
  */
 export const debianTrees = [

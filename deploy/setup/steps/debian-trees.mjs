@@ -1,5 +1,5 @@
-// Unpacked Debian systems, from which the tests boot whole hosts (packages/lab/src/debian). They lie in the machine's
-// cache, for every checkout: it may be removed whenever no test runs.
+// Builds the unpacked Debian systems from which tests boot whole hosts (packages/lab/src/debian). All checkouts share
+// them in a system-wide cache, which may be deleted whenever no test is running.
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ const script = join(import.meta.dirname ?? new URL(".", import.meta.url).pathnam
 /** @typedef {typeof debianTrees[number]} DebianTree */
 
 /**
- * Makes .toolchain/debian-SUITE lead to a tree of each suite, made if the cache has none with these packages.
+ * Links .toolchain/debian-SUITE to a tree of each suite, and builds the tree if the cache has none with these packages.
  * @param {string} root the checkout
  */
 export async function ensureDebianTrees(root) {
@@ -41,17 +41,23 @@ export async function ensureDebianTrees(root) {
   }
 }
 
-/** Another list of packages, or another way to make it, is another tree. @param {DebianTree} tree */
+/**
+ * The name contains a hash of the package list and the build script, so a change to either builds a new tree.
+ * @param {DebianTree} tree
+ */
 function nameOf(tree) {
   const hash = createHash("sha256").update(JSON.stringify(tree)).update(readFileSync(script));
   return `debian-${tree.suite}-${hash.digest("hex").slice(0, 12)}`;
 }
 
-/** Whole or not at all: what was interrupted has another name. @param {DebianTree & { place: string }} tree */
+/**
+ * Builds the tree under a temporary name, so that an interrupted build is never used.
+ * @param {DebianTree & { place: string }} tree
+ */
 async function make({ suite, packages, later, place }) {
   const next = `${place}.next`;
   rmSync(next, { recursive: true, force: true });
-  // Its own mounts, which end with it.
+  // The script runs in its own mount namespace, so its mounts disappear when it exits.
   const result = await runQuietly("unshare", [
     ...["--mount", "--fork", "--kill-child", "sh", script],
     ...[next, suite, packages.join(","), later.join(" "), sources(suite), proxies()],
@@ -66,7 +72,10 @@ async function make({ suite, packages, later, place }) {
   renameSync(next, place);
 }
 
-/** The mirrors that this machine's apt uses, for another suite. @param {string} suite */
+/**
+ * Returns a sources.list for `suite` with the mirrors that this computer's apt uses.
+ * @param {string} suite
+ */
 export function sources(suite) {
   const targets = ask("apt-get", [
     "indextargets",
@@ -94,7 +103,7 @@ export function sources(suite) {
     .join("");
 }
 
-/** How this machine's apt reaches its mirrors. */
+/** Returns the proxy settings of this computer's apt. */
 export function proxies() {
   const settings = ask("apt-config", ["dump", "--no-empty", "--format", '%F "%v";%n', "Acquire"]) ?? "";
   return settings

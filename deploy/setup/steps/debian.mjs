@@ -1,4 +1,4 @@
-// Debian packages: what is missing, and its installation without starting or enabling anything.
+// Finds missing Debian packages and installs them without starting or enabling any service.
 import { readFileSync } from "node:fs";
 import { ask, lastLines, runQuietly, withLock } from "./process.mjs";
 import {
@@ -22,7 +22,7 @@ const aptOptions = [
 ];
 
 function aptEnvironment() {
-  // needrestart would restart services that run already.
+  // needrestart would otherwise restart services that are already running.
   return {
     ...process.env,
     DEBIAN_FRONTEND: "noninteractive",
@@ -31,7 +31,10 @@ function aptEnvironment() {
   };
 }
 
-/** Stops with a clear message where this is not Debian 12 or a later one. @param {string} [file] */
+/**
+ * Throws a SetupStop unless the system is Debian 12 or later, or derived from Debian.
+ * @param {string} [file]
+ */
 export function checkDebian(file = "/etc/os-release") {
   let text = "";
   try {
@@ -59,10 +62,13 @@ export function checkDebian(file = "/etc/os-release") {
 
 /** @typedef {{ name: string, why: string }} DebianPackage */
 
-/** Those that dpkg does not call installed. @param {readonly DebianPackage[]} packages */
+/**
+ * Returns the packages that dpkg does not report as installed.
+ * @param {readonly DebianPackage[]} packages
+ */
 export function missingPackages(packages) {
   const names = packages.map((entry) => entry.name);
-  // dpkg-query fails as a whole when it has never heard of one name; what it knows is on stdout all the same.
+  // dpkg-query fails if any name is unknown to it, but still prints the packages that it knows.
   const answer = ask("sh", [
     "-c",
     // biome-ignore lint/suspicious/noTemplateCurlyInString: dpkg-query's own format language
@@ -81,7 +87,8 @@ export function missingPackages(packages) {
 }
 
 /**
- * Installs what is missing; says what. Without root and with something missing it stops and says what to do.
+ * Lists and installs the missing packages. If that needs root and the user is not root, it throws a SetupStop with the
+ * command to run.
  * @param {readonly DebianPackage[]} packages
  */
 export async function ensureDebianPackages(packages) {
@@ -109,7 +116,10 @@ export async function ensureDebianPackages(packages) {
   await withMachineLock(() => installPackages(missing));
 }
 
-/** One package installation of ours at a time, whatever checkout it comes from. @param {() => Promise<unknown>} work */
+/**
+ * Serialises package installations across all checkouts on this computer.
+ * @param {() => Promise<unknown>} work
+ */
 async function withMachineLock(work) {
   await withLock(
     "/run/lock/quorate-setup.lock",
@@ -166,7 +176,7 @@ async function aptInstall(names) {
   }
   let result = await runQuietly("apt-get", ["install", ...aptOptions, ...names], { env, unbroken: true });
   if (result.exitCode !== 0 && !updated) {
-    // The usual reason: the package lists are older than the mirror.
+    // The usual cause is that the package lists are older than the mirror.
     await aptUpdate(env);
     result = await runQuietly("apt-get", ["install", ...aptOptions, ...names], { env, unbroken: true });
   }
@@ -186,7 +196,7 @@ export async function aptUpdate(env = aptEnvironment()) {
     unbroken: true,
   });
   if (result.exitCode !== 0) {
-    // Old lists may still do; if not, the installation itself says so.
+    // The old lists may still work. If they do not, the installation reports the error.
     say(`apt-get update failed (exit ${result.exitCode}); going on with the lists that are here`);
   }
 }

@@ -1,5 +1,5 @@
-// The kernel that the lab's guests boot: Debian's own for virtual machines, unpacked into .toolchain/guest-kernel. It is
-// not installed: this machine goes on booting what it boots.
+// Provides the kernel that the lab's guests boot: Debian's cloud kernel, unpacked into .toolchain/guest-kernel. It is
+// not installed, so this computer's own boot is not affected.
 import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { aptUpdate } from "./debian.mjs";
@@ -9,8 +9,8 @@ import { SetupStop, say } from "./report.mjs";
 import { unpackPackage } from "./unpacked-package.mjs";
 
 /**
- * Makes .toolchain/guest-kernel hold vmlinuz and the modules' tree. One that is there stays, however old: guests need
- * no newer one.
+ * Ensures that .toolchain/guest-kernel contains vmlinuz and the modules. An existing kernel is kept however old it is,
+ * because the guests need no newer one.
  * @param {string} root the checkout
  */
 export async function ensureGuestKernel(root) {
@@ -34,13 +34,13 @@ export async function ensureGuestKernel(root) {
   }
   renameSync(tree, join(next, "modules"));
   rmSync(join(next, "unpacked"), { recursive: true });
-  // Last: what has a version is complete.
+  // The version file is written last, because it marks the directory as complete.
   writeFileSync(join(next, "version"), `${version}\n`);
   rmSync(place, { recursive: true, force: true });
   renameSync(next, place);
 }
 
-/** The package with the kernel itself, as the lists of this machine have it now. */
+/** Returns the name of the package that contains the kernel itself, according to the current package lists. */
 async function kernelPackage() {
   const find = () =>
     /^\s*Depends: (linux-image-\S+)$/m.exec(ask("apt-cache", ["depends", guestKernelPackage]) ?? "")?.[1];

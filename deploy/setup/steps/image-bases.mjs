@@ -1,5 +1,5 @@
-// What the tests on containers build the image from: no registry of images may be in reach. The archives lie in the
-// machine's cache, for every checkout: it may be removed whenever no test runs.
+// Builds the base images for the container tests, because an image registry may not be reachable. All checkouts share
+// the archives in a system-wide cache, which may be deleted whenever no test is running.
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -12,7 +12,10 @@ import { machineEnvironment, toolchainNode } from "./toolchain.mjs";
 const cache = "/var/cache/quorate";
 const script = join(dirname(fileURLToPath(import.meta.url)), "image-bases.sh");
 
-/** Makes .toolchain/image-bases lead to the archives, made if the cache has none for this Dockerfile. @param {string} root */
+/**
+ * Links .toolchain/image-bases to the archives, and builds them if the cache has none for this Dockerfile.
+ * @param {string} root
+ */
 export async function ensureImageBases(root) {
   const packages = packagesOf(readFileSync(join(root, "deploy/compose/Dockerfile"), "utf8"));
   const version = ask(toolchainNode(root), ["--version"]) ?? "";
@@ -33,19 +36,27 @@ export async function ensureImageBases(root) {
   symlinkSync(place, link);
 }
 
-/** What the Dockerfile installs. @param {string} dockerfile */
+/**
+ * Returns the packages that the Dockerfile installs, separated by commas.
+ * @param {string} dockerfile
+ */
 function packagesOf(dockerfile) {
   const lines = [...dockerfile.matchAll(/apt-get install -y --no-install-recommends ([a-z0-9.+ -]+)/g)];
   if (lines.length === 0) throw new SetupStop("deploy/compose/Dockerfile installs no packages any more.");
   return lines.flatMap(([, names = ""]) => names.trim().split(/ +/)).join(",");
 }
 
-/** Whole or not at all: what was interrupted has another name. @param {string} root @param {string} place @param {string} packages */
+/**
+ * Builds the archives under a temporary name, so that an interrupted build is never used.
+ * @param {string} root
+ * @param {string} place
+ * @param {string} packages
+ */
 async function make(root, place, packages) {
   say(`making the images' bases in ${cache}: a minute or two, once on this machine`);
   const next = `${place}.next`;
   rmSync(next, { recursive: true, force: true });
-  // Its own mounts, which end with it.
+  // The script runs in its own mount namespace, so its mounts disappear when it exits.
   const result = await runQuietly(
     "unshare",
     [

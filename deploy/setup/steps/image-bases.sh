@@ -1,14 +1,14 @@
 #!/bin/sh
-# image-bases.sh TARGET PACKAGES SOURCES APT_SETTINGS NODE: the two images that the Dockerfile starts from, as archives of
-# their files for `docker import`. Run in a mount namespace of its own.
+# image-bases.sh TARGET PACKAGES SOURCES APT_SETTINGS NODE builds the Dockerfile's two base images, as archives for
+# `docker import`. Run this in its own mount namespace.
 set -eu
 target=$1 packages=$2 sources=$3 settings=$4 node=$5
-# dpkg waits for the disk at every file; in memory it need not.
+# dpkg syncs every file, which costs nothing on a tmpfs.
 mount -t tmpfs -o mode=0755 bases /mnt
 export TMPDIR=/mnt
 certificates=/etc/ssl/certs/ca-certificates.crt
-# With the packages that the Dockerfile installs and the lists that it fetches: each build finds them there. Without manuals
-# and the packages that only an installer needs, as Docker's own image of Debian has it.
+# The base already contains the packages and package lists that the Dockerfile would fetch, so builds work offline. Like
+# Docker's own Debian image, it omits manuals and the packages that only an installer needs.
 printf %s "$sources" | mmdebstrap --mode=root --variant=apt --include="$packages" --skip=cleanup/apt/lists \
   --aptopt='APT::Install-Recommends "false"' --aptopt='Acquire::Languages "none"' \
   --aptopt='Dir::Cache::pkgcache ""' --aptopt='Dir::Cache::srcpkgcache ""' ${settings:+"--aptopt=$settings"} \
@@ -18,13 +18,13 @@ printf %s "$sources" | mmdebstrap --mode=root --variant=apt --include="$packages
   --customize-hook="[ ! -e $certificates ] || install -D -m 644 $certificates \"\$1$certificates\"" \
   bookworm /mnt/debian.tar -
 
-# The other one has Node and npm on top.
+# The second image adds Node and npm.
 mkdir -p /mnt/node/usr/local/bin /mnt/node/usr/local/lib
 cp -L "$node" /mnt/node/usr/local/bin/node
 npm install --prefix /mnt/node/usr/local/lib --ignore-scripts --no-audit --no-fund npm@11
 ln -s ../lib/node_modules/npm/bin/npm-cli.js /mnt/node/usr/local/bin/npm
 cp /mnt/debian.tar /mnt/node.tar
-# Docker refuses an archive that has a folder twice.
+# Docker rejects an archive that contains a directory twice.
 (cd /mnt/node && find . -not -type d | tar --append --no-recursion -f /mnt/node.tar --files-from -)
 
 mkdir -p "$target"

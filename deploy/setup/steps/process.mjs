@@ -1,4 +1,4 @@
-// Running other programs, and holding a lock that the kernel frees when we die.
+// Helpers to run other programs, and to hold a lock that the kernel releases if this process dies.
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { SetupStop } from "./report.mjs";
@@ -6,8 +6,9 @@ import { SetupStop } from "./report.mjs";
 const endingSignals = ["SIGINT", "SIGTERM", "SIGHUP"];
 
 /**
- * Runs a program to its end. Output is kept and given back; nothing is printed. The program has its own session, so
- * that a Ctrl-C reaches us alone: we end it and stop, except with `unbroken`, where the caller waits for its end.
+ * Runs a program until it exits, and returns its output instead of printing it. The program has its own session, so
+ * Ctrl-C reaches only this process, which terminates the program and throws. With `uninterruptible`, the program is
+ * left to finish and the caller handles signals.
  * @param {string} command
  * @param {readonly string[]} args
  * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, unbroken?: boolean }} [options]
@@ -52,8 +53,10 @@ export async function runQuietly(command, args, options = {}) {
 }
 
 /**
- * A short question to a program; the answer is its stdout, or undefined when it cannot be run or fails.
- * @param {string} command @param {readonly string[]} args @param {NodeJS.ProcessEnv} [env]
+ * Runs a short command and returns its stdout, or undefined if it cannot be run or fails.
+ * @param {string} command
+ * @param {readonly string[]} args
+ * @param {NodeJS.ProcessEnv} [env]
  */
 export function ask(command, args, env = process.env) {
   const answer = spawnSync(command, args, { encoding: "utf8", env, stdio: ["ignore", "pipe", "ignore"] });
@@ -67,8 +70,8 @@ export function lastLines(output, count = 25) {
 }
 
 /**
- * Holds an exclusive lock on a file while `work` runs. flock(1) holds it for us and ends when our end of its pipe
- * closes, so a killed set-up leaves no stale lock behind.
+ * Holds an exclusive lock on a file while `work` runs. A flock(1) child holds the lock and exits when its stdin closes,
+ * so a killed set-up leaves no stale lock.
  * @template T
  * @param {string} file
  * @param {() => void} onWait called once when another set-up holds the lock
@@ -86,7 +89,7 @@ export async function withLock(file, onWait, work) {
   failed.catch(() => {});
   /** @type {NodeJS.Immediate | undefined} */
   let soon;
-  // Where this process itself was busy for so long, the answer is there by now, and is read first.
+  // If this process was busy during the timeout, flock's reply is already waiting. setImmediate lets it be read first.
   const waiting = setTimeout(() => {
     soon = setImmediate(onWait);
   }, 300);

@@ -1,4 +1,5 @@
-// Prometheus' own judge of alert rules: taken out of Debian's package, whose server nobody wants on this machine.
+// Provides promtool, which checks Prometheus alert rules. It is extracted from Debian's package, because installing
+// that would add a Prometheus server.
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { aptUpdate } from "./debian.mjs";
@@ -7,7 +8,7 @@ import { say } from "./report.mjs";
 import { unpackPackage } from "./unpacked-package.mjs";
 
 /**
- * Makes .toolchain/promtool be there.
+ * Fetches .toolchain/promtool if it is missing.
  * @param {string} root the checkout
  */
 export async function ensurePromtool(root) {

@@ -1,9 +1,9 @@
-// While packages are installed, nothing they bring may start or stay enabled. Three means, each undone exactly:
-//   policy-rc.d       maintainer scripts ask it before they start, stop or restart anything: ours answers no
-//   a systemd preset  `systemctl preset`, run by the maintainer scripts, enables nothing
-//   links compared    what got enabled all the same (systems without systemctl, old init scripts) is disabled again
-// The means are put back on a normal end, an error and a signal; after a SIGKILL or a power cut the next set-up finds
-// the remains and puts them back first (`recoverQuietInstall`).
+// Keeps newly installed packages from starting or enabling services, by three mechanisms:
+// - A temporary policy-rc.d refuses when maintainer scripts ask to start, stop or restart a service.
+// - A systemd preset makes `systemctl preset`, which maintainer scripts run, enable nothing.
+// - Boot links that appear anyway (without systemctl, or from old init scripts) are disabled afterwards.
+// The changes are undone exactly on a normal exit, an error or a signal. After a SIGKILL or a power cut, the next
+// set-up finds the leftovers and undoes them first (`recoverQuietInstall`).
 import { spawnSync } from "node:child_process";
 import {
   existsSync,
@@ -33,7 +33,10 @@ function places(root) {
   };
 }
 
-/** lstat, so that a symlink that leads nowhere counts as there. @param {string} path */
+/**
+ * Uses lstat, so that a dangling symlink counts as existing.
+ * @param {string} path
+ */
 function isThere(path) {
   return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
 }
@@ -44,17 +47,19 @@ function isOurs(path) {
   return status !== undefined && status.isFile() && readFileSync(path, "utf8").includes(mark);
 }
 
-/** Whether an interrupted set-up left something, or one is at work right now. @param {string} [root] */
+/**
+ * Whether an interrupted set-up has left files behind, or a set-up is installing packages now.
+ * @param {string} [root]
+ */
 export function hasQuietInstallRemains(root = "/") {
   const { policy, saved, temporary, preset } = places(root);
   return isThere(saved) || [policy, temporary, preset].some(isOurs);
 }
 
 /**
- * Puts back what an earlier set-up left when it was killed. Call it only while no
- * set-up installs packages.
+ * Undoes the changes that a killed set-up left behind. It must not be called while another set-up installs packages.
  * @param {string} [root]
- * @returns {boolean} whether there was something to put back
+ * @returns {boolean} whether anything was restored
  */
 export function recoverQuietInstall(root = "/") {
   const { policy, saved, temporary, preset } = places(root);
@@ -69,7 +74,8 @@ export function recoverQuietInstall(root = "/") {
     if (isOurs(policy) || !isThere(policy)) {
       renameSync(saved, policy);
     } else {
-      // Killed between link and rename: `saved` and the policy are one file. Or somebody wrote a new one: theirs stays.
+      // Either the set-up was killed between link and rename, so both names are one file, or the administrator has
+      // written a new policy. In both cases the current policy stays.
       unlinkSync(saved);
     }
     return true;
@@ -82,9 +88,9 @@ export function recoverQuietInstall(root = "/") {
 }
 
 /**
- * From now on maintainer scripts start and enable nothing.
+ * Prevents maintainer scripts from starting or enabling services.
  * @param {string} [root]
- * @returns {() => void} puts everything back; may be called more than once
+ * @returns {() => void} undoes the changes; may be called more than once
  */
 export function beginQuietInstall(root = "/") {
   recoverQuietInstall(root);
@@ -119,7 +125,7 @@ export function beginQuietInstall(root = "/") {
 }
 
 /**
- * Every link by which something starts at boot: systemd's wants, requires and aliases, and the start links of init.
+ * Lists every link that starts something at boot: systemd's wants, requires and aliases, and SysV init's start links.
  * @param {string} [root]
  * @returns {Map<string, string>} path of the link to its target
  */
@@ -157,7 +163,7 @@ function listDirectory(directory) {
 }
 
 /**
- * Takes back what became enabled since `before`.
+ * Disables the services that have been enabled since `before` was listed.
  * @param {Map<string, string>} before
  * @param {string} [root]
  * @returns {string[]} names of the services that were disabled

@@ -1,6 +1,6 @@
-// What the set-up says goes to stderr: stdout belongs to the command that runs after it.
+// The set-up prints to stderr, because stdout belongs to the command that runs after it.
 
-/** A failure that is explained to a person: what is wrong, and what to do. Anything else that is thrown is a bug. */
+/** An expected failure, with a message and a remedy for the user. Any other exception is a bug. */
 export class SetupStop extends Error {
   /** @param {string} message @param {string} [remedy] @param {number} [exitCode] */
   constructor(message, remedy, exitCode = 1) {
@@ -15,7 +15,10 @@ export function say(line) {
   process.stderr.write(`quorate set-up: ${line}\n`);
 }
 
-/** Prints why the set-up stopped and answers the exit code. @param {unknown} error */
+/**
+ * Prints why the set-up stopped and returns the exit code.
+ * @param {unknown} error
+ */
 export function explainStop(error) {
   if (!(error instanceof SetupStop)) {
     throw error;

@@ -1,4 +1,4 @@
-// Runs a program in the foreground, on our own stdin, stdout and stderr, and hands signals on.
+// Runs a program in the foreground with this process's stdin, stdout and stderr, and forwards signals to it.
 import { spawn } from "node:child_process";
 import { constants } from "node:os";
 import { SetupStop } from "./report.mjs";
@@ -6,14 +6,16 @@ import { SetupStop } from "./report.mjs";
 /** @type {readonly NodeJS.Signals[]} */
 const forwarded = ["SIGINT", "SIGTERM", "SIGHUP", "SIGWINCH"];
 
-/** Two of the same signal within this time are one: a Ctrl-C reaches us from the terminal and from npm. */
+/** A repeated signal within this time is dropped, because one Ctrl-C arrives from both the terminal and npm. */
 const repetitionMs = 500;
 
 /**
- * Runs a program to its end and gives its exit code (128 + the signal's number when a signal ended it). It has its own
- * session, so each signal reaches it exactly once, from us. If we are killed, the kernel sends it a SIGTERM (setpriv), so
- * that it can still clean up. It cannot read keys from the terminal.
- * @param {string} command @param {readonly string[]} args @param {NodeJS.ProcessEnv} [env]
+ * Runs a program until it exits and returns its exit code, or 128 plus the number of the signal that ended it. The
+ * program has its own session, so it gets each signal exactly once, from this process, and cannot read keys from the
+ * terminal. If this process is killed, the kernel sends the program SIGTERM (setpriv), so that it can still clean up.
+ * @param {string} command
+ * @param {readonly string[]} args
+ * @param {NodeJS.ProcessEnv} [env]
  * @returns {Promise<number>}
  */
 export async function runToEnd(command, args, env = process.env) {

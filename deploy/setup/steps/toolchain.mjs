@@ -1,5 +1,5 @@
-// Node and pnpm of known versions in .toolchain, checked against the integrity hashes of the lock file. No install
-// scripts run. A Node of version 24 or later that runs us is used as it is.
+// Installs pinned versions of Node and pnpm in .toolchain, verified against the integrity hashes of the lock file. No
+// install scripts run. If this script already runs under the system's Node 24 or later, that Node is used instead.
 import {
   existsSync,
   mkdirSync,
@@ -17,8 +17,8 @@ import { SetupStop, say } from "./report.mjs";
 const newEnough = 24;
 
 /**
- * Whether the machine brings its own good Node. Ours from .toolchain, which may be running this very script, does not
- * count: we would take it for the machine's and leave it out of the next toolchain.
+ * Whether the system has a recent enough Node. The Node in .toolchain does not count, although it may be running this
+ * script: it would be mistaken for the system's and left out of the next toolchain.
  * @param {string} root
  */
 function ownNodeIsNewEnough(root) {
@@ -37,7 +37,11 @@ function places(root) {
   };
 }
 
-/** What to install, with our Node or without it. @param {string} root @param {boolean} withNode */
+/**
+ * Returns the manifest and the lock file to install, with or without Node.
+ * @param {string} root
+ * @param {boolean} withNode
+ */
 function wanted(root, withNode) {
   const directory = join(root, "deploy/setup/toolchain");
   const manifest = JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
@@ -55,8 +59,8 @@ function wanted(root, withNode) {
 }
 
 /**
- * Makes .toolchain hold what the lock file says. The new one is built beside the old one and swapped in, so that what
- * runs from the old one goes on.
+ * Makes .toolchain match the lock file. The new toolchain is built next to the old one and swapped in, so programs that
+ * run from the old one keep working.
  * @param {string} root
  */
 export async function ensureToolchain(root) {
@@ -66,7 +70,7 @@ export async function ensureToolchain(root) {
   const needed = withNode ? ["node", "pnpm"] : ["pnpm"];
   const isComplete = needed.every((name) => existsSync(join(bin, name)));
   const installed = existsSync(stamp) ? readFileSync(stamp, "utf8") : undefined;
-  // A toolchain with a Node that we don't need is as good, and may be what other terminals use.
+  // A toolchain with an unneeded Node is kept, because it works as well and other terminals may be using it.
   if (isComplete && (installed === lock || installed === wanted(root, true).lock)) {
     return;
   }
@@ -76,10 +80,10 @@ export async function ensureToolchain(root) {
   mkdirSync(next, { recursive: true });
   writeFileSync(join(next, "package.json"), manifest);
   writeFileSync(join(next, "package-lock.json"), lock);
-  // Not `npm ci`: it wants every platform's optional package in the lock; `install` checks the hashes as well.
+  // `npm ci` would require every platform's optional package in the lock file. `npm install` verifies the hashes too.
   const args = [
     "install",
-    // Also when npm runs us for a global install of its own.
+    // This is needed when npm runs the set-up as part of a global install.
     "--no-global",
     "--ignore-scripts",
     "--omit-lockfile-registry-resolved",
@@ -115,9 +119,9 @@ export async function ensureToolchain(root) {
 }
 
 /**
- * Makes .bin hold node and pnpm. Not left to npm: version 9 forgets bins of packages that its lock file names without an
- * address, and pnpm's own bin is a shell script that only a shell can start, until an install script (which we don't
- * run) replaces it with the native binary.
+ * Links node and pnpm into .bin. npm cannot be relied on for this: version 9 omits the bins of packages that have no
+ * URL in the lock file, and pnpm's own bin is a script that only a shell can start until an install script, which is
+ * not run here, replaces it with the native binary.
  * @param {string} modules
  */
 function linkBinaries(modules) {
@@ -139,7 +143,8 @@ export function toolchainNode(root) {
 }
 
 /**
- * The environment without our tools in PATH, for the machine's npm: Debian's finds its modules only under Debian's Node.
+ * The environment for the system's npm, without the toolchain in PATH. Debian's npm finds its modules only under
+ * Debian's Node.
  * @param {string} root
  * @returns {NodeJS.ProcessEnv}
  */
@@ -149,7 +154,7 @@ export function machineEnvironment(root) {
 }
 
 /**
- * The environment for every tool: ours first in PATH, and none of them reports home.
+ * The environment for all tools, with the toolchain first in PATH and telemetry disabled.
  * @param {string} root
  * @returns {NodeJS.ProcessEnv}
  */

@@ -1,17 +1,19 @@
-// Debian packages that are unpacked into this checkout and not installed: the machine stays as it is.
+// Unpacks Debian packages into this checkout without installing them, so the system stays unchanged.
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { lastLines, runQuietly } from "./process.mjs";
 import { SetupStop } from "./report.mjs";
 
 /**
- * Fetches the package into an empty `folder` and leaves its files in `folder`/unpacked.
- * @param {string} name @param {string} directory
+ * Empties `directory`, downloads the package and extracts its files into `directory`/unpacked.
+ * @param {string} name
+ * @param {string} directory
  */
 export async function unpackPackage(name, directory) {
   rmSync(directory, { recursive: true, force: true });
   mkdirSync(directory, { recursive: true });
-  // As the user that runs us: apt's own sandbox user cannot write here. Apt checks the file against the signed lists.
+  // The download runs as the current user, because apt's sandbox user cannot write here. apt verifies the file against
+  // the signed lists.
   await orStop("apt-get", ["-o", "APT::Sandbox::User=root", "download", name], directory);
   const [file = ""] = readdirSync(directory).filter((entry) => entry.endsWith(".deb"));
   await orStop("dpkg-deb", ["--extract", file, "unpacked"], directory);

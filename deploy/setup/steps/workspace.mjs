@@ -1,4 +1,5 @@
-// The workspace's dependencies (pnpm) and bundles (turbo, rolldown); quick when nothing changed.
+// Installs the workspace's dependencies (pnpm) and builds its bundles (turbo, rolldown). Both are quick if nothing has
+// changed.
 import { createHash } from "node:crypto";
 import {
   existsSync,
@@ -16,7 +17,10 @@ import { lastLines, runQuietly } from "./process.mjs";
 import { SetupStop, say } from "./report.mjs";
 import { toolchainEnvironment, toolchainNode } from "./toolchain.mjs";
 
-/** One hash over everything that decides what node_modules must hold. @param {string} root */
+/**
+ * Hashes every file that determines the contents of node_modules.
+ * @param {string} root
+ */
 function dependencyHash(root) {
   const files = ["package.json", "pnpm-lock.yaml", "pnpm-workspace.yaml"];
   for (const group of ["packages", "services"]) {
@@ -32,7 +36,10 @@ function dependencyHash(root) {
   return hash.digest("hex");
 }
 
-/** `pnpm install --frozen-lockfile`, when something changed since the last time. @param {string} root */
+/**
+ * Runs `pnpm install --frozen-lockfile` if a manifest or the lock file has changed since the last run.
+ * @param {string} root
+ */
 export async function ensureDependencies(root) {
   const stamp = join(root, "node_modules/.quorate-stamp");
   const hash = dependencyHash(root);
@@ -40,7 +47,7 @@ export async function ensureDependencies(root) {
     return;
   }
   say("installing the workspace's dependencies");
-  // CI: pnpm asks no questions.
+  // With CI set, pnpm asks no questions.
   const env = { ...toolchainEnvironment(root), CI: "true" };
   const result = await runQuietly("pnpm", ["install", "--frozen-lockfile", "--ignore-scripts"], {
     cwd: root,
@@ -55,7 +62,10 @@ export async function ensureDependencies(root) {
   writeFileSync(stamp, hash);
 }
 
-/** One-file bundles in dist/ of each service and of the command line, rebuilt only where needed. @param {string} root */
+/**
+ * Builds the bundles in dist/ of each service and of the CLI. turbo skips those that are up to date.
+ * @param {string} root
+ */
 export async function ensureBuild(root) {
   const env = toolchainEnvironment(root);
   const args = ["run", "build", "--output-logs=errors-only", "--ui=stream"];
@@ -65,7 +75,10 @@ export async function ensureBuild(root) {
   }
 }
 
-/** The Debian package for hosts like this machine. @param {string} root */
+/**
+ * Builds the Debian package for this computer's architecture.
+ * @param {string} root
+ */
 export async function ensurePackage(root) {
   const architecture = process.arch === "x64" ? "amd64" : process.arch;
   const args = [join(root, "deploy/package/main.ts"), architecture];
@@ -76,8 +89,8 @@ export async function ensurePackage(root) {
 }
 
 /**
- * Makes `npx quorate` and `npx quorate-lab` find the launchers. Not through dependencies of the root package: turbo
- * takes those for dependencies of every package, which would hide every wrong import.
+ * Links the launchers so that `npx quorate` and `npx quorate-lab` find them. They are not dependencies of the root
+ * package, because turbo would treat those as dependencies of every package and so miss forbidden imports.
  * @param {string} root
  */
 export function linkCommands(root) {

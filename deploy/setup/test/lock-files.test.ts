@@ -1,4 +1,4 @@
-// Whoever installs this may use another registry: lock files name hashes, never hosts.
+// Users may install from another registry, so lock files must contain hashes and no host names.
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";

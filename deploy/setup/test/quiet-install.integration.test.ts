@@ -1,5 +1,5 @@
-// The set-up touches two things that belong to the machine: policy-rc.d and what starts at boot. Both must come back
-// exactly, whatever ends the set-up.
+// The set-up temporarily changes two system settings: policy-rc.d and the services that start at boot. Both must be
+// restored exactly, however the set-up ends.
 import { spawnSync } from "node:child_process";
 import {
   chmodSync,
@@ -71,7 +71,7 @@ ${body}`;
 }
 
 describe("policy-rc.d", () => {
-  test("refuses everything meanwhile, and the one that was there comes back as it was", () => {
+  test("refuses everything during the installation, and the original is restored afterwards", () => {
     writeTheirPolicy();
     const undo = beginQuietInstall(machine);
     expect(spawnSync(policy, ["nats-server", "start"]).status).toBe(101);
@@ -81,7 +81,7 @@ describe("policy-rc.d", () => {
     expectTheirPolicy();
   });
 
-  test("where none was, none stays", () => {
+  test("is removed afterwards if there was none before", () => {
     const undo = beginQuietInstall(machine);
     expect(spawnSync(policy, ["corosync", "start"]).status).toBe(101);
     undo();
@@ -89,7 +89,7 @@ describe("policy-rc.d", () => {
     expectNoRemains();
   });
 
-  test("a symlink comes back as a symlink, and what it leads to is not written", () => {
+  test("a symlink is restored as a symlink, and its target is not written", () => {
     writeFileSync(join(machine, "elsewhere"), "theirs");
     symlinkSync("../../elsewhere", policy);
     beginQuietInstall(machine)();
@@ -101,13 +101,13 @@ describe("policy-rc.d", () => {
   test.each([
     ["an error nobody caught", "throw new Error('planted');", 1],
     ["process.exit in the middle", "process.exit(7);", 7],
-  ])("comes back after %s", (_what, body, exitCode) => {
+  ])("is restored after %s", (_what, body, exitCode) => {
     writeTheirPolicy();
     expect(inAnotherProcess(body)).toBe(exitCode);
     expectTheirPolicy();
   });
 
-  test("after a SIGKILL the next set-up puts it back", () => {
+  test("is restored by the next set-up after a SIGKILL", () => {
     writeTheirPolicy();
     expect(inAnotherProcess("process.kill(process.pid, 'SIGKILL');")).toBe(null);
     expect(hasQuietInstallRemains(machine)).toBe(true);
@@ -117,14 +117,14 @@ describe("policy-rc.d", () => {
     expect(recoverQuietInstall(machine)).toBe(false);
   });
 
-  test("after a SIGKILL, a second set-up that installs saves theirs, not ours", () => {
+  test("after a SIGKILL, a second installation backs up the original, not the temporary one", () => {
     writeTheirPolicy();
     inAnotherProcess("process.kill(process.pid, 'SIGKILL');");
     beginQuietInstall(machine)();
     expectTheirPolicy();
   });
 
-  test("killed between saving and replacing: theirs is untouched", () => {
+  test("the original is untouched if the set-up is killed between backup and replacement", () => {
     writeTheirPolicy();
     linkSync(policy, `${policy}.before-quorate`);
     expect(recoverQuietInstall(machine)).toBe(true);
@@ -132,14 +132,14 @@ describe("policy-rc.d", () => {
   });
 });
 
-describe("what starts at boot", () => {
+describe("services that start at boot", () => {
   function writeLink(path: string, target: string): void {
     const link = join(machine, path);
     mkdirSync(dirname(link), { recursive: true });
     symlinkSync(target, link);
   }
 
-  test("new links go, those that were there stay", () => {
+  test("new links are removed and existing ones stay", () => {
     writeLink("etc/systemd/system/multi-user.target.wants/ssh.service", "/lib/systemd/system/ssh.service");
     writeLink("etc/systemd/system/sshd.service", "/lib/systemd/system/ssh.service");
     writeLink("etc/rc3.d/S01dbus", "../init.d/dbus");
@@ -155,7 +155,7 @@ describe("what starts at boot", () => {
     expect(readlinkSync(join(machine, "etc/rc3.d/K01corosync"))).toBe("../init.d/corosync");
   });
 
-  test("nothing new, nothing done", () => {
+  test("nothing is changed if there are no new links", () => {
     writeLink("etc/rc3.d/S01dbus", "../init.d/dbus");
     expect(disableNewBootLinks(bootLinks(machine), machine)).toEqual([]);
   });

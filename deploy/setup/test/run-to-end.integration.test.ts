@@ -1,4 +1,4 @@
-// Ctrl-C must end the lab once and let it clean up, whoever sends the signal and however often.
+// Ctrl-C must stop the lab once and let it clean up, regardless of which processes send the signal and how often.
 import { type ChildProcessByStdio, spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,7 +10,9 @@ import { afterEach, describe, expect, test } from "vitest";
 const root = dirname(dirname(dirname(import.meta.dirname)));
 const module = join(root, "deploy/setup/steps/run-to-end.mjs");
 
-/** Says its pid, then each signal; ends 200 ms after the first, as one that cleans up does. */
+/**
+ * This program prints its pid and then each signal. It exits 200 ms after the first signal, as if it were cleaning up.
+ */
 const program = `
 let count = 0;
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
@@ -65,10 +67,10 @@ describe("runToEnd", () => {
     },
   );
 
-  test("if we are killed, the program is told to end", async () => {
+  test("the program gets SIGTERM if its parent is killed", async () => {
     const { launcher: process, lines } = await start();
     process.kill("SIGKILL");
-    // How often it is told depends on how long it takes to hear of it.
+    // The number of signals that the program prints depends on timing.
     const rest = await restOf(lines);
     expect(rest[0]).toBe("got SIGTERM");
     expect(rest.at(-1)).toMatch(/^cleaned up after /);
@@ -76,8 +78,8 @@ describe("runToEnd", () => {
 });
 
 describe("launch", () => {
-  test("runs a file under a Node that is new enough, and tells it the name it was called by", () => {
-    // Where the set-up fetched no Node, the machine's own has to be found.
+  test("runs a file under a recent enough Node, and passes the name that it was called by", () => {
+    // If the set-up fetched no Node, the launcher must find the system's.
     const isFetched = existsSync(join(root, ".toolchain/node_modules/.bin/node"));
     const path = isFetched ? "/usr/bin:/bin" : `${dirname(process.execPath)}:/usr/bin:/bin`;
     const end = spawnSync(
@@ -90,7 +92,7 @@ describe("launch", () => {
     expect(shown.major).toBeGreaterThanOrEqual(24);
   });
 
-  test("the set-up links the command line under all the names it answers to", () => {
+  test("the set-up links the CLI under all of its names", () => {
     const { bin } = JSON.parse(readFileSync(join(root, "packages/cli/package.json"), "utf8")) as {
       bin: Record<string, string>;
     };
@@ -106,7 +108,7 @@ describe("launch", () => {
     }
   });
 
-  test("a link of another name to the launcher is the same program", () => {
+  test("a link to the launcher under another name runs the same program", () => {
     const directory = mkdtempSync(join(tmpdir(), "quorate-launch-"));
     try {
       symlinkSync(join(root, "packages/cli/bin/quorate"), join(directory, "corolistener"));

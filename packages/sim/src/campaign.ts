@@ -8,15 +8,15 @@ import { runSeed } from "./run.ts";
 export type CampaignOptions = Omit<RunOptions, "seed" | "schedule" | "trace" | "cluster"> & {
   seeds: number;
   from: number;
-  /** Default: one per core. One runs here, without a thread. */
+  /** The number of worker threads, by default one per core. With 1, the seeds run in the calling thread. */
   workers?: number;
-  /** After every seed, in the order in which they end. */
+  /** Called after each seed, in order of completion. */
   onResult?: (result: RunResult) => void;
-  /** No further seed begins once it answers true. */
+  /** No further seed is started once this returns true. */
   enough?: () => boolean;
 };
 
-/** Sums over many seeds; what is worth looking at is kept whole. */
+/** Totals over many seeds, plus the full result of each run that failed. */
 export type Campaign = {
   seeds: number;
   from: number;
@@ -27,14 +27,16 @@ export type Campaign = {
   holes: Record<string, number>;
   skipped: number;
   generators: Record<string, number>;
-  /** The slowest return of the address, and of everything, after the faults. */
+  /**
+   * The longest time after the fault phase until the address was held again, and until the whole cluster had settled.
+   */
   slowestHolderUs: number;
   slowestSettledUs: number;
-  /** Sorted by seed. */
+  /** The runs with a violation, sorted by seed. */
   failed: RunResult[];
 };
 
-/** Runs seeds `from` to `from + seeds - 1` on every core. Throws what a worker throws. */
+/** Runs seeds `from` to `from + seeds - 1` on worker threads. An error in a worker is rethrown. */
 export async function runCampaign(options: CampaignOptions): Promise<Campaign> {
   const { seeds, from, workers = availableParallelism(), onResult, enough = () => false, ...run } = options;
   const startedMs = performance.now();
@@ -69,7 +71,9 @@ export async function runCampaign(options: CampaignOptions): Promise<Campaign> {
   return campaign;
 }
 
-/** Bundled into one file, the file of the program is the worker's too: it calls `answerSeeds` in a thread. */
+/**
+ * A bundle has no worker.ts, so the worker loads the bundle itself, whose entry point calls `serveSeeds` in a thread.
+ */
 function workerFile(): URL {
   const beside = new URL("./worker.ts", import.meta.url);
   return existsSync(fileURLToPath(beside)) ? beside : new URL(import.meta.url);
@@ -98,7 +102,9 @@ function runWorker(
   });
 }
 
-/** In a worker thread: runs every seed that it is given and answers the result, until it is ended. */
+/**
+ * The body of a worker thread: it runs each seed that it receives and posts the result back, until it is terminated.
+ */
 export function answerSeeds(): void {
   const port = parentPort;
   port?.on("message", (options: RunOptions) => {

@@ -1,15 +1,15 @@
 import type { VoterState, CarriedVoterState } from "@quorate/contracts";
 
-/** Without the text: every receiver gets the ballot itself, so nobody writes or reads one. */
+/** Carries the voter state as an object instead of as text, which saves the simulator from encoding and parsing it. */
 type WithVoterState = CarriedVoterState & { readonly ballot?: VoterState };
 
-/** As `carryVoterState`. */
+/** Replaces the product's `carryVoterState`. */
 export function carry(voterState: VoterState): WithVoterState {
   const { node, name, leaving, stored } = voterState;
   return { node, name, leaving, stored, text: "", ballot: voterState };
 }
 
-/** As `readVoterState`. What it answers is shared: never change it. */
+/** Replaces the product's `readVoterState`. The result is shared between receivers and must not be modified. */
 export function readCarried({ ballot: voterState }: WithVoterState): VoterState {
   if (voterState === undefined) throw new Error("a carried ballot has lost what it says on its way");
   return voterState;

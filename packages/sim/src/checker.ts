@@ -22,34 +22,38 @@ import { Returns, type ReturnsWorld } from "./returns.ts";
 import { SaidAloud } from "./said.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** How much longer a lease may be than what was last said of it, in tokens. */
+/** How far a lease may extend beyond its last published end, in tokens. */
 const SAID_LATE = 0.4;
 
-/** A question that was answered before another machine came is no older than this, in tokens. */
+/**
+ * The maximum age, in tokens, of an address probe that a node may act on. A foreign claim older than this must have
+ * been detected.
+ */
 const FOREIGN_LONG = 2.5;
 
 type Lease = {
   term: number;
-  /** Of the evaluator that said so. */
+  /** The incarnation of the evaluator that published the lease. */
   life: number;
   untilUs: number;
-  /** When it last sent a ballot as master: voters may have acknowledged that one too. */
+  /** When the node last sent its voter state as master. Voters may have acknowledged that message too. */
   saidUs: number;
 };
 type Chosen = { ref: ConfigRef; atUs: number };
 
 type CheckedWorld = Timeline &
   ReturnsWorld & {
-    /** Who answered for the address last. */
+    /** The node that most recently answered for the cluster address. */
     lastHolder: NodeId;
-    /** Since when and until when another machine answers for it. */
+    /** The period in which a computer outside the cluster answers for the address. */
     readonly foreignSinceUs: number;
     readonly foreignUntilUs: number;
   };
 
 /**
- * Looks at the world: kernels, disks, and what was said aloud; never at what a core believes. Called at every
- * change, so that nothing between two looks is missed: an overlap begins at the instant of some change.
+ * Checks the safety invariants of docs/protocol.md. It observes kernels, disks and sent messages rather than trusting
+ * the state of a core. It is called on every change instead of polling, because a violation always begins with some
+ * change and may be over before the next poll.
  */
 export class Checker {
   readonly violations: Violation[] = [];
@@ -57,21 +61,21 @@ export class Checker {
   elections = 0;
   private readonly world: CheckedWorld;
   private readonly masters = new Map<number, NodeId>();
-  /** The newest master lease that each node has said it has. */
+  /** The newest master lease that each node has published. */
   private readonly leases = new Map<NodeId, Lease>();
   private readonly released = new Map<NodeId, number>();
   private readonly views = new Map<string, string>();
-  /** Nearly every ballot says the very view of the last one. */
+  /** Views that were already checked. Nearly every voter state carries the same view object as the previous one. */
   private readonly knownViews = new WeakSet<View>();
   private readonly documents = new Map<string, string>();
-  /** Who has ever stored a document under the term in which it counts. */
+  /** For each config revision, the nodes that have ever stored it while they were in the revision's term. */
   private readonly counts = new Map<
     string,
     { holders: Set<NodeId>; electorates: Voters[]; other: EvaluatorState["other"] }
   >();
   private chosen: Chosen | null = null;
   private readonly chosenKeys = new Set<string>();
-  /** What each node last said as a master: whom it takes for fenced. */
+  /** Each node's latest quorum message. A master's message lists the nodes that it considers fenced. */
   private readonly judgements = new Map<NodeId, QuorumMessage>();
   private readonly said = new SaidAloud((node, bootId) => this.world.hosts.get(node)?.bootId === bootId);
   private readonly returns: Returns;
@@ -88,7 +92,7 @@ export class Checker {
     this.violations.push({ invariant, atUs: world.nowUs, message, world: sight });
   }
 
-  /** INV-1, whenever a host may have begun to answer for the address. */
+  /** Checks INV-1 whenever a host may have begun to answer for the cluster address. */
   noteAnswering(host: Host): void {
     if (!host.answers) return;
     this.world.lastHolder = host.id;
@@ -102,20 +106,24 @@ export class Checker {
     }
   }
 
-  /** A host lost its power: what it held is gone. */
+  /** Forgets the lease and the fencing verdicts of a host that has lost power. */
   noteGone(host: Host): void {
     this.leases.delete(host.id);
     this.judgements.delete(host.id);
   }
 
-  /** What it had said is forgotten, as by somebody who lost his state: who heard it must not go by it. */
+  /**
+   * The host's disk was restored from a snapshot. As with lost state, the host is no longer held to its earlier
+   * messages.
+   */
   noteSetBack(host: Host): void {
     this.said.forget(host.id);
   }
 
   /**
-   * It stands anew in a term that it gave up as a mere candidate: others take it back only after an election without it, so
-   * whoever had voted for it is in a later term. A term that it led stays over.
+   * A node that has lost its votes may stand again in a term that it released as a mere candidate. That is safe: the
+   * others readmit it only after an election without it, so every node that voted for it is in a later term. Terms in
+   * which it was master stay released.
    */
   noteVotesLost(host: Host): void {
     const released = this.released.get(host.id) ?? 0;
@@ -123,13 +131,16 @@ export class Checker {
     this.released.set(host.id, Math.max(0, ...led.map(([term]) => term)));
   }
 
-  /** A person vouches for it that nothing of the old cluster runs on. Its terms stay taken. */
+  /**
+   * The operator has reinitialised the node and guarantees that nothing of the old cluster is running. Old terms still
+   * may not be reused.
+   */
   noteMadeAnew(host: Host): void {
     this.said.forget(host.id);
     this.chosen = null;
   }
 
-  /** INV-5 and INV-6: what reaches the disk of the evaluator. */
+  /** Checks INV-5 and INV-6 when the evaluator's state reaches the disk. */
   noteEvaluatorSaved(host: Host, state: EvaluatorState): void {
     this.noteView(host, state.view, state.follows === host.id);
     if (state.amnesic || state.stored.term !== state.term || state.stored.term === 0) return;
@@ -141,14 +152,14 @@ export class Checker {
     }
     const { holders } = count;
     holders.add(host.id);
-    // Whose quorum counts is for the master of the term to say.
+    // The master of the term determines which sets of voters must form a quorum.
     if (state.follows === host.id) {
       count.electorates = [state.voters, ...state.jointWith];
       count.other = state.other;
     }
     const { other } = count;
     const everywhere = count.electorates.every((voters) => {
-      // Of two hosts one decides alone while the other is off.
+      // In a two-host cluster, one host may commit alone while the other is known to be off.
       const isPair = other?.is === "off" && voters.nodes.filter((node) => node.votes > 0).length === 2;
       const counts = (node: NodeId) => holders.has(node) || (isPair && other.node === node);
       let votes = 0;
@@ -159,7 +170,9 @@ export class Checker {
       this.noteChosen(state.stored);
   }
 
-  /** INV-6: what a ballot says is on the disk at the moment it is sent. INV-2 and INV-5: what it claims. */
+  /**
+   * Checks that a voter state is on disk by the time it is sent (INV-6), and that its claims are true (INV-2, INV-5).
+   */
   noteVoterState(host: Host, voterState: VoterState): void {
     const disk = host.disk.evaluator;
     if (disk === null) this.violate("INV-6", `node ${host.id} sent a ballot and has no state on its disk`);
@@ -194,7 +207,10 @@ export class Checker {
     if (voterState.committed !== null) this.noteCommitted(host, voterState.committed);
   }
 
-  /** To follow one whom others have elected binds no longer than a boot, and so does giving a mastership away. */
+  /**
+   * Whether the node follows a master that has already been elected. That, like releasing a mastership, only has to be
+   * remembered until the next reboot.
+   */
   private isWonByAnother(host: Host, { term, follows }: VoterState): boolean {
     return follows !== null && follows !== host.id && this.masters.get(term) === follows;
   }
@@ -206,8 +222,8 @@ export class Checker {
   }
 
   /**
-   * A late acknowledgement may show only afterwards that a lease ran on for a while: nobody ever said so, and it is from
-   * that end that a token counts.
+   * Extends the recorded end of an expired lease. A late acknowledgement can show in hindsight that the lease lasted
+   * longer than any grant stated, and the token after which it has lapsed counts from that later end.
    */
   noteLeaseEnd(host: Host, term: number | null, masterLeaseEndUs: number): void {
     const known = this.leases.get(host.id);
@@ -216,7 +232,10 @@ export class Checker {
     known.untilUs = Math.max(known.untilUs, host.clock.realUs(masterLeaseEndUs));
   }
 
-  /** INV-7: who is out has no lease. INV-2: one master lease at any instant; one that lapsed for a token, or was released, never comes back. */
+  /**
+   * Checks a grant. INV-7: a node that is out of the view has no lease. INV-2: there is at most one master lease at any
+   * instant, and a lease that was released or has lapsed for a token never returns.
+   */
   noteGrant(host: Host, grant: GrantMessage): void {
     const nowUs = this.world.nowUs;
     const disk = host.disk.evaluator;
@@ -230,7 +249,7 @@ export class Checker {
     const known = this.leases.get(host.id);
     const runs = grant.role === "master" && !grant.close && grant.masterLeaseEndUs > host.localUs();
     if (!runs) {
-      // A later life of the process knows of no lease that its predecessor had: it runs on, unless it is released.
+      // A restarted evaluator does not know its predecessor's lease, so that lease stays valid unless it is released.
       const isOwn = known?.life === voterLife(host);
       if (isOwn && known.untilUs > nowUs) known.untilUs = nowUs;
       return;
@@ -240,7 +259,8 @@ export class Checker {
     if (released >= grant.term)
       this.violate("INV-2", `node ${host.id} released term ${released} and is master of term ${grant.term}`);
     const life = voterLife(host);
-    // An acknowledgement that was held up shows only afterwards that a lease ran on: nobody ever said so.
+    // A delayed acknowledgement can show in hindsight that a lease never lapsed, so the check is skipped while delayed
+    // datagrams may arrive.
     const isTold = nowUs > this.world.network.heldUpUntilUs;
     if (known?.term === grant.term && isTold && isMasterAgain(host, grant, known))
       this.violate("INV-2", `the mastership of node ${host.id} in term ${grant.term} lapsed and came back`);
@@ -254,7 +274,9 @@ export class Checker {
     this.leases.set(host.id, { term: grant.term, life, untilUs, saidUs: known?.saidUs ?? nowUs });
   }
 
-  /** INV-3: whom a master with a lease takes for fenced has its gates shut, then and later. */
+  /**
+   * Checks INV-3: a node that a master with a valid lease considers fenced has its gates closed, and keeps them closed.
+   */
   noteQuorum(host: Host, message: QuorumMessage): void {
     this.judgements.set(host.id, message);
     if (message.committed !== null) this.noteCommitted(host, message.committed);
@@ -263,7 +285,7 @@ export class Checker {
       if (fence.verdict === "yes") this.checkFence(host, message, fence.node);
   }
 
-  /** INV-3, whenever the gates of a node's virtual machines open or stay open for longer. */
+  /** Checks INV-3 whenever the gates of a node's VMs are opened or renewed. */
   noteNodeGate(host: Host): void {
     for (const [node, message] of this.judgements) {
       const master = this.world.hosts.get(node);
@@ -273,13 +295,13 @@ export class Checker {
     }
   }
 
-  /** INV-1, when our own command to take the address away is given: gates close first. */
+  /** Checks INV-1 when the actuator removes the address: the gate must be closed first. */
   noteAddressOrderedAway({ id, kernel }: Host): void {
     if (kernel.guarded && kernel.hasAddress && kernel.remainingUs > 0)
       this.violate("INV-1", `node ${id} takes the address away behind an open gate`);
   }
 
-  /** INV-1, when our own command to take the address is given: nobody else has answered for it for long. */
+  /** Checks INV-1 when the actuator adds the address: no foreign computer may have been answering for it for long. */
   noteAddressOrdered({ id, kernel }: Host): void {
     const { foreignSinceUs, foreignUntilUs, nowUs, tokenUs } = this.world;
     const isForeign = nowUs < foreignUntilUs && nowUs - foreignSinceUs > FOREIGN_LONG * tokenUs;
@@ -287,20 +309,20 @@ export class Checker {
       this.violate("INV-1", `node ${id} takes an address that another machine answers for`);
   }
 
-  /** INV-6: a confirmed close is on the disk. */
+  /** Checks INV-6: a close that the actuator confirms has been written to the run directory. */
   noteReport(host: Host, report: ReportMessage): void {
     if (report.shutConfirmed === null) return;
     if (compareGrantNames(host.run.closed, report.shutConfirmed) < 0)
       this.violate("INV-6", `node ${host.id} confirmed a close that it has not written down`);
   }
 
-  /** INV-6: only what is durable is announced. */
+  /** Checks INV-6: a config revision is announced only after it is on disk. */
   noteAnnounced(host: Host, ref: ConfigRef): void {
     if (compareConfigRefs(host.disk.document.ref, ref) < 0)
       this.violate("INV-6", `node ${host.id} announces ${name(ref)}, which is not on its disk`);
   }
 
-  /** INV-5: one content per (term, version). */
+  /** Checks INV-5: each pair of term and version has exactly one content. */
   noteDocument(host: Host, { ref }: StoredDocument): void {
     this.once(this.documents, `${ref.term}/${ref.version}`, ref.digest, `document (on node ${host.id})`);
   }
@@ -346,7 +368,7 @@ export class Checker {
       this.chosen = { ref, atUs: this.world.nowUs };
   }
 
-  /** INV-5: what is called committed is on the disks of a quorum. */
+  /** Checks INV-5: a revision that a node reports as committed is on the disks of a quorum. */
   private noteCommitted(host: Host, ref: ConfigRef): void {
     if (ref.term > 0 && !this.chosenKeys.has(refKey(ref)))
       this.violate("INV-5", `node ${host.id} calls ${name(ref)} committed, which no quorum has stored`);
@@ -354,9 +376,9 @@ export class Checker {
 
   private checkFence(master: Host, message: QuorumMessage, node: NodeId): void {
     const host = this.world.hosts.get(node);
-    // A judgement counts as long as its lease: later nothing may be done on it.
+    // A fencing verdict is valid only during the master's lease, because nothing may act on it afterwards.
     if (host === undefined || !master.up || master.localUs() >= message.masterLeaseEndUs) return;
-    // Re-admitted by a later view, which it enters clean: what was judged under the earlier one is settled.
+    // A later view has readmitted the node after it cleaned up, so verdicts from the earlier view no longer apply.
     const view = host.disk.evaluator?.view;
     if (view !== undefined && compareViews(view, message.view) > 0) return;
     if (host.vm.open)
@@ -366,7 +388,10 @@ export class Checker {
       );
   }
 
-  /** Whether nobody has said it before. */
+  /**
+   * Records the content of `key` and reports a violation if it differs from an earlier one. Returns whether the key is
+   * new.
+   */
   private once(seen: Map<string, string>, key: string, content: string, what: string): boolean {
     const known = seen.get(key);
     if (known === undefined) seen.set(key, content);
@@ -375,16 +400,19 @@ export class Checker {
     return known === undefined;
   }
 
-  /** Something that may happen by what is promised, and is worth counting. */
+  /**
+   * Counts an occurrence of a known hole: a case that the protocol does not guarantee against, so it is no violation.
+   */
   noteHole(what: string): void {
     this.holes.set(what, (this.holes.get(what) ?? 0) + 1);
   }
 }
 
 /**
- * Whether the lease had lapsed for a token before this grant. A restarted evaluator learns from the voters what its
- * predecessor did not live to hear, so its lease counts from the predecessor's last ballot. A node that is a majority
- * by itself, or one of two hosts that have met, is missed by nobody: without its vote there is no other master.
+ * Whether the lease had lapsed for a token before this grant. A restarted evaluator learns from the voters about
+ * acknowledgements that its predecessor never received, so its lease counts from the predecessor's last voter state.
+ * Two cases are exempt because no other master can be elected without this node's vote: a node that is a majority by
+ * itself, and one of two hosts that have been in contact.
  */
 function isMasterAgain(host: Host, grant: GrantMessage, known: Lease): boolean {
   const tokenUs = host.tokensUs().longest;
@@ -395,7 +423,7 @@ function isMasterAgain(host: Host, grant: GrantMessage, known: Lease): boolean {
   return lapsedUs > tokenUs * (1 + CLOCK_RATE_ERROR + SAID_LATE) && isMissed;
 }
 
-/** Counts the lives of the process that votes here. */
+/** The incarnation of the process that votes on this host: the evaluator or the witness. */
 function voterLife(host: Host): number {
   return host.process("evaluator").life;
 }
@@ -417,7 +445,7 @@ function name(ref: ConfigRef): string {
   return `version ${ref.version} of term ${ref.term} (${ref.digest.slice(0, 8)})`;
 }
 
-/** One line of what a host looks like from outside. */
+/** Describes the externally visible state of a host in one line. */
 export function describeHost(host: Host): string {
   const { kernel, disk } = host;
   if (!host.up) return `node ${host.id}: off`;

@@ -1,10 +1,12 @@
 import { CLOCK_RATE_ERROR } from "@quorate/contracts";
 import type { Random } from "./random.ts";
 
-/** Half of rho to either side, a little less: the clocks of any two hosts then differ by at most rho. */
+/**
+ * Each clock deviates by slightly less than half of `CLOCK_RATE_ERROR` (rho), so any two clocks differ by at most rho.
+ */
 const RATE_SPREAD = (CLOCK_RATE_ERROR / 2) * 0.99;
 
-/** One host's CLOCK_MONOTONIC against real time. The rate is the host's for as long as it is up. */
+/** Maps real time to one host's CLOCK_MONOTONIC. The rate is constant within a boot. */
 export class HostClock {
   readonly rate: number;
   private offsetUs: number;
@@ -14,7 +16,10 @@ export class HostClock {
     this.offsetUs = offsetUs;
   }
 
-  /** The ends of what is allowed as often as anything between: that is where margins are too thin. */
+  /**
+   * Draws a random clock. The fastest and slowest allowed rates are the most likely, because they expose margins that
+   * are too thin.
+   */
   static drawn(random: Random, nowUs: number, localUs: number): HostClock {
     const side = random.pick([-1, -1, 1, 1, 0, random.next() * 2 - 1]);
     const rate = 1 + side * RATE_SPREAD;
@@ -25,17 +30,17 @@ export class HostClock {
     return Math.floor(nowUs * this.rate) + this.offsetUs;
   }
 
-  /** The first instant of real time at which the host reads `localUs` or later. */
+  /** The first instant of real time at which this clock reads `localUs` or later. */
   realUs(localUs: number): number {
     return Math.ceil((localUs - this.offsetUs) / this.rate);
   }
 
-  /** How long `durationUs` of the host's time takes. */
+  /** Converts a duration on this clock to real time. */
   realDurationUs(durationUs: number): number {
     return Math.ceil(durationUs / this.rate);
   }
 
-  /** The host was suspended for so long: its clock did not see it. */
+  /** Accounts for a suspension of the host, during which the clock does not advance. */
   standStill(durationUs: number): void {
     this.offsetUs -= Math.floor(durationUs * this.rate);
   }

@@ -7,18 +7,21 @@ import type { Random } from "./random.ts";
 const WRITE_LEAST_US = 500;
 const WRITE_MOST_US = 3000;
 
-/** What is durably in the state folder of a host: every file is replaced as a whole, with fsync, or not at all. */
+/** The durable contents of a host's state directory. Each file is replaced atomically, with fsync. */
 export class Disk {
-  /** Null: missing or corrupt; the evaluator starts as amnesic. */
+  /** Null if the file is missing or corrupt. The evaluator then starts as amnesic. */
   evaluator: EvaluatorState | null;
   incarnation: number | null = null;
   document: StoredDocument;
-  /** This host's inventory of machines, what it has of the others', and the lives of the process that keeps them. */
+  /**
+   * This host's VM records, its replicas of the other hosts' records, and the incarnation of the actuator that stores
+   * them.
+   */
   vmInventory: VmInventory = { records: [] };
   readonly vmReplica = new Map<NodeId, readonly VmRecord[]>();
   vmIncarnation = 0;
   isFull = false;
-  /** A write may take up to this much longer. */
+  /** The maximum extra duration of a write. */
   slowUpToUs = 0;
   private readonly random: Random;
 
@@ -38,10 +41,10 @@ export class Disk {
   }
 }
 
-/** The run directory: gone with a boot. */
+/** The contents of the run directory, which a reboot clears. */
 export class RunDirectory {
   closed: GrantName | null = null;
-  /** What the evaluator kept there while the disk refused. */
+  /** The state that the evaluator stored here because the disk refused writes. */
   evaluator: BootState | null = null;
   readonly files = new Map<FileName, FileState>();
 }

@@ -10,11 +10,11 @@ import {
 import type { DocumentTools, StoredDocument } from "@quorate/core-config";
 import type { ClusterSetup } from "./options.ts";
 
-/** The address that everything is about, and where it belongs. */
+/** The cluster address of every simulated cluster, and its network device. */
 export const CLUSTER_IP = { address: "10.0.0.100", family: 4, device: "vmbr0", prefixLength: 24 } as const;
 export const SERVICE_PORT = 1500;
 
-/** Machines are always under care here: the evaluator grants node leases as often as their gates need it. */
+/** VM management is always enabled, so that the evaluator renews node leases as often as VM gates need. */
 const MACHINES: VmsConfig = {
   hypervisor: "test:///default",
   migrationPort: 16_509,
@@ -37,8 +37,9 @@ const SERVICE_STOP_LIMIT_MS = 2_000;
 export type ListedNode = { id: NodeId; prio: number; votes: number };
 
 /**
- * A document in a grammar of our own, which is read in a moment: `totem TOKEN RINGS TRANSPORT [apart]`, `version N`,
- * `node ID PRIO VOTES`, `witness ID`, `two_node HEAD_START`, and while automation is off `disarmed UNTIL`.
+ * Writes a configuration in a small grammar that is much faster to parse than cluster.conf. Its lines are `totem TOKEN
+ * RINGS TRANSPORT [apart]`, `version N`, `node ID PRIO VOTES`, `witness ID`, `two_node HEAD_START` and, while
+ * automation is off, `disarmed UNTIL`.
  */
 export function documentText(version: number, setup: ClusterSetup, nodes: readonly ListedNode[]): string {
   const lines = nodes
@@ -68,7 +69,7 @@ function remembered<Value>(known: Map<string, Value>, text: string, make: (text:
   return value;
 }
 
-/** The configuration that a document means. Always the same object for the same text: never change it. */
+/** Parses a configuration text. The result is cached and shared, so it must not be modified. */
 export function configOf(text: string): ClusterConfig {
   return remembered(configs, text, parse);
 }
@@ -130,19 +131,19 @@ function digestOf(text: string): string {
   return remembered(digests, text, (each) => createHash("sha256").update(each).digest("hex"));
 }
 
-/** The same text with another line for one node; no line when `node` is null. */
+/** Returns the text with the line of one node replaced, or removed if `node` is null. */
 export function withNode(text: string, id: NodeId, node: ListedNode | null): string {
   const kept = text.split("\n").filter((line) => line !== "" && !line.startsWith(`node ${id} `));
   if (node !== null) kept.push(`node ${id} ${node.prio} ${node.votes}`);
   return [...kept, ""].join("\n");
 }
 
-/** The same text with another token. */
+/** Returns the text with a different token. */
 export function withToken(text: string, tokenMs: number): string {
   return text.replace(/^totem \d+/m, `totem ${tokenMs}`);
 }
 
-/** The same text with automation off until then, or on. */
+/** Returns the text with automation disarmed until the given time, or armed if `until` is null. */
 export function withDisarmed(text: string, until: string | null): string {
   const kept = text.split("\n").filter((line) => line !== "" && !line.startsWith("disarmed "));
   return [...kept, ...(until === null ? [] : [`disarmed ${until}`]), ""].join("\n");
@@ -169,13 +170,13 @@ export function refOf(term: number, text: string): ConfigRef {
   return { term, version: configOf(text).configVersion, digest: digestOf(text) };
 }
 
-/** What `quorate init` leaves. */
+/** The config revision that `quorate init` writes. */
 export function firstDocument(text: string): StoredDocument {
   const reason = { code: "INIT", message: "Written by `quorate init`." };
   return { ref: refOf(0, text), text, from: null, reason, stickinessDue: false };
 }
 
-/** Of at least one host. */
+/** The newest revision on the disks of these hosts. `hosts` must not be empty. */
 export function newestDocument(hosts: readonly { disk: { document: StoredDocument } }[]): StoredDocument {
   return hosts
     .map((host) => host.disk.document)

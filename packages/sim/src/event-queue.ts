@@ -1,6 +1,6 @@
 type Entry<Payload> = { atUs: number; order: number; payload: Payload };
 
-/** Events in order of time, and of arrival where times are equal. A binary heap. */
+/** A binary heap of events, ordered by time. Events with equal times keep their order of insertion. */
 export class EventQueue<Payload> {
   private readonly heap: Entry<Payload>[] = [];
   private orders = 0;
@@ -27,11 +27,11 @@ export class EventQueue<Payload> {
     return first;
   }
 
-  /** Puts `entry` where it belongs, from the top down. */
+  /** Sifts `entry` down from the root to its position. */
   private sink(entry: Entry<Payload>): void {
     const { heap } = this;
     let index = 0;
-    // Never past the end: one such read makes all of them slow.
+    // The loop never reads past the end of the array, because one such read makes V8 deoptimise all reads here.
     for (let child = 1; child < heap.length; child = index * 2 + 1) {
       let least = heap[child];
       if (least === undefined) break;

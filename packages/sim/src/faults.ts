@@ -15,7 +15,7 @@ const READERS = {
   incarnation: ["membership"],
 } as const;
 
-/** Does one action. False when it had nothing to strike, or would have left no majority. */
+/** Applies one action. Returns false if it had no target or would have left the cluster without a majority. */
 export function applyFault(world: World, action: FaultKind): boolean {
   switch (action.kind) {
     case "crash":
@@ -167,7 +167,10 @@ export function applyFault(world: World, action: FaultKind): boolean {
   }
 }
 
-/** Ends every fault: the network carries, every host that is on the list is up and every process runs. */
+/**
+ * Ends all faults: the network is repaired, every configured host is powered on, and every process is resumed or
+ * restarted.
+ */
 export function healFaults(world: World): void {
   world.network.healAll();
   world.foreignUntilUs = 0;
@@ -185,27 +188,27 @@ export function healFaults(world: World): void {
     host.wallStoppedAtUs = null;
     if (!host.kernel.carrier) setCarrier(world, host, true);
     if (!listed.includes(host.id)) continue;
-    // Also those of a host without power: what was to strike them must not do so after the end.
+    // This includes hosts that are off, so that their pending traps cannot fire after the fault phase.
     for (const process of host.processes) process.thaw();
     if (!host.up) {
       world.after(REBOOT_AT_HEAL_US, () => host.powerOn());
       continue;
     }
-    // A drained evaluator has stopped for good: its supervisor starts it anew.
+    // A drained evaluator never resumes its work, so it is killed and then restarted below.
     if (!world.operator.breakOffDrain(host) && host.evaluator.state?.leaving === true) host.evaluator.kill();
     for (const process of host.processes)
       if (!process.running) host.startLater(process.name, RESTART_AT_HEAL_US);
   }
 }
 
-/** Who is meant at this instant; null when there is none. */
+/** Resolves an id or a role to a node at this instant. Returns null if there is no such node. */
 export function nodeNow(world: World, word: NodeId | "master" | "slave"): Node | null {
   if (typeof word === "number") return world.hosts.get(word) ?? null;
   const holder = world.holders[0]?.id ?? world.lastHolder;
   return world.all.find(({ id, up }) => (word === "master" ? id === holder : up && id !== holder)) ?? null;
 }
 
-/** The same, but a reference stays with the first node that it meant. */
+/** Like `nodeNow`, but a reference stays bound to the node that it first resolved to. */
 function resolve(world: World, ref: NodeRef): Node | null {
   if (typeof ref === "number") return nodeNow(world, ref);
   const found = nodeNow(world, world.bindings.get(ref) ?? (ref.startsWith("master") ? "master" : "slave"));
@@ -213,7 +216,7 @@ function resolve(world: World, ref: NodeRef): Node | null {
   return found;
 }
 
-/** Says nothing of a cluster that has changed since the story was made. */
+/** Checks who holds the address and who is in its view. Nodes that no longer exist are ignored. */
 function expect(world: World, { holder, members }: Extract<FaultKind, { kind: "expect" }>): boolean {
   const wanted = resolve(world, holder);
   if (wanted === null) return false;
@@ -275,7 +278,7 @@ function lasting(world: World, { node, forUs }: Lasting, set: (host: Node, on: b
   });
 }
 
-/** Of one node, or of everybody (named 0). */
+/** Calls `act` with the id of the node, or with 0, which stands for all nodes, if `ref` is undefined. */
 function onPart(world: World, ref: NodeRef | undefined, act: (id: NodeId) => void): boolean {
   const id = ref === undefined ? 0 : (resolve(world, ref)?.id ?? null);
   if (id === null) return false;
@@ -344,7 +347,7 @@ function setCarrier(world: World, host: Node, carrier: boolean): void {
   host.actuator.told({ kind: "changed", what: "link", device: "vmbr0" });
 }
 
-/** Nothing of the host runs, its kernel included, and CLOCK_MONOTONIC does not see it. */
+/** Suspends the whole host, including its kernel. CLOCK_MONOTONIC does not advance meanwhile. */
 function suspend(world: World, host: Node, forUs: number): void {
   const { boot } = host;
   host.suspendedUntilUs = world.nowUs + forUs;
@@ -360,11 +363,12 @@ function suspend(world: World, host: Node, forUs: number): void {
 function loseState(world: World, action: Extract<FaultKind, { kind: "lose-state" }>): boolean {
   const host = resolve(world, action.node);
   if (host === null || !host.up) return false;
-  // Enough nodes must remember: at most one has lost its state at a time, and the others are a majority.
+  // The protocol assumes that enough nodes keep their state: at most one lacks it at a time, and the others are a
+  // majority.
   const isSpared =
     world.all.some((each) => lacksState(world, each)) ||
     !(hasMajority(world, host.id) || othersDecideAlone(world, host)) ||
-    // A witness has no copy of the configuration: one of two hosts may be the only one that has it.
+    // A witness does not replicate the configuration, so one of the two hosts may have the only copy.
     (world.cluster.witness !== undefined && host.witness === null);
   if (action.what !== "incarnation" && isSpared) return false;
   host.restart(READERS[action.what], action.downUs);
@@ -373,7 +377,10 @@ function loseState(world: World, action: Extract<FaultKind, { kind: "lose-state"
   return true;
 }
 
-/** Of two hosts one that has met the other, and has what that one has, goes on when that one forgets. */
+/**
+ * Whether the other of two hosts can continue when this one loses its state. It must have been in contact with this
+ * host and have a configuration that is at least as new.
+ */
 function othersDecideAlone(world: World, { id, disk }: Node): boolean {
   return world.all.some(
     (other) =>
@@ -383,7 +390,7 @@ function othersDecideAlone(world: World, { id, disk }: Node): boolean {
   );
 }
 
-/** A copy of what is on the disk now takes its place later, under a process that is started anew. */
+/** Takes a snapshot of the disk now. After `afterUs` it restores the snapshot and restarts the host's processes. */
 function setBack(world: World, host: Node, afterUs: number): void {
   const { evaluator, document, incarnation } = host.disk;
   world.after(afterUs, () => {
@@ -404,12 +411,12 @@ function lacksState(world: World, host: Node): boolean {
   );
 }
 
-/** Who could be asked for a change. */
+/** Returns a node that can accept a configuration change, or null if there is none. */
 export function anyUp(world: World, except?: Node): Node | null {
   return world.all.find((host) => host !== except && host.up && host.distributor.running) ?? null;
 }
 
-/** Everybody on the newest list. */
+/** The ids of all nodes in the newest configuration, including the witness. */
 function listedNodes(world: World): NodeId[] {
   const { nodes, witness } = configOf(newestDocument(world.all).text);
   return [...nodes.map((node) => node.id), ...(witness === undefined ? [] : [witness.id])];

@@ -22,19 +22,22 @@ const BUS_LEAST_US = 100;
 const BUS_MOST_US = 900;
 const BUS_RECONNECT_LEAST_US = 5_000;
 const BUS_RECONNECT_MOST_US = 120_000;
-/** Between the start of the machine and that of our processes. */
+/** The delay between a host's power-on and the start of Quorate's processes. */
 const BOOT_LEAST_US = 100_000;
 const BOOT_MOST_US = 700_000;
 const WALL_CLOCK_MS = 1_700_000_000_000;
 const STORAGE_LEAST_US = 200;
 const STORAGE_MOST_US = 3000;
-/** What a slow network or array may hold back: less than what a start waits. */
+/**
+ * The longest that a slow network or storage array delays a write. It is less than `storage_settle`, for which a VM
+ * start waits.
+ */
 const HELD_BACK_US = 450_000;
 
-/** What a host, and every process on it, has around it. */
+/** The parts of the world that a host and its processes use. */
 export type HostWorld = Timeline & {
   readonly cluster: ClusterSetup;
-  /** Every virtual machine; none in most worlds. */
+  /** The names of all VMs. Most runs have none. */
   readonly vmNames: readonly string[];
   readonly relocateAfterUs: number;
   readonly routes: Routes;
@@ -45,36 +48,44 @@ export type HostWorld = Timeline & {
   sent(message: object): void;
 };
 
-/** One host: a clock, a disk, kernels, a local bus, and processes as a kernel sees them. Which these are is in node.ts. */
+/**
+ * One simulated host: a clock, a disk, a kernel, a local bus and processes. node.ts supplies the concrete processes.
+ */
 export abstract class Host {
   readonly id: NodeId;
   readonly world: HostWorld;
   readonly disk: Disk;
-  /** What the operator put there when the node was set up: a node without its register falls back to that. */
+  /** The configuration that the node was set up with. A node that loses its config store falls back to it. */
   readonly firstText: string;
   readonly bus: LocalBus;
   clock: HostClock;
   kernel: Kernel;
   run = new RunDirectory();
   vm: NodeGates;
-  /** Null in a world without machines. */
+  /** Null in a run without VMs. */
   vmKernel: VmKernel | null;
-  /** When this boot began, by its own clock. */
+  /** When this boot began, on the host's own clock. */
   bootedLocalUs = 0;
-  /** The shared storage cannot be reached from here. `refuses`: only by new connections. */
+  /**
+   * How shared storage is unreachable from this host: `silent` stops all traffic, `refuses` rejects only new
+   * connections.
+   */
   storageGone: "silent" | "refuses" | null = null;
   up = false;
   boot = 0;
-  /** The announcer listens for others' claims. */
+  /** Whether the announcer is listening for other hosts' claims to the cluster address. */
   watching = false;
   serviceBroken = false;
-  /** The managed service takes this much longer to answer. */
+  /** Extra time that the managed service needs after its start before it answers. */
   serviceSlowUs = 0;
   unwell: { ailment: Ailment; fromUs: number; untilUs: number } | null = null;
-  /** What CLOCK_MONOTONIC did not see of this boot. */
+  /** The total time that this boot was suspended, which CLOCK_MONOTONIC does not count. */
   suspendedForUs = 0;
   suspendedUntilUs = LONG_AGO_US;
-  /** Until then a process that judges others stood still, or will. */
+  /**
+   * The end of the latest stall of membership or the evaluator, the two processes that detect failed peers. It may be
+   * in the future.
+   */
   stillUntilUs = LONG_AGO_US;
   wallStepMs = 0;
   wallStoppedAtUs: number | null = null;
@@ -103,20 +114,20 @@ export abstract class Host {
     });
   }
 
-  /** Names this boot; on the witness's machine, this life of the witness. */
+  /** Identifies this boot. On the witness's computer it identifies the current incarnation of the witness. */
   abstract get bootId(): string;
   abstract get processes(): readonly Process[];
-  /** The one that does this one's work: on the witness's machine always the witness. */
+  /** Returns the process of that name. On the witness's computer every name refers to the witness. */
   abstract process(name: ProcessName): Process;
   protected abstract readonly subscribers: Subscribers;
-  /** The process has found the bus again. */
+  /** Called when a process has connected or reconnected to the local bus. */
   protected abstract reconnected(process: ProcessName): void;
 
   nowUs(): number {
     return this.world.nowUs;
   }
 
-  /** The shortest and the longest token that this host goes by: two while a change of it is in flight. */
+  /** The shortest and the longest token that this host uses. They differ while a change of the token is in progress. */
   tokensUs(): { shortest: number; longest: number } {
     const state = this.disk.evaluator;
     const all = state === null ? [] : [state.voters, ...state.jointWith].map(({ tokenMs }) => tokenMs * 1000);
@@ -124,7 +135,7 @@ export abstract class Host {
     return { shortest: Math.min(tokenUs, ...all), longest: Math.max(tokenUs, ...all) };
   }
 
-  /** CLOCK_MONOTONIC. */
+  /** The host's CLOCK_MONOTONIC. */
   localUs(): number {
     return this.clock.localUs(Math.max(this.world.nowUs, 0));
   }
@@ -133,36 +144,39 @@ export abstract class Host {
     return WALL_CLOCK_MS + Math.floor((this.wallStoppedAtUs ?? this.world.nowUs) / 1000) + this.wallStepMs;
   }
 
-  /** How long a write takes that begins now. */
+  /** The duration of a disk write that begins now. */
   writeCostUs(): number {
     const hangsUs = this.unwell?.ailment === "DISK_SLOW" ? this.unwell.untilUs - this.world.nowUs : 0;
     return this.disk.writeCostUs() + Math.max(0, hangsUs);
   }
 
-  /** Whether automation is off by this host's own wall clock. */
+  /** Whether automation is disarmed, according to this host's wall clock. */
   isDisarmed(until: string | null): boolean {
     return until !== null && Date.parse(until) > this.wallClockMs();
   }
 
-  /** What a new life of the evaluator would start on; null: it has lost its state. */
+  /** The state that a restarted evaluator would load, or null if the state is lost. */
   get remembered(): EvaluatorState | null {
     const { evaluator } = this.disk;
     return evaluator === null ? null : withBootState(evaluator, this.run.evaluator, this.bootId);
   }
 
-  /** The kernel answers for the address now. */
+  /** Whether the kernel answers for the cluster address at this instant. */
   get answers(): boolean {
     return this.up && this.world.nowUs >= this.suspendedUntilUs && this.kernel.answers;
   }
 
-  /** The machine runs here, and the network reaches it. */
+  /** Whether the VM runs on this host with its network gate open. */
   serves(vm: string): boolean {
     return (
       this.up && this.vmKernel?.copies.get(vm)?.state === "running" && this.vmKernel.isOpen(vm, "network")
     );
   }
 
-  /** A stream of its own for each part, so that what one draws leaves the others alone. */
+  /**
+   * Returns the random stream of one component. Streams are separate, so that extra draws in one do not change the
+   * others.
+   */
   random(part: string): Random {
     let random = this.streams.get(part);
     if (random === undefined) {
@@ -186,7 +200,7 @@ export abstract class Host {
     };
   }
 
-  /** Switched on: another boot id, a clock that begins anew, nothing in the kernel. */
+  /** Boots the host with a new boot id, a new monotonic clock and an empty kernel. */
   powerOn(): void {
     if (this.up) return;
     this.up = true;
@@ -215,12 +229,15 @@ export abstract class Host {
     this.world.checker.noteGone(this);
   }
 
-  /** The supervisor starts a process that is not there; not before the host itself runs. */
+  /**
+   * Starts a process after a delay, as the supervisor would. Nothing happens if the process is running by then or the
+   * host has lost power.
+   */
   startLater(name: ProcessName, afterUs: number): void {
     this.inThisBoot(afterUs, () => this.process(name).start());
   }
 
-  /** SIGKILL for each of them; the supervisor starts them again. */
+  /** Kills the processes with SIGKILL. The supervisor restarts them after `downUs`. */
   restart(names: readonly ProcessName[], downUs: number): void {
     for (const name of names) {
       this.process(name).kill();
@@ -228,13 +245,13 @@ export abstract class Host {
     }
   }
 
-  /** The state folder loses a file; the register goes back to the first document. */
+  /** Deletes a file from the state directory. The config store (`register`) reverts to the first revision instead. */
   lose(what: "evaluator" | "register" | "incarnation"): void {
     if (what === "register") this.disk.document = firstDocument(this.firstText);
     else this.disk[what] = null;
   }
 
-  /** So much later, unless the host has lost its power meanwhile. */
+  /** Runs `act` after a delay, unless the host has lost power in the meantime. */
   inThisBoot(afterUs: number, act: () => void): void {
     const { boot } = this;
     this.world.after(afterUs, () => {
@@ -242,7 +259,7 @@ export abstract class Host {
     });
   }
 
-  /** How long until the kernel carries a command out. */
+  /** The delay before the kernel executes a command. */
   commandUs(): number {
     const random = this.random("kernel");
     const slowUs = this.kernelSlowUpToUs > 0 ? random.between(0, this.kernelSlowUpToUs) : 0;
@@ -253,10 +270,11 @@ export abstract class Host {
     this.world.tell(() => `node ${this.id} ${process} ${reason.code}: ${reason.message}`);
   }
 
-  /** Bytes leave a host while the gate is open; the network and the array may hold them back for a while. */
+  /** Sends a VM's queued writes if its storage gate is open. The network and the array may delay them. */
   flushSockets(kernel: VmKernel, vm: string): void {
     const { world } = this;
-    // Bytes wait in the sockets, and leave when the way is back, unless those are gone by then.
+    // While storage is unreachable the writes stay in the sockets. They leave when it returns, unless the sockets were
+    // reset.
     if (this.storageGone === "silent") return;
     const random = this.random("storage way");
     for (const lineage of kernel.flush(vm)) {
@@ -289,7 +307,7 @@ export abstract class Host {
       tickUs: () => random.between(0, 10_000),
       opened: (vm) => {
         this.world.vmChecker?.noteOpened(this, vm);
-        // What waits in a socket goes out with the next attempt.
+        // Writes that are queued in a socket leave with the next retransmission.
         this.world.after(random.between(0, 5_000), () => {
           if (this.boot === boot && this.up) this.flushSockets(kernel, vm);
         });
@@ -306,7 +324,7 @@ export abstract class Host {
     return usualUs + this.heldUpUs(lateUs + slowUs);
   }
 
-  /** What a fault holds up goes on when the faults end. */
+  /** Caps a delay caused by a fault, so that it ends with the fault phase. */
   private heldUpUs(forUs: number): number {
     return Math.min(forUs, Math.max(0, this.world.faultsEndUs - this.nowUs()));
   }

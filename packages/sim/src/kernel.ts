@@ -2,27 +2,28 @@ import { KERNEL_TICK_US } from "@quorate/contracts";
 import type { FilterAnswer, FilterReading, GateVip, KernelFilter, NewPermit } from "@quorate/host";
 import { CLUSTER_IP } from "./documents.ts";
 
-/** What the kernel needs of its host and world. */
+/** What the kernel needs from its host. */
 export type KernelSurroundings = {
-  /** The host's own clock: kernel timeouts run by it. */
+  /** The host's own clock, on which kernel timeouts run. */
   localUs(): number;
-  /** How late an element is noticed to be over: up to a tick. */
+  /** The delay before the kernel notices that an nftables element has expired, up to one tick. */
   tickUs(): number;
-  /** Something that decides who answers for the address has changed. */
+  /** Called after a change that may affect whether the host answers for the cluster address. */
   changed(): void;
 };
 
 const SECOND_US = 1_000_000;
 
 /**
- * One host's kernel as far as the address is concerned: the tables with their timeouts, the address, the carrier,
- * and the managed service's process. It runs on whatever our processes do; a boot makes a new one.
+ * The parts of a host's kernel that concern the cluster address: the nftables tables with their timeouts, the address,
+ * the carrier and the managed service's process. It keeps running whatever happens to Quorate's processes. Each boot
+ * creates a new one.
  */
 export class Kernel {
   carrier = true;
   service: "stopped" | "running" | "failed" = "stopped";
   serviceStartedLocalUs = 0;
-  /** Since when it answers without a filter because somebody flushed it; null while guarded or without address. */
+  /** The addresses that the loaded tables guard, or null if no tables are loaded. */
   private held: readonly string[] | null = null;
   private flushed = false;
   private readonly permits = new Map<number, number>();
@@ -34,7 +35,7 @@ export class Kernel {
     this.around = around;
   }
 
-  /** Whether frames from and to the address pass: without tables everything does. */
+  /** Whether frames from and to the address pass. Without tables, all frames pass. */
   get passes(): boolean {
     return this.held === null || this.remainingUs > 0;
   }
@@ -43,7 +44,7 @@ export class Kernel {
     return this.held !== null;
   }
 
-  /** The tables are away because somebody flushed them, not because they were never loaded. */
+  /** Whether the tables are missing because they were flushed, as opposed to never loaded. */
   get wasFlushed(): boolean {
     return this.flushed;
   }
@@ -66,7 +67,7 @@ export class Kernel {
 
   putAddress(validSeconds: number): boolean {
     const isNew = !this.hasAddress;
-    // Whole seconds, cleaned up up to a second late.
+    // Address lifetimes are whole seconds, and the kernel removes an expired address up to a second late.
     this.addressUntilUs = this.around.localUs() + (validSeconds + 1) * SECOND_US;
     this.around.changed();
     return isNew;
@@ -137,7 +138,7 @@ export class Kernel {
     return (this.permits.get(number) ?? Number.NEGATIVE_INFINITY) > this.around.localUs();
   }
 
-  /** Jiffies: an element lives for its time, and up to a tick longer. */
+  /** Timeouts count in jiffies, so an element expires up to one tick late. */
   private untilUs(timeoutMs: number): number {
     return this.around.localUs() + timeoutMs * 1000 + Math.min(this.around.tickUs(), KERNEL_TICK_US);
   }
@@ -145,13 +146,16 @@ export class Kernel {
 
 const NO_ENTRY: FilterAnswer = { kind: "no-entry", message: "No such file or directory" };
 
-/** How commands reach a kernel and answers come back; each of them may take its time. */
+/** Carries commands to a kernel and their results back. Both directions take time. */
 export type CommandLine = {
-  /** Carried out later, also when whoever gave the command is dead by then; the answer is for the living only. */
+  /**
+   * The command executes later, even if the calling process has died by then. Only a caller that is still alive gets
+   * the result.
+   */
   give<Answer>(name: string, carryOut: () => Answer, answered: (answer: Answer) => void): void;
 };
 
-/** The transactions of the real gate on a simulated kernel. One per life of an actuator. */
+/** Runs the real gate's transactions against a simulated kernel. Each incarnation of the actuator has its own. */
 export class SimulatedFilter implements KernelFilter {
   readonly toolStarts = 1;
   private vips: readonly GateVip[] = [];

@@ -11,7 +11,7 @@ import type {
 import type { ProcessName } from "./schedule.ts";
 import type { Time } from "./timeline.ts";
 
-/** The local topics and what they carry. */
+/** The message type of each local topic. */
 type LocalMessages = {
   ballot: VoterStateMessage;
   heard: HeardMessage;
@@ -24,35 +24,35 @@ type LocalMessages = {
 };
 type Topic = keyof LocalMessages;
 
-/** Who takes what off the bus. */
+/** For each topic, the subscribing processes and their handlers. */
 export type Subscribers = {
   [Name in Topic]: [to: ProcessName, take: (message: LocalMessages[Name]) => void][];
 };
 
 export type BusSurroundings = {
-  /** How long one message takes from one process to another. */
+  /** The latency of one message between two processes. */
   delayUs(): number;
-  /** How long a client takes to find a server that is back. */
+  /** The time that a client needs to connect once the server is up. */
   reconnectUs(): number;
   subscribers(): Subscribers;
   reconnected(process: ProcessName): void;
-  /** Every message, as it leaves. */
+  /** Called for every message when it is sent. */
   sent(message: object): void;
-  /** The server went or came. */
+  /** Called when the server stops or starts. */
   changed(): void;
 };
 
 /**
- * One host's nats-server: what one process says to another comes in order, later, or never. Messages are shared,
- * never copied: nobody may change one.
+ * One host's nats-server. Messages from one process to another may be delayed or lost, but are never reordered.
+ * Receivers share the message object, so none may modify it.
  */
 export class LocalBus {
   private up = true;
-  /** Counts the server's lives. */
+  /** Counts the server's restarts. */
   private life = 0;
   private readonly joined = new Set<ProcessName>();
   private readonly connected = new Map<ProcessName, number>();
-  /** When the newest message arrives, by receiver and sender. */
+  /** The arrival time of the newest message, by receiver and sender. */
   private readonly lastUs = new Map<ProcessName, Map<ProcessName, number>>();
   private readonly time: Time;
   private readonly around: BusSurroundings;
@@ -66,7 +66,7 @@ export class LocalBus {
     return this.up;
   }
 
-  /** A process has begun: it connects when it can. */
+  /** Registers a process that has started. It connects as soon as the server is up. */
   join(process: ProcessName): void {
     this.joined.add(process);
     this.connected.delete(process);
@@ -93,7 +93,10 @@ export class LocalBus {
     }
   }
 
-  /** When everything that is under way to `to` has been handed in; null when the server cannot say. */
+  /**
+   * Calls `answer(true)` once all messages in flight to `to` have been delivered, or `answer(false)` if the connection
+   * is down.
+   */
   barrier(to: ProcessName, answer: (reached: boolean) => void): void {
     const nowUs = this.time.nowUs;
     if (!this.isConnected(to)) return this.time.at(nowUs, () => answer(false));
@@ -103,7 +106,7 @@ export class LocalBus {
     this.time.at(reachedUs, () => answer(this.life === life && this.isConnected(to)));
   }
 
-  /** The server dies and is started again after `downUs`. */
+  /** Kills the server and restarts it after `downUs`. */
   lose(downUs: number): void {
     this.life += 1;
     this.up = false;

@@ -1,15 +1,17 @@
 import type { NodeId } from "@quorate/contracts";
 
 /**
- * Beside each host, on the same side of every split, a router that never forgets: it sends what is for the address to
- * whoever it heard announce it last.
+ * Models one router next to each host, on the host's side of any partition. Its ARP entry never expires, so it sends
+ * traffic for the cluster address to the last announcer that it heard.
  */
 export class Neighbours {
   private readonly known = new Map<NodeId, NodeId | "stranger">();
-  /** Those that were out of reach of an announcement since. */
+  /** The routers that missed an announcement and have heard none since. */
   private readonly missed = new Set<NodeId>();
 
-  /** Answers with those that had missed something and know better now. */
+  /**
+   * Delivers an announcement. Returns the routers that had missed an earlier one and have now corrected their entry.
+   */
   told(from: NodeId | "stranger", all: Iterable<NodeId>, isReached: (beside: NodeId) => boolean): NodeId[] {
     const corrected: NodeId[] = [];
     for (const beside of all) {
@@ -24,7 +26,7 @@ export class Neighbours {
     return corrected;
   }
 
-  /** Those that do not find the address at `holder`. */
+  /** The routers whose entry does not point to `holder`. */
   astray(holder: NodeId): NodeId[] {
     const astray: NodeId[] = [];
     for (const [beside, at] of this.known) if (at !== holder) astray.push(beside);

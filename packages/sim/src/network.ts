@@ -8,13 +8,13 @@ import { LONG_AGO_US, type Time } from "./timeline.ts";
 const RECORDED = 128;
 const DELAY_LEAST_US = 100;
 const DELAY_MOST_US = 700;
-/** More than any ring's number, the witness's included. */
+/** Greater than every ring number, including the witness's. */
 const RINGS = WITNESS_RING + 1;
 
-/** Null: a probe on the network of the address. */
+/** `heartbeat` is null for a probe on the network of the cluster address. */
 export type Datagram = { envelope: Envelope; heartbeat: Heartbeat | null };
 
-/** A host as the network sees it. */
+/** The parts of a host that the network uses. */
 type Station = {
   readonly id: NodeId;
   readonly up: boolean;
@@ -28,19 +28,22 @@ export type NetworkSurroundings = {
   tokenUs: number;
   noiseSeed: number;
   changed(): void;
-  /** Every datagram, as it leaves. */
+  /** Called for every datagram when it is sent. */
   sent(datagram: Datagram): void;
 };
 
-/** A datagram that takes longer than this, in tokens, was held up. */
+/** A datagram that takes longer than this many tokens counts as delayed. */
 const HELD_UP = 0.3;
 
-/** Heartbeats' way: per direction and ring, datagrams come late, twice, in another order, again, or never. */
+/**
+ * The UDP network for heartbeats. On each ring and in each direction, datagrams may be delayed, duplicated, reordered,
+ * replayed or lost.
+ */
 export class Network {
-  /** Added loss and delay by node; 0 is everybody's. */
+  /** Extra loss and delay by node. The entry for 0 applies to all nodes. */
   readonly lossBy = new Map<NodeId, number>();
   readonly delayBy = new Map<NodeId, number>();
-  /** Until then datagrams may arrive that were held up on their way. */
+  /** Delayed datagrams may arrive until this time. */
   heldUpUntilUs = LONG_AGO_US;
   private readonly cuts = new Map<number, number>();
   private readonly links = new Map<number, Random>();
@@ -53,7 +56,7 @@ export class Network {
     this.around = around;
   }
 
-  /** Cuts add up; each has to be taken back. */
+  /** Adds or removes a cut. Cuts are counted, so a link works again only when all of them have been removed. */
   cut(from: NodeId, to: NodeId, ring: number, by: 1 | -1): void {
     const key = linkKey(from, to, ring);
     const count = (this.cuts.get(key) ?? 0) + by;
@@ -75,18 +78,18 @@ export class Network {
     return !this.cuts.has(linkKey(from, to, ring)) && plugged(from) && plugged(to);
   }
 
-  /** In both directions. */
+  /** Whether the link works in both directions. */
   joins(left: NodeId, right: NodeId, ring: number): boolean {
     return this.carries(left, right, ring) && this.carries(right, left, ring);
   }
 
-  /** Whether what arrives was sent just before. */
+  /** Whether every datagram that arrives was sent just before, because no delay, duplication or replay is active. */
   get isPrompt(): boolean {
     const { late, duplicate, replay } = this.around.noise();
     return late + duplicate + replay === 0 && this.delayBy.values().every((delayUs) => delayUs === 0);
   }
 
-  /** Whether something that needs both directions gets through on any ring. */
+  /** Whether any ring works in both directions, as a TCP connection needs. */
   connects(left: NodeId, right: NodeId, { rings, addressApart, witness }: ClusterSetup): boolean {
     if (left === witness || right === witness) return this.joins(left, right, WITNESS_RING);
     for (let ring = addressApart === true ? 1 : 0; ring < rings; ring += 1)
@@ -108,14 +111,14 @@ export class Network {
     if (replay > 0 && this.sender(from).replay.chance(replay)) this.replay(from, 1);
   }
 
-  /** To some: on the network of the address, or between the witness and the hosts. */
+  /** Sends to the given nodes only. Probes and the heartbeats between the witness and the hosts use this. */
   sendTo(from: NodeId, datagram: Datagram, to: readonly NodeId[]): void {
     this.around.sent(datagram);
     for (const host of this.around.hosts.values())
       if (to.includes(host.id)) this.carry(from, host, datagram, true);
   }
 
-  /** Datagrams that were sent once come again. */
+  /** Sends `count` of the node's recorded datagrams again. */
   replay(from: NodeId, count: number): void {
     const { recorded, replay: random } = this.sender(from);
     for (let index = 0; index < count && recorded.length > 0; index += 1) {
@@ -131,7 +134,8 @@ export class Network {
     const random = this.link(from, to.id, ring);
     const { loss, late, duplicate } = this.around.noise();
     const lossRate = (losesOwn ? loss + this.lossOf(from) : 0) + (this.lossBy.get(to.id) ?? 0);
-    // As many draws whatever happens, so that one fault less leaves the rest of the noise alone.
+    // All four values are always drawn, so that removing a fault from the schedule does not change the rest of the
+    // noise.
     const isLost = random.chance(lossRate);
     const isLate = random.chance(late);
     const isDoubled = random.chance(duplicate);
@@ -184,13 +188,13 @@ export class Network {
 
   private record(from: NodeId, datagram: Datagram): void {
     const { recorded, record } = this.sender(from);
-    // The newest replace random older ones, so that some stay for long.
+    // A new datagram replaces a random one, so that some old ones stay available for a long time.
     if (recorded.length < RECORDED) recorded.push(datagram);
     else recorded[record.between(0, RECORDED - 1)] = datagram;
   }
 }
 
-/** Of one host: its streams of chance, and some of what it has sent. */
+/** One host's random streams, and a sample of the datagrams that it has sent. */
 type Sender = { out: Random; replay: Random; record: Random; recorded: Datagram[] };
 
 function linkKey(from: NodeId, to: NodeId, ring: number): number {

@@ -1,7 +1,7 @@
 import type { GrantMessage } from "@quorate/contracts";
 import { staleUsOf } from "@quorate/contracts";
 
-/** The host's clocks, and whether its kernel runs. */
+/** The host's clocks, and whether its kernel is running. */
 type GatedHost = {
   readonly up: boolean;
   readonly suspendedUntilUs: number;
@@ -10,15 +10,16 @@ type GatedHost = {
 };
 
 /**
- * The gates of virtual machines as far as a node lease decides them: what one grant opens the kernel shuts by
- * itself when the lease ends, whatever our processes do. Machines themselves are in vm-actor.ts and vm-kernel.ts.
+ * Models the VM gates of a host as one gate that follows the node lease. A grant opens it, and the kernel closes it
+ * when the lease ends, whatever Quorate's processes do. The VMs and their individual gates are simulated separately
+ * (`VmActor`, `VmKernel`).
  */
 export class NodeGates {
-  /** The host's own clock. */
+  /** On the host's own clock. */
   openUntilUs = Number.NEGATIVE_INFINITY;
-  /** The longest lease that was ever given to this boot: what is under way may open until then. */
+  /** The latest lease end granted in this boot. A renewal that is in flight may open a gate until then. */
   grantedUntilUs = Number.NEGATIVE_INFINITY;
-  /** Since when, in real time, the lease runs without a break, and which term the evaluator had then. */
+  /** The real time since which the lease has run without a gap, and the evaluator's term at that time. */
   openedAtUs = Number.NEGATIVE_INFINITY;
   openedInTerm = 0;
   private newest: { term: number; generation: number; stampUs: number } | null = null;
@@ -30,18 +31,21 @@ export class NodeGates {
 
   get open(): boolean {
     const { host } = this;
-    // A kernel that stands still lets nothing through.
+    // A suspended kernel passes no traffic.
     return host.up && host.nowUs() >= host.suspendedUntilUs && host.localUs() < this.openUntilUs;
   }
 
-  /** A new life of the actuator: the names of grants are remembered by a process, what is open by the kernel. */
+  /**
+   * Called when the actuator restarts. The process forgets which grant was the newest, while the kernel keeps the gates
+   * open.
+   */
   forgetNames(): void {
     this.newest = null;
   }
 
   /**
-   * The actuator, which runs on this token, takes a grant: too old ones, replayed ones and those of an earlier name open
-   * nothing. Whether the gates are open, or stay open for longer.
+   * Applies a grant as the actuator would, with `tokenUs` as its token. Stale, replayed and superseded grants are
+   * ignored. Returns whether the gates were opened or renewed.
    */
   onGrant(grant: GrantMessage, tokenUs: number): boolean {
     const { host, newest } = this;

@@ -20,13 +20,13 @@ type NodeWorld = HostWorld &
     readonly vmChecker: VmChecker | null;
   };
 
-/** A host on which Quorate is installed: the four processes, or the witness. */
+/** A host with Quorate installed. It runs either the four services or the witness. */
 export class Node extends Host {
   readonly membership: MembershipProcess;
   readonly evaluator: EvaluatorProcess;
   readonly actuator: ActuatorProcess;
   readonly distributor: DistributorProcess;
-  /** On the witness's machine it runs in the place of the four, which are never started there. */
+  /** Set on the witness's computer only. There it replaces the four services, which are never started. */
   readonly witness: WitnessProcess | null;
   private readonly bootIds: string[] = [];
   protected readonly subscribers: Subscribers = {
@@ -46,7 +46,7 @@ export class Node extends Host {
     ],
   };
 
-  /** As `quorate init` leaves it, with this text. */
+  /** Creates a node in the state that `quorate init` leaves, with `text` as its configuration. */
   constructor(world: NodeWorld, id: NodeId, text: string) {
     super(world, id, firstDocument(text));
     const { checker, network } = world;

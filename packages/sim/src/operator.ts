@@ -6,7 +6,7 @@ import type { Timeline } from "./timeline.ts";
 const AGAIN_US = 500_000;
 const GIVE_UP_US = 10_000_000;
 const LOOK_US = 20_000;
-/** For its machines to leave a host that is stopped, and how often it is asked. */
+/** How long a stopping host waits for its VMs to leave, and how often it polls them. */
 const LEAVE_US = 12_000_000;
 const ASK_US = 250_000;
 
@@ -15,7 +15,7 @@ type OperatedWorld = Timeline & {
   addHost(id: NodeId, text: string): Node;
 };
 
-/** People at the command line: they ask some node, look at the answer, and try again. */
+/** Simulates an administrator at the command line, who sends a request to a node, reads the reply and retries. */
 export class Operator {
   private readonly world: OperatedWorld;
   private readonly draining = new Set<Node>();
@@ -24,7 +24,7 @@ export class Operator {
     this.world = world;
   }
 
-  /** `quorate move`: asked of every node, only the master takes it. */
+  /** Simulates `quorate move`. The request goes to every node, and only the master accepts it. */
   move(target: NodeId): void {
     for (const host of this.world.hosts.values())
       host.evaluator.order({ kind: "move", target }, (refusal) =>
@@ -32,7 +32,10 @@ export class Operator {
       );
   }
 
-  /** A clean stop, as the supervisor does it: machines off, drain, take down, goodbye; started again after `downUs`. */
+  /**
+   * Stops a host cleanly, as the supervisor does: it evacuates the VMs, drains the evaluator, takes the actuator down
+   * and sends the goodbye heartbeats. The processes restart after `downUs`.
+   */
   drain(host: Node, { downUs, keepsVms = false }: { downUs: number; keepsVms?: boolean }): void {
     const { world } = this;
     const { boot } = host;
@@ -78,14 +81,17 @@ export class Operator {
     else evacuate();
   }
 
-  /** A stop under way is given up, and what it had told to end is killed; whether there was one. */
+  /** Aborts a drain in progress and kills the host's processes. Returns whether there was one. */
   breakOffDrain(host: Node): boolean {
     if (!this.draining.delete(host)) return false;
     for (const process of host.processes) process.kill();
     return true;
   }
 
-  /** Asks `via` for a change of the document it has; tried again until it is made or ten seconds have passed. */
+  /**
+   * Asks `via` to change its current configuration, and retries until the change is committed or ten seconds have
+   * passed.
+   */
   change(via: Node, edit: (text: string) => string | null, made: () => void = () => {}): void {
     const { world } = this;
     const untilUs = world.nowUs + GIVE_UP_US;
@@ -95,7 +101,8 @@ export class Operator {
       const text = asked === undefined ? null : edit(asked.text);
       if (asked === undefined) return world.after(AGAIN_US, attempt);
       if (text === null) return;
-      // Made before, by an answer that was lost; that it is stored there does not mean that it will stay.
+      // An earlier attempt may have succeeded and its reply been lost. The change counts only once it is committed, not
+      // when it is stored.
       const committed = via.evaluator.state?.committed ?? null;
       if (text === asked.text && committed !== null && compareConfigRefs(committed, asked.ref) === 0)
         return made();
@@ -124,7 +131,9 @@ export class Operator {
     });
   }
 
-  /** The list first; then the host is initialised with a document that names it, and switched on. */
+  /**
+   * Adds the node to the configuration. Then it initialises the host with a revision that lists it, and powers it on.
+   */
   addNode(via: Node, id: NodeId, prio: number): void {
     const { world } = this;
     this.change(

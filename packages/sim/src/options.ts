@@ -1,43 +1,46 @@
 import type { NodeId, StepRecorder } from "@quorate/contracts";
 import type { FaultAction, Schedule } from "./schedule.ts";
 
-/** What a cluster is made of. Nodes beyond the list may be added by the schedule. */
+/** The initial cluster. The schedule may add further nodes. */
 export type ClusterSetup = {
   tokenMs: number;
   nodes: readonly { id: NodeId; prio: number; votes: number }[];
   rings: number;
-  /** A vote without a host. */
+  /** The id of the witness, which has a vote but is not a host. */
   witness?: NodeId;
-  /** Of two hosts with power devices: how long the second to act holds back, in milliseconds. */
+  /** For two hosts with power devices: how long the second host waits before it fences the first. */
   headStartMs?: number;
-  /** No ring runs over the interface of the address: network 0 is its own, and rings begin with 1. */
+  /**
+   * No ring uses the interface of the cluster address. Network 0 carries only the address, and rings are numbered from
+   * 1.
+   */
   addressApart?: boolean;
-  /** `udp` is multicast: one loss may hit every receiver. */
+  /** `udp` is multicast, where one lost datagram may be lost for every receiver. */
   transport: "udp" | "udpu";
 };
 
-/** What a run costs grows with their square, and more. */
+/** The cost of a run grows faster than the square of the number of nodes. */
 export const MOST_NODES = 64;
 
-/** Gives the recorder of one life of a core; what the core is called is its process's affair. */
+/** Returns the step recorder for one incarnation of a core. Each process chooses the name of its core. */
 export type RecorderOf = <State, Input>(core: string, node: NodeId) => StepRecorder<State, Input>;
 
 export type RunOptions = {
   seed: number;
-  /** How many nodes, 3 to MOST_NODES; `cluster` says more exactly what they are. Default 3. */
+  /** The number of nodes, from 3 (the default) to MAX_NODES. `cluster` overrides it. */
   nodes?: number;
   tokenMs?: number;
-  /** The safety phase and what follows it. Default 45 and 15 tokens' worth of seconds at token 1000. */
+  /** The lengths of the fault phase and of the healing phase after it. The defaults are 45 s and 15 s. */
   faultUs?: number;
   healUs?: number;
-  /** Which generator makes the schedule; default: the seed decides. */
+  /** The name of the generator that makes the schedule. By default the seed chooses one. */
   generator?: string;
-  /** Instead of one made by a generator. */
+  /** A schedule to use instead of a generated one. */
   schedule?: Schedule;
   cluster?: ClusterSetup;
-  /** Keep every line of the story, not only the last ones before a violation. */
+  /** Records the trace of the run. Without this, `RunResult.trace` is empty. */
   trace?: boolean;
-  /** Freeze every message, so that one changed after it was sent throws. Slow. */
+  /** Freezes every sent message, so that code that modifies one throws. This is slow. */
   freeze?: boolean;
   recorderOf?: RecorderOf;
 };
@@ -51,7 +54,7 @@ export type Invariant =
   | "INV-6"
   | "INV-7"
   | "LIVENESS"
-  /** A core threw. */
+  /** The simulated code threw an exception. */
   | "CRASH";
 
 export type Violate = (invariant: Invariant, message: string) => void;
@@ -61,7 +64,7 @@ export type Violation = {
   /** Real time since the start of the run. */
   atUs: number;
   message: string;
-  /** What every host looked like at that instant. */
+  /** A description of each host at that instant. */
   world: string[];
 };
 
@@ -70,20 +73,23 @@ export type RunResult = {
   generator: string;
   cluster: ClusterSetup;
   schedule: Schedule;
-  /** The run ends with the first one. */
+  /** The run stops after the event that caused the first violation. */
   violations: Violation[];
-  /** Known holes that opened (docs/protocol.md): counted, not violations. */
+  /** How often each known hole of docs/protocol.md occurred. These are not violations. */
   holes: Record<string, number>;
-  /** Faults that truly struck, by kind. */
+  /** The number of faults that took effect, by kind. */
   faults: Record<string, number>;
   skipped: FaultAction[];
   simulatedUs: number;
   events: number;
   elections: number;
-  /** From the end of the faults until one held the address, and until all was well; null: never. */
+  /**
+   * The time from the end of the fault phase until one node held the address, and until the cluster had settled. Null
+   * means never.
+   */
   holderAfterUs: number | null;
   settledAfterUs: number | null;
-  /** Equal for equal runs, with or without a trace. */
+  /** A hash that is equal for identical runs, whether or not they are traced. */
   digest: string;
   trace: string[];
 };

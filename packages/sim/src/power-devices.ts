@@ -2,21 +2,21 @@ import type { NodeId } from "@quorate/contracts";
 import type { Host } from "./host.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** In tokens: from a management board that is quick to one that thinks about it. */
+/** The response time of a BMC, in tokens. */
 const QUICK = { least: 0.05, most: 0.6 };
-/** How long until somebody switches a host on again that its device has switched off, in tokens. */
+/** How long a host stays off after its power device has switched it off, in tokens. */
 const OFF = { least: 2, most: 25 };
 
 type PoweredWorld = Timeline & { readonly hosts: ReadonlyMap<NodeId, Host> };
 
 /**
- * The hosts' power devices, on a network of their own. They tell the truth, of some instant between the question and the
- * answer. What was ordered of them is done whatever becomes of whoever ordered it, and may show late.
+ * The hosts' power devices, which have their own network. A reported state was true at some instant between the request
+ * and the reply. An accepted command is executed even if its sender dies, but may take effect late.
  */
 export class PowerDevices {
-  /** Of these hosts the device does not answer. */
+  /** The hosts whose device does not respond. */
   readonly silent = new Set<NodeId>();
-  /** In tokens: answers come so much later at most, and orders are carried out so much later than they say. */
+  /** The maximum extra delay of a reply, and the maximum delay before an accepted command takes effect, in tokens. */
   lateUpTo = 0;
   private readonly world: PoweredWorld;
 
@@ -24,7 +24,7 @@ export class PowerDevices {
     this.world = world;
   }
 
-  /** Null: the device does not answer. */
+  /** Asks whether `node` is off. The answer is null if its device does not respond. */
   ask(from: Host, node: NodeId, answer: (isOff: boolean | null) => void): void {
     this.after(from, QUICK, () => {
       const isOff = this.silent.has(node) ? null : this.world.hosts.get(node)?.up !== true;

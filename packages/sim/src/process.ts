@@ -1,17 +1,17 @@
 import type { ProcessName, TrapPoint } from "./schedule.ts";
 import { LONG_AGO_US, type Time } from "./timeline.ts";
 
-/** One thing that a process does to the world. Between any two of them it may be stopped or die. */
+/** One externally visible action of a process. The process may be paused or killed between any two effects. */
 export type Effect = {
   name: string;
-  /** How long the process is held up before it has happened (a write with fsync); nothing else runs meanwhile. */
+  /** How long the effect blocks the process before it completes, as a write with fsync does. */
   costUs?: (() => number) | undefined;
   run(): void;
 };
 
-/** What a process needs of its host and world. */
+/** What a process needs from its host. */
 export type Surroundings = {
-  /** From the process's own stream. */
+  /** Draws from the process's own random stream. */
   chance(probability: number): boolean;
   tell(text: () => string): void;
   struck(kind: string): void;
@@ -21,16 +21,16 @@ export type Surroundings = {
 
 type Trap = { point: TrapPoint; left: number; strike: "crash" | "pause"; forUs: number };
 
-/** Bounds what waits at sockets: the newest is lost, as the kernel does it. */
+/** Models a full socket buffer: beyond this limit the newest input is dropped, as in the kernel. */
 const INBOX_LIMIT = 4000;
 
 /**
- * A process of one host as the kernel sees it: it runs, is stopped, is busy, or is dead. What comes while it cannot
- * run waits. What it does is a list of effects, done one after the other.
+ * A simulated operating system process, which is running, paused, busy or dead. Inputs that arrive while it cannot run
+ * are queued. Its output is a sequence of effects, which are executed one at a time.
  */
 export abstract class Process {
   readonly name: ProcessName;
-  /** Counts the lives: what belongs to an earlier one is void. */
+  /** Changes on every start and kill. Callbacks compare it to detect that they belong to an earlier incarnation. */
   life = 0;
   running = false;
   private readonly time: Time;
@@ -54,7 +54,7 @@ export abstract class Process {
     this.around = around;
   }
 
-  /** Begins a new life. */
+  /** Starts a new incarnation, unless the process is already running. */
   start(): void {
     if (this.running) return;
     this.life += 1;
@@ -63,7 +63,7 @@ export abstract class Process {
     this.work(() => this.onStart());
   }
 
-  /** SIGKILL. What it was writing may have reached the disk or not. */
+  /** Simulates SIGKILL. A write in progress may or may not reach the disk. */
   kill(): void {
     if (!this.running) return;
     const { writing } = this;
@@ -74,7 +74,7 @@ export abstract class Process {
     this.onEnd();
   }
 
-  /** SIGSTOP, and SIGCONT after `forUs`. */
+  /** Simulates SIGSTOP, followed by SIGCONT after `forUs`. */
   pause(forUs: number): void {
     if (!this.running) return;
     this.stoppedUntilUs = Math.max(this.stoppedUntilUs, this.time.nowUs + forUs);
@@ -82,7 +82,7 @@ export abstract class Process {
     this.resumeAt(this.stoppedUntilUs);
   }
 
-  /** SIGCONT at once. */
+  /** Simulates SIGCONT now, and removes any slowdown and traps. */
   thaw(): void {
     this.stoppedUntilUs = Math.min(this.stoppedUntilUs, this.time.nowUs);
     this.slow = { untilUs: 0, eachUs: 0 };
@@ -102,7 +102,7 @@ export abstract class Process {
     return this.time.nowUs < this.stoppedUntilUs;
   }
 
-  /** Something arrives: done now, or when the process gets to it. Lost when it is dead. */
+  /** Handles an input now, or queues it if the process is blocked. An input for a dead process is lost. */
   deliver(task: () => void): void {
     if (!this.running) return;
     if (this.blocked) {
@@ -116,19 +116,19 @@ export abstract class Process {
   protected abstract onTimer(): void;
   protected onEnd(): void {}
 
-  /** Does it as soon as what was begun before is done. */
+  /** Executes the effect after all earlier effects have completed. */
   protected perform(effect: Effect): void {
     this.pending.push(effect);
     if (!this.working) this.proceed();
   }
 
-  /** Comes when everything that waits now has been taken in. */
+  /** Runs `task` after all inputs that are queued now have been handled. */
   protected afterInbox(task: () => void): void {
     if (this.inbox.length === 0) task();
     else this.inbox.push(task);
   }
 
-  /** One timer; a later call moves it. */
+  /** Sets the process's only timer, replacing the previous deadline. */
   protected wakeAt(atUs: number): void {
     this.timerDueUs = atUs;
     this.arm(atUs);
@@ -139,7 +139,7 @@ export abstract class Process {
     return this.working || nowUs < this.stoppedUntilUs || nowUs < this.busyUntilUs || this.pending.length > 0;
   }
 
-  /** A trap for this point strikes now. True: the process does not go on at this instant. */
+  /** Fires a trap that is set for this point, if any. Returns true if the process was killed or paused. */
   protected strikes(effect: string, side: "before" | "after"): boolean {
     if (this.traps.length === 0) return false;
     for (const [index, trap] of this.traps.entries()) {

@@ -1,4 +1,4 @@
-/** A seeded generator (mulberry32): the same seed gives the same schedule on every machine. */
+/** A seeded pseudo-random generator (mulberry32). The same seed gives the same sequence on every computer. */
 export class Random {
   private state: number;
 
@@ -6,7 +6,7 @@ export class Random {
     this.state = seed | 0;
   }
 
-  /** A generator of its own, named: what it draws does not depend on how much was drawn here before. */
+  /** Derives an independent stream from a seed and a name. Its values do not depend on draws from any other stream. */
   static forked(seed: number, name: string): Random {
     let hash = (seed >>> 0) ^ 0x811c9dc5;
     for (let index = 0; index < name.length; index += 1) {

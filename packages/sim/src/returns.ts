@@ -4,9 +4,9 @@ import type { Network } from "./network.ts";
 import type { Violate } from "./options.ts";
 import type { Routes } from "./routes.ts";
 
-/** A break of the network that is longer than this, in tokens, was noticed by everybody. */
+/** Every node notices a network outage that lasts longer than this many tokens. */
 const LONG_BREAK = 1.3;
-/** How much of a token at the least lies between the end of such a break and the return. */
+/** The minimum time between the end of such an outage and readmission, in tokens. */
 const LEAST_WAIT = 0.9;
 
 export type ReturnsWorld = {
@@ -17,14 +17,14 @@ export type ReturnsWorld = {
 };
 
 /**
- * INV-7 at the door: how a node comes back. Looks at disks, gates and wires at the instant in which a master writes
- * the view down that has it again.
+ * Checks INV-7 when a node is readmitted. It inspects disks, gates and links at the instant at which the master stores
+ * the view that contains the node again.
  */
 export class Returns {
   private readonly world: ReturnsWorld;
   private readonly violate: Violate;
   private readonly views = new Map<string, View>();
-  /** Boots of nodes that some view has named; no two hosts have the same. */
+  /** The boot ids that have appeared in any view. Boot ids are unique across hosts. */
   private readonly boots = new Set<string>();
 
   constructor(world: ReturnsWorld, violate: Violate) {
@@ -32,12 +32,12 @@ export class Returns {
     this.violate = violate;
   }
 
-  /** Whether a master has ever taken this boot of the node in. */
+  /** Whether any view has included the node in its current boot. */
   isAdmitted(host: Host): boolean {
     return this.boots.has(host.bootId);
   }
 
-  /** A view that nobody has seen before is on the disk of `host`. */
+  /** Called when `host` has stored a view that no node had before. */
   noteView(host: Host, view: View, isMaster: boolean): void {
     for (const { bootId } of view.members) if (bootId !== null) this.boots.add(bootId);
     this.views.set(`${view.term}.${view.number}`, view);
@@ -46,7 +46,7 @@ export class Returns {
     for (const { node, bootId } of view.members) {
       if (node === host.id || before.members.some((member) => member.node === node)) continue;
       const back = this.world.hosts.get(node);
-      // Whoever has gone again meanwhile holds nothing.
+      // A node that has lost power or rebooted since then holds nothing.
       if (back?.up !== true || back.bootId !== bootId) continue;
       const wrong = this.objectionTo(back, host, before, view);
       if (wrong !== null)
@@ -66,11 +66,11 @@ export class Returns {
     if (back.vm.open) return "while its gates are open";
     const vm = this.copyOfAnothers(back);
     if (vm !== null) return `with a copy of ${vm}, which runs elsewhere`;
-    // A datagram that is seconds late tells of a way that is not there any more.
+    // A datagram that is seconds late can make a broken link appear to work, so the wait cannot be checked.
     if (!world.network.isPrompt) return null;
     const { fromUs, toUs } = world.routes.lastBreak(back.id, master.id);
     if (world.network.heldUpUntilUs > fromUs) return null;
-    // Silence in which the master itself stood still does not count.
+    // The part of the outage during which the master itself was stalled does not count.
     const missedFromUs = Math.max(fromUs, master.stillUntilUs);
     const sinceUs = world.nowUs - toUs;
     const { shortest, longest } = master.tokensUs();
@@ -79,8 +79,9 @@ export class Returns {
   }
 
   /**
-   * A machine of which it has a copy though another host runs it; a leftover that runs on in the dark is not meant, nor what a
-   * live move left behind that broke off: that has never run there, and whoever resumed it would break INV-3.
+   * Returns a VM that has an instance on the readmitted host while another host runs it under a lease. An instance on a
+   * host without a lease does not count as running. The target instance of an aborted live migration is ignored too: it
+   * has never run, and resuming it would be caught as INV-3.
    */
   private copyOfAnothers(back: Host): string | null {
     for (const [vm, { state }] of back.vmKernel?.copies ?? []) {

@@ -17,16 +17,16 @@ type Route = {
   served: boolean;
   cutAtUs: number;
   healsAtUs: number;
-  /** The last time without a way in both directions. */
+  /** The most recent period in which the link did not work in both directions. */
   lastBreak: { fromUs: number; toUs: number };
 };
 
 /**
- * The routes between the nats-servers: TCP, so a cut loses what is under way, and after the heal it takes seconds
- * until something crosses again (measured: 7 s after 20 s of silence), about one when membership resets the route.
+ * The TCP routes between the nats-servers. A cut loses the messages in flight. After the cut heals, a route needs
+ * seconds to carry messages again (measured: 7 s after 20 s of silence), or about one second if membership resets it.
  */
 export class Routes {
-  /** Nodes that no route reaches, whatever the heartbeats do: a port that is blocked. */
+  /** Nodes whose route port is blocked. Their heartbeats are not affected. */
   private readonly blocked = new Set<NodeId>();
   private readonly routes = new Map<string, Route>();
   private readonly time: Time;
@@ -37,7 +37,7 @@ export class Routes {
     this.around = around;
   }
 
-  /** The network or a server has changed: looks at every pair anew. */
+  /** Re-evaluates every route. It must be called after the network or a server has changed. */
   look(): void {
     const nodes = [...this.around.hosts.keys()];
     for (const left of nodes) {
@@ -45,7 +45,7 @@ export class Routes {
     }
   }
 
-  /** Heartbeats pass, the bus between this node and the others does not. */
+  /** Blocks the routes between this node and all others, while heartbeats still pass. */
   block(node: NodeId, forUs: number): void {
     this.blocked.add(node);
     this.look();
@@ -64,7 +64,7 @@ export class Routes {
     });
   }
 
-  /** Membership hears the peer again and has the dead route's sockets reset. */
+  /** Membership hears the peer again and resets the sockets of the dead route, which makes it reconnect sooner. */
   breakBetween(left: NodeId, right: NodeId): void {
     const route = this.route(left, right);
     if (!route.connected || !route.served) return;
@@ -72,7 +72,7 @@ export class Routes {
     route.healsAtUs = Math.min(route.healsAtUs, soonUs);
   }
 
-  /** When the wires between the two were last broken, in either direction; zeros when they never were. */
+  /** The most recent outage between the two nodes, in either direction. Both times are 0 if there has been none. */
   lastBreak(left: NodeId, right: NodeId): { fromUs: number; toUs: number } {
     return this.route(left, right).lastBreak;
   }
@@ -90,7 +90,7 @@ export class Routes {
     const served = this.serves(left) && this.serves(right);
     if (!connected && route.connected) route.cutAtUs = nowUs;
     if (connected && !route.connected) route.lastBreak = { fromUs: route.cutAtUs, toUs: nowUs };
-    // A server that starts dials anew; sockets that were cut for long wait for their next attempt.
+    // A restarted server connects at once, but a socket that was cut for long waits for its next retransmission.
     const isStale = connected && !route.connected && nowUs - route.cutAtUs >= 3 * SECOND_US;
     if ((connected && !route.connected) || (served && !route.served)) {
       const waitUs =

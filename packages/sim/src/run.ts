@@ -5,13 +5,15 @@ import { Random } from "./random.ts";
 import { Simulation } from "./simulation.ts";
 
 export const DEFAULT_TOKEN_MS = 1000;
-/** One simulated minute at the default token: faults for three quarters of it. */
+/** By default a run lasts one simulated minute, with faults during the first three quarters. */
 export const DEFAULT_FAULT_US = 45_000_000;
 export const DEFAULT_HEAL_US = 15_000_000;
-/** The simulator's power devices are that quick, unless they are late. */
+/** Simulated power devices switch a host off within this many tokens, unless a fault delays them. */
 const HEAD_START_TOKENS = 3;
 
-/** The cluster that a seed runs on: sizes are as asked, rings, transport and priorities vary. */
+/**
+ * Builds the cluster for a seed. Size and token are as given; rings, transport and priorities are drawn from the seed.
+ */
 export function clusterOf(
   seed: number,
   nodes: number,
@@ -34,8 +36,8 @@ export function clusterOf(
 }
 
 /**
- * Runs one seed: makes its schedule, or takes the given one, and lets the world go until its end or the first
- * violation. Equal options give equal results. Throws on an unknown generator only.
+ * Runs one seed with a generated or given schedule, until the end or the first violation. Equal options give equal
+ * results. It throws only for an unknown generator.
  */
 export async function runSeed(options: RunOptions): Promise<RunResult> {
   const { seed } = options;

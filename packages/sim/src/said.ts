@@ -6,39 +6,42 @@ import {
   type View,
 } from "@quorate/contracts";
 
-/** By its own clock, what a life of an evaluator said that it had heard of a peer. */
+/**
+ * The last voter state that one incarnation of an evaluator reported receiving from a peer. `receivedAtUs` is on the
+ * evaluator's clock.
+ */
 type Heard = { life: number; bootId: string; atUs: number; receivedAtUs: number; retired: string[] };
 
 type Said = { term: number; follows: NodeId | null; view: View; out: boolean };
 
-/** `lasting` is the part that must outlive a reboot: what was on the disk. */
+/** `durable` is what was on disk when the state was sent, which is the part that must survive a reboot. */
 type SaidInBoot = { bootId: string; said: Said; lasting: Said };
 
 /**
- * What each node has said aloud, to see whether it stands by it (INV-6): a vote, an adoption and a removal that were
- * told to others must not be forgotten by a later life of the process that told them.
+ * Remembers the voter state that each node last sent, to check INV-6: once a node has announced a vote, an adopted view
+ * or its own removal, a restart must not make it forget that.
  */
 export class SaidAloud {
   private readonly newest = new Map<NodeId, SaidInBoot>();
   private readonly heard = new Map<number, Heard>();
-  /** Whether the node runs in this boot now. */
+  /** Whether `bootId` is the node's current boot. */
   private readonly isPresent: (node: NodeId, bootId: string) => boolean;
 
   constructor(isPresent: (node: NodeId, bootId: string) => boolean) {
     this.isPresent = isPresent;
   }
 
-  /** Whatever the node said was said to nobody who is left. */
+  /** Stops holding the node to the voter states that it has sent so far. */
   forget(node: NodeId): void {
     this.newest.delete(node);
   }
 
-  /** What of the ballot goes back on what the node said before, in words; null when nothing does. */
+  /** Describes how the voter state contradicts the node's previous one, or returns null if it does not. */
   note(node: NodeId, voterState: VoterState, disk: EvaluatorState | null): string | null {
     const { term, follows, view, out, name } = voterState;
     const known = this.newest.get(node);
     const before = known?.bootId === name.bootId ? known.said : known?.lasting;
-    // A node that says that it forgot is believed: it has no vote until it is re-admitted.
+    // A node that declares itself amnesic may have forgotten anything, because it has no vote until it is readmitted.
     if (voterState.amnesic) {
       this.forget(node);
       return null;
@@ -47,7 +50,7 @@ export class SaidAloud {
     this.newest.set(node, { bootId: name.bootId, said, lasting: disk ?? said });
     if (before === undefined) return null;
     if (term < before.term) return `said term ${before.term} and then term ${term}`;
-    // Whom it follows may change within a term: from one that did not win to the one that did.
+    // A node may switch within a term from a candidate that lost to the one that won, but never to following no node.
     if (term === before.term && before.follows !== null && follows === null)
       return `promised itself to node ${before.follows} in term ${term} and has forgotten it`;
     const order = compareViews(view, before.view);
@@ -56,7 +59,10 @@ export class SaidAloud {
     return null;
   }
 
-  /** A ballot that is counted as heard twice, or after a newer one, in words: promises would run on recordings. */
+  /**
+   * Describes a peer's voter state that the node accepted twice or after a newer one, or returns null. Accepting one
+   * would let replayed datagrams renew a promise.
+   */
   noteEchoes(node: NodeId, life: number, { name, echoes }: VoterState): string | null {
     for (const { node: peer, received } of echoes) {
       if (received === null) continue;
@@ -83,7 +89,10 @@ export class SaidAloud {
   }
 }
 
-/** Instants are named in whole microseconds, and a name may be one later than the clock. */
+/**
+ * The tolerance for equal times. Timestamps are whole microseconds, and a voter state's may be slightly ahead of the
+ * clock.
+ */
 const SAME_INSTANT_US = 100;
 
 function nameOf({ term, number }: View): string {

@@ -1,21 +1,24 @@
 import type { NodeId } from "@quorate/contracts";
 
 /**
- * Faults and orders as data: a run is its options, its schedule and the seed of the background noise, so that a
- * schedule can be shrunk, printed, read from a file and replayed. Every instant and duration is of real time, in
- * microseconds from the start of the run; hosts see their own clocks.
+ * Faults and operator commands as data. A run is determined by its options, its schedule and the seed of the background
+ * noise, so a schedule can be shrunk, printed, read from a file and replayed. All instants and durations are real time
+ * in microseconds, counted from the start of the run; hosts see only their own clocks.
  */
 export const PROCESS_NAMES = ["membership", "evaluator", "actuator", "distributor"] as const;
 export type ProcessName = (typeof PROCESS_NAMES)[number];
 
-/** With the first, every write hangs until it is over. The others are warnings of the host, and hinder nothing yet. */
+/**
+ * With DISK_SLOW every write hangs until the condition ends. The other two are only reported by the host and slow
+ * nothing down.
+ */
 export const AILMENTS = ["DISK_SLOW", "MEMORY_LOW", "CPU_SHORT"] as const;
 export type Ailment = (typeof AILMENTS)[number];
 
 /**
- * A node by its id, or by what it is when the action comes: `master:a` is whoever answers for the address then (or
- * did last), `slave:a` the lowest other one that is up. The letter binds: every action of one schedule that says
- * `master:a` means the node that the first of them met.
+ * A node, given by its id or by its role when the action is applied. `master:a` is the node that answers for the
+ * cluster address, or did so last; `slave:a` is the lowest other node that is up. The tag binds the reference: every
+ * `master:a` in a schedule means the node that the first one resolved to.
  */
 export type NodeRef = NodeId | `master:${string}` | `slave:${string}`;
 
@@ -23,19 +26,22 @@ export type NodeRef = NodeId | `master:${string}` | `slave:${string}`;
 export type Target = { node: NodeRef; process: ProcessName | "all" };
 
 /**
- * Where in a process something strikes: an effect by its name (see README.md), or `any`. The first `skip` matches
- * pass unharmed.
+ * The point in a process at which a trap fires: the name of an effect (see README.md), or `any`. The first `skip`
+ * matches are ignored.
  */
 export type TrapPoint = { effect: string; side: "before" | "after"; skip: number };
 
 export type FaultKind =
-  /** SIGKILL; the supervisor starts it again after `downUs`. */
+  /** Sends SIGKILL. The supervisor restarts the process after `downUs`. */
   | ({ kind: "crash"; downUs: number } & Target)
-  /** SIGSTOP and SIGCONT. */
+  /** Sends SIGSTOP, and SIGCONT after `forUs`. */
   | ({ kind: "pause"; forUs: number } & Target)
-  /** Every input takes this much longer. */
+  /** Every input takes `eachUs` longer to handle. */
   | ({ kind: "slow"; forUs: number; eachUs: number } & Target)
-  /** Strikes between two effects of one step. `all` is not possible: effects belong to one process. */
+  /**
+   * Kills or pauses the process between two effects of one step. It cannot target `all`, because effects belong to one
+   * process.
+   */
   | {
       kind: "trap";
       node: NodeRef;
@@ -44,11 +50,14 @@ export type FaultKind =
       strike: "crash" | "pause";
       forUs: number;
     }
-  /** The host loses its power; it boots again after `downUs` with another boot id. */
+  /** The host loses power. It boots again after `downUs`, with a new boot id. */
   | { kind: "power-cut"; node: NodeRef; downUs: number }
-  /** The host's kernel stands still and CLOCK_MONOTONIC with it. Outside of the assumptions: never generated. */
+  /**
+   * Suspends the host's kernel and its CLOCK_MONOTONIC. The protocol assumes that this does not happen, so no generator
+   * uses it.
+   */
   | { kind: "suspend-host"; node: NodeRef; forUs: number }
-  /** Both directions between the node and all others, or one of them. All rings unless some are named. */
+  /** Cuts the links between the node and its peers in one or both directions, on all rings unless `rings` is given. */
   | {
       kind: "cut";
       node: NodeRef;
@@ -57,95 +66,102 @@ export type FaultKind =
       rings?: number[];
       forUs: number;
     }
-  /** The switch of every ring is down for everybody. */
+  /** The switches of all rings are down. */
   | { kind: "switch-down"; forUs: number }
-  /** Nodes of `side` and the others do not hear each other. */
+  /** The nodes of `side` and the other nodes cannot reach each other. */
   | { kind: "partition"; side: NodeRef[]; forUs: number }
-  /** Adds to the loss of every link, or of those of one node. */
+  /** Adds packet loss to all links, or to those of one node. */
   | { kind: "loss"; node?: NodeRef; rate: number; forUs: number }
-  /** Datagrams take up to this much longer, each its own: late and reordered. */
+  /** Delays each datagram independently by up to `upToUs`, which also reorders them. */
   | { kind: "network-delay"; node?: NodeRef; upToUs: number; forUs: number }
-  /** Recorded datagrams of a sender come again to everybody it is not cut from. */
+  /** Resends recorded datagrams of one node to every node that it can reach. */
   | { kind: "replay"; from: NodeRef; count: number }
-  /** The local nats-server dies: what is under way on it is lost, what is said meanwhile too. */
+  /** Kills the local nats-server. Messages in flight are lost, as are those published while it is down. */
   | { kind: "bus-loss"; node: NodeRef; downUs: number }
-  /** Local messages take up to this much longer, in order per pair of processes. */
+  /** Delays local messages by up to `upToUs`. Messages between two processes stay in order. */
   | { kind: "bus-slow"; node: NodeRef; upToUs: number; forUs: number }
   | { kind: "disk-full"; node: NodeRef; forUs: number }
   | { kind: "unwell"; node: NodeRef; ailment: Ailment; forUs: number }
-  /** A write takes up to this much longer. */
+  /** Each write takes up to `upToUs` longer. */
   | { kind: "disk-slow"; node: NodeRef; upToUs: number; forUs: number }
   /**
-   * The state folder loses files, and the processes that read them are killed. `register`: the documents go back to
-   * the first one, as from a backup. Skipped while another node lacks its state: a majority must be left.
+   * Deletes a file from the state directory and kills the processes that read it. For `register`, the config store
+   * reverts to the first revision, as if restored from a backup. The action is skipped while another node lacks its
+   * state, because a majority must remain.
    */
   | { kind: "lose-state"; node: NodeRef; what: "evaluator" | "register" | "incarnation"; downUs: number }
-  /** The disk of the witness becomes what it is now, so much later. */
+  /** Takes a snapshot of the witness's disk now and restores it after `afterUs`. */
   | { kind: "set-back"; node: NodeRef; afterUs: number }
-  /** The power device of a host does not answer. */
+  /** The host's power device does not respond. */
   | { kind: "device-silent"; node: NodeRef; forUs: number }
-  /** Power devices say that they have taken an order, and carry it out up to this much later. */
+  /** Power devices accept a command and execute it up to `upToUs` later. */
   | { kind: "devices-late"; upToUs: number; forUs: number }
-  /** Commands given to the kernel are carried out up to this much later. */
+  /** The kernel executes commands up to `upToUs` later. */
   | { kind: "kernel-slow"; node: NodeRef; upToUs: number; forUs: number }
   | { kind: "flush-ruleset"; node: NodeRef }
   | { kind: "remove-address"; node: NodeRef }
-  /** Another machine answers for the address, and says so. */
+  /** A computer outside the cluster announces the cluster address and answers for it. */
   | { kind: "foreign-claim"; forUs: number }
-  /** The interface of the address has no carrier; heartbeats of ring 0 go over it too. */
+  /** The interface of the cluster address loses its carrier. The heartbeats of ring 0 use that interface too. */
   | { kind: "no-carrier"; node: NodeRef; forUs: number }
   | { kind: "service-crash"; node: NodeRef }
   /** The managed service cannot be started. */
   | { kind: "service-broken"; node: NodeRef; forUs: number }
-  /** The managed service answers only so long after its start. */
+  /** The managed service answers only `startUs` after its start. */
   | { kind: "service-slow"; node: NodeRef; startUs: number; forUs: number }
-  /** The wall clock of one host stands still, and is right again afterwards. */
+  /** The host's wall clock stops, and shows the correct time again afterwards. */
   | { kind: "wall-stop"; node: NodeRef; forUs: number }
-  /** The wall clock of one host is stepped; only incarnations look at it. */
+  /** Steps the host's wall clock. Only incarnation numbers and the end of a disarm depend on it. */
   | { kind: "wall-step"; node: NodeRef; byMs: number }
-  /** A machine's guest ends, wherever it runs. Machines are named vm1, vm2, … */
+  /** The VM's instance exits, wherever it runs. VMs are named vm1, vm2, … */
   | { kind: "vm-end"; vm: string }
-  /** Somebody pauses the guest without Quorate, for a backup say, and resumes it. */
+  /** Another tool, such as a backup, pauses the VM and later resumes it. */
   | { kind: "vm-pause"; vm: string; forUs: number }
-  /** Operator: a machine is to run on without a lease, or to need one again. */
+  /** The operator lets a VM run without a lease, or makes it require one again. */
   | { kind: "vm-protection"; vm: string; protected: boolean }
-  /** Operator: move a machine live. */
+  /** The operator live-migrates a VM. */
   | { kind: "vm-move"; vm: string; to: NodeRef; cancelAfterUs?: number }
-  /** One host, or all of them, cannot reach the shared storage. `refuses`: it refuses new connections, and goes on with the others. */
+  /**
+   * One host, or all of them, cannot reach shared storage. With `refuses`, only new connections fail and existing ones
+   * keep working.
+   */
   | { kind: "storage-gone"; node: NodeRef | "all"; forUs: number; refuses?: true }
-  /** Operator: hand the mastership to this node. */
+  /** The operator hands the mastership to this node. */
   | { kind: "move"; target: NodeRef }
-  /** Operator: stop Quorate on this node in good order; it is started again after `downUs`. */
+  /** The operator stops Quorate cleanly on this node and starts it again after `downUs`. */
   | { kind: "drain"; node: NodeRef; downUs: number; keepsVms?: true }
-  /** Operator: a new configuration. Tried again while it is refused, for ten seconds. */
+  /** The operator changes the configuration, retrying for ten seconds while the change is refused. */
   | { kind: "set-prio"; node: NodeRef; prio: number }
   | { kind: "set-votes"; node: NodeRef; votes: number }
   | { kind: "set-token"; tokenMs: number }
-  /** A host that is not in the node list yet is initialised with the newest document and added. */
+  /** The operator adds a new host to the configuration and initialises it with a revision that lists it. */
   | { kind: "add-node"; node: NodeId; prio: number }
-  /** The host is switched off, and taken off the list once it is fenced. */
+  /** The operator powers the host off and removes it from the configuration once it is fenced. */
   | { kind: "remove-node"; node: NodeRef }
   /**
-   * No fault: what a quiet story has come to by now, or LIVENESS is broken. Who holds the address; who, beside it,
-   * is in the view of whoever holds it.
+   * An assertion, not a fault: `holder` holds the cluster address and has `members` in its view. Otherwise LIVENESS is
+   * violated.
    */
   | { kind: "expect"; holder: NodeRef; members: NodeRef[] }
-  /** No fault either: whoever holds the address has as many hosts on his side of its network as anybody. */
+  /**
+   * An assertion: the holder of the address is in a largest connected part of the address's network, and is not
+   * `notAt`.
+   */
   | { kind: "expect-reached"; notAt?: NodeRef }
-  /** Nor this: the machine is served by network and storage, and was started so many times within the last `withinUs`. */
+  /** An assertion: the VM runs with network and storage, and was started `times` times within the last `withinUs`. */
   | { kind: "expect-started"; vm: string; times: number; withinUs: number };
 
 export type FaultAction = { atUs: number } & FaultKind;
 
-/** What goes wrong all the time, whatever the schedule says. Fractions of messages. */
+/** Background faults that apply throughout the fault phase. Each value is a fraction of all messages. */
 export type Noise = {
   loss: number;
   duplicate: number;
-  /** Delayed by up to three tokens. */
+  /** Datagrams that are delayed by up to three tokens. */
   late: number;
-  /** An older datagram of the same sender comes again. */
+  /** Datagrams after which an older one of the same sender is replayed. */
   replay: number;
-  /** Local messages delayed by up to T/2. */
+  /** Local messages that are delayed by up to half a token. */
   busLate: number;
 };
 
@@ -153,10 +169,10 @@ export const QUIET: Noise = { loss: 0, duplicate: 0, late: 0, replay: 0, busLate
 
 export type Schedule = {
   noise: Noise;
-  /** So many virtual machines, on shared storage; none when absent. */
+  /** The number of VMs, all on shared storage. The default is 0. */
   machines?: number;
-  /** `machines.relocate_after`; 0 when absent. */
+  /** The setting `machines.relocate_after`. The default is 0. */
   relocateAfterUs?: number;
-  /** Sorted by time. Those after the end of the safety phase do not happen. */
+  /** Sorted by time. Actions after the end of the fault phase are ignored. */
   actions: FaultAction[];
 };

@@ -4,30 +4,31 @@ import type { Host } from "./host.ts";
 import type { World } from "./world.ts";
 
 const LOOK_EVERY_US = 20_000;
-/** Processes that were dead at the end of the faults are back by then. */
+/** Processes that were dead at the end of the fault phase have restarted within this time. */
 const RESTART_US = 300_000;
 
 /**
- * Liveness, from outside: once the faults are over one node holds the address within 3 T (a vote may split, and what
- * was rebooted is silent for a token first), and everything that crosses the bus follows within 3 s more.
+ * Checks liveness from outside. After the fault phase, one node must hold the address within three tokens: a vote may
+ * split, and a rebooted node is silent for a token first. Everything that depends on the bus must have followed by the
+ * end of the run.
  */
 export class Settling {
   holderAfterUs: number | null = null;
   settledAfterUs: number | null = null;
   private readonly world: World;
-  /** When nobody, or more than one, was seen to hold it last after somebody did. */
+  /** The start of the current period in which no node, or more than one, holds the address. */
   private gapSinceUs: number | null = null;
 
   constructor(world: World) {
     this.world = world;
   }
 
-  /** At the end of the run. */
+  /** Reports liveness violations at the end of the run. */
   judge(): void {
     const { world } = this;
     if (!hasMajority(world, null)) return;
     const missing = this.missing(world.holders);
-    // Who came and went often is kept out for up to 64 tokens: told, not held against anybody.
+    // A flapping node is quarantined for up to 64 tokens. That is intended, so it is counted but is no violation.
     for (const { up, disk } of world.hosts.values())
       if (up && disk.evaluator?.out === true) world.checker.noteHole("still in quarantine at the end");
     if (missing.length > 0) world.checker.violate("LIVENESS", missing.join("; "));
@@ -39,13 +40,14 @@ export class Settling {
       );
   }
 
-  /** From now on, again and again. */
+  /** Samples the cluster now and then periodically until the run ends. */
   look(): void {
     const { world } = this;
     const afterUs = world.nowUs - world.faultsEndUs;
     const { holders } = world;
     if (holders.length === 1) {
-      // An operator's wish that waited may move it once more: a hand-over's short gap is no outage.
+      // A pending operator request may move the address once more. The short gap of a handover does not count as an
+      // outage.
       const gapUs = this.gapSinceUs === null ? 0 : world.nowUs - this.gapSinceUs;
       if (this.holderAfterUs === null || gapUs > world.tokenUs / 2) this.holderAfterUs = afterUs;
       this.gapSinceUs = null;
@@ -55,7 +57,7 @@ export class Settling {
     world.after(LOOK_EVERY_US, () => this.look());
   }
 
-  /** What is not as it should be, in words. */
+  /** Describes everything that has not settled yet. */
   private missing(holders: readonly Host[]): string[] {
     const { world } = this;
     const missing: string[] = [];
@@ -88,8 +90,8 @@ export class Settling {
 }
 
 /**
- * Whether those that still have their state could elect somebody, `without` apart: in the newest configuration and in
- * every one that some node counts as well.
+ * Whether the nodes that are up and still have their state, other than `without`, could elect a master. They must be a
+ * majority in every set of voters that any node uses.
  */
 export function hasMajority(world: World, without: NodeId | null): boolean {
   const remembers = (id: NodeId) => {

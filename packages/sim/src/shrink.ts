@@ -3,16 +3,16 @@ import { runSeed } from "./run.ts";
 import { type FaultAction, QUIET, type Schedule } from "./schedule.ts";
 
 export type ShrinkOptions = {
-  /** How many runs it may take at most. Default 200. */
+  /** The maximum number of runs. The default is 200. */
   runsMax?: number;
-  /** Looked at before every run: true stops with what was reached so far. */
+  /** Called before each run. If it returns true, shrinking stops with the best schedule so far. */
   enough?: () => boolean;
 };
 
 /**
- * The shortest schedule found under which the same invariant is violated: without noise if that does, then without
- * every action that can be spared (ddmin, Zeller 2002). Not the shortest there is: a smaller one may need two actions
- * changed at once. Returns the run of it, traced. `failed` must have a violation.
+ * Shrinks the schedule of a failed run to a short one that violates the same invariant, and returns a traced run of it.
+ * It first tries without noise, then removes every action that is not needed (ddmin, Zeller 2002). The result is a
+ * local minimum: a shorter schedule may need two actions changed at once. `failed` must have a violation.
  */
 export async function shrink(
   options: RunOptions,
@@ -28,7 +28,7 @@ export async function shrink(
     const result = await runSeed({ ...options, schedule, trace: false });
     return breaks(result, violation.invariant) ? result : null;
   };
-  // What came after the violation had no part in it.
+  // Actions after the violation cannot have caused it.
   let best: Schedule = {
     ...failed.schedule,
     actions: failed.schedule.actions.filter((action) => action.atUs <= violation.atUs),

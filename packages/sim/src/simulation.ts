@@ -4,15 +4,18 @@ import { Settling } from "./settling.ts";
 import { World, type WorldOptions } from "./world.ts";
 
 export type SimulationOptions = WorldOptions & {
-  /** How long the world goes on after its faults. */
+  /** How long the run continues after the fault phase. */
   healUs: number;
 };
 
-/** One run: a schedule strikes a world; then the faults end, and it has to come to rest. The same for the same options. */
+/**
+ * One deterministic run. The schedule is applied during the fault phase; then all faults end and the cluster must
+ * settle.
+ */
 export class Simulation {
   readonly world: World;
   readonly settling: Settling;
-  /** What had nothing to strike. */
+  /** The actions that could not be applied. */
   readonly skipped: FaultAction[] = [];
   private readonly endUs: number;
 
@@ -26,7 +29,7 @@ export class Simulation {
     this.world.at(faultUs, () => this.heal());
   }
 
-  /** Until the end, or the first violation. */
+  /** Runs until the end or the first violation. */
   async run(): Promise<void> {
     await this.world.run(this.endUs);
     if (this.world.violations.length === 0) this.settling.judge();

@@ -4,7 +4,7 @@ import type { RunResult } from "./options.ts";
 const MEGA = 1_000_000;
 const TRACE_LINES = 120;
 
-/** The campaign for people: what was done, and what broke. */
+/** Formats a campaign for the terminal: what was run and which seeds failed. */
 export function campaignText(campaign: Campaign): string {
   const { seconds } = campaign;
   const perSecond = seconds > 0 ? campaign.seeds / seconds : 0;
@@ -25,7 +25,7 @@ function hoursPerMinute({ simulatedUs, seconds }: Campaign): number {
   return seconds > 0 ? simulatedUs / MEGA / 60 / seconds : 0;
 }
 
-/** One line for programs. */
+/** Summarises a campaign for `--json`. */
 export function campaignJson(campaign: Campaign): unknown {
   const { failed, seconds, simulatedUs, ...rest } = campaign;
   return {
@@ -43,7 +43,7 @@ export function campaignJson(campaign: Campaign): unknown {
   };
 }
 
-/** A run for people: its cluster, its schedule, its story, and how it ended. */
+/** Formats a run for the terminal: its cluster, schedule, trace and violations. */
 export function runText(run: RunResult, everyLine: boolean): string {
   const { cluster, schedule } = run;
   const nodes = cluster.nodes.map((node) => `${node.id} (prio ${node.prio}, votes ${node.votes})`).join(", ");

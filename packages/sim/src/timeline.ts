@@ -4,35 +4,38 @@ import { type Noise, QUIET } from "./schedule.ts";
 const TRACE_LIMIT = 200_000;
 
 /**
- * Before every instant. Not 0: V8 takes a field that begins so for a small integer, and throws away all code that has read it
- * when the first real instant comes.
+ * A time before every instant. It is not 0 because V8 would then type the field as a small integer, and deoptimise all
+ * code that reads it when the first large timestamp is stored.
  */
 export const LONG_AGO_US = Number.NEGATIVE_INFINITY;
 
 export type TimelineOptions = {
   tokenUs: number;
   noiseSeed: number;
-  /** Until the faults are over, at `faultUs`. */
+  /** Applies until the fault phase ends at `faultUs`. */
   noise: Noise;
   faultUs: number;
   trace: boolean;
-  /** Hears every line of the story as it is told, without its time. */
+  /** Receives each trace line as it is logged, without its timestamp. */
   listen?: (line: string) => void;
 };
 
-/** What every part of the world needs of it. */
+/** The part of the timeline that every component needs. */
 export type Time = Pick<Timeline, "at" | "after"> & { readonly nowUs: number };
 
-/** Real time: one event after the other, first with faults and then without, and the story that is told of them. */
+/**
+ * Simulated real time. It runs events in order, through the fault phase and then the healing phase, and collects the
+ * trace.
+ */
 export class Timeline {
   nowUs = 0;
   events = 0;
-  /** Until the faults are over. */
+  /** True during the fault phase. */
   faulty = true;
   readonly tokenUs: number;
   readonly noiseSeed: number;
   readonly faultsEndUs: number;
-  /** What truly struck, by kind. */
+  /** The number of faults that took effect, by kind. */
   readonly faults = new Map<string, number>();
   readonly trace: string[] = [];
   private readonly options: TimelineOptions;
@@ -59,7 +62,9 @@ export class Timeline {
     return this.faulty ? this.options.noise : QUIET;
   }
 
-  /** The real gate is made of promises: what it does at this instant is waited for before time goes on. */
+  /**
+   * Makes pending microtasks run before time advances. The real gate needs this because it uses JavaScript promises.
+   */
   drainMicrotasks(): void {
     this.microtasks = true;
   }
@@ -68,7 +73,9 @@ export class Timeline {
     this.faults.set(kind, (this.faults.get(kind) ?? 0) + 1);
   }
 
-  /** A line of the story. Costs nothing while nobody reads it: a run that went wrong is run again. */
+  /**
+   * Adds a line to the trace. The text is built only if something reads it; a failed run is repeated with tracing on.
+   */
   tell(text: () => string): void {
     const { trace, listen } = this.options;
     if (!trace && listen === undefined) return;
@@ -79,18 +86,18 @@ export class Timeline {
     this.trace.push(`${(this.nowUs / 1e6).toFixed(6)} ${line}`);
   }
 
-  /** Equal for equal runs. */
+  /** A hash that is equal for identical runs. */
   get digest(): string {
     return `${this.events}-${(this.hash >>> 0).toString(16)}`;
   }
 
-  /** Lets time go on until `endUs`, or until it is over before. */
+  /** Runs events until `endUs`, or until `isOver` returns true. */
   protected async pass(
     endUs: number,
     isOver: () => boolean,
     crashed: (stack: string) => void,
   ): Promise<void> {
-    // The last turn of the event loop until the end: whoever runs many seeds answers between them.
+    // This is the run's only yield to the event loop. It lets a caller that runs many seeds handle I/O between them.
     await new Promise((resolve) => setImmediate(resolve));
     while (!isOver()) {
       const event = this.queue.pop();
@@ -106,7 +113,7 @@ export class Timeline {
       }
       while (this.microtasks) {
         this.microtasks = false;
-        // Comes when no microtask is left, and costs no turn of the event loop.
+        // The callback runs once the microtask queue is empty, without an iteration of the event loop.
         await new Promise<void>((resolve) => process.nextTick(resolve));
       }
     }

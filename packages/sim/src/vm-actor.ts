@@ -20,24 +20,27 @@ import { carryOutVm } from "./vm-steps.ts";
 const STORAGE_SETTLE_MS = 500;
 const BOOT_GRACE_MS = 3000;
 const SHUTDOWN_GRACE_MS = 1000;
-/** As long as hosts here take to hear of each other what they lack, many times over. */
+/**
+ * How long a host tolerates lost storage. It is many times what simulated hosts need to learn which of them lack
+ * storage.
+ */
 export const STORAGE_PATIENCE_US = 2_500_000;
 
-/** Their actuator. */
+/** The actuator process that hosts the VM loop. */
 type Actuator = LoopProcess & {
   cleanChanged(): void;
-  /** The same process of another host. */
+  /** The actuator of another host. */
   peer(node: NodeId): { vmsMessage(take: (actor: VmActor) => void): void } | undefined;
 };
 
-/** One life of the actuator, for machines: their own loop, on simulated drivers. Its kernel outlives it. */
+/** Runs the real VM loop on simulated drivers, for one incarnation of the actuator. The `VmKernel` outlives it. */
 export class VmActor {
   private readonly host: Host;
   private readonly actuator: Actuator;
   private readonly world: HypervisorWorld;
   private readonly hypervisor: Hypervisor;
   readonly loop: VmsLoop;
-  /** The newest statement that was taken, and when, in real time: what INV-7 is judged by. */
+  /** The newest assignment that the host adopted, and the real time at which it did. The INV-7 check needs both. */
   private learnt: { adopted: PlacementName; atUs: number };
 
   constructor(
@@ -116,7 +119,7 @@ export class VmActor {
           ),
         );
       },
-      // No power devices here.
+      // The VM loop is simulated without power devices.
       switchOff: () => {},
       tell: (reasons) => actuator.tellReasons(reasons),
       reportChanged: () => actuator.cleanChanged(),
@@ -125,7 +128,7 @@ export class VmActor {
 
   private begin(step: VmStep, answer: (outcome: VmOutcome) => void): void {
     const { host } = this;
-    // The statement that was just taken may start or resume a machine in its own step.
+    // A new assignment may start or resume a VM in the same step that adopts it.
     this.noteLearnt();
     this.world.vmChecker?.noteStep(host, step, this.learnt);
     const isFirstLook = this.loop.host.instancesSeenAtUs === null;

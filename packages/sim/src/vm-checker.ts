@@ -11,21 +11,26 @@ type CheckedWorld = Timeline & {
 };
 
 /**
- * INV-3, INV-4 and INV-7 for machines, judged by kernels, hypervisors, leases and the storage, never by what a core
- * believes. (The storage itself judges late writes.)
+ * Checks INV-3, INV-4 and INV-7 for VMs. It observes kernels, hypervisors and leases rather than trusting the state of
+ * a core. `SharedStorage` detects late writes itself.
  */
 export class VmChecker {
   private readonly world: CheckedWorld;
-  /** Placements that some master has begun to give to a host. */
+  /** The placements that a master has already begun to send to a host. */
   private readonly given = new Set<string>();
-  /** Hosts that took an order for a machine to come by a live move, and none since to run it. */
+  /**
+   * The pairs of VM and host for which the host has accepted an order to receive a live migration, and no order to run
+   * the VM since.
+   */
   private readonly expected = new Set<string>();
 
   constructor(world: CheckedWorld) {
     this.world = world;
   }
 
-  /** INV-3, whenever a gate was opened or a copy begins to act: an overlap begins at one of these. */
+  /**
+   * Checks INV-3 whenever a gate opens or an instance starts running, because every overlap begins with one of these.
+   */
   noteActing(host: Host, vm: string): void {
     if (!this.mayAct(host, vm)) return;
     for (const other of this.world.hosts.values()) {
@@ -35,8 +40,8 @@ export class VmChecker {
   }
 
   /**
-   * Whether the machine could reach the network or change its storage from here, or is about to: not where nothing but
-   * its storage is open for a live move to come.
+   * Whether the VM could reach the network or write to its storage from this host, now or once it starts. A host whose
+   * storage gate is open only to receive a live migration does not count.
    */
   private mayAct({ id, up, vmKernel: kernel }: Host, vm: string): boolean {
     if (!up || kernel === null) return false;
@@ -48,7 +53,7 @@ export class VmChecker {
     return kernel.isOpen(vm, "network") || (kernel.isOpen(vm, "storage") && !onlyLooks);
   }
 
-  /** INV-3: whose gate opens has a lease. */
+  /** Checks INV-3: a gate opens only on a host that has a lease. */
   noteOpened(host: Host, vm: string): void {
     this.noteActing(host, vm);
     const overdueUs = host.localUs() - host.vm.grantedUntilUs;
@@ -59,7 +64,7 @@ export class VmChecker {
       );
   }
 
-  /** INV-4, when a master decides: every other host has no copy, or its lease is over. */
+  /** Checks INV-4 when a master places a VM: every other host has no instance of it, or no lease. */
   noteAssignment(master: Host, statement: VmAssignment): void {
     for (const order of statement.orders) {
       if (order.kind !== "run" && order.kind !== "incoming") continue;
@@ -80,7 +85,7 @@ export class VmChecker {
     }
   }
 
-  /** What a host took a word of. */
+  /** Records the orders that a host has accepted. */
   noteTaken(host: Host, { orders }: VmAssignment): void {
     for (const { vm, kind } of orders) {
       if (kind === "incoming") this.expected.add(`${vm} ${host.id}`);
@@ -88,7 +93,10 @@ export class VmChecker {
     }
   }
 
-  /** INV-7, when a host decides to start or resume: under a lease, on what it learnt since that lease began. */
+  /**
+   * Checks INV-7 when a host starts or resumes a VM: it must hold a lease, and act on an assignment received since that
+   * lease began.
+   */
   noteStep(host: Host, step: VmStep, known: { adopted: { term: number }; atUs: number }): void {
     if (step.kind !== "start-copy" && step.kind !== "resume-copy") return;
     this.world.struck(`vm-${step.kind}`);
@@ -104,7 +112,7 @@ export class VmChecker {
       );
   }
 
-  /** Machines that should run and do not, in words. */
+  /** Describes each VM that does not run on exactly one host. */
   missing(): string[] {
     return this.world.vmNames.flatMap((vm) => {
       const at = [...this.world.hosts.values()].filter((host) => host.serves(vm));

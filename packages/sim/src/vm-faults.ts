@@ -9,7 +9,7 @@ type VmFault = Extract<
   { kind: "vm-end" | "vm-pause" | "vm-protection" | "vm-move" | "storage-gone" | "expect-started" }
 >;
 
-/** False in a world without machines, or when there was nothing to strike. */
+/** Applies one VM action. Returns false if the run has no VMs or the action had no target. */
 export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeRef) => Node | null): boolean {
   if (world.vmChecker === null) return false;
   switch (action.kind) {
@@ -22,13 +22,13 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     }
     case "vm-pause": {
       const { vm } = action;
-      // Whoever pauses it for a backup resumes it when the faults are over, at the latest.
+      // The backup resumes the VM no later than the end of the fault phase.
       const forUs = Math.min(action.forUs, Math.max(0, world.faultsEndUs - world.nowUs));
       return world.all.some((host) => host.up && pauseByOthers(world, host, vm, forUs));
     }
     case "vm-protection": {
       const input = { kind: "protection", vms: [action.vm], protected: action.protected, by: null } as const;
-      // Only its owner heeds it.
+      // Every host gets the request, and only the VM's owner acts on it.
       for (const host of world.hosts.values()) host.actuator.vmsMessage((actor) => actor.loop.toHost(input));
       return true;
     }
@@ -40,7 +40,7 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
           for (const host of world.hosts.values())
             host.actuator.vmsMessage(({ loop }) => loop.toMaster({ kind: "cancel-move", vm: action.vm }));
         });
-      // Only a master heeds it.
+      // Every host gets the request, and only the master acts on it.
       for (const host of world.hosts.values())
         host.actuator.vmsMessage(({ loop }) => loop.toMaster({ kind: "move", vm: action.vm, to: target.id }));
       return true;
@@ -79,7 +79,7 @@ function setStorage(host: Node, gone: Node["storageGone"]): void {
   host.actuator.storageChanged();
 }
 
-/** Somebody pauses a running guest with the hypervisor's own tools, and resumes it later: a backup does that. */
+/** Pauses a running VM with the hypervisor's own tools and resumes it later, as a backup does. */
 function pauseByOthers(world: World, host: Node, vm: string, forUs: number): boolean {
   const { vmKernel: kernel } = host;
   const copy = kernel?.copies.get(vm);

@@ -4,7 +4,7 @@ export function vmNames(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `vm${index + 1}`);
 }
 
-/** The machines that stand in the inventory of the host of this index when the world begins: each in one. */
+/** The VM records that the host with this index has at the start of a run. VMs are distributed round robin. */
 export function firstRecords(names: readonly string[], index: number, hosts: number): VmRecord[] {
   return names
     .filter((_, place) => place % hosts === index)
@@ -19,7 +19,7 @@ export function firstRecords(names: readonly string[], index: number, hosts: num
       wanted: "running",
       storage: "shared",
       storages: ["san"],
-      // One of each three is shut down and started anew where the others are moved live.
+      // vm3 is relocated by a shutdown and a restart, while the others are live-migrated.
       ...(vm.endsWith("3") ? { move: "restart" as const } : {}),
       gated: true,
       released: null,

@@ -11,7 +11,7 @@ import type { SharedStorage } from "./vm-storage.ts";
 const WRITE_LEAST_US = 15_000;
 const WRITE_MOST_US = 45_000;
 
-/** Where a live move goes. */
+/** The target host of a live migration. */
 type Target = Host & { readonly actuator: { vmsChanged(): void } };
 
 export type HypervisorWorld = Timeline & {
@@ -23,7 +23,7 @@ export type HypervisorWorld = Timeline & {
   readonly relocateAfterUs: number;
 };
 
-/** What libvirt and QEMU do on one boot of a host, when they come to it. */
+/** Simulates libvirt and QEMU for one boot of a host. The caller models their delays. */
 export class Hypervisor {
   readonly kernel: VmKernel;
   private readonly host: Host;
@@ -52,14 +52,14 @@ export class Hypervisor {
         return { kind: "done" };
       }
       case "receive-copy":
-        // It comes into being when the source begins to send.
+        // The target instance is created only when the source begins to send.
         return copy === undefined ? { kind: "done" } : failed("EXISTS");
       case "pause-copy":
         if (copy?.state !== "running") return failed("NOT_RUNNING");
         copy.state = "paused";
         return { kind: "done" };
       case "resume-copy":
-        // As the real one: what runs already is as it should be.
+        // As with the real driver, resuming a running instance succeeds.
         if (copy?.state === "running") return { kind: "done" };
         if (copy?.state !== "paused" && copy?.state !== "incoming-complete") return failed("NOT_PAUSED");
         copy.state = "running";
@@ -77,14 +77,14 @@ export class Hypervisor {
     }
   }
 
-  /** Where a live move goes, while it can be reached. */
+  /** Returns the target host of a live migration, or null if it is off or unreachable. */
   private targetOf(to: NodeId): Target | null {
     const { world } = this;
     const other = world.hosts.get(to);
     return other?.up === true && world.network.connects(this.host.id, to, world.cluster) ? other : null;
   }
 
-  /** At its beginning: a hypervisor comes up at the target, if its images can be opened there. */
+  /** Begins a live migration. An instance is created on the target if the VM's disks can be opened there. */
   migrationBegins(vm: string, to: NodeId): void {
     const source = this.kernel.copies.get(vm);
     const other = this.targetOf(to);
@@ -96,13 +96,19 @@ export class Hypervisor {
     other.actuator.vmsChanged();
   }
 
-  /** As QEMU does, called off or not: its last writes wait until the storage answers or the connection is reset. */
+  /**
+   * As in QEMU, a migration hangs on its last writes until the storage responds or the connection is reset, even if it
+   * was cancelled.
+   */
   migrationHangs(vm: string): boolean {
     const migration = this.kernel.copies.get(vm)?.migration ?? null;
     return migration !== null && migration.lostStorage !== true && this.host.storageGone === "silent";
   }
 
-  /** At its end: the target has everything and waits, paused; or the source runs on. */
+  /**
+   * Ends a live migration. On success the target has the whole state and stays paused; on failure the source keeps
+   * running.
+   */
   private migrated(vm: string, to: NodeId): VmOutcome {
     const { host, kernel } = this;
     const source = kernel.copies.get(vm);
@@ -110,11 +116,11 @@ export class Hypervisor {
     if (source !== undefined) source.migration = null;
     const other = this.targetOf(to);
     const target = other?.vmKernel?.copies.get(vm);
-    // Everything that the guest wrote must be acknowledged first: that needs its storage.
+    // All of the guest's writes must be acknowledged first, so the source needs its storage.
     const ready =
       source?.state === "running" && kernel.isOpen(vm, "storage") && host.storageGone !== "silent";
     if (!ready || migration === null || migration.cancelled || target?.state !== "incoming") {
-      // A hypervisor that receives ends with what it receives from; behind a cut it notices later.
+      // The receiving QEMU exits when the migration fails. A real one behind a cut would notice that later.
       const there = this.world.hosts.get(to)?.vmKernel?.copies;
       if (migration !== null && there?.get(vm)?.state === "incoming") there.delete(vm);
       return failed("MIGRATION_FAILED");
@@ -129,7 +135,10 @@ export class Hypervisor {
   }
 }
 
-/** The guest writes on and on, whatever becomes of our processes; what it wrote travels, or waits in a socket. */
+/**
+ * Makes the guest write continuously, whatever happens to Quorate's processes. Each write is sent or stays queued in a
+ * socket.
+ */
 export function guestRuns(host: Host, kernel: VmKernel, vm: string): void {
   const { boot } = host;
   const copy = kernel.copies.get(vm);

@@ -9,11 +9,11 @@ export type GuestCopy = {
 };
 
 export type VmKernelSurroundings = {
-  /** The host's own clock: kernel timeouts run by it. */
+  /** The host's own clock, on which kernel timeouts run. */
   localUs(): number;
-  /** How late an element is noticed to be over: up to a tick. */
+  /** The delay before the kernel notices that an nftables element has expired, up to one tick. */
   tickUs(): number;
-  /** A gate was opened, or opened for longer. */
+  /** Called when a gate is opened or renewed. */
   opened(vm: string): void;
 };
 
@@ -21,19 +21,18 @@ const SOCKET_LIMIT = 8;
 const CENTURY_US = 36_500 * 86_400_000_000;
 
 /**
- * One boot of a host, as far as machines are concerned: per machine a gate for its network and one for its storage,
- * the hypervisor's copies, and the sockets to the storage with what is queued in them. It runs on whatever our
- * processes do.
+ * The VM-related state of one boot of a host: each VM's network and storage gates, the hypervisor's instances, and the
+ * storage sockets with their queued writes. It keeps running whatever happens to Quorate's processes.
  */
 export class VmKernel {
   readonly copies = new Map<string, GuestCopy>();
-  /** As the actuator notes it in the run directory, which a boot empties too. */
+  /** The VMs that Quorate paused. The real actuator records them in the run directory, which a reboot also clears. */
   readonly pausedByUs = new Set<string>();
-  /** Copy commands under way, for who must not look in between. */
+  /** The number of hypervisor commands in flight. A restarted actuator waits for them before it lists the instances. */
   pending = 0;
   private readonly gates = new Map<string, { network: boolean; storage: boolean; untilUs: number }>();
   private readonly permits = new Map<number, number>();
-  /** Bytes in sockets: they leave when the gate is open, whatever became of their writer. */
+  /** Writes queued in sockets. They leave when the gate is open, even if the instance that wrote them is gone. */
   private readonly sockets = new Map<string, Lineage[]>();
   private readonly around: VmKernelSurroundings;
 
@@ -50,7 +49,7 @@ export class VmKernel {
     this.permits.set(number, this.around.localUs() + timeoutUs + this.around.tickUs());
   }
 
-  /** One transaction: fails as a whole when the permit is over. Everything not named shuts with it. */
+  /** Opens the listed gates and closes all others in one transaction. It fails as a whole if the permit has expired. */
   commit(number: number, open: readonly GateOpening[], timeoutUs: number): boolean {
     const untilUs = this.permits.get(number);
     if (untilUs === undefined || this.around.localUs() >= untilUs) return false;
@@ -76,14 +75,14 @@ export class VmKernel {
       .map(([vm, { network, storage, untilUs }]) => ({ vm, network, storage, remainingUs: untilUs - nowUs }));
   }
 
-  /** A guest writes: the bytes wait in the socket while nothing passes. */
+  /** Queues a guest's write in its socket until `flush` sends it. */
   queue(vm: string, lineage: Lineage): void {
     const waiting = this.sockets.get(vm) ?? [];
     if (waiting.length < SOCKET_LIMIT) waiting.push(lineage);
     this.sockets.set(vm, waiting);
   }
 
-  /** What leaves the host now. */
+  /** Removes and returns the queued writes if the storage gate is open. */
   flush(vm: string): Lineage[] {
     if (!this.isOpen(vm, "storage")) return [];
     const waiting = this.sockets.get(vm) ?? [];
@@ -95,7 +94,7 @@ export class VmKernel {
     return [...new Set([...this.copies.keys(), ...this.sockets.keys()])].sort();
   }
 
-  /** Every connection of the machine is reset; false while its gate is open, as new ones would come. */
+  /** Resets all storage connections of the VM. It fails while the gate is open, because the VM would reconnect. */
   resetStorage(vm: string): boolean {
     if (this.isOpen(vm, "storage")) return false;
     this.sockets.delete(vm);

@@ -15,7 +15,7 @@ const LOOK_AGAIN_US = 20_000;
 
 type Answer = (outcome: VmOutcome) => void;
 
-/** The drivers for machines on a simulated host: one step, answered later or never. */
+/** The simulated VM drivers. This executes one step and answers later, or never if the process dies. */
 export function carryOutVm(
   actuator: LoopProcess,
   hypervisor: Hypervisor,
@@ -44,7 +44,7 @@ export function carryOutVm(
     case "save-records":
       return actuator.begun(life, step.kind, () => {
         host.world.after(host.writeCostUs(), () => {
-          // What a crash interrupts is not there; the file is replaced as a whole.
+          // The file is replaced atomically, so a write that a crash interrupts has no effect.
           if (actuator.life !== life) return;
           if (host.disk.isFull) return answer(failed("DISK_FULL"));
           host.disk.vmInventory = step;
@@ -66,7 +66,7 @@ export function carryOutVm(
         if (step.kind === "resume-copy" && outcome.kind === "done") kernel.pausedByUs.delete(step.vm);
         answer(outcome);
       };
-      // Libvirt goes on without us; only the answer needs this life.
+      // libvirt completes the command even if the actuator dies. Only the answer depends on this incarnation.
       return actuator.begun(life, step.kind, () => {
         if (step.kind === "pause-copy") kernel.pausedByUs.add(step.vm);
         if (step.kind === "start-copy") kernel.pausedByUs.delete(step.vm);
@@ -92,14 +92,14 @@ export function carryOutVm(
         return DONE;
       });
     case "announce-copy":
-      // The simulated network has no switches that learn.
+      // The simulated network has no learning switches, so the announcement has no effect.
       return host.world.after(0, () => actuator.life === life && answer(DONE));
     case "adopt-watchdog":
       return command(() => DONE);
     case "arm-watchdog":
     case "feed-watchdog":
     case "disarm-watchdog":
-      // Its machines are all held by the gates; watchdogs are in core-failover's own world.
+      // All VMs here are fenced by gates. Watchdogs are simulated in core-failover's own test world.
       return command(() => failed("WATCHDOG_MISSING"));
     default:
       return assertNever(step);
@@ -112,7 +112,7 @@ function lengthOf(step: VmStep): [number, number] {
   return [LIBVIRT_LEAST_US, LIBVIRT_MOST_US];
 }
 
-/** All copies; a predecessor's commands are over by then. */
+/** Lists all instances. The first listing waits until the commands of the previous incarnation have completed. */
 function inspect(actuator: LoopProcess, kernel: VmKernel, isFirst: boolean, answer: Answer): void {
   const { host, life } = actuator;
   const look = () => {
@@ -128,8 +128,9 @@ function inspect(actuator: LoopProcess, kernel: VmKernel, isFirst: boolean, answ
 }
 
 /**
- * The permit rule as a renewal out of time has it: two transactions, and the clock is read between them. A model: the
- * rule's own code (host/gate/lease-gate.ts), which keeps a permit for the next, runs in the simulator for addresses only.
+ * Models a renewal that has no permit prepared: two transactions, with the clock read between them. The real code
+ * (host/gate/lease-gate.ts), which prepares a permit for the next renewal, runs in the simulator only for the cluster
+ * address.
  */
 function renew(
   actuator: LoopProcess,

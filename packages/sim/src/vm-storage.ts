@@ -1,11 +1,14 @@
 import type { Violate } from "./options.ts";
 
-/** Which execution of a machine wrote something: a start is a new one, a live migration goes on with the same. */
+/**
+ * Identifies the execution of a VM that made a write. A start begins a new execution, and a live migration continues
+ * the same one.
+ */
 export type Lineage = { vm: string; id: number };
 
 /**
- * The array that every host reaches: what arrives is written. It knows nothing of leases, so a write of an execution
- * that a newer one has overtaken destroys data: INV-3, as the disk sees it.
+ * The storage array that all hosts share. It knows nothing about leases and applies every write that arrives. A write
+ * from a superseded execution would therefore corrupt the disk, and is reported as a violation of INV-3.
  */
 export class SharedStorage {
   private readonly current = new Map<string, number>();
@@ -17,7 +20,7 @@ export class SharedStorage {
     this.violate = violate;
   }
 
-  /** A fresh start reads the disk: from here on nothing older may arrive. */
+  /** Begins a new execution. It reads the disk, so no write of an older execution may arrive from now on. */
   begin(vm: string, nowUs: number): Lineage {
     const id = this.nextId++;
     this.starts.set(vm, [...(this.starts.get(vm) ?? []), nowUs]);

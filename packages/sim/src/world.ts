@@ -25,7 +25,7 @@ export type WorldOptions = Omit<TimelineOptions, "tokenUs" | "noise"> & {
 
 const unrecorded: RecorderOf = () => ({ run: (_state, _input, step) => step() });
 
-/** Every host, and what they share: time, network, routes, storage; and the checkers, which look at all of it. */
+/** All hosts, the time, network, routes and storage that they share, and the checkers that observe them. */
 export class World extends Timeline {
   readonly cluster: ClusterSetup;
   readonly hosts = new Map<NodeId, Node>();
@@ -35,17 +35,17 @@ export class World extends Timeline {
   readonly operator: Operator;
   readonly neighbours = new Neighbours();
   readonly powerDevices = new PowerDevices(this);
-  /** Machines, their checker and their disks; none unless the schedule says so. */
+  /** The names of the VMs. The list is empty unless the schedule asks for VMs. */
   readonly vmNames: readonly string[];
   readonly relocateAfterUs: number;
   readonly vmChecker: VmChecker | null;
   readonly storage: SharedStorage;
-  /** Since when and until when another machine answers for the address. */
+  /** The period in which a computer outside the cluster answers for the cluster address. */
   foreignSinceUs = LONG_AGO_US;
   foreignUntilUs = LONG_AGO_US;
-  /** What `master:a` and `slave:a` of the schedule stand for. */
+  /** The nodes that references such as `master:a` and `slave:a` in the schedule have resolved to. */
   readonly bindings = new Map<string, NodeId>();
-  /** Who answered for the address last. */
+  /** The node that most recently answered for the cluster address. */
   lastHolder: NodeId;
   readonly recorderOf: RecorderOf;
   private readonly freezes: boolean;
@@ -86,12 +86,12 @@ export class World extends Timeline {
     if (cluster.witness !== undefined) this.addHost(cluster.witness, firstText).powerOn();
   }
 
-  /** Every host, up or not. */
+  /** Every host, including those that are off. */
   get all(): Node[] {
     return [...this.hosts.values()];
   }
 
-  /** Those that answer for the address now. */
+  /** The hosts that answer for the cluster address at this instant. */
   get holders(): Node[] {
     return this.all.filter((host) => host.answers);
   }
@@ -102,12 +102,12 @@ export class World extends Timeline {
     return host;
   }
 
-  /** Nobody may change what was sent: it is shared by everybody who hears it. */
+  /** Freezes a sent message if the run asks for that. All receivers share one object, so none may modify it. */
   sent(message: object): void {
     if (this.freezes) deepFreeze(message);
   }
 
-  /** Until then, or the first violation. */
+  /** Runs until `endUs` or the first violation. */
   async run(endUs: number): Promise<void> {
     await this.pass(
       endUs,
@@ -120,7 +120,10 @@ export class World extends Timeline {
     return this.checker.violations;
   }
 
-  /** Whoever another machine's or node's answer to a question for the address would reach `host`; null: silence. */
+  /**
+   * The MAC address in the reply that `host` would get to an ARP request for the cluster address, or null if nothing
+   * would reply.
+   */
   answererFor(host: Host): string | null {
     if (this.nowUs < this.foreignUntilUs && host.kernel.carrier) return FOREIGN_MAC;
     for (const other of this.hosts.values()) {
@@ -130,7 +133,10 @@ export class World extends Timeline {
     return null;
   }
 
-  /** A gratuitous ARP: everybody who listens and is reached hears it. */
+  /**
+   * Delivers a gratuitous ARP to every reachable router and listening host. `from` is null for a computer outside the
+   * cluster.
+   */
   announced(from: Host | null): void {
     const reaches = (id: NodeId) => from === null || from.id === id || this.network.carries(from.id, id, 0);
     const corrected = this.neighbours.told(from?.id ?? "stranger", this.hosts.keys(), reaches);

@@ -11,7 +11,7 @@ function tallyOf(order: Order): Tally {
 }
 
 describe("adaptive rules", () => {
-  it("a flapping node makes fewer views in quarantine, and no invariant breaks", { timeout: 180_000 }, () => {
+  it("quarantine reduces the view changes caused by a flapping node, and violates no invariant", { timeout: 180_000 }, () => {
     const without = tallyOf({ name: "quarantine", withRule: false, seeds: 1 });
     const kept = tallyOf({ name: "quarantine", withRule: true, seeds: 1 });
     expect(without.filesLoaded).toBe(1);

@@ -17,7 +17,7 @@ describe("virtual machines in the simulated world", () => {
         struck.starts += faults["vm-start-copy"] ?? 0;
         struck.resumes += faults["vm-resume-copy"] ?? 0;
       }
-      // Three machines are started at the beginning; a world in which nothing happens to them proves nothing.
+      // Each run starts three VMs at the beginning. Without further starts the faults would have tested nothing.
       expect(struck.starts).toBeGreaterThan(3 * SEEDS);
       expect(struck.resumes).toBeGreaterThan(0);
     },
@@ -50,7 +50,7 @@ describe("virtual machines in the simulated world", () => {
     120_000,
   );
 
-  it("a run that fails by its machines keeps them while it is shrunk", async () => {
+  it("shrinking keeps the VMs of a run that fails because of them", async () => {
     const wrong = { atUs: 4_000_000, kind: "expect-started", vm: "vm1", times: 9, withinUs: 1 } as const;
     const idle = { atUs: 3_000_000, kind: "vm-end", vm: "vm2" } as const;
     const schedule: Schedule = { noise: QUIET, machines: 2, actions: [idle, wrong] };
@@ -59,7 +59,7 @@ describe("virtual machines in the simulated world", () => {
     expect([shortest.schedule.actions, shortest.violations.length]).toEqual([[wrong], 1]);
   });
 
-  it("replays a seed with machines bit for bit", async () => {
+  it("replays a seed with VMs bit for bit", async () => {
     const once = await runSeed({ seed: 3, generator: "machines-mixed" });
     const again = await runSeed({ seed: 3, generator: "machines-mixed" });
     expect(again.digest).toBe(once.digest);

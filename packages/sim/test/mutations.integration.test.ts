@@ -2,9 +2,9 @@ import { describe, expect, test } from "vitest";
 import { MUTATIONS } from "../src/mutations/index.ts";
 import { runMutation } from "../src/mutations/run-table.ts";
 
-describe("the simulator notices", () => {
-  // Few and quick; the whole table is `npm run sim:mutations`.
-  // Two processes each, on machines that may be busy: hence the long limit.
+describe("the simulator catches a mutation", () => {
+  // These are a few quick ones; `npm run sim:mutations` runs the whole table. The timeout is long because each starts
+  // two processes on a computer that may be busy.
   const quick = ["strict-majority", "promise-renewed", "promise-after-restart", "silence-after-reboot"];
   test.for(quick)("%s, when it is away, and nothing when it is there", { timeout: 180_000 }, async (name) => {
     const mutation = MUTATIONS.find((each) => each.name === name);

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { MUTATIONS } from "../src/mutations/index.ts";
 import { mutatedSources } from "../src/mutations/load-mutated.ts";
 
-describe("the list of guards", () => {
+describe("the list of mutations", () => {
   test.for(MUTATIONS)("$name applies to the present source, changes it, and still is code", (mutation) => {
     for (const [path, source] of mutatedSources(mutation)) {
       expect(source).not.toBe(readFileSync(path, "utf8"));

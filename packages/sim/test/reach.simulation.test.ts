@@ -7,7 +7,7 @@ const SEEDS = 2;
 describe.each([
   { by: "a ring", addressApart: false },
   { by: "probes", addressApart: true },
-])("the network of the address, known by $by", ({ addressApart }) => {
+])("the network of the cluster address, monitored by $by", ({ addressApart }) => {
   it.each(narrowReach.map(({ name }) => name))(
     "%s",
     async (generator) => {

@@ -7,13 +7,16 @@ import { Simulation } from "../src/simulation.ts";
 const TOKEN_MS = 1000;
 const MACHINES = 3;
 const NODES: readonly NodeId[] = [1, 2, 3];
-/** By then a master leads and every machine runs. */
+/** By this time a master is elected and every VM runs. */
 const SETTLED_MS = 8000;
 const LOOK_MS = 5;
-/** As the supervisor renews them, each when the node has been well for a token. */
+/**
+ * The order in which the supervisor restarts the processes. It restarts each one after the node has been healthy for a
+ * token.
+ */
 const ORDER: readonly ProcessName[] = ["distributor", "membership", "evaluator", "actuator"];
 const TURN_MS = 1300;
-/** From the end of a process until its successor, which has loaded its program, has begun. */
+/** The time from the exit of a process until its preloaded successor has taken over. */
 const CHANGE_MS = 60;
 
 const us = (ms: number) => Math.round(ms * 1000);
@@ -22,7 +25,7 @@ function renewal(node: NodeId, process: ProcessName, atMs: number): FaultAction 
   return { atUs: us(atMs), kind: "crash", node, process, downUs: us(CHANGE_MS) };
 }
 
-/** Lives through it; answers with the longest silence of the address and of each machine, in ms. */
+/** Runs the actions and returns the longest outage of the address and of each VM in ms, and the number of VM starts. */
 async function silences(seed: number, actions: FaultAction[], endMs: number) {
   const simulation = new Simulation({
     cluster: clusterOf(seed, NODES.length, TOKEN_MS),
@@ -59,7 +62,7 @@ async function silences(seed: number, actions: FaultAction[], endMs: number) {
   return { longest, starts };
 }
 
-describe("processes that are renewed in place", () => {
+describe("a rolling restart", () => {
   it.each([1, 2, 3])("on one host after the other: nothing is silent for long (seed %i)", async (seed) => {
     const turns = NODES.flatMap((node) => ORDER.map((process) => ({ node, process })));
     const atMs = (index: number) => SETTLED_MS + 500 + index * (TURN_MS + seed * 37);

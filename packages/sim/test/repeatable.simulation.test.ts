@@ -7,7 +7,7 @@ import { QUIET } from "../src/schedule.ts";
 const short = { faultUs: 12_000_000, healUs: 6_000_000 };
 
 describe("a run", () => {
-  test("is the same again, with its story or without", async () => {
+  test("is reproducible, with or without a trace", async () => {
     const [first, second, silent] = [
       await runSeed({ ...short, seed: 7, generator: "mixed", trace: true }),
       await runSeed({ ...short, seed: 7, generator: "mixed", trace: true }),
@@ -20,14 +20,14 @@ describe("a run", () => {
     expect(silent.trace).toEqual([]);
   });
 
-  test("changes no message after it was sent: every receiver shares it", async () => {
+  test("modifies no message after it was sent, because all receivers share it", async () => {
     const options = { ...short, seed: 11, generator: "mixed" };
     const frozen = await runSeed({ ...options, freeze: true });
     expect(frozen.violations).toEqual([]);
     expect(frozen.digest).toBe((await runSeed(options)).digest);
   });
 
-  test("changes no state that a core was given", { timeout: 120_000 }, async () => {
+  test("modifies no state that was passed to a core", { timeout: 120_000 }, async () => {
     const changed = new Set<string>();
     const recorderOf: RecorderOf = (core) => ({
       run: (state, _input, step) => {
@@ -42,12 +42,12 @@ describe("a run", () => {
     expect([...changed]).toEqual([]);
   });
 
-  test("of another seed is another", async () => {
+  test("differs for a different seed", async () => {
     const [first, second] = [await runSeed({ ...short, seed: 1 }), await runSeed({ ...short, seed: 2 })];
     expect(second.digest).not.toBe(first.digest);
   });
 
-  test("is the same in a thread", async () => {
+  test("gives the same result in a worker thread", async () => {
     const threaded = await runCampaign({ ...short, seeds: 2, from: 20, workers: 2 });
     const here = await runCampaign({ ...short, seeds: 2, from: 20, workers: 1 });
     expect(threaded.faults).toEqual(here.faults);
@@ -57,7 +57,7 @@ describe("a run", () => {
 });
 
 describe("without faults", () => {
-  test("the first master holds the address within three tokens, and nobody else ever does", async () => {
+  test("the first master holds the address within three tokens, and no other node ever does", async () => {
     const schedule: Schedule = { noise: QUIET, actions: [] };
     const result = await runSeed({ seed: 1, schedule, faultUs: 8_000_000, healUs: 4_000_000, trace: true });
     expect(result.violations).toEqual([]);
@@ -69,7 +69,7 @@ describe("without faults", () => {
 });
 
 describe("a violation", () => {
-  // Outside of the assumptions: the kernel of the master stands still for longer than its lease.
+  // This is outside the protocol's assumptions: the master's kernel is suspended for longer than its lease.
   const suspended: FaultAction = {
     atUs: 6_000_000,
     kind: "suspend-host",
@@ -88,7 +88,7 @@ describe("a violation", () => {
     ...short,
   };
 
-  test("says what the world looked like, and shrinks to what brought it about", async () => {
+  test("describes every host, and shrinks to the action that caused it", async () => {
     const failed = await runSeed(options);
     expect(failed.violations.map(({ invariant }) => invariant)).toContain("INV-1");
     expect(failed.violations[0]?.world).toHaveLength(3);
@@ -98,7 +98,7 @@ describe("a violation", () => {
     expect(shortest.trace.at(-1)).toContain("VIOLATION");
   });
 
-  test("that is none cannot be shrunk", async () => {
+  test("is required for shrinking", async () => {
     const fine = await runSeed({ seed: 1, schedule: { noise: QUIET, actions: [] }, ...short });
     await expect(shrink({ seed: 1 }, fine)).rejects.toThrow("nothing to shrink");
   });

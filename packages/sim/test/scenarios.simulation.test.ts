@@ -43,7 +43,7 @@ test("the same scenario twice gives the same log, with or without a trace", asyn
   expect(second.trace.length).toBeGreaterThan(0);
 });
 
-test("the line of a value in JSON, and of the deepest part of a path that exists", () => {
+test("lineOfPath finds the line of a JSON value, or of the longest existing prefix of its path", () => {
   const text = '{\n  "a": [1,\n    { "b\\"c": "}],",\n      "d": null },\n    [true]\n  ]\n}';
   expect(JSON.parse(text)).toEqual({ a: [1, { 'b"c': "}],", d: null }, [true]] });
   expect(lineOfPath(text, [])).toBe(1);
@@ -54,7 +54,7 @@ test("the line of a value in JSON, and of the deepest part of a path that exists
   expect(lineOfPath(text, ["a", 1, "missing", "deeper"])).toBe(3);
 });
 
-describe("what is wrong with a scenario is said with its place", () => {
+describe("an invalid scenario is reported with the location of the error", () => {
   let directory = "";
   const own = (file: string) => join(directory, "death-1", file);
 
@@ -80,14 +80,14 @@ describe("what is wrong with a scenario is said with its place", () => {
     return refusal(() => readScenario("death-1", directory));
   }
 
-  test("a name that there is not: the closest ones", () => {
+  test("an unknown name gets the closest names as a hint", () => {
     const { code, hint } = refusal(() => readScenario("daeth-1", directory));
     expect(code).toBe("SCENARIO_UNKNOWN");
     expect(hint).toBe("Did you mean death-1?");
     expect(refusal(() => readScenario("zebra", directory)).hint).toContain("There are: death-1");
   });
 
-  test("a file too many, a file too few, a folder that is none", () => {
+  test("an extra file, a missing file, and an entry that is not a scenario", () => {
     writeFileSync(own("notes.txt"), "");
     expect(refusal(() => readScenario("death-1", directory)).message).toContain("death-1/notes.txt");
     rmSync(own("notes.txt"));
@@ -99,14 +99,14 @@ describe("what is wrong with a scenario is said with its place", () => {
     expect(refusal(() => scenarioNames(directory)).message).toContain("stray.txt is no scenario");
   });
 
-  test("a step that there is not: line, path and what was meant", () => {
+  test("an unknown step gets its line, its path and a suggestion", () => {
     const { code, message } = refusedScript((text) => text.replace('"power-cut"', '"power-cat"'));
     expect(code).toBe("SCENARIO_INVALID");
     expect(message).toContain("script.json:4: steps[0]");
     expect(message).toContain("did you mean power-cut?");
   });
 
-  test("a duration without its unit, a field too many, broken JSON, a step after the end", () => {
+  test("a duration without a unit, an unknown field, invalid JSON, and a step after the end", () => {
     expect(refusedScript((text) => text.replace('"6s"', '"6"')).message).toMatch(
       /script\.json:4: steps\[0\]\.for: is no duration/,
     );
@@ -117,7 +117,7 @@ describe("what is wrong with a scenario is said with its place", () => {
     expect(refusedScript((text) => text.replace("{", "{ oops")).message).toMatch(/script\.json:1: /);
   });
 
-  test("a configuration that the grammar refuses, and one that is not simulated", () => {
+  test("an invalid configuration, and one that the simulator does not model", () => {
     const conf = readFileSync(own("cluster.conf"), "utf8");
     writeFileSync(own("cluster.conf"), conf.replace("token: 1000", "token: soon"));
     expect(refusal(() => readScenario("death-1", directory)).code).toBe("CONFIG_INVALID");
@@ -125,7 +125,7 @@ describe("what is wrong with a scenario is said with its place", () => {
     expect(refusal(() => readScenario("death-1", directory)).message).toContain("one cluster address");
   });
 
-  test("a step that strikes nothing, and one that waits for what nobody says", async () => {
+  test("a step without a target, and one that waits for a reason that is never logged", async () => {
     const script = readFileSync(own("script.json"), "utf8");
     writeFileSync(own("script.json"), script.replace('"node": "master"', '"node": 9'));
     await expect(runScenario(readScenario("death-1", directory))).rejects.toThrow("steps[0] (power-cut)");

@@ -12,7 +12,7 @@ async function mustHold(options: Parameters<typeof runSeed>[0]): Promise<void> {
 }
 
 describe("the whole cluster under faults", () => {
-  // Each generator once, so that none of them rots; CI's fixed set is larger (`quorate sim`).
+  // Each generator runs once, so that a broken one is noticed. `quorate sim` runs larger sets of seeds.
   for (const [index, { name }] of GENERATORS.entries()) {
     test(`seed ${index + 1}, ${name}: no invariant breaks, and all comes back`, () =>
       mustHold({ seed: index + 1, generator: name, faultUs: 12_000_000, healUs: 10_000_000 }));

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { clusterOf, runSeed } from "../src/run.ts";
 import { type FaultAction, QUIET } from "../src/schedule.ts";
 
-/** As `auto_tie_breaker` has it: node 1 has one vote more, so there are no equal halves. */
+/** Gives node 1 an extra vote, as `auto_tie_breaker` does, so that no split has equal halves. */
 function withTieBreaker(seed: number, count: number) {
   const cluster = clusterOf(seed, count, 1000);
   return {
@@ -12,7 +12,7 @@ function withTieBreaker(seed: number, count: number) {
 }
 
 describe.each([{ count: 2 }, { count: 4 }])("$count hosts, one of which breaks ties", ({ count }) => {
-  test("its half goes on, wherever the master was", async () => {
+  test("the tie breaker's half keeps quorum, even if the master was in the other half", async () => {
     const half = Array.from({ length: count / 2 }, (_, index) => index + 1);
     const actions: FaultAction[] = [
       { atUs: 4_000_000, kind: "move", target: count },

@@ -1,6 +1,6 @@
 /**
- * `npm run sim:adaptive [-- --seeds N]`: false alarms per simulated hour with and without each adaptive rule, on the
- * same seeds. Exit code 1 when a rule does not lower them, or costs an invariant.
+ * `npm run sim:adaptive [-- --seeds N]` measures false alarms per simulated hour with and without each adaptive rule,
+ * on the same seeds. The exit code is 1 if a rule does not reduce them or violates an invariant.
  */
 import { execFile } from "node:child_process";
 import { join } from "node:path";

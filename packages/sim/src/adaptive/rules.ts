@@ -2,7 +2,7 @@ import type { Edit } from "../mutations/mutation.ts";
 import { Random } from "../random.ts";
 import { type FaultAction, QUIET, type Schedule } from "../schedule.ts";
 
-/** A rule that adapts to what is going on, the edits that take it away, and the weather in which it should help. */
+/** A rule that adapts to conditions, the source edits that disable it, and the conditions in which it should help. */
 export type AdaptiveRule = {
   readonly name: string;
   readonly rule: string;
@@ -13,7 +13,7 @@ export type AdaptiveRule = {
 
 const VIEW = "packages/core-quorum/src/view.ts";
 
-/** In none of these does anybody die: whatever is removed or elected after the beginning is a false alarm. */
+/** No node dies in these schedules, so every removal or election after start-up is a false alarm. */
 export const ADAPTIVE_RULES: readonly AdaptiveRule[] = [
   {
     name: "own lateness",
@@ -76,5 +76,5 @@ export const ADAPTIVE_RULES: readonly AdaptiveRule[] = [
   },
 ];
 
-/** Transitions that nobody's death explains, by the code that the trace has. */
+/** The reason codes that count as false alarms in a trace. */
 export const FALSE_ALARMS = ["NODE_SILENT", "NODE_ONE_WAY", "MASTERSHIP_OVER"] as const;

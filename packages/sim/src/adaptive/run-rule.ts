@@ -1,7 +1,7 @@
 /**
- * Runs one adaptive rule's weather, with the rule or without, in a process of its own; prints what came of it as one
- * line of JSON.
- *   node run-rule.ts '{"name": NAME, "withRule": false, "seeds": 5}'
+ * Runs the schedule of one adaptive rule, with or without the rule, and prints the tally as one line of JSON. It needs
+ * its own process because disabling a rule changes the loaded source.
+ * node run-rule.ts '{"name": NAME, "withRule": false, "seeds": 5}'
  */
 import { loadMutated } from "../mutations/load-mutated.ts";
 import { ADAPTIVE_RULES, FALSE_ALARMS } from "./rules.ts";
@@ -12,16 +12,16 @@ export type Tally = {
   hours: number;
   /** Removals and lost masterships. */
   falseAlarms: number;
-  /** Views made after the cluster was whole. */
+  /** The number of removals and readmissions after start-up. */
   viewChanges: number;
-  /** Of safety. */
+  /** The number of safety violations. */
   violations: number;
   filesLoaded: number;
 };
 
 const TOKEN_MS = 1000;
 const FAULT_US = 60_000_000;
-/** By then the cluster is whole: what happens before is no alarm. */
+/** All nodes have joined after this many seconds. Earlier events are not counted. */
 const WHOLE_S = 5;
 
 async function runRule({ name, withRule, seeds }: Order): Promise<Tally> {
@@ -41,12 +41,12 @@ async function runRule({ name, withRule, seeds }: Order): Promise<Tally> {
       trace: true,
     });
     tally.hours += result.simulatedUs / 3_600_000_000;
-    // That a quarantined node is still out when the weather ends is the rule itself.
+    // Liveness is ignored, because the quarantine rule intends that a node may still be out at the end.
     tally.violations += result.violations.filter(({ invariant }) => invariant !== "LIVENESS").length;
     for (const line of result.trace) {
       if (Number.parseFloat(line) < WHOLE_S) continue;
       if (FALSE_ALARMS.some((code) => line.includes(` ${code}: `))) tally.falseAlarms += 1;
-      // Everybody adopts a view; the master's word counts.
+      // Every node logs that it adopted a view, so only the master's reasons are counted.
       if (line.includes(" NODE_READMITTED: ") || line.includes(" NODE_SILENT: ")) tally.viewChanges += 1;
     }
   }

@@ -3,7 +3,7 @@ import type { Random } from "../random.ts";
 import { type FaultAction, type Noise, type NodeRef, type ProcessName, QUIET } from "../schedule.ts";
 import type { GeneratorInput } from "./generator.ts";
 
-/** Effects at which each process may be struck; see README.md. */
+/** The effects of each process at which a trap may be set; see README.md. */
 export const STRIKE_POINTS = {
   membership: ["persist", "send", "heard", "peers"],
   evaluator: ["persist", "ballot", "grant", "judge", "quorum"],
@@ -38,14 +38,19 @@ export function ids(input: GeneratorInput): NodeId[] {
   return input.cluster.nodes.map((node) => node.id);
 }
 
-/** The master more often than a slave: most of what can go wrong goes wrong there. `tag` binds it. */
+/**
+ * Draws a node, favouring the master because most failure modes involve it. `tag` binds the reference (see `NodeRef`).
+ */
 export function drawNode(input: GeneratorInput, tag: string): NodeRef {
   const { random } = input;
   if (random.chance(0.5)) return `master:${tag}`;
   return random.chance(0.3) ? `slave:${tag}` : random.pick(ids(input));
 }
 
-/** From a fraction of a token to several, the short and the critical lengths about T more often. */
+/**
+ * Draws a duration from a fraction of a token to several. Short ones and the critical ones near one token are the most
+ * likely.
+ */
 export function drawLengthUs(random: Random, tokenUs: number): number {
   const tokens = random.pick([0.05, 0.2, 0.5, 0.9, 1, 1.1, 1.5, 2.5, 4]);
   return Math.round(tokenUs * tokens * (0.8 + 0.4 * random.next()));

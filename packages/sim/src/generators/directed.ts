@@ -3,12 +3,13 @@ import type { FaultAction, NodeRef } from "../schedule.ts";
 import { drawLengthUs, drawNoise, drawTrap, sorted } from "./building.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
 
-/** A strike on one node: what comes within a token of a cut of the same node. */
+/** Produces the faults that hit a node within one token of a network cut of the same node. */
 type Strike = (input: GeneratorInput, node: NodeRef, atUs: number) => FaultAction[];
 
 /**
- * Rounds of: a cut of one node, both ways or one way, and within a token of it, before or after, the strike. Between
- * rounds the cluster has a few tokens to come back, so that each begins with a master.
+ * Builds a generator that works in rounds. Each round cuts one node off in one or both directions, and injects further
+ * faults within a token before or after the cut. The cluster has a few tokens to recover between rounds, so that each
+ * begins with a master.
  */
 function nearCut(name: string, about: string, weight: number, strike: Strike): Generator {
   return {
@@ -54,7 +55,7 @@ function pause({ random, tokenUs }: GeneratorInput, node: NodeRef, atUs: number)
   return { atUs, kind: "pause", node, process: process(random), forUs: drawLengthUs(random, tokenUs) };
 }
 
-/** Within a token after that instant. */
+/** A random instant within one token after `atUs`. */
 function soonAfter({ random, tokenUs }: GeneratorInput, atUs: number): number {
   return atUs + random.between(0, tokenUs);
 }
@@ -158,7 +159,7 @@ export const directed: readonly Generator[] = [
     1,
     (input, node, atUs) => {
       const { random, cluster, tokenUs, faultUs } = input;
-      // At the end it is what the checker goes by, and the change is over.
+      // The last rounds restore the original token, which the checkers assume, early enough for the change to complete.
       const isLast = atUs > faultUs - 12 * tokenUs;
       const tokenMs = cluster.tokenMs * (isLast ? 1 : random.pick([1, 1.5, 2, 3] as const));
       const restart = crash(input, node, soonAfter(input, atUs));

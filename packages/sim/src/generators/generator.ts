@@ -5,21 +5,21 @@ import type { Schedule } from "../schedule.ts";
 export type GeneratorInput = {
   cluster: ClusterSetup;
   tokenUs: number;
-  /** Length of the safety phase. */
+  /** The length of the fault phase. */
   faultUs: number;
   random: Random;
 };
 
-/** Makes a schedule out of a seed. Pure: equal inputs give equal schedules. */
+/** Makes a schedule from a seed. It is pure: equal inputs give equal schedules. */
 export type Generator = {
   name: string;
-  /** What it goes for, one sentence. */
+  /** One sentence on what the generator tests. */
   about: string;
-  /** How often it is drawn, against the others. */
+  /** The relative probability that a seed draws this generator. With 0, it runs only when it is named. */
   weight: number;
-  /** It is played by two hosts and a witness. */
+  /** The generator runs on two hosts and a witness. */
   hasWitness?: true;
-  /** It is played by two hosts that have power devices, and no third vote. */
+  /** The generator runs on two hosts with power devices and no third vote. */
   hasDevices?: true;
   generate(input: GeneratorInput): Schedule;
 };

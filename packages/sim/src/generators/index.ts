@@ -8,7 +8,7 @@ import { relocateAfter } from "./relocate-after.ts";
 import { twoHosts } from "./two-hosts.ts";
 import { witness } from "./witness.ts";
 
-/** Every generator; which one a seed gets is drawn by weight. Names are stable: they stand in reports. */
+/** All generators. A seed draws one by weight. Names must stay stable because reports refer to them. */
 export const GENERATORS: readonly Generator[] = [
   mixed,
   ...directed,

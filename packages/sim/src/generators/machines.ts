@@ -8,7 +8,7 @@ import { VMS } from "./rounds.ts";
 
 const MOVE_TOKENS = 2;
 
-/** What happens to machines beside everything else: guests that end, live moves, storages out of reach. */
+/** Draws VM actions to add to another schedule: live migrations, exits, pauses and lost storage. */
 function vmActions(input: GeneratorInput): FaultAction[] {
   const { random, tokenUs, faultUs, cluster } = input;
   const actions: FaultAction[] = [];
@@ -35,7 +35,7 @@ function vmActions(input: GeneratorInput): FaultAction[] {
   return actions;
 }
 
-/** Operators leave machines unprotected and protect them again, in the middle of it all. */
+/** Adds operator commands that unprotect VMs and protect them again at random times. */
 function withProtection(base: Generator): Generator {
   return {
     ...base,
@@ -49,7 +49,8 @@ function withProtection(base: Generator): Generator {
         const vm = random.pick(VMS);
         own.push({ atUs, kind: "vm-protection", vm, protected: random.chance(0.4) });
       }
-      // What is unprotected on a node that goes for good rightly waits for ever: nobody here confirms that it is off.
+      // Node removals are dropped. An unprotected VM of a removed node would correctly wait for ever, because no
+      // operator here confirms that the node is off.
       const others = schedule.actions.filter(({ kind }) => kind !== "remove-node");
       return { ...schedule, actions: sorted([...others, ...own]) };
     },
@@ -84,7 +85,7 @@ const BASES = [
   "token-change-near-cut",
 ];
 
-/** Not drawn by seeds that name no generator: those stay what they were. */
+/** These run only when named, so that they do not change which generator a seed draws. */
 export const machines: readonly Generator[] = [
   withVms(mixed),
   withProtection(withVms(mixed)),

@@ -3,10 +3,10 @@ import type { FaultAction, FaultKind, NodeRef } from "../schedule.ts";
 import { drawLengthUs, drawNode, drawNoise, drawProcess, drawTrap, ids, sorted } from "./building.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
 
-/** From the start until the first master, nothing happens more often than not. */
+/** Most schedules inject no fault for this long, so that a first master is elected undisturbed. */
 const CALM_TOKENS = 3;
 
-/** Everything, at random, about one fault a second. */
+/** Injects every kind of fault at random, about one per token. */
 export const mixed: Generator = {
   name: "mixed",
   about: "every kind of fault at random instants, on any node",
@@ -26,7 +26,7 @@ export const mixed: Generator = {
   },
 };
 
-/** Each draws one fault. Those that should be frequent stand here more than once. */
+/** Returns functions that each draw one fault. A fault that should be more frequent is listed more than once. */
 function faultsOf(input: GeneratorInput): ((node: NodeRef, atUs: number) => FaultKind)[] {
   const { random, tokenUs } = input;
   const all = ids(input);

@@ -9,7 +9,8 @@ const refusing = inRounds({
     const { master } = round.seat();
     const at = 1.5 + round.between(0, 0.5);
     round.diskFull(at, master, 9);
-    // It waits whether other disks refuse too. Whoever dies before the role has moved is missed as little.
+    // The master first waits to see whether other disks refuse writes too. A host that dies during that wait must not
+    // cause an outage either.
     const dies = round.random.pick([round.between(1.1, 3), round.between(5, 6)]);
     round.powerCut(at + dies, `slave:dies${round.number}`, 2);
     for (const later of [0.1, 1.2, 2]) round.at(at + dies + later, { kind: "expect-reached" });
@@ -72,5 +73,5 @@ const refusingHigherTerm = inRounds({
 
 const INCIDENTS = [refusing, refusingTwo, refusingInTrouble, refusingHigherTerm];
 
-/** Hosts that cannot write. Drawn only by name. */
+/** Cases in which hosts cannot write to their disks. They run only when named. */
 export const narrowDisks: readonly Generator[] = INCIDENTS.map((incident) => ({ ...incident, weight: 0 }));

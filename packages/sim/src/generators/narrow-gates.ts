@@ -1,7 +1,7 @@
 import type { Generator } from "./generator.ts";
 import { inRounds } from "./rounds.ts";
 
-/** What tries gates, hand-overs and the register where they are thin. */
+/** Cases that test the narrow margins of gates, handovers and the config store. */
 export const narrowGates: readonly Generator[] = [
   inRounds({
     name: "frozen-command",
@@ -68,7 +68,7 @@ export const narrowGates: readonly Generator[] = [
     tokens: 8,
     play(round) {
       const node = round.master;
-      // Whoever the master is, the name has to be bound before it changes.
+      // This harmless fault binds the reference to the current master before the master changes.
       round.at(0, { kind: "bus-slow", node, upToUs: 1000, forUs: 1000 });
       const handAt = 1;
       const target = round.random.pick(round.ids);
@@ -116,7 +116,7 @@ export const narrowGates: readonly Generator[] = [
     play(round) {
       const [first, second, third] = round.shuffled();
       if (first === undefined || second === undefined || third === undefined) return;
-      // Changes are asked of the first node: as master it may take one that nobody else ever hears of.
+      // The operator sends changes to the first node. As master, it may accept one that never reaches another node.
       const asked = Math.min(...round.ids);
       if (round.random.chance(0.6)) round.at(0, { kind: "move", target: asked });
       const target = round.random.pick([asked, first]);

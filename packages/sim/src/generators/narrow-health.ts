@@ -2,7 +2,10 @@ import { AILMENTS } from "../schedule.ts";
 import type { Generator } from "./generator.ts";
 import { inRounds, type Round, VMS } from "./rounds.ts";
 
-/** A host looks after itself each second, a write is slow after another, and a master waits 3 s whether others have the same. */
+/**
+ * The time until an unhealthy master has handed over. A host checks its health every second, a write counts as slow
+ * after another second, and the master waits 3 s to see whether other hosts have the same problem.
+ */
 const HANDED_OVER_US = 6_500_000;
 
 function sicken(round: Round, at: number, node: number, tokens: number): void {
@@ -11,7 +14,7 @@ function sicken(round: Round, at: number, node: number, tokens: number): void {
   else round.at(at, { kind: "unwell", node, ailment, forUs: round.us(tokens) });
 }
 
-/** Hosts that live and are unwell, or are restarted. Drawn only by name. */
+/** Cases in which hosts are up but unhealthy, or go through a rolling restart. They run only when named. */
 export const narrowHealth: readonly Generator[] = [
   inRounds({
     name: "machines-unwell-master",
@@ -41,12 +44,12 @@ export const narrowHealth: readonly Generator[] = [
       for (const vm of VMS) round.at(0.7, { kind: "vm-move", vm, to: owner });
       sicken(round, 6, unhealthy, 28);
       const at = round.between(14, 15);
-      // Of three hosts, two of which cannot write, none is proved to be fenced.
+      // In a cluster of three in which two hosts cannot write, no host can be proven fenced.
       const dies = round.ids.length > 4 && round.random.chance(0.5);
       if (dies) round.powerCut(at, owner, 15);
       else round.at(at, { kind: "drain", node: owner, downUs: round.us(15) });
       round.expectStarts(at, at + 10, dies ? 1 : 0, ["vm1", "vm2"]);
-      // It is set to restart when it moves.
+      // vm3 is configured to restart instead of migrating live.
       round.expectStarts(at, at + 10, 1, ["vm3"]);
     },
   }),
@@ -85,7 +88,7 @@ export const narrowHealth: readonly Generator[] = [
       const struck = round.random.chance(0.5) ? round.random.pick(steps) : null;
       for (const [index, step] of steps.entries()) {
         const at = from + 1.3 * index;
-        // Its successor has loaded its program already.
+        // The downtime is short because the successor has already loaded its program.
         round.at(at, { kind: "crash", ...step, downUs: round.us(round.between(0.01, 0.1)) });
         if (struck === null) round.at(at + round.between(0, 1), { kind: "expect-reached" });
         if (step !== struck) continue;

@@ -2,12 +2,12 @@ import { STORAGE_PATIENCE_US } from "../vm-actor.ts";
 import type { Generator } from "./generator.ts";
 import { inRounds, type Round, VMS } from "./rounds.ts";
 
-/** All machines are sent to one node, so that it is known whose they are. */
+/** Moves all VMs to one node, so that the rest of the round knows their owner. */
 export function gather(round: Round, node: number): void {
   for (const vm of VMS) round.at(0.7, { kind: "vm-move", vm, to: node });
 }
 
-/** Twice, when it has been back for a while. */
+/** Moves the VMs back to a node some time after its return, in two attempts. */
 function moveBack(round: Round, node: number): void {
   for (const at of [10, 12])
     for (const vm of VMS) round.at(at + round.between(0, 1), { kind: "vm-move", vm, to: node });
@@ -17,10 +17,13 @@ function protect(round: Round, at: number, isProtected: boolean): void {
   for (const vm of VMS) round.at(at, { kind: "vm-protection", vm, protected: isProtected });
 }
 
-/** Shorter than is waited, and long enough for a start elsewhere and the news of it. */
+/**
+ * Outage lengths as multiples of the storage timeout. SHORT ends before the timeout; LONG leaves time for the VM to
+ * start elsewhere and be reported.
+ */
 const [SHORT, LONG] = [0.7, 1.8];
 
-/** What tries the rules of machines where they are thin. */
+/** Cases that test the narrow margins of the rules for VMs. */
 export const narrowVms: readonly Generator[] = [
   inRounds({
     name: "machines-heir",
@@ -34,7 +37,8 @@ export const narrowVms: readonly Generator[] = [
       gather(round, removed);
       const cutAt = 4;
       round.cut(cutAt, removed, "both", [master], 10);
-      // Its actuator is back only when the heir has been elected: it does not stand, and was told nothing.
+      // The voter's actuator is down until the next master is elected, so the voter is not a candidate and has received
+      // no VM reports.
       const goneAt = cutAt + round.between(4, 5);
       round.crash(goneAt - 1.3, voter, "actuator", 4);
       round.isolate(goneAt, master, 5);
@@ -168,7 +172,8 @@ export const narrowVms: readonly Generator[] = [
         for (const later of [1, 1.5])
           round.at(goneAt + tokens + later, { kind: "storage-gone", node, forUs: round.us(0.3) });
       const moved = kind === "long" || kind === "flapping";
-      // Before the way is back: nobody waits for that where another host has one.
+      // The first check comes before the storage returns, because a VM must not wait for that while another host has
+      // storage.
       const seenAt = moved ? goneAt + tokens - 0.1 : goneAt + tokens + 2;
       for (const at of [seenAt, goneAt + tokens + 3]) round.expectStarts(goneAt, at, moved ? 1 : 0);
     },

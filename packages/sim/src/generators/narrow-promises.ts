@@ -3,8 +3,8 @@ import type { Generator } from "./generator.ts";
 import { inRounds, type Round } from "./rounds.ts";
 
 /**
- * Some nodes stop hearing the master and wait for somebody who would vote with them. Then one of those who kept it in
- * office loses what it promised, while it too is cut from the master: only the promise is between two masters now.
+ * A minority stops hearing the master and needs one more vote to elect another. Then a voter that supported the master
+ * is cut off from it too, and `inject` makes it forget its promise. Only that promise now prevents a second master.
  */
 function deafVoter(round: Round, strike: (voter: NodeRef, atTokens: number) => void): void {
   const { few, rest } = round.minority();
@@ -15,7 +15,7 @@ function deafVoter(round: Round, strike: (voter: NodeRef, atTokens: number) => v
   strike(voter, strikeAt);
 }
 
-/** What tries the rules of votes, promises and leases where they are thin. */
+/** Cases that test the narrow margins of votes, promises and leases. */
 export const narrowPromises: readonly Generator[] = [
   inRounds({
     name: "deaf-voter-restarts",
@@ -97,11 +97,12 @@ export const narrowPromises: readonly Generator[] = [
       const { few, rest } = round.minority();
       const target = round.random.pick(rest);
       const moveAt = round.between(1.1, 1.6);
-      // What these promised to the master before is over by then, and they do not hear it again before they vote.
+      // The minority's promises to the old master have expired by then, and it does not hear that master again before
+      // it votes.
       const deafUntil = moveAt + round.between(0.02, 0.06);
       round.cut(0, round.master, "out", few, deafUntil);
       round.at(moveAt, { kind: "move", target });
-      // Gate shut, released, voted: some ten milliseconds, whatever the token.
+      // Closing the gate, releasing the mastership and voting take about ten milliseconds, regardless of the token.
       const at = moveAt + round.tokensOf(round.between(10_000, 16_500));
       const direction = round.random.pick(["out", "out", "both"] as const);
       round.cut(at, target, direction, "all", round.between(0.4, 1.5));
@@ -175,12 +176,12 @@ export const narrowPromises: readonly Generator[] = [
         voters,
         round.between(0.4, 1.2),
       );
-      // Without its actuator it does not stand itself, and the kernel keeps what was opened.
+      // Without its actuator the node is not a candidate, and its kernel keeps the gate open.
       round.crash(at, node, "actuator", 2);
       round.crash(at, node, "evaluator", round.between(0.002, 0.3));
     },
   }),
-  // The end of the schedule is the end of the faults, so this is played once.
+  // This case has no rounds, because it relies on the end of the fault phase to power all hosts on together.
   {
     name: "cold-start",
     about:
@@ -188,7 +189,7 @@ export const narrowPromises: readonly Generator[] = [
     weight: 1,
     generate({ cluster, tokenUs, faultUs, random }) {
       const from = faultUs - 14 * tokenUs;
-      // Changes are asked of the first node that is up, so not of this one.
+      // The operator sends changes to the first node that is up, so the last node is the one that is cut off.
       const node = Math.max(...cluster.nodes.map(({ id }) => id));
       const others = cluster.nodes.filter(({ id }) => id !== node);
       return {

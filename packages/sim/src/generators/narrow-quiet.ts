@@ -3,7 +3,7 @@ import { inRounds } from "./rounds.ts";
 
 const MOST_PRIO = 90;
 
-/** Stories in which little happens, so that it is known what they come to. */
+/** Cases with so few faults that their outcome is predictable. */
 export const narrowQuiet: readonly Generator[] = [
   inRounds({
     name: "removed-one-waits",
@@ -56,7 +56,7 @@ export const narrowQuiet: readonly Generator[] = [
     play(round) {
       const { master, others } = round.seat();
       const [candidate, voter] = others;
-      // Unable, so that only the other one stands.
+      // Without its actuator the voter is not eligible, so only the other node becomes a candidate.
       round.crash(0, voter, "actuator", 4);
       round.cut(1, master, "out", "all", round.between(1.15, 1.3));
       round.trap(1.75, candidate, "evaluator", { effect: "persist", side: "after", skip: 0 }, "pause", 0.8);

@@ -2,7 +2,7 @@ import type { NodeId } from "@quorate/contracts";
 import type { Generator } from "./generator.ts";
 import { inRounds, type Round } from "./rounds.ts";
 
-/** The ring that runs over the interface of the address. */
+/** The ring that uses the interface of the cluster address. */
 const ADDRESS_RING = 0;
 
 function silence(
@@ -20,7 +20,8 @@ const portSilent = inRounds({
   name: "address-port-silent",
   about: "The master's port under the address goes silent, both ways or one, and comes and goes afterwards.",
   tokens: 13,
-  // Another port a moment later would find everybody tried already: then it waits.
+  // If another port failed soon afterwards, every node would have been tried already and the master would wait instead
+  // of handing over.
   once: true,
   play(round) {
     const { master } = round.seat();
@@ -28,7 +29,7 @@ const portSilent = inRounds({
     const at = 1.5 + round.between(0, 0.3);
     silence(round, at, master, 3);
     round.at(at + 1.7, { kind: "expect-reached" });
-    // From here on it comes and goes: the role has moved once, and stays.
+    // From here on the port flaps. The mastership has moved once and must not move again.
     const moved = `master:moved${round.number}` as const;
     round.expect(at + 1.8, moved);
     for (const later of [3.5, 6]) silence(round, at + later, master, round.between(0.6, 2));
@@ -49,7 +50,10 @@ const switchGone = inRounds({
   },
 });
 
-/** The network of the address, and what the others see there. Drawn only by name: most clusters have one ring. */
+/**
+ * Cases in which the network of the cluster address fails. They run only when named, because most generated clusters
+ * have one ring.
+ */
 export const narrowReach: readonly Generator[] = [portSilent, switchGone].map((incident) => ({
   ...incident,
   weight: 0,

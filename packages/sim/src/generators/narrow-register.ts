@@ -3,7 +3,7 @@ import { inRounds } from "./rounds.ts";
 
 const MOST_PRIO = 90;
 
-/** What tries the register and the votes that change with it. */
+/** Cases that test the config store, and changes of the voters. */
 export const narrowConfigStore: readonly Generator[] = [
   inRounds({
     name: "late-document",
@@ -15,7 +15,7 @@ export const narrowConfigStore: readonly Generator[] = [
       const [slow, heir] = others;
       const changeAt = 1;
       round.cut(changeAt - 0.3, master, "both", [heir], 4);
-      // Only the document is slow: the vote comes in between.
+      // Only the write of the revision is slow, so the write of the vote overtakes it.
       round.delay(changeAt - 0.02, "disk-slow", slow, 2.2, 0.06);
       round.setPrio(changeAt, round.random.pick(round.ids), round.random.between(1, MOST_PRIO));
       round.cut(changeAt + round.between(0.008, 0.05), master, "out", [slow], 3);
@@ -77,7 +77,7 @@ export const narrowConfigStore: readonly Generator[] = [
     play(round) {
       const { master, others } = round.seat();
       const [away, late, ...rest] = others;
-      // With three nodes a change that gives the absent one more votes could not be committed without it.
+      // With three nodes, a change that gives the absent node more votes could not be committed without that node.
       const isAwayHeavy = rest.length >= 2 && round.random.next() < 0.5;
       const heavy = isAwayHeavy ? away : late;
       const backAt = round.between(2.4, 2.8);

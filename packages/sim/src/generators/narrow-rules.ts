@@ -1,7 +1,7 @@
 import type { Generator } from "./generator.ts";
 import { inRounds } from "./rounds.ts";
 
-/** What tries a single rule each, by the shortest story that needs it. */
+/** Each of these is the shortest sequence of faults that depends on one particular rule. */
 export const narrowRules: readonly Generator[] = [
   inRounds({
     name: "votes-too-soon",
@@ -13,15 +13,16 @@ export const narrowRules: readonly Generator[] = [
       const [heir, deaf] = others;
       const cutAt = 0.6;
       const restartAt = cutAt + round.between(1.5, 2.3);
-      // The restarted one listens for half a token, says that it is over, and is heard by the deaf one only then.
+      // The restarted node listens for half a token and then announces that its mastership is over. The deaf node hears
+      // it only after that.
       const openAt = restartAt + 0.5 + round.between(0.03, 0.2);
       round.cut(cutAt, deaf, "both", [heir], openAt - cutAt);
       round.cut(cutAt, deaf, "out", [voter], 0.8);
-      // Nothing is committed in the new term, or the deaf one would be refused for its old configuration.
+      // Nothing may be committed in the new term, or the deaf node would be refused votes for its old configuration.
       round.crash(0.5, heir, "distributor", 5);
       round.at(cutAt + 0.02, { kind: "move", target: deaf });
       round.cut(restartAt - round.between(0, 0.05), heir, "in", [voter], 1.3);
-      // Without its actuator it does not stand itself, and the kernel keeps what was opened.
+      // Without its actuator the node is not a candidate, and its kernel keeps the gate open.
       round.crash(restartAt, heir, "actuator", 2);
       round.crash(restartAt, heir, "evaluator", round.between(0.002, 0.03));
     },
@@ -52,7 +53,7 @@ export const narrowRules: readonly Generator[] = [
       const [node, voter] = round.seat().others;
       const cutAt = 0.6;
       const crashAt = cutAt + round.between(0.3, 1);
-      // Only the two of them hear each other: until the voter forgets, and then not any more.
+      // The node is in contact only with the voter, and loses that contact just before the voter restarts.
       round.cut(cutAt, node, "both", [round.master], 4);
       round.cut(crashAt - round.between(0.005, 0.05), node, "out", [voter], 1.3);
       round.crash(crashAt, voter, "evaluator", round.between(0.002, 0.05));

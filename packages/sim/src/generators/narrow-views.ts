@@ -1,7 +1,7 @@
 import type { Generator } from "./generator.ts";
 import { inRounds } from "./rounds.ts";
 
-/** What tries the rules of views, fences and returns where they are thin. */
+/** Cases that test the narrow margins of views, fencing and readmission. */
 export const narrowViews: readonly Generator[] = [
   inRounds({
     name: "half-heard",
@@ -13,7 +13,7 @@ export const narrowViews: readonly Generator[] = [
       if (node === undefined || voter === undefined) return;
       const direction = round.random.pick(["out", "out", "both", "in"] as const);
       round.cut(0, node, direction, [round.master], round.between(1.5, 5));
-      // A grant that is forgotten counts from the restart, and no earlier.
+      // A restarted voter has forgotten when it last granted the lease, so it must assume that this was at its restart.
       if (round.random.chance(0.6))
         round.crash(round.between(0.7, 1.4), voter, "evaluator", round.between(0.002, 0.1));
       if (round.random.chance(0.3))

@@ -10,7 +10,9 @@ import { narrowConfigStore } from "./narrow-register.ts";
 import { narrowRules } from "./narrow-rules.ts";
 import { narrowViews } from "./narrow-views.ts";
 
-/** Stories for single rules: each found a guard that no other schedule missed (docs/evidence/mutations.md). */
+/**
+ * Generators that target single rules. Each caught a mutation that no other schedule did (docs/evidence/mutations.md).
+ */
 export const narrow: readonly Generator[] = [
   ...narrowPromises,
   ...narrowViews,

@@ -4,12 +4,12 @@ import { gather, narrowVms } from "./narrow-machines.ts";
 import { inRounds, type Round, VMS } from "./rounds.ts";
 
 const WAIT_TOKENS = 10;
-/** By then the VMs have been gathered on one host. */
+/** When the host is lost, in tokens. All VMs have been moved to it by then. */
 const LOST_AT = 10;
 /** The bus may take 3 s to reconnect, and a start waits for `storage_settle`. */
 const RECOVERY_US = 5_000_000;
 
-/** `relocate_after` is so many tokens in the runs of this generator. */
+/** Sets `relocate_after` to this many tokens in the generator's schedules. */
 export function withWait(base: Generator, tokens: number, name = `${base.name}-waiting`): Generator {
   return {
     ...base,
@@ -35,7 +35,7 @@ function seatVms(round: Round): { host: NodeId; master: NodeId; others: NodeId[]
   return { host, master, others: others.filter((node) => node !== host) };
 }
 
-/** The role moves while the VMs wait, so another master has to go on counting. */
+/** Sometimes hands the mastership over while the VMs wait, so that another master must continue the wait. */
 function mayMoveMaster(round: Round, { host, master, others }: ReturnType<typeof seatVms>): void {
   const target = others.find((node) => round.canLead(node));
   if (host !== master && target !== undefined && round.random.chance(0.5))
@@ -48,7 +48,7 @@ const blip = incident(
   (round) => {
     const seated = seatVms(round);
     const dead = seated.others.at(-1);
-    // The last heartbeat is up to a quarter of a token before the cut, and a host takes a few heartbeats to be joined.
+    // The last heartbeat may be a quarter of a token before the cut, and rejoining takes a few heartbeats.
     const tokens = round.between(0.5, WAIT_TOKENS - 1);
     if (round.ids.length >= 5 && dead !== undefined && round.random.chance(0.7))
       round.powerCut(LOST_AT - 2, dead, 30);
@@ -66,7 +66,8 @@ const loss = incident(
     const kind = round.random.pick(["dead", "deaf", "reboots"] as const);
     if (kind === "reboots") {
       round.powerCut(LOST_AT, seated.host, 2);
-      // Without its failover-actuator it reports nothing and is not readmitted, so only its boot id shows the reboot.
+      // Without its failover-actuator the host reports nothing and is not readmitted, so only its boot id shows the
+      // reboot.
       if (round.random.chance(0.5)) round.crash(LOST_AT + 2.9, seated.host, "actuator", 20);
       // With a short token the bus alone may take as long as the wait.
       const dueAt = Math.max(WAIT_TOKENS - 1, 4 + round.tokensOf(RECOVERY_US));
@@ -100,7 +101,10 @@ const overtaken = inRounds({
   },
 });
 
-/** The heir's story tries the rule by which a copy is trusted, so it is also played with a wait that ends within it. */
+/**
+ * `machines-heir` tests when an old instance may be trusted, so it also runs with a `relocate_after` that ends within
+ * the round.
+ */
 const heir = narrowVms.filter(({ name }) => name === "machines-heir").map((base) => withWait(base, 2));
 
 export const relocateAfter: readonly Generator[] = [blip, loss, overtaken, ...heir];

@@ -12,7 +12,7 @@ import {
 import { drawTrap, sorted } from "./building.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
 
-/** Long enough after the start for a first master and its first commit. */
+/** The first round starts after this many tokens, which is enough to elect a master and make its first commit. */
 const SETTLE_TOKENS = 4;
 
 export const VMS: readonly string[] = ["vm1", "vm2", "vm3"];
@@ -20,14 +20,14 @@ export const VMS: readonly string[] = ["vm1", "vm2", "vm3"];
 type Direction = "both" | "in" | "out";
 type Delay = "network-delay" | "bus-slow" | "disk-slow" | "kernel-slow";
 
-/** What a round is made with. Instants and durations are in tokens, counted from the start of the round. */
+/** Builds the actions of one round. Instants and durations are in tokens, counted from the start of the round. */
 export class Round {
   readonly number: number;
   readonly random: Random;
   readonly ids: readonly NodeId[];
-  /** Whoever is master when the round first speaks of it, whatever it is later. */
+  /** The node that is master when the round first uses this reference. It stays bound to that node. */
   readonly master: `master:${string}`;
-  /** Whether another ring joins the hosts when that of the address is away. */
+  /** Whether a second ring connects the hosts when the ring of the cluster address fails. */
   readonly hasSpareRing: boolean;
   private readonly actions: FaultAction[];
   private readonly fromUs: number;
@@ -44,7 +44,7 @@ export class Round {
     this.actions = actions;
   }
 
-  /** An instant or duration between two numbers of tokens, in tokens. */
+  /** Draws a uniformly distributed number, usually of tokens. */
   between(low: number, high: number): number {
     return low + this.random.next() * (high - low);
   }
@@ -57,7 +57,9 @@ export class Round {
     return us / this.input.tokenUs;
   }
 
-  /** Any fault. Those that most stories have follow: each takes when it begins first, and how long it lasts last. */
+  /**
+   * Adds any fault. The shorthands below take the start time as their first argument and the duration as their last.
+   */
   at(tokens: number, fault: FaultKind): void {
     this.actions.push({ ...fault, atUs: this.fromUs + this.us(tokens) });
   }
@@ -109,12 +111,12 @@ export class Round {
     this.at(at, { kind: "set-prio", node, prio });
   }
 
-  /** The story goes on in one of these ways; one that stands twice is twice as likely. */
+  /** Runs one of the alternatives at random. An alternative that is listed twice is twice as likely. */
   oneOf(...ways: (() => void)[]): void {
     this.random.pick(ways)();
   }
 
-  /** A process is killed or stopped somewhere in what it does, from then on. */
+  /** Sets a trap that kills or pauses a random process of a random node at one of its next effects. */
   strike(tokens: number): void {
     this.actions.push(drawTrap(this.input, this.random.pick(this.ids), this.fromUs + this.us(tokens)));
   }
@@ -127,22 +129,25 @@ export class Round {
     return order;
   }
 
-  /** What the story comes to. Said of three nodes only: with more, others than those it names may take part. */
+  /**
+   * Asserts the outcome of the round. It applies only to three nodes, because with more, nodes that the round does not
+   * name may be elected.
+   */
   expect(tokens: number, holder: NodeRef, members: NodeRef[] = []): void {
     if (this.ids.length === 3) this.at(tokens, { kind: "expect", holder, members });
   }
 
-  /** The machines are served at `at`, and were started so many times since `from`. */
+  /** Asserts that the VMs are running at `at`, and that each was started `times` times since `from`. */
   expectStarts(from: number, at: number, times: number, vms = VMS): void {
     for (const vm of vms) this.at(at, { kind: "expect-started", vm, times, withinUs: this.us(at - from) });
   }
 
-  /** Whether it may be master at all. */
+  /** Whether the node's priority allows it to be master. */
   canLead(node: NodeId): boolean {
     return this.input.cluster.nodes.some(({ id, prio }) => id === node && prio > 0);
   }
 
-  /** Hands the mastership to a node drawn at random; all of the story after that knows who is who. */
+  /** Hands the mastership to a random node, so that the rest of the round knows each node's role. */
   seat(): { master: NodeId; others: [NodeId, NodeId, ...NodeId[]] } {
     const order = this.shuffled();
     const master = order.find((node) => this.canLead(node));
@@ -152,7 +157,7 @@ export class Round {
     return { master, others: [one, two, ...rest] };
   }
 
-  /** A node, and a minority of the others: what one master can lose and still be one. */
+  /** Splits the nodes at random into the largest possible minority (`few`) and the majority (`rest`). */
   minority(): { rest: NodeId[]; few: NodeId[] } {
     const order = this.shuffled();
     const count = Math.floor((order.length - 1) / 2);
@@ -161,19 +166,19 @@ export class Round {
 }
 
 /**
- * A generator that plays one narrow story again and again, each time with other instants and nodes, and lets the
- * cluster come to rest in between: what must meet within milliseconds meets in some of them.
+ * Builds a generator that repeats one short sequence of faults with different timing and nodes, and lets the cluster
+ * settle between rounds. A race that needs events within milliseconds of each other then occurs in some rounds.
  */
 export function inRounds(incident: {
   name: string;
   about: string;
-  /** How long a round is, the rest included. */
+  /** The length of a round, including the time to settle. */
   tokens: number;
-  /** Virtual machines, when it is about them. Such stories are drawn only by name. */
+  /** The number of VMs. A generator with VMs runs only when it is named. */
   machines?: number;
   hasWitness?: true;
   hasDevices?: true;
-  /** Only once, so that what it leaves behind is what liveness is judged by. */
+  /** Runs a single round at the end of the fault phase, so that the liveness check sees the state that it leaves. */
   once?: true;
   play(round: Round): void;
 }): Generator {

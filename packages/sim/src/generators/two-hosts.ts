@@ -7,7 +7,7 @@ import { inRounds } from "./rounds.ts";
 
 const [FIRST, SECOND] = [1, 2];
 
-/** Devices that do not answer, or act late, beside everything else. */
+/** Draws faults of power devices to add to another schedule: they do not respond, or act late. */
 function deviceActions({ random, tokenUs, faultUs }: GeneratorInput): FaultAction[] {
   const actions: FaultAction[] = [];
   for (let atUs = 4 * tokenUs; atUs < faultUs; atUs += random.between(3, 12) * tokenUs) {
@@ -53,7 +53,7 @@ const apart = inRounds({
       });
     if (random.chance(0.4))
       round.at(0, { kind: "devices-late", upToUs: round.us(round.between(0.2, 6)), forUs: round.us(14) });
-    // Who stood still himself hears nobody either.
+    // To a host that was stalled itself, the other host also appears silent.
     if (random.chance(0.3)) round.pause(round.between(0, 3), node, "all", round.between(3, 14));
     for (let strikes = random.between(0, 3); strikes > 0; strikes -= 1) round.strike(round.between(0, 14));
   },
@@ -69,7 +69,7 @@ const boots = inRounds({
     const [away, left] = round.random.chance(0.5) ? [FIRST, SECOND] : [SECOND, FIRST];
     const backAt = round.between(7, 9);
     round.powerCut(0, away, backAt);
-    // What only the one that is left has.
+    // Only the remaining host has this change.
     round.setPrio(round.between(3, 6), left, round.random.between(1, 300));
     const lostAt = backAt + round.between(-1, 3);
     const isCut = round.random.chance(0.5);
@@ -134,7 +134,7 @@ const shortMasterState = inRounds({
   play(round) {
     const [winner, voter] = round.shuffled() as [number, number];
     for (const node of round.ids) round.powerCut(0, node, 0.3);
-    // A slow disk draws out the time from the vote to the view that has the winner in it.
+    // A slow disk lengthens the time between the vote and the first view that contains the winner.
     round.delay(0.4, "disk-slow", winner, 0.15, 2);
     const [cutAt, stopAt] = [round.between(1.5, 2.1), round.between(2.2, 2.5)];
     round.cut(cutAt, voter, "in", "all", stopAt - cutAt + 0.005);

@@ -2,7 +2,7 @@ import type { Generator, GeneratorInput } from "./generator.ts";
 import { mixed } from "./mixed.ts";
 import { inRounds } from "./rounds.ts";
 
-/** Two hosts and a witness have these ids: see `clusterOf`. */
+/** The ids that `clusterOf` gives to two hosts and a witness. */
 const [FIRST, SECOND, WITNESS] = [1, 2, 3];
 
 const mixedWithWitness: Generator = {

@@ -1,6 +1,6 @@
 import { guards, seedsOf } from "./mutation.ts";
 
-/** A host whose disk refuses writes: what it may go on with, and what not. */
+/** Guards that limit what a host may do while its disk refuses writes. */
 export const DISKS = guards({
   "no-vote-without-a-disk": {
     rule: "Who can write nothing down votes for nobody.",

@@ -7,21 +7,24 @@ const PLAN_FILES = "packages/core-failover/src/plan-files.ts";
 const LEASE_GATE = "packages/host/src/gate/lease-gate.ts";
 const REPORT = "packages/core-failover/src/report.ts";
 
-/** One process's messages to another come in order: what the local bus promises, and the first belt of some rules. */
+/**
+ * Removes the local bus's guarantee that messages between two processes stay in order, which is the first line of
+ * defence of some rules.
+ */
 const IN_ORDER: Edit = {
   file: "packages/sim/src/local-bus.ts",
   find: "const atUs = Math.max(this.time.nowUs + this.around.delayUs(), (bySender.get(from) ?? 0) + 1);",
   replace: "const atUs = this.time.nowUs + this.around.delayUs();",
 };
 
-/** The permit kept for the next renewal is believed to end when it was meant to. */
+/** Makes the gate assume that the permit prepared for the next renewal expires when it was meant to. */
 const KEPT_AS_LONG: Edit = {
   file: LEASE_GATE,
   find: "endUs: acknowledgedUs + next.timeoutMs * 1_000",
   replace: "endUs: acknowledgedUs + keptUs",
 };
 
-/** What stands between a decision and the network: grants, the kernel's gate, the order of steps, the marker. */
+/** Guards between a decision and the network: grants, the kernel's gate, the order of steps and the marker file. */
 export const GATES = guards({
   "permit-on-renewals": {
     rule: "A command delayed by a freeze must not be able to open a gate †: permit and opening in one transaction.",

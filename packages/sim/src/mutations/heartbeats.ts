@@ -2,7 +2,7 @@ import { guards, seedsOf } from "./mutation.ts";
 
 const JUDGE = "packages/core-membership/src/judge.ts";
 
-/** Membership: what is let in, and whom it accuses. */
+/** Guards in membership: which datagrams it accepts, and which peers it declares failed. */
 export const HEARTBEATS = guards({
   "sockets-read-before-the-clock": {
     rule: "A tick comes when everything that had arrived before it has been read: a thawed process takes nobody for silent.",

@@ -11,7 +11,7 @@ import { TWO_HOSTS_GUARDS } from "./two-hosts.ts";
 import { UNPROTECTED } from "./unprotected.ts";
 import { VIEWS } from "./views.ts";
 
-/** Every guard whose removal the simulator must notice. */
+/** All mutations that the simulator must catch. */
 export const MUTATIONS: readonly Mutation[] = [
   ...PROMISES,
   ...VIEWS,

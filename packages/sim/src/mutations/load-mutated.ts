@@ -8,7 +8,7 @@ export const ROOT = join(import.meta.dirname, "../../../..");
 
 type Edited = { readonly edits: readonly Edit[] };
 
-/** Every file that the mutation changes, as it is to be loaded. */
+/** Returns the mutated source of each file that the edits change, by path. */
 export function mutatedSources({ edits }: Edited): Map<string, string> {
   const sources = new Map<string, string>();
   for (const edit of edits) {
@@ -19,8 +19,8 @@ export function mutatedSources({ edits }: Edited): Map<string, string> {
 }
 
 /**
- * From now on this thread loads the files of the mutation as it wants them. To be called before anything
- * imports them. Answers with the files that were loaded so: a mutation of what nobody loads proves nothing.
+ * Makes this thread load the mutated source of the edited files. It must be called before anything imports them. The
+ * returned set fills as they are loaded, so that the caller can detect a mutation of a file that is never loaded.
  */
 export function loadMutated({ edits }: Edited): ReadonlySet<string> {
   const sources = new Map<string, string>();

@@ -4,7 +4,7 @@ import { ROOT } from "./load-mutated.ts";
 
 type MachineWorld = { violations: readonly string[]; nowUs: number; blockedReasons(): string[] };
 
-/** By the names that stand for them in the place of a generator: what runs a seed of each. */
+/** Maps each name that an attempt may give instead of a generator to the function that runs one seed. */
 const RUNS = {
   machines: "runSchedule",
   "machines-proofs": "runProofSchedule",
@@ -23,10 +23,12 @@ export function isVmWorld(name: string): name is Name {
 }
 
 /**
- * One seed of core-failover's own world of virtual machines: three hosts, shared storage, live moves, a model of the
- * quorum that keeps its rules. Half a minute of faults, then everything has to run. A room's tests are no module of
- * it, so it is found by its path. With `proofs` there is a machine that no gate holds, and operators who vouch for hosts; with
- * `watchdogs` there are these in the place of operators; with `snapshots` backups make some of machines that run.
+ * Runs one seed in core-failover's own VM test world, which has three hosts, shared storage, live migration and a
+ * correct model of the quorum. After half a minute of faults, every VM must run. A package does not export its tests,
+ * so the module is imported by path.
+ *
+ * `machines-proofs` adds a VM without a gate and operators who confirm that hosts are off. `machines-watchdogs` has
+ * watchdogs instead of operators. `machines-snapshots` adds backups that take snapshots of running VMs.
  */
 export async function runVms(
   seed: number,
@@ -36,7 +38,8 @@ export async function runVms(
   const world = schedules[RUNS[isVmWorld(name) ? name : "machines"]](seed);
   const [message] = world.violations;
   const atUs = Math.round(world.nowUs);
-  // What it says without a number is of a gate that outlives its lease, or of a disk written twice.
+  // A message without an invariant's name reports a gate that outlived its lease or a disk with two writers, which is
+  // INV-3.
   if (message !== undefined)
     return { invariant: /^(INV-\d|LOST)/.exec(message)?.[0] ?? "INV-3", message, atUs };
   if (!schedules.hasConverged(world))

@@ -22,16 +22,19 @@ const RUNS = [
   seedsOf("machines-mixed", 40),
 ] as const;
 
-/** core-failover's own world of machines, where a seed costs a tenth: for what the simulator has not come upon. */
+/**
+ * Runs in core-failover's own VM test world, where a seed costs a tenth as much. It is for mutations that the full
+ * simulator has not caught.
+ */
 const OWN_WORLD = [seedsOf("machines", 1500)] as const;
 
-/** The same with a machine that no gate holds, and operators who vouch for hosts that are off. */
+/** The same world with a VM that has no gate, and operators who confirm that hosts are off. */
 const OWN_WORLD_WITH_PROOFS = [seedsOf("machines-proofs", 60)] as const;
 
-/** The same on hosts with watchdogs, and without operators. */
+/** The same world with watchdogs and without operators. */
 const OWN_WORLD_WITH_WATCHDOGS = [seedsOf("machines-watchdogs", 200)] as const;
 
-/** The same with snapshots that backups make, which nobody tells us of. */
+/** The same world with backups that take snapshots without Quorate's knowledge. */
 const OWN_WORLD_WITH_SNAPSHOTS = [seedsOf("machines-snapshots", 60)] as const;
 
 const STRAYS_COME_BACK = {
@@ -40,7 +43,7 @@ const STRAYS_COME_BACK = {
   replace: "  if (reign !== undefined) return [];",
 };
 
-/** Virtual machines: where one may start, what its gates let pass, and whose orders count. */
+/** Guards for VMs: where one may start, what its gates pass, and which master's orders count. */
 export const MACHINES = guards({
   "every-other-node-answered-or-fenced": {
     rule: "A VM is started only when every other node has answered under this term that it has no copy, or is fenced † (INV-4).",

@@ -1,8 +1,10 @@
 /**
- * `npm run sim:mutations [-- --only NAME,… --seeds N --jobs N --missing --table --json
- * --write]`: removes each guard in turn
- * and sees whether the simulator notices. Exit code 1 when one is not noticed. --missing goes on with what no earlier
- * run has caught, --table runs nothing and counts what is recorded, --write makes docs/evidence/mutations.md of everything recorded.
+ * `npm run sim:mutations [-- --only NAME,… --seeds N --jobs N --missing --table --json --write]` removes each guard in
+ * turn and checks that the simulator notices. The exit code is 1 if a mutation is not caught.
+ *
+ * --missing runs only the mutations that no earlier run has caught.
+ * --table runs nothing and counts the recorded results.
+ * --write generates docs/evidence/mutations.md from all recorded results.
  */
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -17,7 +19,7 @@ import { Records } from "./records.ts";
 import { isCaught, type Row, runMutations } from "./run-table.ts";
 import { lineOf, outcomeOf, pageOf } from "./table-text.ts";
 
-/** In parts of earlier runs too: the whole table takes hours on a busy machine. */
+/** Results are stored across runs, because the whole table takes hours on a busy computer. */
 const RECORDS = ".lab/sim-mutations.json";
 const PAGE = "docs/evidence/mutations.md";
 
@@ -72,7 +74,7 @@ function asJson(rows: readonly Row[]): string {
   });
 }
 
-/** Of the page: commit, machine and date. */
+/** The commit, hardware and date that the generated page cites. */
 function origin(): string {
   const commit = execFileSync("git", ["describe", "--always", "--dirty"], {
     cwd: ROOT,
@@ -98,7 +100,7 @@ async function main(): Promise<number> {
     jobs: wholeNumber("jobs", options.jobs) ?? availableParallelism(),
     seedsLimit,
     done: (row) => {
-      // A run that failed says nothing of the guard.
+      // A run that failed proves nothing about the guard, so it is not stored.
       if (row.failure === null) records.keep(row);
       else failed.set(row.mutation.name, row);
       const stream = options.json ? process.stderr : process.stdout;

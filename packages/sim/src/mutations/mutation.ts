@@ -1,17 +1,18 @@
 /**
- * A guard of the product, and the edit that removes it. The simulator must notice: a guard that it does not miss
- * is dead code, or the simulator has a hole. Mutations are applied to what node loads, never to the tree on disk.
+ * A mutation is a safety check of the product (a guard) and the edits that remove it. The simulator must catch each
+ * one; otherwise the guard is dead code or the simulator has a blind spot. Edits apply to the source that Node loads,
+ * never to the files on disk.
  */
 
 export type Edit = {
-  /** Below the root of the repository. */
+  /** Relative to the root of the repository. */
   readonly file: string;
-  /** Must occur exactly once in the file; a test sees to it, so that no mutation rots. */
+  /** Must occur exactly once in the file. A test checks this, so that mutations stay in step with the source. */
   readonly find: string;
   readonly replace: string;
 };
 
-/** Which runs are tried: seeds 1 to `seeds` of what this generator makes, for so many nodes at this token. */
+/** A set of runs to try: seeds 1 to `seeds` of this generator, with the given number of nodes and token. */
 export type Attempt = {
   readonly generator: string;
   readonly seeds: number;
@@ -21,33 +22,33 @@ export type Attempt = {
 
 export type Mutation = {
   readonly name: string;
-  /** What protocol.md (or an ADR) says; a dagger where the page has one. */
+  /** The rule as protocol.md or an ADR states it, with a dagger where that page has one. */
   readonly rule: string;
   readonly edits: readonly [Edit, ...Edit[]];
   /**
-   * What may break without the guard: an invariant (which one, the run says), the bounds on recovery, or either.
-   * A core that throws is no catch: it would be the edit that is wrong.
+   * What may be violated without the guard: a safety invariant, the liveness bounds, or either. An exception in a core
+   * does not count as a catch, because it would mean that the edit is wrong.
    */
   readonly breaks: "safety" | "liveness" | "any";
-  /** Tried in this order; not caught within all of them is a failure. */
+  /** Tried in this order. It is a failure if none of them catches the mutation. */
   readonly attempts: readonly Attempt[];
   /**
-   * Why no run misses this guard, where that was settled: what else holds, or what it is good for that no invariant
-   * speaks of. Not run with the others then.
+   * Explains why no run can catch this mutation: another rule covers the guard, or its purpose is not an invariant. A
+   * mutation with this field runs only when it is named.
    */
   readonly settled?: string;
-  /** What was learnt about it. */
+  /** A remark for the generated page. */
   readonly note?: string;
 };
 
-/** Guards by their names. Without one it is safety that breaks, unless it says otherwise. */
+/** Builds mutations from a table keyed by name. `breaks` defaults to "safety". */
 export function guards(
   byName: Record<string, Omit<Mutation, "name" | "breaks"> & Partial<Pick<Mutation, "breaks">>>,
 ): readonly Mutation[] {
   return Object.entries(byName).map(([name, guard]) => ({ name, breaks: "safety", ...guard }));
 }
 
-/** The source with the edit made. Throws when the text to be replaced is not there exactly once. */
+/** Returns the source with the edit applied. Throws unless the text to replace occurs exactly once. */
 export function applyEdit(source: string, edit: Edit): string {
   const parts = source.split(edit.find);
   if (parts.length !== 2)
@@ -55,19 +56,18 @@ export function applyEdit(source: string, edit: Edit): string {
   return parts.join(edit.replace);
 }
 
-/** How many seeds may be needed at the most, over all attempts. */
+/** The total number of seeds over all attempts. */
 export function seedsMax(mutation: Mutation): number {
   return mutation.attempts.reduce((sum, { seeds }) => sum + seeds, 0);
 }
 
-/** The files that a mutation changes, for the table. */
+/** Lists the files that a mutation changes, shortened for the table. */
 export function whereOf(mutation: Mutation): string {
   return [
     ...new Set(mutation.edits.map(({ file }) => file.replace("packages/", "").replace("/src/", "/"))),
   ].join(", ");
 }
 
-/** Seeds of one generator. */
 export function seedsOf(
   generator: string,
   seeds: number,
@@ -76,7 +76,7 @@ export function seedsOf(
   return { generator, seeds, ...setting };
 }
 
-/** Whether a broken invariant of this name says that the guard is missed. */
+/** Whether a violation of this invariant counts as catching the mutation. */
 export function isCatch(mutation: Mutation, invariant: string): boolean {
   switch (invariant) {
     case "LIVENESS":

@@ -10,7 +10,7 @@ const MASTERSHIP = "packages/core-quorum/src/mastership.ts";
 const OUTGOING = "packages/core-quorum/src/outgoing.ts";
 const QUORUM = "packages/contracts/src/cluster-config.ts";
 
-/** Ballots, promises, leases and the end of a mastership: what keeps two masters apart. */
+/** Guards that prevent two masters: voter states, promises, leases and the end of a mastership. */
 export const PROMISES = guards({
   "strict-majority": {
     rule: "Quorum is a strict majority of all votes.",

@@ -1,6 +1,6 @@
 import { guards, seedsOf } from "./mutation.ts";
 
-/** The network of the address: who is better placed there. */
+/** Guards that decide which host is better connected to the network of the cluster address. */
 export const REACH = guards({
   "role-goes-where-it-is-reached": {
     rule: "A master that others don't reach on the network of the address hands over to one that they do.",

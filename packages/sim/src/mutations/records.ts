@@ -6,8 +6,9 @@ import type { Row } from "./run-table.ts";
 type Kept = Record<string, { key: string; row: Omit<Row, "mutation"> }>;
 
 /**
- * What earlier runs found, by guard, so that the table may be made in parts. A row belongs to the edits and seeds it
- * was run with; with others it is forgotten. Whether the product has changed since is for whoever writes the table.
+ * Stores the results of earlier runs by guard, so that the table can be built in parts. A result is ignored once the
+ * mutation's edits or seeds change. Changes to the product are not detected, so the user must judge whether results are
+ * still current.
  */
 export class Records {
   private readonly path: string;
@@ -24,7 +25,7 @@ export class Records {
   }
 
   keep({ mutation, ...row }: Row): void {
-    // Another run may have kept some meanwhile.
+    // Another run may have stored results in the meantime.
     this.rows = read(this.path);
     this.rows[mutation.name] = { key: keyOf(mutation), row };
     mkdirSync(dirname(this.path), { recursive: true });
@@ -38,7 +39,7 @@ function read(path: string): Kept {
   try {
     return JSON.parse(readFileSync(path, "utf8")) as Kept;
   } catch {
-    // None yet, or not readable: they are only made again.
+    // A missing or unreadable file only means that the mutations run again.
     return {};
   }
 }

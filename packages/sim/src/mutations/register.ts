@@ -6,7 +6,9 @@ const LEADING = "packages/core-config/src/leading.ts";
 const FOLLOWING = "packages/core-config/src/following.ts";
 const CHANGES = "packages/core-config/src/change-rules.ts";
 
-/** The register of the configuration: never lost, never forked, and who votes never in doubt. */
+/**
+ * Guards of the config store: a committed revision is never lost or forked, and the set of voters is never ambiguous.
+ */
 export const CONFIG_STORE_GUARDS = guards({
   "configuration-checked-on-votes": {
     rule: "A candidate's configuration is as new as each voter's of some quorum.",

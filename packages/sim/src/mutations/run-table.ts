@@ -4,16 +4,19 @@ import { promisify } from "node:util";
 import type { Mutation } from "./mutation.ts";
 import type { Answer, Catch, Order } from "./try-mutation.ts";
 
-/** What became of one mutation. */
+/** The result of one mutation. */
 export type Row = {
   mutation: Mutation;
   caught: Catch | null;
   unexpected: Catch[];
-  /** How many seeds it took, over all attempts. */
+  /** The number of seeds that were run, over all attempts. */
   seeds: number;
-  /** Seeds that break something with the guard in place too: faults of product or simulator, and no catch. */
+  /**
+   * Seeds that also fail with the guard in place. They show a bug in the product or the simulator, and do not count as
+   * catches.
+   */
   controls: Catch[];
-  /** The run itself failed: out of time, out of memory, a mutation of a file that nobody loads. */
+  /** Why the run itself failed: a timeout, lack of memory, or a mutated file that was never loaded. */
   failure: string | null;
   seconds: number;
 };
@@ -32,7 +35,7 @@ async function inChild(order: Order): Promise<Answer> {
   return JSON.parse(stdout.trim().split("\n").at(-1) ?? "") as Answer;
 }
 
-/** What is left to try after a seed of one of the attempts, that seed left out. */
+/** Returns the seeds and attempts that remain after the seed of `caught`. */
 function attemptsAfter(attempts: Order["attempts"], caught: Catch): Order["attempts"] {
   const index = attempts.findIndex((each) => isOf(each, caught));
   const attempt = attempts[index];
@@ -53,7 +56,9 @@ function isOf(attempt: Order["attempts"][number], caught: Catch): boolean {
   );
 }
 
-/** Removes one guard, looks for the seed that notices, and runs that very seed with the guard in place. */
+/**
+ * Removes one guard and searches for a seed that fails. As a control, it then runs that seed with the guard in place.
+ */
 export async function runMutation(mutation: Mutation, seedsLimit: number | null): Promise<Row> {
   const startedMs = performance.now();
   const row: Row = {
@@ -100,12 +105,12 @@ export async function runMutation(mutation: Mutation, seedsLimit: number | null)
   return row;
 }
 
-/** Whether the guard is missed by the simulator, and by nothing else in the run. */
+/** Whether the simulator caught the mutation and the run itself did not fail. */
 export function isCaught(row: Row): boolean {
   return row.caught !== null && row.failure === null;
 }
 
-/** Runs them all, `jobs` at a time; tells of each when it is done. */
+/** Runs the mutations, `jobs` at a time, and calls `done` as each one completes. */
 export async function runMutations(
   mutations: readonly Mutation[],
   options: { jobs: number; seedsLimit: number | null; done(row: Row): void },

@@ -4,7 +4,7 @@ const REPORT = "packages/core-failover/src/vm/host-report.ts";
 const RELOCATE_AFTER = "packages/core-failover/src/vm/relocate-after.ts";
 const RECOGNISE = "packages/core-failover/src/vm/recognise.ts";
 
-/** When a VM is better left where it is. */
+/** Guards that keep a VM on its host when a relocation would do harm. */
 export const STAYING = guards({
   "storage-has-its-time": {
     rule: "A VM whose storage is gone on its host keeps its memory for `storage_patience`.",

@@ -1,7 +1,7 @@
 import { type Mutation, seedsMax, whereOf } from "./mutation.ts";
 import { isCaught, type Row } from "./run-table.ts";
 
-/** What stands in the column "caught by". */
+/** The text for the column "caught by". */
 export function outcomeOf(row: Row): string {
   if (row.failure !== null) return `failed: ${row.failure.split("\n")[0] ?? ""}`;
   if (row.caught === null) {
@@ -11,7 +11,7 @@ export function outcomeOf(row: Row): string {
   return row.caught.invariant;
 }
 
-/** One line for a terminal. */
+/** Formats a result as one line for the terminal. */
 export function lineOf(row: Row): string {
   const { mutation } = row;
   const columns = [
@@ -45,7 +45,7 @@ function cell(text: string): string {
   return text.replaceAll("|", "\\|").replaceAll("\n", " ");
 }
 
-/** The page of the manual. */
+/** Generates docs/evidence/mutations.md. */
 export function pageOf(
   all: readonly Row[],
   settled: readonly Mutation[],

@@ -1,6 +1,7 @@
 /**
- * Runs one mutation, or its control, in a process of its own, and prints what came of it as one line of JSON.
- *   node try-mutation.ts '{"mutation": NAME, "guarded": false, "attempts": [...]}'
+ * Runs one mutation, or its control, and prints the result as one line of JSON. It needs its own process because a
+ * mutation changes the loaded source.
+ * node try-mutation.ts '{"mutation": NAME, "guarded": false, "attempts": [...]}'
  */
 import type { RunOptions } from "../options.ts";
 import { MUTATIONS } from "./index.ts";
@@ -12,7 +13,7 @@ const DEFAULT_TOKEN_MS = 1000;
 
 export type Order = {
   mutation: string;
-  /** The guard stays in place: the very run must break nothing then. */
+  /** True for the control run, which keeps the guard and must violate nothing. */
   guarded: boolean;
   attempts: readonly (Attempt & { from?: number })[];
 };
@@ -28,16 +29,19 @@ export type Catch = {
 
 export type Answer = {
   caught: Catch | null;
-  /** Violations of what the mutation is not said to break: they do not count, and say that the list is wrong. */
+  /**
+   * Violations of a kind that the mutation's `breaks` does not allow. They are not catches, and suggest that its entry
+   * is wrong.
+   */
   unexpected: Catch[];
   seedsRun: number;
-  /** How many of the mutated files were loaded: a mutation of what nobody loads proves nothing. */
+  /** The number of mutated files that were loaded. Mutating a file that is never loaded proves nothing. */
   filesLoaded: number;
 };
 
 const UNEXPECTED_MAX = 3;
 
-/** Faults and healing last as many tokens as they do at the default one; nothing is healed when nobody looks. */
+/** Scales both phases with the token. The healing phase is skipped if liveness does not matter to the mutation. */
 function lengths(mutation: Mutation, tokenMs: number) {
   return {
     faultUs: 45_000 * tokenMs,
@@ -45,7 +49,9 @@ function lengths(mutation: Mutation, tokenMs: number) {
   };
 }
 
-/** Runs a seed in the whole world, or in the one of virtual machines. Loaded only now, with the cores as they are. */
+/**
+ * Runs a seed in the full simulator or in the VM test world. The import is dynamic so that it follows `loadMutated`.
+ */
 async function run(options: RunOptions & { generator: string }) {
   if (isVmWorld(options.generator)) return runVms(options.seed, options.generator);
   const { runSeed } = await import("../run.ts");

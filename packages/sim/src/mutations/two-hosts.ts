@@ -4,7 +4,7 @@ const TWO_HOSTS = "packages/core-quorum/src/two-hosts.ts";
 const PROVE_OFF = "packages/core-quorum/src/prove-off.ts";
 const STATE = "packages/core-quorum/src/state.ts";
 
-/** What keeps two hosts without a third vote from deciding apart (ADR 42). */
+/** Guards that prevent split brain between two hosts without a third vote (ADR 42). */
 export const TWO_HOSTS_GUARDS = guards({
   "alone-only-when-proved-off": {
     rule: "Of two hosts one decides alone only when the other one is proved off.",

@@ -3,7 +3,7 @@ import { guards, seedsOf } from "./mutation.ts";
 const VM = "packages/core-failover/src/vm";
 const UNHEARD = [seedsOf("machines-unprotected-unheard", 150), seedsOf("machines-mixed-unprotected", 100)];
 
-/** VMs that run on without a lease. */
+/** Guards for unprotected VMs, which keep running without a lease. */
 export const UNPROTECTED = guards({
   "unprotected-is-not-fenced": {
     rule: "An unprotected VM is not started elsewhere when its host's lease is over.",

@@ -8,7 +8,10 @@ const OUTGOING = "packages/core-quorum/src/outgoing.ts";
 const TIMING = "packages/core-quorum/src/timing.ts";
 const LEASE = "packages/core-quorum/src/lease.ts";
 
-/** Views, node leases, fencing and the way back: what lets a master say that a node holds nothing any more. */
+/**
+ * Guards of views, node leases, fencing and readmission, which let a master conclude that a node holds nothing any
+ * more.
+ */
 export const VIEWS = guards({
   "grant-only-in-the-view": {
     rule: "A voter grants only to nodes in its adopted view.",

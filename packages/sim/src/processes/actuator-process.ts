@@ -29,18 +29,18 @@ const CAPACITY = { memoryMib: 8192, vcpus: 16 };
 
 type ActuatorWorld = StepWorld & HypervisorWorld;
 
-/** The loop of services/failover-actuator, on a simulated bus and kernel. */
+/** Runs the loop of services/failover-actuator on a simulated bus and kernel. */
 export class ActuatorProcess extends LoopProcess {
   readonly world: ActuatorWorld;
-  /** The same process of another host. */
+  /** The actuator of another host. */
   readonly peer: (node: NodeId) => ActuatorProcess | undefined;
-  /** The real gate, on the simulated kernel. A new one per life. */
+  /** The real gate, on the simulated kernel. Each incarnation creates its own. */
   gate: LeaseGate | null = null;
   private loop: FailoverLoop | null = null;
-  /** Null in a world without machines. */
+  /** Null in a run without VMs. */
   private actor: VmActor | null = null;
   private configText = "";
-  /** As its core was told last. */
+  /** The lost networks that were last reported to the VM core. */
   private networksGone = "";
 
   constructor(host: Host, world: ActuatorWorld, peer: (node: NodeId) => ActuatorProcess | undefined) {
@@ -64,7 +64,7 @@ export class ActuatorProcess extends LoopProcess {
         give: (name, act, answered) =>
           this.give(life, name, act, (answer) => {
             answered(answer);
-            // The gate goes on in a microtask, at this same instant.
+            // The gate continues in a microtask, which must run at this same simulated instant.
             host.world.drainMicrotasks();
           }),
       }),
@@ -120,7 +120,10 @@ export class ActuatorProcess extends LoopProcess {
     });
   }
 
-  /** The evaluator's whole judgement. On the bus as everything else, but drawn apart: worlds without machines stay the same. */
+  /**
+   * Delivers the evaluator's quorum message to the VM loop. It behaves like a bus message, but its delay comes from a
+   * separate random stream, so that runs without VMs are not affected.
+   */
   judged(message: QuorumMessage): void {
     const { host } = this;
     if (host.vmKernel === null || !host.bus.isConnected("evaluator")) return;
@@ -129,7 +132,10 @@ export class ActuatorProcess extends LoopProcess {
     });
   }
 
-  /** Who reaches whom; as `judged`. Every machine has a NIC on the device of the address. */
+  /**
+   * Delivers membership's view of which hosts reach each other, outside the bus like `onQuorum`. Every VM has a NIC on
+   * the device of the cluster address.
+   */
   networksSeen(networks: readonly Network[]): void {
     const { host } = this;
     if (host.vmKernel === null || !host.bus.isConnected("membership")) return;
@@ -142,14 +148,14 @@ export class ActuatorProcess extends LoopProcess {
     this.vmsMessage((actor) => actor.loop.toHost({ kind: "network", gone, cutOff }));
   }
 
-  /** Another host says something. */
+  /** Delivers an input to the VM loop, if there is one. */
   vmsMessage(act: (actor: VmActor) => void): void {
     this.deliver(() => {
       if (this.actor !== null) act(this.actor);
     });
   }
 
-  /** The hypervisor tells that something about a copy is different. */
+  /** Delivers the hypervisor's event that an instance has changed. */
   vmsChanged(): void {
     this.vmsMessage((actor) => actor.loop.toHost({ kind: "changed" }));
   }
@@ -164,7 +170,7 @@ export class ActuatorProcess extends LoopProcess {
     });
   }
 
-  /** Its host is being stopped; null: nobody answers. */
+  /** Tells the VM loop that the host is stopping. Returns null if the loop cannot answer at once. */
   leave(leftUs: number, keepsVms: boolean): Departure | null {
     let departure: Departure | null = null;
     this.vmsMessage((actor) => {
@@ -182,12 +188,12 @@ export class ActuatorProcess extends LoopProcess {
     return failoverConfigOf(config, this.host.id, this.host.isDisarmed(config.disarmedUntil ?? null));
   }
 
-  /** The kernel or the link tells something. */
+  /** Delivers an event from the kernel or the network. */
   told(input: FailoverInput): void {
     this.deliver(() => this.loop?.input(input));
   }
 
-  /** The kernel tells of it a little later. */
+  /** Delivers the kernel's notification of an address change after a short delay. */
   addressChanged(change: "added" | "removed"): void {
     const { host } = this;
     const { boot } = host;
@@ -197,12 +203,12 @@ export class ActuatorProcess extends LoopProcess {
     });
   }
 
-  /** Says its report again, on a bus that has just come back. */
+  /** Republishes the report after the bus has reconnected. */
   repeatReport(): void {
     this.deliver(() => this.loop?.repeatReport());
   }
 
-  /** Asked to end in good order. */
+  /** Requests a clean shutdown. */
   takeDown(): void {
     this.deliver(() => this.loop?.input({ kind: "stop" }));
   }

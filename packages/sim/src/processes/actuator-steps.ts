@@ -10,7 +10,7 @@ import type { LoopProcess } from "./loop-process.ts";
 const DONE: StepOutcome = { kind: "done" };
 const SERVICE_START_US = 30_000;
 const SERVICE_STOP_US = 20_000;
-/** From its start until the managed service answers. */
+/** The time from the start of the managed service until it answers. */
 const SERVICE_WARM_UP_US = 150_000;
 
 type Answer = (outcome: StepOutcome) => void;
@@ -18,9 +18,11 @@ type Answer = (outcome: StepOutcome) => void;
 export type StepWorld = {
   readonly checker: Checker;
   readonly powerDevices: PowerDevices;
-  /** The MAC address of whoever else answers for the address, as seen from this host; null: nobody. */
+  /**
+   * The MAC address of another computer that `host` sees answering for the cluster address, or null if there is none.
+   */
   answererFor(host: Host): string | null;
-  /** The host tells its network that the address is here. */
+  /** Announces to the network that this host holds the cluster address. */
   announced(from: Host): void;
 };
 
@@ -30,7 +32,10 @@ type Actuator = LoopProcess & {
   addressChanged(change: "added" | "removed"): void;
 };
 
-/** services/failover-actuator's executor on a simulated host: one step, answered later or never. */
+/**
+ * The simulated counterpart of the executor in services/failover-actuator. It executes one step and answers later, or
+ * never if the process dies.
+ */
 export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
   const { host, life, world } = actuator;
   const { kernel, run } = host;
@@ -115,7 +120,7 @@ export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
       return assertNever(step);
   }
 
-  /** What the init system does goes on without us; only the answer needs this life. */
+  /** The init system completes the request even if the actuator dies. Only the answer depends on this incarnation. */
   function askInit(forUs: number, act: () => void): void {
     const taken = () => host.inThisBoot(forUs, act);
     actuator.give(life, step.kind, () => DONE, taken);
@@ -146,7 +151,7 @@ export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
   }
 }
 
-/** Files of the run directory: written by the process itself, and lost with it while under way. */
+/** Changes a file in the run directory. The process does this itself, so a change in flight is lost if it dies. */
 function write(actuator: LoopProcess, name: string, answer: Answer, act: () => void): void {
   const { host, life } = actuator;
   const begin = () => {

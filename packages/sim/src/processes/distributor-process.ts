@@ -14,13 +14,13 @@ import { configOf, documentTools } from "../documents.ts";
 import type { Host } from "../host.ts";
 import { LoopProcess } from "./loop-process.ts";
 
-/** The loop of services/config-distributor, on a simulated bus and disk. */
+/** Runs the loop of services/config-distributor on a simulated bus and disk. */
 export class DistributorProcess extends LoopProcess {
   private readonly checker: Checker;
-  /** The same process of another host. */
+  /** The distributor of another host. */
   private readonly peer: (node: NodeId) => DistributorProcess | undefined;
   private loop: ConfigStoreLoop | null = null;
-  /** On its way to the disk. */
+  /** The revision that is being written to disk. */
   private onItsWay: StoredDocument | null = null;
 
   constructor(host: Host, checker: Checker, peer: (node: NodeId) => DistributorProcess | undefined) {
@@ -56,17 +56,17 @@ export class DistributorProcess extends LoopProcess {
     this.deliver(() => this.loop?.peers(message));
   }
 
-  /** Says again what is stored, on a bus that has just come back. */
+  /** Announces the stored revision again after the bus has reconnected. */
   repeatAnnouncement(): void {
     this.deliver(() => this.loop?.announce());
   }
 
-  /** Asked for here; `answer` may never come when this process dies. */
+  /** Proposes a change on this node. `answer` is never called if the process dies first. */
   propose(request: ProposalRequest, answer: (result: ProposalResult) => void): void {
     this.deliver(() => this.loop?.propose(request, (result) => this.act("answer", () => answer(result))));
   }
 
-  /** Another node asks for the document. */
+  /** Serves another node's request for the stored revision. */
   get(term: number, ref: ConfigRef, answer: (result: FetchResult) => void): void {
     this.deliver(() => {
       const { loop } = this;
@@ -113,7 +113,7 @@ export class DistributorProcess extends LoopProcess {
     };
   }
 
-  /** Written beside the loop, which goes on; what a crash interrupts may be on the disk or not. */
+  /** Writes asynchronously while the loop continues. A write that a crash interrupts may or may not reach the disk. */
   private write(document: StoredDocument, answer: (result: WriteResult) => void): void {
     const { host, life } = this;
     const take = this.answered(answer);
@@ -136,7 +136,10 @@ export class DistributorProcess extends LoopProcess {
     this.checker.noteDocument(this.host, document);
   }
 
-  /** A request over the bus to another node: answered once, or given up. */
+  /**
+   * Sends a request to another node over the bus. `take` is called once, with the reply or with `tooLate` after the
+   * timeout.
+   */
   private request<Answer>(
     to: NodeId,
     limitMs: number,

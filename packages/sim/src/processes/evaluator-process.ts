@@ -33,7 +33,9 @@ const TROUBLES = {
   CPU_SHORT: { message: "This host has too little CPU time.", refusesWrites: false },
 };
 
-/** An ailment shows when it has lasted from one look to the next. */
+/**
+ * Returns the host's current health problem. An ailment is detected only after it has lasted for one polling interval.
+ */
 function troubleOf(host: Host): HostTrouble | null {
   const { disk, unwell: unhealthy } = host;
   if (disk.isFull) return { code: "DISK_REFUSED", message: NO_SPACE, refusesWrites: true };
@@ -46,13 +48,13 @@ function troubleOf(host: Host): HostTrouble | null {
   return { code: unhealthy.ailment, ...TROUBLES[unhealthy.ailment] };
 }
 
-/** The loop of services/quorum-evaluator, on a simulated bus and disk. */
+/** Runs the loop of services/quorum-evaluator on a simulated bus and disk. */
 export class EvaluatorProcess extends LoopProcess {
   private readonly checker: Checker;
-  /** Hears the whole judgement, beside the bus. */
+  /** Receives each quorum message directly, outside the simulated bus. */
   private readonly judged: (message: QuorumMessage) => void;
   private loop: QuorumLoop | null = null;
-  /** What the story was told last. */
+  /** The role and the master that were last written to the trace. */
   private told: Pick<QuorumMessage, "role" | "leader"> | null = null;
 
   constructor(host: Host, checker: Checker, judged: (message: QuorumMessage) => void) {
@@ -84,7 +86,7 @@ export class EvaluatorProcess extends LoopProcess {
     this.host.bus.leave(this.name);
   }
 
-  /** As the service tries its disk from time to time. */
+  /** Checks the host's health periodically, as the real service probes its disk. */
   private lookAfterDisk(life: number): void {
     const { host } = this;
     const mostUs = this.state?.trouble === null ? DISK_LOOK_US : DISK_LOOK_AGAIN_US;
@@ -111,12 +113,14 @@ export class EvaluatorProcess extends LoopProcess {
     this.deliver(() => this.loop?.stored(message));
   }
 
-  /** An operator's request; `answer` gets why it was refused, or null. */
+  /**
+   * Delivers an operator's request. `answer` receives the reason for a refusal, or null if the request was accepted.
+   */
   order(input: QuorumLoopInput, answer: (refusal: Reason | null) => void): void {
     this.deliver(() => answer(this.loop?.step(input) ?? null));
   }
 
-  /** As the supervisor waits for it. */
+  /** Whether the drain has completed. The supervisor waits for this. */
   get isDrained(): boolean {
     return this.loop?.isDrained ?? false;
   }
@@ -165,7 +169,7 @@ export class EvaluatorProcess extends LoopProcess {
           this.judged(message);
         }),
       tell: (message, reasons) => this.tell(message, reasons),
-      // Effects are done in order.
+      // Effects are queued in order already, so the work can run at once.
       soon: (work) => work(),
       later: (work) => this.later(work),
       barrier: (answer) => bus.barrier(name, this.answered(answer)),
@@ -174,7 +178,7 @@ export class EvaluatorProcess extends LoopProcess {
     };
   }
 
-  /** The events role_changed and master_changed, as the service's shell publishes them. */
+  /** Logs the reasons, and the events role_changed and master_changed that the real service's shell publishes. */
   private tell({ role, leader, reason }: QuorumMessage, reasons: readonly Reason[]): void {
     const { told, host } = this;
     this.tellReasons(reasons);

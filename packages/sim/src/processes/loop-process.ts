@@ -7,8 +7,8 @@ const TIMER_LATE_US = 800;
 const LATER_MOST_US = 200_000;
 
 /**
- * A process that runs the very loop of a service. Each call of the loop's doors to the world is an effect that waits for
- * its turn: between any two of them the process may be stopped or die.
+ * A simulated process that runs the real loop of a service. Each call that the loop makes to its dependencies becomes a
+ * queued effect, so the process may be paused or killed between any two calls.
  */
 export abstract class LoopProcess extends Process {
   readonly host: Host;
@@ -24,7 +24,7 @@ export abstract class LoopProcess extends Process {
     this.wake();
   }
 
-  /** The part of the world that every loop needs, for one life of it. */
+  /** The dependencies that every loop needs, for one incarnation. */
   protected loopWorld(): LeaseWorld {
     const { host } = this;
     let seenUs = host.suspendedForUs;
@@ -35,7 +35,7 @@ export abstract class LoopProcess extends Process {
       wakeAfter: (delayUs, wake) => {
         if (!this.running) return;
         this.wake = wake;
-        // Timers count in milliseconds, and come a little late.
+        // Timers have millisecond resolution and fire slightly late.
         const waitUs = Math.max(1000, Math.ceil(delayUs / 1000) * 1000);
         const lateUs = random.between(0, TIMER_LATE_US);
         this.wakeAt(host.nowUs() + host.clock.realDurationUs(waitUs) + lateUs);
@@ -48,12 +48,12 @@ export abstract class LoopProcess extends Process {
     };
   }
 
-  /** One call of a door. A process that died in the middle of a step does nothing more. */
+  /** Queues one effect of the loop. A process that was killed in the middle of a step performs no further effects. */
   protected act(name: string, run: () => void, costUs?: () => number): void {
     if (this.running) this.perform({ name, run, costUs });
   }
 
-  /** What a service puts off while it has better things to do is done in order, at any moment within its limit. */
+  /** Runs deferred low-priority work in order, after a random delay within the limit that the real service allows. */
   protected later(work: () => void): void {
     this.putOff.push(work);
     if (this.putOff.length > 1) return;
@@ -67,7 +67,7 @@ export abstract class LoopProcess extends Process {
     );
   }
 
-  /** Gives a command to the kernel. It is carried out whatever becomes of this process meanwhile. */
+  /** Sends a command to the kernel. Once sent, it is executed even if this process dies. */
   give<Answer>(life: number, name: string, act: () => Answer, answered: (answer: Answer) => void): void {
     const { host } = this;
     this.begun(life, name, () =>
@@ -80,12 +80,14 @@ export abstract class LoopProcess extends Process {
     );
   }
 
-  /** Begins something, from a step or from a microtask: a stopped process does it later, a dead one never. */
+  /**
+   * Queues an effect from a step or a microtask. A paused process performs it later, and a dead incarnation never does.
+   */
   begun(life: number, name: string, run: () => void): void {
     if (this.life === life) this.perform({ name, run });
   }
 
-  /** What an answer from outside does, if this life of the process is there to hear it. */
+  /** Wraps a callback so that it is delivered as an input, and only if this incarnation is still alive. */
   answered<Answer extends unknown[]>(take: (...answer: Answer) => void): (...answer: Answer) => void {
     const { life } = this;
     return (...answer) => {

@@ -22,13 +22,13 @@ import { LoopProcess } from "./loop-process.ts";
 
 const GOODBYES = 3;
 
-/** Where nodes listen for probes. */
+/** The prefix of the link-local addresses on which nodes listen for probes. */
 const PROBED = "fe80::";
 
-/** The loop of services/membership, on simulated sockets, bus and disk. */
+/** Runs the loop of services/membership on simulated sockets, bus and disk. */
 export class MembershipProcess extends LoopProcess {
   private readonly network: Network;
-  /** Hears who reaches whom, beside the bus. */
+  /** Receives the reachability of each network directly, outside the simulated bus. */
   private readonly seen: (networks: readonly SeenNetwork[]) => void;
   private loop: MembershipLoop | null = null;
   private config: ClusterConfig;
@@ -95,7 +95,7 @@ export class MembershipProcess extends LoopProcess {
         loop?.input({ kind: "probe", envelope, device: CLUSTER_IP.device, receivedAtUs });
         return;
       }
-      // The door: what the envelope forbids is not even opened.
+      // As in the real service, a datagram whose envelope is rejected is dropped without reading its content.
       if (loop === null || evaluateEnvelope(loop.state, envelope) !== null) return;
       loop.heartbeat(envelope, heartbeat, receivedAtUs);
     });
@@ -115,7 +115,7 @@ export class MembershipProcess extends LoopProcess {
     });
   }
 
-  /** A clean stop. */
+  /** Sends the heartbeats that announce a clean stop. */
   goodbye(): void {
     for (let count = 0; count < GOODBYES; count += 1) this.deliver(() => this.loop?.leave());
   }
@@ -137,7 +137,7 @@ export class MembershipProcess extends LoopProcess {
     }
   }
 
-  /** Sealed once per ring, for every peer on it. */
+  /** Sends the heartbeat with one envelope per ring, which all peers on that ring share. */
   private send(heartbeat: Heartbeat): void {
     const { config, host } = this;
     for (const { ring } of config.rings) {

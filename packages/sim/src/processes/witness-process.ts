@@ -9,7 +9,7 @@ import type { Host } from "../host.ts";
 import type { Datagram, Network } from "../network.ts";
 import { LoopProcess } from "./loop-process.ts";
 
-/** The loop of the witness, on simulated sockets and disk. */
+/** Runs the loop of the witness on simulated sockets and disk. */
 export class WitnessProcess extends LoopProcess {
   private readonly checker: Checker;
   private readonly network: Network;
@@ -104,7 +104,7 @@ export class WitnessProcess extends LoopProcess {
         this.act("persist", write, () => host.writeCostUs());
       },
       readNote: ({ text }) => configOf(text),
-      // Judged as a host's: when it is said, not with each heartbeat that brings it along until there is a newer one.
+      // As on a host, a voter state is checked once when it is produced, not for every heartbeat that repeats it.
       carryVoterState: (voterState) => {
         this.act("ballot", () => checker.noteVoterState(host, voterState));
         return carry(voterState);

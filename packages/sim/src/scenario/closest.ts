@@ -1,6 +1,6 @@
 import { editDistance } from "@quorate/corosync-conf";
 
-/** The known names that look most like what was asked for, the best first; empty when none comes near. */
+/** Returns up to three known names that resemble `asked`, the closest first. */
 export function closestNames(asked: string, known: readonly string[]): string[] {
   const judged = known.map((name) => ({ name, distance: editDistance(asked, name) }));
   return judged

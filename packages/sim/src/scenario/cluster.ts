@@ -4,8 +4,8 @@ import { CLUSTER_IP } from "../documents.ts";
 import { type ClusterSetup, MOST_NODES } from "../options.ts";
 
 /**
- * The cluster of a scenario, read from a file as administrators write it. Throws QuorateError: what the grammar
- * refuses, as `quorate config check` says it, and what the simulated hosts do not have.
+ * Reads a scenario's cluster from a real cluster.conf. Throws a QuorateError if the file is invalid, with the message
+ * of `quorate config check`, or if it uses something that the simulator does not model.
  */
 export function readCluster(text: string, file: string): ClusterSetup {
   const read = readClusterConfig(text, file);

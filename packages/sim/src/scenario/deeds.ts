@@ -22,7 +22,7 @@ const READERS = {
   incarnation: ["membership"],
 } as const;
 
-/** Reads a step against the world as it is now. Null: it names a node that there is not. */
+/** Resolves the nodes that a step names at this instant. Returns null if its node does not exist. */
 export function castOf(world: World, step: ScriptStep): Cast | null {
   const now = (word: NodeWord) => nodeNow(world, word)?.id ?? null;
   const word = "node" in step && step.node !== "all" && step.do !== "add-node" ? step.node : undefined;
@@ -33,7 +33,7 @@ export function castOf(world: World, step: ScriptStep): Cast | null {
   return { node, name, nodes: (words) => words.flatMap((each) => now(each) ?? []) };
 }
 
-/** Does a step to the world. Null: done. Otherwise why there was nothing to strike. */
+/** Applies a step to the world. Returns null on success, or the reason why it could not be applied. */
 export function doStep(world: World, { node, nodes }: Cast, step: ScriptStep): string | null {
   const fault = (kind: FaultKind) =>
     applyFault(world, kind) ? null : "there was nothing to strike, or nobody to ask";
@@ -94,14 +94,14 @@ export function doStep(world: World, { node, nodes }: Cast, step: ScriptStep): s
     case "network-delay":
       return fault({ kind: step.do, ...part, upToUs: step.upTo, forUs });
     case "replay":
-      // Whoever recorded them does not need the sender to be up.
+      // Recorded datagrams can be replayed even while their sender is off.
       world.network.replay(node, step.count);
       return null;
     case "routes-down":
       world.routes.block(node, forUs);
       return null;
     case "lose-state": {
-      // As of the schedule, but it leaves it to the script how many nodes remember.
+      // Unlike the scheduled fault, this does not check that a majority keeps its state. That is left to the script.
       const host = world.hosts.get(node);
       if (host === undefined || !host.up) return "the node is off";
       host.restart(READERS[step.what], forUs);
@@ -152,7 +152,10 @@ function change(world: World, edit: (text: string) => string): string | null {
   return null;
 }
 
-/** "A lost quorum" of the manual: everybody stopped, `quorate init --force` with the newest document, started. */
+/**
+ * Follows the manual's recovery from a lost quorum: stop all nodes, run `quorate init --force` with the newest
+ * revision, and start them.
+ */
 function makeAnew(world: World, downUs: number): string | null {
   const hosts = world.all.filter((host) => host.up);
   if (hosts.length === 0) return "every node is off";

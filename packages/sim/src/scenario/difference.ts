@@ -1,4 +1,4 @@
-/** The first line in which two logs differ, in words; null when they are equal. */
+/** Describes the first line in which two logs differ, or returns null if they are equal. */
 export function firstDifference(expected: string, seen: string): string | null {
   if (expected === seen) return null;
   const wanted = expected.split("\n");

@@ -6,9 +6,9 @@ import { closestNames } from "./closest.ts";
 import { readCluster } from "./cluster.ts";
 import { readScript, type Script } from "./script.ts";
 
-/** Seen from this file, and from the command line's bundle, packages/cli/dist. */
+/** The scenarios' directory relative to this file, and relative to the CLI's bundle in packages/cli/dist. */
 const PLACES = ["../../scenarios", "../../sim/scenarios"].map((place) => join(import.meta.dirname, place));
-/** The ones that come with the source. */
+/** The directory of the scenarios in the source tree. */
 export const SCENARIOS_DIRECTORY = PLACES.find(existsSync) ?? join(import.meta.dirname, "../../scenarios");
 export const LOG_FILE = "log.expect";
 
@@ -17,7 +17,7 @@ const NAME = /^[a-z]+(-[a-z]+)*-[1-9]\d*$/;
 
 export type Scenario = { name: string; folder: string; cluster: ClusterSetup; script: Script };
 
-/** Every scenario's name, sorted. Throws QuorateError SCENARIO_INVALID for a folder that is none. */
+/** Returns the sorted names of all scenarios. Throws SCENARIO_INVALID for an entry that is not a scenario directory. */
 export function scenarioNames(directory = SCENARIOS_DIRECTORY): string[] {
   if (!existsSync(directory))
     throw new QuorateError(
@@ -40,9 +40,9 @@ export function scenarioNames(directory = SCENARIOS_DIRECTORY): string[] {
 }
 
 /**
- * Reads one scenario. Throws QuorateError SCENARIO_UNKNOWN with the names that come near, SCENARIO_INVALID for a
- * file too many or too few and for a broken script, CONFIG_* for a broken configuration. A log that has not been
- * written yet is no error here.
+ * Reads one scenario. Throws a QuorateError: SCENARIO_UNKNOWN with similar names as a hint, SCENARIO_INVALID for an
+ * extra or missing file or an invalid script, and CONFIG_* for an invalid configuration. The expected log may be
+ * missing.
  */
 export function readScenario(name: string, directory = SCENARIOS_DIRECTORY): Scenario {
   const known = scenarioNames(directory);
@@ -74,7 +74,7 @@ export function readScenario(name: string, directory = SCENARIOS_DIRECTORY): Sce
   };
 }
 
-/** The log that a scenario is held against; null when it has not been written yet. */
+/** Returns the scenario's expected log, or null if it has not been written yet. */
 export function expectedLog({ folder: directory }: Scenario): string | null {
   const file = join(directory, LOG_FILE);
   return existsSync(file) ? readFileSync(file, "utf8") : null;

@@ -1,7 +1,7 @@
 import { readScenario, SCENARIOS_DIRECTORY, scenarioNames } from "./folder.ts";
 import { STEP_NAMES } from "./script.ts";
 
-/** The page that lists all scenarios: packages/sim/scenarios/README.md. */
+/** Generates packages/sim/scenarios/README.md, which lists all scenarios. */
 export function indexPage(directory = SCENARIOS_DIRECTORY): string {
   const names = scenarioNames(directory);
   const rows = names.map(

@@ -1,6 +1,6 @@
 /**
- * Where in a JSON text the value at a path begins; of a path that leads nowhere, the deepest part that exists. For
- * texts that JSON.parse has taken: this only counts, it does not check.
+ * Returns the line on which the value at `path` begins. If the path does not exist, its longest existing prefix is
+ * used. The text is not validated, so it must already have passed JSON.parse.
  */
 export function lineOfPath(text: string, path: readonly PropertyKey[]): number {
   let at = 0;
@@ -15,7 +15,7 @@ export function lineOfPath(text: string, path: readonly PropertyKey[]): number {
     return next;
   }
 
-  /** Passes over one value; remembers where it began when it lies on the path. */
+  /** Skips one value, and records where it began if it is on the path. */
   function value(onPath = true): void {
     at = skipBlanks(at);
     if (onPath) found = at;

@@ -1,6 +1,6 @@
 /**
- * `npm run sim:scenarios [-- NAME …] [--rewrite] [--trace]`: runs scenarios and holds their logs against
- * log.expect; `--rewrite` writes these anew, to be reviewed as a diff. Exit code 1 when something differs.
+ * `npm run sim:scenarios [-- NAME …] [--rewrite] [--trace]` runs scenarios and compares their logs with log.expect. The
+ * exit code is 1 if any differs. `--rewrite` updates log.expect instead, so that the change can be reviewed as a diff.
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -28,7 +28,7 @@ async function main(): Promise<ExitCode> {
       throw error;
     });
     if (result instanceof QuorateError) {
-      // The others are told about all the same.
+      // The remaining scenarios still run.
       process.stdout.write(`${name}: ${result.message}\n`);
       failed += 1;
       continue;

@@ -2,8 +2,8 @@ import type { NodeId } from "@quorate/contracts";
 import { type Entry, seconds } from "./story.ts";
 
 /**
- * What every take-over says and what tells nothing about this one. A script's `show` brings single ones back.
- * The full story is in `quorate sim --scenario NAME --trace`.
+ * Codes that occur in every failover and would only clutter a log. A script's `show` makes single ones visible again.
+ * `quorate sim --scenario NAME --trace` prints all of them.
  */
 const HIDDEN = new Set([
   "ADOPTED",
@@ -14,23 +14,23 @@ const HIDDEN = new Set([
   "FILE_WRITTEN",
   "heard-both-ways",
   "LOADED",
-  // What the actuator makes of its evaluator's word, which stands before it.
+  // This is the actuator repeating the evaluator's decision, which is logged just before it.
   "NOT_MASTER",
   "OK",
   "OPERATOR",
   "RESTAMPED",
-  // ROLE_TAKEN says it.
+  // This duplicates ROLE_TAKEN.
   "role-master",
 ]);
 const TOGETHER_US = 60_000;
 const WHO_WIDTH = 11;
 
-/** `text` is without the machine that it begins with. */
+/** `text` omits the VM name at the start of the entry's text. */
 type Line = { entry: Entry; text: string; nodes: NodeId[]; machines: string[] };
 
 /**
- * One line for each thing that happened. What several nodes say alike within a moment is one line, and so is what one
- * node says of several machines.
+ * Renders one line per event. Identical entries that are close in time are merged, whether they come from several nodes
+ * or from one node about several VMs.
  */
 export function renderLog(entries: readonly Entry[], show: readonly string[]): string[] {
   const lines: Line[] = [];

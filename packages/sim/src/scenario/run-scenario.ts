@@ -8,23 +8,26 @@ import type { ScriptStep } from "./script.ts";
 import { sentenceOf } from "./sentences.ts";
 import { seconds, stateOf, Story } from "./story.ts";
 
-/** A script's time begins when the cluster has come up and is at rest. */
+/** A script's time starts after this many tokens, when the cluster has booted and settled. */
 const RISE_TOKENS = 6;
 const SETTLE_TOKENS = 10;
 const SETTLE_LEAST_US = 10_000_000;
 
 export type ScenarioResult = {
-  /** What log.expect holds. */
+  /** The log to compare with log.expect. */
   log: string;
-  /** Of the invariants and of liveness; a hole that the script names is none, and one that stays shut is said. */
+  /**
+   * Violations of safety and liveness. A known hole that the script declares is not listed if it occurs, and is listed
+   * if it does not.
+   */
   violations: string[];
-  /** Every line of the story, when asked for. */
+  /** The full trace, if it was requested. */
   trace: string[];
 };
 
 /**
- * Lets a scenario happen. Equal ones give equal logs. Throws QuorateError SCENARIO_INVALID for a step that struck
- * nothing, with its number: a scenario that does not do what it says proves nothing.
+ * Runs a scenario deterministically. Throws SCENARIO_INVALID, naming the step, if a step could not be applied, because
+ * such a scenario does not test what it claims to.
  */
 export async function runScenario(
   scenario: Scenario,
@@ -36,7 +39,7 @@ export async function runScenario(
   const endUs = beginUs + script.until;
   const waiting = new Set<ScriptStep>();
   const missed: string[] = [];
-  // Hosts boot, and say so, while the world is still being made.
+  // Hosts log their boot while the world is still being constructed, before the recorder exists.
   let listen: (line: string) => void = () => {};
   const simulation = new Simulation({
     cluster,
@@ -84,7 +87,10 @@ export async function runScenario(
     return violations;
   }
 
-  /** Steps come one after the other; one that waits for a word waits from its predecessor on. */
+  /**
+   * Schedules the steps from `index` on. A step that waits for a reason code holds back all later steps until it has
+   * fired.
+   */
   function begin(index: number): void {
     const step = script.steps[index];
     if (step === undefined) return;
@@ -104,7 +110,7 @@ export async function runScenario(
       strike(first);
       begin(script.steps.indexOf(first) + 1);
     };
-    // At once means before what was decided has left the process.
+    // Without `later`, the step is applied before the effects of the triggering decision have left the process.
     if (first.later === undefined) next();
     else world.after(first.later, next);
   }

@@ -6,7 +6,7 @@ import { lineOfPath } from "./json-place.ts";
 
 const UNITS_US = { us: 1, ms: 1000, s: 1_000_000, min: 60_000_000 } as const;
 
-/** "1.5s", "200ms", "2min": microseconds. */
+/** Parses a duration such as "1.5s", "200ms" or "2min" into microseconds. */
 const duration = z
   .string()
   .regex(/^\d+(\.\d+)?(us|ms|s|min)$/, 'is no duration; write a number and its unit: "1.5s", "200ms", "2min"')
@@ -26,14 +26,14 @@ const noise = rate.default(0);
 const vm = z.string().regex(/^vm[1-9]\d*$/, 'is no machine; they are named "vm1", "vm2", … up to "machines"');
 const lasting = { for: duration };
 
-/** When a step is done: at an instant, or as soon as some node says something. */
+/** When a step is applied: at a fixed time, or as soon as a node logs a certain reason. */
 const when = {
   at: duration.optional(),
-  /** A reason's code. Counts from the step before on. */
+  /** The reason code to wait for. The wait begins when the previous step with `after` has fired. */
   after: z.string().optional(),
-  /** Only when this node says it. */
+  /** Restricts `after` to reasons from this node. */
   by: listed.optional(),
-  /** How much later than that. */
+  /** An extra delay after that reason. */
   later: duration.optional(),
 };
 
@@ -117,18 +117,18 @@ export const STEP_NAMES: readonly string[] = stepSchema.options
   .toSorted();
 
 const scriptSchema = z.strictObject({
-  /** Of clocks' rates, delays and everything else that is drawn. */
+  /** The seed for clock rates, delays and all other random values. */
   seed: z.int().min(0),
   description: z.string().min(1),
-  /** Virtual machines on shared storage, vm1 to vmN, dealt out to the nodes in turn. */
+  /** The number of VMs on shared storage. They are named vm1 to vmN and distributed over the nodes round robin. */
   machines: z.int().min(0).max(20).default(0),
-  /** `machines.relocate_after`. */
+  /** The setting `machines.relocate_after`. */
   relocateAfter: duration.prefault("0s"),
-  /** What goes wrong all the time: fractions of messages. */
+  /** Background faults, each as a fraction of all messages. */
   noise: z
     .strictObject({ loss: noise, duplicate: noise, late: noise, replay: noise, busLate: noise })
     .prefault({}),
-  /** Codes that the log leaves out as a rule and that are the point here. */
+  /** Codes that logs normally hide and that this scenario should show. */
   show: z.array(z.string()).default([]),
   steps: z
     .array(
@@ -137,16 +137,16 @@ const scriptSchema = z.strictObject({
       }),
     )
     .min(1),
-  /** This one is outside of what is assumed: the invariant that a known hole breaks (docs/protocol.md). */
+  /** For a scenario outside the protocol's assumptions: the invariant that a known hole violates (docs/protocol.md). */
   hole: z.enum(["INV-1", "INV-2", "INV-3"]).optional(),
-  /** The end of the log. What is still broken then is mended, and the cluster has to settle. */
+  /** The end of the log. All remaining faults end then, and the cluster must settle. */
   until: duration,
 });
 
 export type Script = z.infer<typeof scriptSchema>;
 export type ScriptStep = Script["steps"][number];
 
-/** Reads a script. Throws QuorateError SCENARIO_INVALID that names every fault with its line and path. */
+/** Parses a script. Throws SCENARIO_INVALID, listing every error with its line and path. */
 export function readScript(text: string, file: string): Script {
   let raw: unknown;
   try {
@@ -175,7 +175,7 @@ export function readScript(text: string, file: string): Script {
   return read.data;
 }
 
-/** A step after the end would be a promise that nobody keeps. */
+/** Rejects a step that is scheduled after the end, because it would not appear in the log. */
 function checkOrder(script: Script, text: string, file: string): void {
   for (const [index, step] of script.steps.entries()) {
     if (step.at === undefined || step.at < script.until) continue;

@@ -1,17 +1,17 @@
 import type { NodeId } from "@quorate/contracts";
 import type { NodeWord, ScriptStep } from "./script.ts";
 
-/** Whom a step means at the instant at which it is done. */
+/** The nodes that a step refers to, resolved when the step is applied. */
 export type Cast = {
-  /** 0 for a step that names none, or all. */
+  /** 0 if the step names no node or all nodes. */
   node: NodeId;
-  /** "node 2 (the master)". */
+  /** The node's label in the log, such as "node 2 (the master)". */
   name: string;
-  /** Those of them that there are. */
+  /** Resolves further references, and omits those for which no node exists. */
   nodes(words: readonly NodeWord[]): NodeId[];
 };
 
-/** `span` is how long the step lasts, in words. */
+/** `span` is the formatted duration of the step. */
 type Words = Cast & { span: string };
 type Steps = { [Step in ScriptStep as Step["do"]]: Step };
 
@@ -85,7 +85,7 @@ const SENTENCES: { [Name in keyof Steps]: (words: Words, step: Steps[Name]) => s
   "remove-node": ({ name }) => `Operator: switches ${name} off and takes it off the list.`,
 };
 
-/** How the log says a step. */
+/** Returns the sentence that describes a step in the log. */
 export function sentenceOf<Name extends keyof Steps>(
   cast: Cast,
   step: Steps[Name] & { do: Name; for?: number },
@@ -105,7 +105,7 @@ function processesOf(process: string): string {
   return process === "all" ? "All four processes" : `The ${process}`;
 }
 
-/** 1500000 as "1.5 s". */
+/** Formats 1500000 as "1.5 s". */
 function said(us: number): string {
   if (us >= 60_000_000 && us % 60_000_000 === 0) return `${us / 60_000_000} min`;
   return us >= 1_000_000 ? `${us / 1_000_000} s` : `${us / 1000} ms`;

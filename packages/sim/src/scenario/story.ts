@@ -2,12 +2,12 @@ import { compareConfigRefs, compareViews, type NodeId } from "@quorate/contracts
 import { CLUSTER_IP } from "../documents.ts";
 import type { World } from "../world.ts";
 
-/** One thing that happened, as the log tells it. */
+/** One event in a scenario's log. */
 export type Entry = {
   atUs: number;
-  /** A node, what was done to the cluster (`>>`), or the address. */
+  /** The source: a node, a step of the script (`>>`), the observed address, or a summary of the cluster. */
   who: NodeId | ">>" | "address" | "cluster";
-  /** A reason's code; empty for what has none. */
+  /** The reason code, or an empty string if there is none. */
   code: string;
   text: string;
 };
@@ -16,10 +16,13 @@ const LOOK_US = 1000;
 const SPOKEN = /^node (\d+) (\w+) ([\w-]+): (.*)$/s;
 const ORDERED = /^node (\d+) operator (.*)$/;
 
-/** Listens to a world and looks at it every millisecond: who says what, and who answers for the address. */
+/**
+ * Collects a scenario's log. It parses the nodes' reasons from the trace, and polls every millisecond which node
+ * answers for the address.
+ */
 export class Story {
   readonly entries: Entry[] = [];
-  /** Time within the story without anybody who answers, and the longest stretch of it. */
+  /** The total time for which no node answered for the address, and the longest single outage. */
   silentUs = 0;
   longestSilenceUs = 0;
   private answered = "";
@@ -35,14 +38,14 @@ export class Story {
     this.heard = heard;
   }
 
-  /** One line of the world's own story. */
+  /** Handles one line of the world's trace. */
   listen(line: string): void {
     const order = ORDERED.exec(line);
     if (order !== null) {
       const [, node = "", text = ""] = order;
       const answer = text.slice(text.indexOf(": ") + 2);
-      // Every node is asked for a move: the answers of those who are not master say nothing. And who is refused tries
-      // again with the same words.
+      // A handover request goes to every node, so the replies of the slaves are noise. So are the identical refusals of
+      // a retried request.
       const isNoise = answer === "NOT_MASTER" || answer === this.answered;
       this.answered = answer;
       if (!isNoise) this.add(Number(node), "answers the operator", answer);
@@ -59,7 +62,7 @@ export class Story {
     if (nowUs >= this.beginUs) this.entries.push({ atUs: nowUs - this.beginUs, who, code, text });
   }
 
-  /** From the beginning on, for as long as the world runs until `endUs`. */
+  /** Polls the address from the start of the script until `endUs`. */
   watchAddress(endUs: number): void {
     const { world } = this;
     world.at(this.beginUs, () => {
@@ -69,7 +72,7 @@ export class Story {
     });
   }
 
-  /** At the end: what was still open is counted. */
+  /** Counts an outage that is still in progress at the end. */
   finish(): void {
     if (this.silentSinceUs !== null) this.count(this.world.nowUs - this.silentSinceUs);
     this.silentSinceUs = null;
@@ -113,7 +116,7 @@ export class Story {
   }
 }
 
-/** Term, view and configuration, from the disks of those who are up and have them newest. */
+/** Describes the newest view and configuration on the disks of the nodes that are up. */
 export function stateOf(world: World): string {
   const states = world.all.flatMap((host) =>
     host.up && host.disk.evaluator !== null ? [host.disk.evaluator] : [],
