@@ -1,4 +1,4 @@
-/** What an operator can do from the console: each is one `quorate` command, and is carried out by that command. */
+/** The actions that an operator can take in the console. Each one is carried out by running one `quorate` command. */
 import {
   DEFINITION_LIMIT_BYTES,
   type NodeId,
@@ -11,7 +11,7 @@ import type { VmLine, VmList, VmPlan } from "./machine-form.ts";
 import { parseDuration } from "./moment.ts";
 import type { NodeLine, Status } from "./status-form.ts";
 
-/** From a query all values come as text. */
+/** Values are coerced, because a query string delivers everything as text. */
 const Node = z.coerce.number().int().min(1).max(0xffff_ffff);
 const Vm = z.string().min(1).max(255);
 const Duration = z.string().max(20);
@@ -49,10 +49,10 @@ export const ActionSchema = z.discriminatedUnion("action", [
 ]);
 export type Action = z.infer<typeof ActionSchema>;
 
-/** Where the command finds a definition that was sent, in the folder in which it runs. */
+/** The file in the command's working directory that holds an uploaded definition. */
 export const DEFINITION_FILE = "definition.xml";
 
-/** What is typed behind `quorate`. A name that begins with a dash stands behind `--`, as it would be typed. */
+/** Returns the arguments of the `quorate` command. A name that begins with a dash is preceded by `--`. */
 export function argumentsOf(action: Action): string[] {
   const named = (name: string, ...more: string[]) => [...(name.startsWith("-") ? ["--"] : []), name, ...more];
   switch (action.action) {
@@ -93,31 +93,31 @@ export const ActionPreviewSchema = z.object({
     .describe("What stands in its way, or will not be as wished. The command itself decides."),
   typed: z.string().nullable().describe("To be typed by who wants it in earnest; null: a click is enough."),
 });
-/** What somebody reads before he says yes. */
+/** What the operator reads before confirming an action. */
 export type ActionPreview = z.infer<typeof ActionPreviewSchema>;
 
-/** What is known when the preview is made. `plan`: of the cluster without the node that is drained; null: nobody says. */
-export interface KnownBefore {
+/** The inputs of a preview. `plan` is the placement without the node to be drained, or null if none is available. */
+export interface PreviewInputs {
   status: Status;
   machines: VmList | null;
   plan: VmPlan | null;
 }
 
-export function previewOf(action: Action, known: KnownBefore): ActionPreview {
+export function previewOf(action: Action, inputs: PreviewInputs): ActionPreview {
   const command = ["quorate", ...argumentsOf(action).map(quotedForShell)].join(" ");
-  return { command, typed: null, ...prospect(action, known) };
+  return { command, typed: null, ...previewDetails(action, inputs) };
 }
 
-type Prospect = Pick<ActionPreview, "effects" | "obstacles"> & Partial<ActionPreview>;
+type PartialPreview = Pick<ActionPreview, "effects" | "obstacles"> & Partial<ActionPreview>;
 
-function prospect(action: Action, known: KnownBefore): Prospect {
-  const { status } = known;
-  const vm = "vm" in action ? known.machines?.machines.find((line) => line.vm === action.vm) : undefined;
+function previewDetails(action: Action, inputs: PreviewInputs): PartialPreview {
+  const { status } = inputs;
+  const vm = "vm" in action ? inputs.machines?.machines.find((line) => line.vm === action.vm) : undefined;
   switch (action.action) {
     case "master.move":
-      return moveProspect(action.node, status);
+      return handoverPreview(action.node, status);
     case "node.drain":
-      return drainProspect(action.node, action.for, known);
+      return drainPreview(action.node, action.for, inputs);
     case "node.undrain":
       return {
         effects: [`Node ${action.node} may become master and gets VMs again. None is moved back.`],
@@ -153,7 +153,7 @@ function prospect(action: Action, known: KnownBefore): Prospect {
         typed: action.vm,
       };
     case "vm.move":
-      return vmMoveProspect(action, vm, status);
+      return vmMovePreview(action, vm, status);
     case "vm.policy":
       return { effects: [policyText(action)], obstacles: [] };
     case "vm.define":
@@ -182,7 +182,7 @@ function prospect(action: Action, known: KnownBefore): Prospect {
   }
 }
 
-function moveProspect(node: NodeId, status: Status): Prospect {
+function handoverPreview(node: NodeId, status: Status): PartialPreview {
   const addresses = status.clusterIp.addresses.map(({ address }) => address).join(" and ");
   const what = addresses === "" ? "the service" : addresses;
   const effects = [
@@ -198,7 +198,7 @@ function moveProspect(node: NodeId, status: Status): Prospect {
   return { effects, obstacles };
 }
 
-function drainProspect(node: NodeId, time: string, { status, machines, plan }: KnownBefore): Prospect {
+function drainPreview(node: NodeId, time: string, { status, machines, plan }: PreviewInputs): PartialPreview {
   const loss = status.losses.find((each) => each.node === node);
   const here = (machines?.machines ?? []).filter((line) => line.node === node && line.state !== "stopped");
   const stuck = new Map((plan?.left ?? []).map(({ vm, reason }) => [vm, reason.message]));
@@ -231,11 +231,11 @@ function drainProspect(node: NodeId, time: string, { status, machines, plan }: K
   };
 }
 
-function vmMoveProspect(
+function vmMovePreview(
   { vm, node }: { vm: string; node: NodeId },
   line: VmLine | undefined,
   status: Status,
-): Prospect {
+): PartialPreview {
   const target = nodeOf(status, node);
   const stays = line?.storage === "local" ? [`The disk of ${vm} is on its host only.`] : [];
   return {
@@ -261,7 +261,7 @@ function policyText({ vm, prio, move }: Extract<Action, { action: "vm.policy" }>
   return `${vm} gets the priority ${prio}: after a failure, higher ones start first. ${MOVES[move]}`;
 }
 
-/** What somebody vouches for who says that a host is off; the command says the same. */
+/** The warning shown before an operator confirms that a host is off. The console and the command share it. */
 export function offWarning(id: NodeId, address: string): string[] {
   return [
     `You confirm that the host of node ${id} (${address}) is switched off: it has no power, not merely no network.`,
@@ -278,7 +278,7 @@ function reasonsOf(reason: string | null | undefined): string[] {
   return reason == null ? [] : [reason];
 }
 
-/** Throws QuorateError USAGE for what is no duration. */
+/** Formats the time at which the duration ends. Throws QuorateError USAGE if the duration is invalid. */
 function clockAfter(duration: string): string {
   return `${new Date(Date.now() + parseDuration(duration)).toISOString().slice(0, 16).replace("T", " ")} UTC`;
 }

@@ -1,4 +1,7 @@
-/** Group rules are kept when Quorate places a VM. A manual move or a new rule can break them, and nothing moves a VM to repair that. */
+/**
+ * Finds violated affinity and anti-affinity groups. Quorate obeys them when it places a VM, but a manual move or a new
+ * rule can break them, and no VM is moved to repair that.
+ */
 import type { VmsConfig, NodeId } from "@quorate/contracts";
 import type { VmLine } from "./machine-form.ts";
 
@@ -11,7 +14,7 @@ export interface BrokenGroup {
   vms: { vm: string; node: NodeId }[];
 }
 
-/** Only VMs that have a process count: one that is stopped or down is started by the rules. */
+/** Only VMs that have a process count. A VM that is stopped or down will be placed by the rules when it starts. */
 export function brokenGroups(groups: Groups | undefined, lines: readonly Placed[]): BrokenGroup[] {
   if (groups === undefined) return [];
   const nodes = new Map(lines.map(({ vm, node, state }) => [vm, isOff(state) ? null : node]));
@@ -20,13 +23,13 @@ export function brokenGroups(groups: Groups | undefined, lines: readonly Placed[
       const node = nodes.get(vm) ?? null;
       return node === null ? [] : { vm, node };
     });
-  const parted = groups.together.map(located).filter((vms) => vms.some(({ node }) => node !== vms[0]?.node));
-  const joined = groups.apart
+  const split = groups.together.map(located).filter((vms) => vms.some(({ node }) => node !== vms[0]?.node));
+  const colocated = groups.apart
     .flatMap((members) => [...Map.groupBy(located(members), ({ node }) => node).values()])
     .filter((vms) => vms.length > 1);
   return [
-    ...parted.map((vms) => ({ placement: "together" as const, vms })),
-    ...joined.map((vms) => ({ placement: "apart" as const, vms })),
+    ...split.map((vms) => ({ placement: "together" as const, vms })),
+    ...colocated.map((vms) => ({ placement: "apart" as const, vms })),
   ];
 }
 
@@ -34,7 +37,9 @@ export function isOff(state: string): boolean {
   return state === "stopped" || state === "down" || state === "ended";
 }
 
-/** The lines, with a note for each VM that breaks a rule. The note names one other member, because a group may have thousands. */
+/**
+ * Adds a note to each VM that breaks a rule. The note names only one other member, because a group may have thousands.
+ */
 export function withGroupNotes(groups: Groups | undefined, lines: VmLine[]): VmLine[] {
   const notes = new Map<string, string[]>();
   for (const broken of brokenGroups(groups, lines))
@@ -43,7 +48,7 @@ export function withGroupNotes(groups: Groups | undefined, lines: VmLine[]): VmL
   return lines.map((line) => ({ ...line, troubles: [...line.troubles, ...new Set(notes.get(line.vm))] }));
 }
 
-/** A warning for each rule that would be broken by this VM on that node. */
+/** Returns a warning for each rule that the VM would break on the node `to`. */
 export function groupWarnings(
   groups: Groups | undefined,
   lines: readonly Placed[],

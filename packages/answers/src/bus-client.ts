@@ -4,17 +4,20 @@ import { join } from "node:path";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import { Bus, createLogger, readBusCredentials } from "@quorate/runtime";
 
-/** Nobody listens on the server's port: it is down, or the supervisor starts it again within this time. */
+/** How long to wait when the server's port is closed. The supervisor restarts a crashed server within this time. */
 const ABSENT_LIMIT_MS = 600;
 
 /**
- * For the answer of somebody who is there. Who is not is known at once; this is for those that hang. On a busy machine the
- * answer lies here long before this process gets a processor to read it, so it is far longer than any answer takes.
+ * The request timeout. An absent service is detected at once, so this only catches one that hangs. It is far longer
+ * than any answer takes, because on a busy host this process may wait long for the CPU to read the answer.
  */
 export const ASK_LIMIT_MS = 2000;
 
-/** Root's file, not to be read by others, is no sign of a node that is down. Throws QuorateError NOT_ROOT. */
-function refuseStranger(runDir: string): void {
+/**
+ * Throws QuorateError NOT_ROOT if the bus credentials are unreadable, so that this is not mistaken for a node that is
+ * down.
+ */
+function requireRoot(runDir: string): void {
   const path = join(runDir, "bus.json");
   try {
     accessSync(path, constants.R_OK);
@@ -28,12 +31,15 @@ function refuseStranger(runDir: string): void {
   }
 }
 
-/** Connects a command, or who else asks, to the node's own server. Throws QuorateError NOT_ROOT or BUS_UNREACHABLE. */
+/**
+ * Connects a command or another client to the node's local NATS server. Throws QuorateError NOT_ROOT or
+ * BUS_UNREACHABLE.
+ */
 export async function openBus(
   where: { nodeId: NodeId; clusterName: string; runDir: string },
   name = "command line",
 ): Promise<Bus> {
-  refuseStranger(where.runDir);
+  requireRoot(where.runDir);
   const credentials = readBusCredentials(where.runDir);
   const bus = new Bus({
     credentials,
@@ -68,7 +74,7 @@ function connectsWithin(bus: Bus, limitMs: number): Promise<boolean> {
   });
 }
 
-/** Whether the port is open, whatever its owner does. */
+/** Returns whether the port accepts TCP connections, even if the server behind it hangs. */
 function listens({ hostname, port }: URL): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(Number(port), hostname);

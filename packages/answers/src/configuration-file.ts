@@ -23,11 +23,11 @@ export interface LoadedConfiguration {
   text: string;
   config: ClusterConfig;
   document: ConfDocument;
-  /** What wants a look, each on a line: a file may be good and yet not mean what its writer does. */
+  /** One line per warning. A valid file may still not mean what its author intended. */
   warnings: string[];
 }
 
-/** More than the longest that is read can have: the rest of a disk's image, or of a device without end, is left alone. */
+/** More than the largest valid file. The limit keeps a disk image or an endless device from being read in full. */
 const CONFIGURATION_BYTES_MAXIMUM = 4 * 1024 * 1024 + 1;
 
 function readAtMost(path: string, maximum: number): Buffer {
@@ -47,7 +47,7 @@ function readAtMost(path: string, maximum: number): Buffer {
   }
 }
 
-/** The text of a file, not looked at. Throws QuorateError CONFIG_UNREADABLE. */
+/** Reads the file without validating it. Throws QuorateError CONFIG_UNREADABLE. */
 export function readConfigurationFile(path: string): string {
   try {
     return decodeText(readAtMost(path, CONFIGURATION_BYTES_MAXIMUM));
@@ -66,7 +66,7 @@ export function loadConfiguration(path: string): LoadedConfiguration {
   return parseConfiguration(readConfigurationFile(path), path);
 }
 
-/** As `loadConfiguration` for a text at hand; `fileName` stands in the messages. */
+/** Like `loadConfiguration`, for text that is already in memory. `fileName` is only used in messages. */
 export function parseConfiguration(text: string, fileName: string): LoadedConfiguration {
   const result = readHostConfig(text, fileName);
   if (!result.ok) throw refusalError(result);
@@ -78,37 +78,38 @@ export function parseConfiguration(text: string, fileName: string): LoadedConfig
   };
 }
 
-/** That of these names which somebody means: the very same, else the only one in another case. */
+/** Returns the name that the user meant: an exact match, or else the only match that ignores case. */
 export function nameAsTyped(names: readonly string[], wanted: string): string | undefined {
   if (names.includes(wanted)) return wanted;
-  // A Mac writes an accent as a letter of its own.
+  // macOS writes an accent as a separate combining character.
   const plain = (text: string) => text.normalize().toLowerCase();
   const [found, ...more] = new Set(names.filter((name) => plain(name) === plain(wanted)));
   return more.length === 0 ? found : undefined;
 }
 
 /**
- * A node by id, else by name, else by any of its addresses: a name may look like another node's id. Then as people type
- * them: `node-3`, in another case, with a mask behind the address. Throws QuorateError NODE_UNKNOWN.
+ * Finds a node by id, then by name, then by any of its addresses. The order matters, because a name may look like
+ * another node's id. Informal spellings are accepted too: `node-3`, a different case, or an address with a mask. Throws
+ * QuorateError NODE_UNKNOWN.
  */
 export function findNode(config: ClusterConfig, wanted: string): NodeConfig {
   const { nodes } = config;
-  const word = bareWord(wanted);
+  const bare = bareWord(wanted);
   const name = nameAsTyped(
     nodes.flatMap((each) => each.name ?? []),
-    word,
+    bare,
   );
-  const address = canonicalAddress(word) ?? word;
-  const number = /^(?:node[\s:_#-]*|#)?0*(\d+)$/i.exec(word)?.[1];
+  const address = canonicalAddress(bare) ?? bare;
+  const number = /^(?:node[\s:_#-]*|#)?0*(\d+)$/i.exec(bare)?.[1];
   const node =
-    nodes.find(({ id }) => String(id) === word) ??
-    nodes.find((each) => each.name === word) ??
+    nodes.find(({ id }) => String(id) === bare) ??
+    nodes.find((each) => each.name === bare) ??
     nodes.find(({ addresses }) => addresses.includes(address)) ??
     nodes.find((each) => (name === undefined ? String(each.id) === number : each.name === name));
   if (node !== undefined) return node;
   const known = nodes.map(({ id, name, addresses }) => `${id} (${name ?? addresses[0]})`).join(", ");
   const near = nearestWord(
-    word,
+    bare,
     nodes.flatMap(({ name, addresses }) => [name ?? "", ...addresses]),
   );
   throw new QuorateError(
@@ -118,7 +119,10 @@ export function findNode(config: ClusterConfig, wanted: string): NodeConfig {
   );
 }
 
-/** For looking back: an id is taken as it is, for the node may have left the list. Throws QuorateError NODE_UNKNOWN. */
+/**
+ * Resolves a node for a query about the past. An id is not checked, because the node may have left the node list.
+ * Throws QuorateError NODE_UNKNOWN.
+ */
 export function nodeIdOf(wanted: string, config: ClusterConfig | null): NodeId {
   const parsed = NodeIdSchema.safeParse(/^\d+$/.test(wanted) ? Number(wanted) : Number.NaN);
   if (parsed.success) return parsed.data;
@@ -130,12 +134,14 @@ export function nodeIdOf(wanted: string, config: ClusterConfig | null): NodeId {
   );
 }
 
-/** What the node runs on, while it is down too; null when it cannot be read. */
+/**
+ * Reads the node's running configuration from disk, which also works while the node is down. Returns null on failure.
+ */
 export function runningConfiguration(stateDir: string): ClusterConfig | null {
   return configurationOf(runningText(stateDir));
 }
 
-/** The same as it stands there. */
+/** Returns the unparsed text of the running configuration, or null if it cannot be read. */
 export function runningText(stateDir: string): string | null {
   const path = join(stateDir, "config", "running.conf");
   if (!existsSync(path)) return null;
@@ -146,7 +152,7 @@ export function runningText(stateDir: string): string | null {
   }
 }
 
-/** What such a text means; null where it means nothing to this version. */
+/** Parses the text of a configuration. Returns null if this version cannot parse it. */
 export function configurationOf(text: string | null): ClusterConfig | null {
   if (text === null) return null;
   try {

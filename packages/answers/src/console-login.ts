@@ -1,4 +1,7 @@
-/** Logins to the console that work once: made by who may write into the node's run directory, taken by the console. */
+/**
+ * One-time logins for the console. A user with write access to the node's run directory creates one, and the console
+ * consumes it.
+ */
 import { createHash, randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +16,7 @@ export const SessionSchema = z.object({
   /** Who logged in, for the journal. */
   by: z.string(),
   role: z.enum(["viewer", "operator"]),
-  /** The fingerprint of the token that it came by; it ends with it. */
+  /** The fingerprint of the access token that opened the session. The session ends when that token is revoked. */
   token: z.string().nullable(),
   untilMs: z.number(),
 });
@@ -21,7 +24,7 @@ export type Session = z.infer<typeof SessionSchema>;
 
 const Login = z.object({ by: z.string(), untilMs: z.number() });
 
-/** Where the master has the console, whoever that is. */
+/** Returns the console's URLs on the cluster addresses, which always lead to the current master. */
 export function consoleAddresses({ console, clusterIps }: ClusterConfig): string[] {
   const port = console?.port ?? 0;
   if (port === 0) return [];
@@ -30,7 +33,7 @@ export function consoleAddresses({ console, clusterIps }: ClusterConfig): string
   );
 }
 
-/** Answers the secret; only its fingerprint is written down. */
+/** Creates a login and returns its secret. Only the secret's fingerprint is stored. */
 export function offerLogin(runDir: string, by: string): { secret: string; untilMs: number } {
   const directory = join(runDir, DIRECTORY);
   mkdirSync(directory, { recursive: true, mode: 0o700 });
@@ -46,12 +49,12 @@ export function offerLogin(runDir: string, by: string): { secret: string; untilM
   return { secret, untilMs };
 }
 
-/** Whose login it is; null where there is none, or none any more. It is used up by this. */
+/** Consumes a login and returns the user who created it. Returns null if it is unknown, used or expired. */
 export function takeLogin(runDir: string, secret: string): string | null {
   const path = join(runDir, DIRECTORY, fingerprint(secret));
   try {
     const text = readFileSync(path, "utf8");
-    // Whoever removes it has it: of two at the same time one fails.
+    // Removing the file claims the login, so only one of two concurrent requests succeeds.
     rmSync(path);
     const { by, untilMs } = Login.parse(JSON.parse(text));
     return untilMs > Date.now() ? by : null;

@@ -4,13 +4,18 @@ import { groupProblems } from "./group-problems.ts";
 import type { Snapshot } from "./snapshot.ts";
 import type { Status } from "./status-form.ts";
 import { hostsThatLack, vmProblems, vmsThatKeepEnding } from "./status-machines.ts";
-import { partedText } from "./status-networks.ts";
+import { partitionText } from "./status-networks.ts";
 import { lostStorageText } from "./status-storages.ts";
 
-/** What was said longer ago than this, and than two tokens, is called old: everybody repeats himself once a token. */
-const OLD_MS = 3000;
+/**
+ * A report is stale once it is older than both this and two tokens. Every service repeats its report once per token.
+ */
+const STALE_MS = 3000;
 
-/** What `status` shows behind *Degraded*, the worst first. Codes are those of the manual's table. */
+/**
+ * Returns the problems that `status` lists under *Degraded*, worst first. The codes match the manual's troubleshooting
+ * table.
+ */
 export function degradation(snapshot: Snapshot, status: Status): Reason[] {
   const services = [
     ...(snapshot.quorum.value?.problems ?? []),
@@ -19,11 +24,11 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
     ...(snapshot.peers.value?.problems ?? []),
     ...vmProblems(snapshot.machines),
   ];
-  const isSaid = (code: ReasonCode) => services.some((problem) => problem.code === code);
+  const isReported = (code: ReasonCode) => services.some((problem) => problem.code === code);
   const found: Reason[] = [];
   const add = (code: ReasonCode, message: string, facts?: NonNullable<Reason["facts"]>) =>
     found.push({ code, message, ...(facts === undefined ? {} : { facts }) });
-  if (status.amnesic && !isSaid("AMNESIC")) {
+  if (status.amnesic && !isReported("AMNESIC")) {
     add(
       "amnesic",
       "This node has lost its stored votes. It has no vote until a master that was elected without it takes it back.",
@@ -53,15 +58,15 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
       "The local NATS server does not answer. This information is from its disk, and may be old.",
     );
   } else {
-    const oldMs = Math.max(OLD_MS, 2 * (snapshot.config?.tokenMs ?? 0));
+    const staleMs = Math.max(STALE_MS, 2 * (snapshot.config?.tokenMs ?? 0));
     for (const [service, { value, problem, ageMs }] of Object.entries(answers)) {
       const facts = { service };
       if (value === null) add("service_silent", `${service} does not answer: ${problem}`, facts);
-      else if (ageMs !== null && ageMs > oldMs)
+      else if (ageMs !== null && ageMs > staleMs)
         add("service_old", `${service} last reported ${ageMs} ms ago.`, facts);
     }
-    const { answers: isThere, problem } = snapshot.journal;
-    if (!isThere) add("service_silent", `journal does not answer: ${problem}.`, { service: "journal" });
+    const { answers: isAnswering, problem } = snapshot.journal;
+    if (!isAnswering) add("service_silent", `journal does not answer: ${problem}.`, { service: "journal" });
   }
   found.push(...services);
   const service = snapshot.report.value?.service;
@@ -76,8 +81,8 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
   if (
     status.role === "master" &&
     (service === "starting" || service === "failing") &&
-    !isSaid("SERVICE_FAILED") &&
-    !isSaid("SERVICE_SLOW")
+    !isReported("SERVICE_FAILED") &&
+    !isReported("SERVICE_SLOW")
   ) {
     const ports = status.service.ports.join(" and ");
     const message = `The managed service is ${service} and does not answer yet${ports === "" ? "" : ` on port ${ports}`}.`;
@@ -117,7 +122,7 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
   }
   found.push(...linksDown(snapshot, status));
   for (const network of status.networks) {
-    const parted = partedText(network);
+    const parted = partitionText(network);
     if (parted === null) continue;
     const { device, addresses } = network;
     const use = addresses.length === 0 ? "VMs" : addresses.join(" and ");
@@ -128,7 +133,7 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
   }
   const isDisarmed =
     status.disarmedUntil !== null && Date.parse(status.disarmedUntil) > snapshot.wallClock.getTime();
-  if (isDisarmed && !isSaid("DISARMED")) {
+  if (isDisarmed && !isReported("DISARMED")) {
     add("disarmed", `Automatic failover is off until ${status.disarmedUntil}. To switch it on: quorate arm`);
   }
   for (const node of snapshot.config?.nodes ?? []) {
@@ -143,7 +148,7 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
     );
   }
   const { stateRoomBytes, stateDir } = snapshot;
-  if (stateRoomBytes !== null && stateRoomBytes < LITTLE_ROOM_BYTES && !isSaid("DISK_FULL")) {
+  if (stateRoomBytes !== null && stateRoomBytes < LITTLE_ROOM_BYTES && !isReported("DISK_FULL")) {
     const left = `${Math.floor(stateRoomBytes / 1024)} KB`;
     const message =
       stateRoomBytes === 0
@@ -178,7 +183,10 @@ export function degradation(snapshot: Snapshot, status: Status): Reason[] {
   return withoutRepetitions(found);
 }
 
-/** One line for each service, however often it ended: the first recording is the likeliest to have the cause. */
+/**
+ * Returns one problem per service, however often it crashed. It names the first recording, which most likely has the
+ * cause.
+ */
 function crashes({ crashes: recordings }: Snapshot): Reason[] {
   const services = [...new Set(recordings.map(({ service }) => service))].sort();
   return services.flatMap((service) => {
@@ -193,7 +201,7 @@ function crashes({ crashes: recordings }: Snapshot): Reason[] {
   });
 }
 
-/** Links that do not carry both ways, of peers that another ring keeps joined: the next fault is an outage. */
+/** Reports broken links to peers that stay joined through another ring, because the next fault would be an outage. */
 function linksDown(snapshot: Snapshot, status: Status): Reason[] {
   return status.peers
     .filter(({ state }) => state === "joined")
@@ -214,14 +222,14 @@ function linksDown(snapshot: Snapshot, status: Status): Reason[] {
     });
 }
 
-/** Two services may say the same of one thing: the one with facts, which knows the remedy, counts. */
+/** Two services may report the same problem. The report with facts is preferred, because it carries the remedy. */
 function withoutRepetitions(found: readonly Reason[]): Reason[] {
-  const kept: Reason[] = [];
+  const unique: Reason[] = [];
   for (const entry of found) {
-    const index = kept.findIndex(({ code, message }) => code === entry.code && message === entry.message);
-    const known = kept[index];
-    if (known === undefined) kept.push(entry);
-    else if (known.facts === undefined) kept[index] = entry;
+    const index = unique.findIndex(({ code, message }) => code === entry.code && message === entry.message);
+    const known = unique[index];
+    if (known === undefined) unique.push(entry);
+    else if (known.facts === undefined) unique[index] = entry;
   }
-  return kept;
+  return unique;
 }

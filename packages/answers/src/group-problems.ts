@@ -1,14 +1,14 @@
 import { quotedForShell } from "@quorate/contracts";
 import { type BrokenGroup, brokenGroups } from "./broken-groups.ts";
 import { vmLines } from "./machine-lines.ts";
-import type { KnownAround } from "./snapshot.ts";
+import type { VmKnowledge } from "./snapshot.ts";
 
 /** The broken group rules, as `status` lists them. */
-export function groupProblems(around: KnownAround | null) {
-  const groups = around?.own.groups;
-  if (around === null || groups === undefined || groups.together.length + groups.apart.length === 0)
+export function groupProblems(knowledge: VmKnowledge | null) {
+  const groups = knowledge?.own.groups;
+  if (knowledge === null || groups === undefined || groups.together.length + groups.apart.length === 0)
     return [];
-  return brokenGroups(groups, vmLines(around.own, around.master)).map(problemOf);
+  return brokenGroups(groups, vmLines(knowledge.own, knowledge.master)).map(problemOf);
 }
 
 function problemOf({ placement, vms }: BrokenGroup) {

@@ -10,12 +10,12 @@ export const HostVersionSchema = z.object({
 });
 export type HostVersion = z.infer<typeof HostVersionSchema>;
 
-/** In the middle of an upgrade they differ. */
+/** Asks each node for its Quorate version. The versions differ during an upgrade. */
 export async function hostVersions(bus: Bus, nodes: readonly NodeId[]): Promise<HostVersion[]> {
   return Promise.all(
     nodes.map(async (node) => {
-      const said = await bus.request("membership", "status", node, {}, ASK_LIMIT_MS).catch(() => null);
-      return { node, version: said?.version ?? null };
+      const reply = await bus.request("membership", "status", node, {}, ASK_LIMIT_MS).catch(() => null);
+      return { node, version: reply?.version ?? null };
     }),
   );
 }

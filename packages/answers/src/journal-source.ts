@@ -6,13 +6,13 @@ import { ASK_LIMIT_MS } from "./bus-client.ts";
 
 export interface JournalView {
   rows: JournalRow[];
-  /** Why it may be incomplete; null when it is not. */
+  /** Why rows may be missing, or null if the result is complete. */
   problem: string | null;
 }
 
 /**
- * The journal's file, and what the journal service has in memory because the disk refuses it. Needs neither the bus
- * nor any service. Throws what `readJournal` throws.
+ * Reads the journal file, and adds the decisions that the journal service holds in memory because it could not write
+ * them. This works without the bus and without any service. Throws what `readJournal` throws.
  */
 export async function lookIntoJournal(
   where: { stateDir: string; runDir: string },
@@ -30,15 +30,15 @@ export async function lookIntoJournal(
 }
 
 export interface JournalAnswer {
-  /** False: the service does not run, or does not answer as agreed. */
+  /** False if the service is not running or its answer is invalid. */
   answers: boolean;
-  /** Not on the disk yet, oldest first. */
+  /** The decisions that are not on disk yet, oldest first. */
   decisions: Decision[];
-  /** Why it does not answer, or why the disk does not take its decisions; null when all is well. */
+  /** Why the service does not answer or cannot write to disk, or null if all is well. */
   problem: string | null;
 }
 
-/** Asks the journal service what the disk has not taken yet. Never throws; takes `ASK_LIMIT_MS` at most. */
+/** Asks the journal service for its unwritten decisions. Never throws, and takes at most `ASK_LIMIT_MS`. */
 export function askJournal(runDir: string): Promise<JournalAnswer> {
   return new Promise((resolve) => {
     const decisions: Decision[] = [];

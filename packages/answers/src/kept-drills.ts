@@ -3,25 +3,25 @@ import { join } from "node:path";
 import { NodeIdSchema } from "@quorate/contracts";
 import { z } from "zod";
 
-/** What `quorate drill` measured, kept on the host on which it was typed. */
+/** The results of `quorate drill`, stored on the host where the command ran. */
 
-/** One change of the master, as it was seen from the host on which the exercise was typed. */
+/** One change of master, as observed from the host that ran the drill. */
 const HandOverSchema = z.object({
   from: NodeIdSchema,
   to: NodeIdSchema,
-  /** The first one was cut off, and did not hand over. */
+  /** True if the old master was cut off instead of handing over. */
   isLoss: z.boolean().optional(),
-  /** From the order, or the cut, until the new master led. */
+  /** The time from the handover request, or from the cut, until the new master took office. */
   tookMs: z.int(),
-  /** Whether all that had answered before did so again in time. */
+  /** Whether everything that answered before the drill answered again in time. */
   isBack: z.boolean(),
   away: z.array(
     z.object({
       address: z.string(),
-      /** The address was silent for so long; null: it never answered, so nothing was measured. */
+      /** The downtime of the address. Null if it never answered, so that nothing was measured. */
       addressMs: z.int().nullable(),
       port: z.int(),
-      /** Nobody took a connection for so long; null: nobody ever did. */
+      /** How long the port accepted no connections. Null if it never accepted one. */
       serviceMs: z.int().nullable(),
     }),
   ),
@@ -39,7 +39,7 @@ function fileOf(stateDir: string): string {
   return join(stateDir, "drills.jsonl");
 }
 
-/** Why it could not be kept; null when it was. */
+/** Appends the result to the file. Returns the error message on failure, and null on success. */
 export function keepDrill(stateDir: string, drill: Drill): string | null {
   try {
     appendFileSync(fileOf(stateDir), `${JSON.stringify(drill)}\n`, { mode: 0o600 });
@@ -49,7 +49,7 @@ export function keepDrill(stateDir: string, drill: Drill): string | null {
   }
 }
 
-/** The oldest first. A line that is not whole was being written when the host died. */
+/** Returns the stored drills, oldest first. A line that a host crash left incomplete is skipped. */
 export function keptDrills(stateDir: string): Drill[] {
   let text = "";
   try {

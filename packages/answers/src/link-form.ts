@@ -1,4 +1,4 @@
-/** The form of `quorate links --json`. Only generators need it at run time. */
+/** The schema of `quorate links --json`. Only generators need it at run time. */
 import { NodeIdSchema } from "@quorate/contracts";
 import { z } from "zod";
 
@@ -14,12 +14,15 @@ const DirectionSchema = z.object({
     .nullable()
     .describe("When `to` last heard `from`; null: never, or it does not say."),
 });
-/** How FROM arrives at TO: as TO hears it, else as FROM was told by it. */
+/**
+ * The state of the link from `from` to `to`, as the receiver reports it, or else as the receiver acknowledged it to the
+ * sender.
+ */
 export type Direction = z.infer<typeof DirectionSchema>;
 
 export const LinksSchema = z.object({
   directions: z.array(DirectionSchema),
   silent: z.array(z.object({ node: NodeIdSchema, problem: z.string() })),
 });
-/** `quorate links --json`. */
+/** The output of `quorate links --json`. */
 export type Links = z.infer<typeof LinksSchema>;

@@ -4,18 +4,18 @@ import type { Direction, Links } from "./link-form.ts";
 
 const ASK_LIMIT_MS = 1000;
 
-/** What one node says of those that it hears. */
-export interface Hearing {
+/** One node's report on its peers. */
+export interface PeerReport {
   node: NodeId;
-  /** Why it does not say anything; null when it does. */
+  /** Why the node did not answer, or null if it did. */
   problem: string | null;
   peers: Array<{ node: NodeId; state: PeerState; lastHeardMs: number | null; links: Link[] }>;
 }
 
-/** Who hears whom, in the words of every node that answers. */
-export async function hearings(bus: Bus, nodes: readonly NodeId[]): Promise<Hearing[]> {
+/** Asks every node which peers it hears. */
+export async function hearings(bus: Bus, nodes: readonly NodeId[]): Promise<PeerReport[]> {
   return Promise.all(
-    nodes.map(async (node): Promise<Hearing> => {
+    nodes.map(async (node): Promise<PeerReport> => {
       try {
         const { peers } = await bus.request("membership", "status", node, {}, ASK_LIMIT_MS);
         const agoMs = (atUs: number | null) =>
@@ -37,7 +37,7 @@ export async function hearings(bus: Bus, nodes: readonly NodeId[]): Promise<Hear
   );
 }
 
-export function linksOf(all: readonly Hearing[]): Links {
+export function linksOf(all: readonly PeerReport[]): Links {
   const of = (node: NodeId, peer: NodeId) =>
     all.find((each) => each.node === node)?.peers.find((each) => each.node === peer);
   const directions = all.flatMap(({ node: from }) =>
@@ -46,11 +46,12 @@ export function linksOf(all: readonly Hearing[]): Links {
       .map(({ node: to }): Direction => {
         const heard = of(to, from);
         const own = of(from, to);
-        // Who does not hear a host is not told by it either whether it hears.
-        const told = own?.links.some(({ hears }) => hears) === true ? own : undefined;
+        // The sender's data only counts if it hears the receiver, because acknowledgements arrive in the receiver's
+        // heartbeats.
+        const senderView = own?.links.some(({ hears }) => hears) === true ? own : undefined;
         const rings =
           heard?.links.map(({ ring, hears, lossPercent }) => ({ ring, arrives: hears, lossPercent })) ??
-          told?.links.map(({ ring, heard: arrives }) => ({ ring, arrives, lossPercent: null })) ??
+          senderView?.links.map(({ ring, heard: arrives }) => ({ ring, arrives, lossPercent: null })) ??
           null;
         return { from, to, rings, lastHeardMs: heard?.lastHeardMs ?? null };
       }),

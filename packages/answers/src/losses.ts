@@ -12,35 +12,35 @@ export function lossesOf(
       .nodes.filter((other) => other.id !== id && members.includes(other.id))
       .reduce((sum, { votes }) => sum + votes, 0);
     const quorate = votesLeft >= config.quorumVotes;
-    const heir = leader === id || leader === null ? heirOf(config, members, id, wallMs) : leader;
-    return { node: id, votesLeft, quorate, nextMaster: quorate ? heir : null };
+    const nextMaster = leader === id || leader === null ? heirOf(config, members, id, wallMs) : leader;
+    return { node: id, votesLeft, quorate, nextMaster: quorate ? nextMaster : null };
   });
 }
 
-/** Who is to lead instead of the node: the highest of the others that are members. */
+/** Returns the node that would replace `node` as master: the undrained member with the highest priority above zero. */
 export function heirOf(
   config: Pick<ClusterConfig, "nodes">,
   members: readonly NodeId[],
   node: NodeId,
   wallMs: number,
 ): NodeId | null {
-  const isFit = (each: NodeConfig) =>
+  const isEligible = (each: NodeConfig) =>
     each.id !== node && each.prio > 0 && members.includes(each.id) && drainLeftMs(each, wallMs) === 0;
-  const [heir] = config.nodes.filter(isFit).toSorted((left, right) => right.prio - left.prio);
-  return heir?.id ?? null;
+  const [nextMaster] = config.nodes.filter(isEligible).toSorted((left, right) => right.prio - left.prio);
+  return nextMaster?.id ?? null;
 }
 
-/** What the votes are good for: "survives the loss of any one host". */
-export function enduranceOf(config: ClusterConfig, members: readonly NodeId[]): string {
+/** Describes how many failures the quorum tolerates, such as "survives the loss of any one host". */
+export function quorumToleranceText(config: ClusterConfig, members: readonly NodeId[]): string {
   const { quorumVotes } = config;
-  const there = votersOf(config).nodes.filter(({ id, votes }) => votes > 0 && members.includes(id));
-  const present = there.reduce((sum, { votes }) => sum + votes, 0);
+  const voters = votersOf(config).nodes.filter(({ id, votes }) => votes > 0 && members.includes(id));
+  const present = voters.reduce((sum, { votes }) => sum + votes, 0);
   if (present < quorumVotes) {
     const lack = quorumVotes - present;
     return `${lack} more ${lack === 1 ? "vote is" : "votes are"} needed`;
   }
-  // Whoever dies may be the one with the most votes.
-  const heaviestFirst = there.toSorted((left, right) => right.votes - left.votes);
+  // The worst case is that the nodes with the most votes fail first.
+  const heaviestFirst = voters.toSorted((left, right) => right.votes - left.votes);
   let left = present;
   const count = heaviestFirst.findIndex(({ votes }) => {
     left -= votes;
@@ -48,8 +48,8 @@ export function enduranceOf(config: ClusterConfig, members: readonly NodeId[]): 
   });
   if (count === 1) return "survives the loss of any one host";
   if (count > 1) return `survives the loss of any ${count} hosts`;
-  const vital = there.filter(({ votes }) => present - votes < quorumVotes).map(({ id }) => id);
-  return vital.length === there.length
+  const vital = voters.filter(({ votes }) => present - votes < quorumVotes).map(({ id }) => id);
+  return vital.length === voters.length
     ? "no further host may fail"
     : `node ${vital.join(" and node ")} must not fail`;
 }

@@ -1,4 +1,4 @@
-/** The forms of `quorate vm list --json` and `quorate plan --json`. Only generators need them at run time. */
+/** The schemas of `quorate vm list --json` and `quorate plan --json`. Only generators need them at run time. */
 import {
   HostLackSchema,
   MigrationProgressSchema,
@@ -94,7 +94,7 @@ const VmLineSchema = z
       .describe("Why it does not run though it should; null when it does, or nobody leads."),
   })
   .readonly();
-/** One machine, from what its owner says and what the master has decided. */
+/** One VM, combined from its owner's report and the master's decisions. */
 export type VmLine = z.infer<typeof VmLineSchema>;
 
 export const MachineListSchema = z.object({
@@ -110,7 +110,7 @@ export const MachineListSchema = z.object({
       "VMs that may still run, because that host has not confirmed their `vm forget`; missing: none.",
     ),
 });
-/** `quorate vm list --json`. */
+/** The output of `quorate vm list --json`. */
 export type VmList = z.infer<typeof MachineListSchema>;
 
 const [planned] = REQUESTS["failover-actuator"]["machine-plan"].answer.options;
@@ -124,5 +124,8 @@ export const VmPlanSchema = z.object({
   orderedWithinMs: orderedWithinMs.describe("From the death on, until the starts are ordered."),
   elsewhere: elsewhere.unwrap(),
 });
-/** `quorate plan --json`: what would happen to machines without these nodes, by the code that would do it. */
+/**
+ * The output of `quorate plan --json`: what would happen to the VMs without these nodes. The real placement code
+ * computes it.
+ */
 export type VmPlan = z.infer<typeof VmPlanSchema>;

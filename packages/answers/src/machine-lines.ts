@@ -13,15 +13,15 @@ import { isUnconfirmed, lackedEverywhere, offerNotes, offersByVm } from "./vm-of
 import { VmStates } from "./vm-state.ts";
 import { migrationText } from "./migration-text.ts";
 
-/** Two ends in a minute may be an administrator's doing. */
+/** The number of quick exits from which a VM is reported. Two within a minute may be an administrator's doing. */
 const REPEATED_ENDS = 3;
 
 export type Wish = VmRecord["wanted"];
 
-/** What a node knows of machines. */
+/** What one node knows about the cluster's VMs. */
 export type KnownVms = Extract<Answer<"failover-actuator", "machines">, { ok: true }>;
 
-/** All machines under care, by name. */
+/** Returns all managed VMs, sorted by name. */
 export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
   const reports = (master ?? own).reports;
   const states = new VmStates(own, master);
@@ -30,37 +30,37 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
   const newest = new Map([...newestOf(reports), ...recorded]);
   const table = byName(master?.table);
   const reasons = byName(master?.blocked);
-  const copies = new Map(reports.map((report) => [report.node, byName(report.copies)]));
+  const instances = new Map(reports.map((report) => [report.node, byName(report.copies)]));
   const fencingNotes = Map.groupBy(own.fencingNotes ?? [], ({ vm }) => vm);
   const offersOf = offersByVm(master?.offers ?? own.offers);
   const noOtherHost = new Map(master?.noOtherHost?.flatMap(({ why, vms }) => vms.map((vm) => [vm, why])));
-  const said = [own, master].map((known) => ({
+  const sources = [own, master].map((known) => ({
     obstacles: byName(known?.obstacles),
     elsewhere: byName(known?.elsewhere),
   }));
   const lines = [...newest.keys()].sort().flatMap((vm): VmLine[] => {
-    const kept = newest.get(vm);
-    if (kept === undefined || kept.record.wanted === "undefined") return [];
-    const { record } = kept;
+    const stored = newest.get(vm);
+    if (stored === undefined || stored.record.wanted === "undefined") return [];
+    const { record } = stored;
     const entry = table.get(vm);
-    const node = entry?.owner ?? (record.released === null ? kept.node : null);
-    const copy = node === null ? undefined : copies.get(node)?.get(vm);
-    const obstacles = said.flatMap((known) => known.obstacles.get(vm)?.obstacles ?? []);
-    const notes = said.flatMap((known) => known.elsewhere.get(vm)?.notes ?? []);
-    const strangers = current.flatMap(({ node: at }) =>
-      copies.get(at)?.get(vm)?.placement === null ? at : [],
+    const node = entry?.owner ?? (record.released === null ? stored.node : null);
+    const instance = node === null ? undefined : instances.get(node)?.get(vm);
+    const obstacles = sources.flatMap((known) => known.obstacles.get(vm)?.obstacles ?? []);
+    const notes = sources.flatMap((known) => known.elsewhere.get(vm)?.notes ?? []);
+    const foreignNodes = current.flatMap(({ node: at }) =>
+      instances.get(at)?.get(vm)?.placement === null ? at : [],
     );
-    const state = states.of(vm, node, kept.node, copy);
+    const state = states.of(vm, node, stored.node, instance);
     const size = (state === "stopped" || state === "down" ? undefined : record.started?.size) ?? record;
-    const migration = state === "migrating" ? copy?.migration?.progress : undefined;
+    const migration = state === "migrating" ? instance?.migration?.progress : undefined;
     const ends = record.wanted === "running" ? (entry?.ends ?? 0) : 0;
-    const offers = offersOf(vm, node ?? kept.node);
+    const offers = offersOf(vm, node ?? stored.node);
     const isChecked = master?.noOtherHost !== undefined && entry !== undefined && record.storage !== "local";
     return [
       {
         vm,
         node,
-        keeper: kept.node,
+        keeper: stored.node,
         state,
         wanted: record.wanted,
         prio: record.prio,
@@ -72,10 +72,12 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         elsewhere: [...new Set(notes)],
         ...(offers === undefined ? {} : { offers }),
         ...(isChecked ? { noOtherHost: noOtherHost.get(vm) ?? null } : {}),
-        hasDevice: own.powerDevices?.includes(node ?? kept.node) === true,
-        // Lost, it promises nothing.
+        hasDevice: own.powerDevices?.includes(node ?? stored.node) === true,
+        // A watchdog that no longer guards the instance guarantees nothing.
         watchdogS:
-          record.watchdogUs === undefined || copy?.unguarded === true ? null : record.watchdogUs / 1_000_000,
+          record.watchdogUs === undefined || instance?.unguarded === true
+            ? null
+            : record.watchdogUs / 1_000_000,
         unprotected: record.unprotected !== undefined,
         ...(record.move === undefined ? {} : { move: record.move }),
         ...(typeof record.relocateAfterMs === "number" ? { relocateAfterMs: record.relocateAfterMs } : {}),
@@ -85,10 +87,10 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
         ...(migration === undefined ? {} : { migration }),
         ...(ends < REPEATED_ENDS ? {} : { ends }),
         troubles: [
-          ...pastUs(strangers, record),
+          ...foreignStartNotes(foreignNodes, record),
           ...(fencingNotes.get(vm) ?? []).map(({ message, remedy }) => `${message} ${remedy}`),
           ...(ends < REPEATED_ENDS ? [] : [`it ${endsText(ends)}`]),
-          ...troublesOf(current, node, record, copy),
+          ...problemsOf(current, node, record, instance),
         ],
         blocked: reasons.get(vm)?.reason.message ?? null,
       },
@@ -97,7 +99,10 @@ export function vmLines(own: KnownVms, master: KnownVms | null): VmLine[] {
   return withGroupNotes(own.groups, lines);
 }
 
-/** The VMs that may run without a lease, and where. By the hosts' marks too: its own host may not have been heard. */
+/**
+ * Returns the VMs that may run without a lease, and their hosts. The marks that other hosts store count too, because
+ * the VM's own host may not have reported.
+ */
 export function unprotectedOf({ reports }: KnownVms): { vm: string; node: NodeId }[] {
   const nodes = new Map(
     reports.flatMap(({ marks = [] }) => marks.map(({ vm, node }) => [vm, node] as const)),
@@ -107,7 +112,7 @@ export function unprotectedOf({ reports }: KnownVms): { vm: string; node: NodeId
   return [...nodes].map(([vm, node]) => ({ vm, node })).sort((left, right) => (left.vm < right.vm ? -1 : 1));
 }
 
-/** There may be thousands: each is looked up, not searched for. */
+/** Builds an index, because a linear search would be too slow with thousands of VMs. */
 function byName<Of extends { vm: string }>(all: readonly Of[] = []): ReadonlyMap<string, Of> {
   return new Map(all.map((each) => [each.vm, each]));
 }
@@ -129,8 +134,8 @@ function isNewer(left: VmRecord, right: VmRecord): boolean {
   return (one.term - other.term || one.number - other.number || revision - right.revision) > 0;
 }
 
-/** Started by virsh or virt-manager although it is to be stopped here. */
-function pastUs(nodes: readonly NodeId[], { vm, wanted }: VmRecord): string[] {
+/** Returns a note for each node on which virsh or virt-manager started a VM that should be stopped. */
+function foreignStartNotes(nodes: readonly NodeId[], { vm, wanted }: VmRecord): string[] {
   if (wanted === "running") return [];
   return nodes.map(
     (node) =>
@@ -138,19 +143,19 @@ function pastUs(nodes: readonly NodeId[], { vm, wanted }: VmRecord): string[] {
   );
 }
 
-function troublesOf(
+function problemsOf(
   reports: readonly VmReport[],
   node: NodeId | null,
   record: VmRecord,
-  copy: InstanceReport | undefined,
+  instance: InstanceReport | undefined,
 ): string[] {
   const report = reports.find((each) => each.node === node);
   if (report === undefined || record.wanted !== "running") return [];
   const gone = record.storages.filter((storage) => report.storageGone.includes(storage));
   const silent =
     report.hypervisorSilent === true ? [`the hypervisor of node ${report.node} does not answer`] : [];
-  const held = copy?.held === true ? [pauseText(copy)] : [];
-  const times = copy?.relapses;
+  const held = instance?.held === true ? [pauseText(instance)] : [];
+  const times = instance?.relapses;
   const relapses =
     times === undefined
       ? []
@@ -163,7 +168,7 @@ function troublesOf(
       : `${device} was attached while it ran, but is missing in its definition: a restart removes it`,
   );
   const storages = gone.map((storage) => `its storage ${storage} does not answer node ${report.node}`);
-  const networks = (copy?.cutOff ?? []).map(
+  const networks = (instance?.cutOff ?? []).map(
     (device) => `it cannot be reached on ${device}: node ${report.node} is cut off there`,
   );
   return [...silent, ...networks, ...storages, ...relapses, ...held, ...given];
@@ -208,7 +213,7 @@ const COLUMNS = [
   { title: "RELOCATABLE", of: relocatable },
 ];
 
-/** Said beforehand, not after the failure. */
+/** Returns the RELOCATABLE column, which shows before any failure whether the VM could fail over. */
 export function relocatable(line: VmLine): string {
   const { storage, snapshot, obstacles, hasDevice, watchdogS } = line;
   if (line.unprotected) return "no: unprotected";
@@ -224,7 +229,10 @@ export function relocatable(line: VmLine): string {
   return watchdogS === null ? "not by lease" : "by watchdog";
 }
 
-/** What it takes to start it elsewhere when its host is silent; null where the lease is enough, or nothing is. */
+/**
+ * Describes the proof of fencing that the VM needs before it can start elsewhere. Returns null if the lease is enough,
+ * or if the VM cannot be relocated at all.
+ */
 export function proofNeeded(line: VmLine): string | null {
   const { storage, obstacles, hasDevice, watchdogS, node, keeper } = line;
   if (storage === "local" || obstacles.length === 0) return null;
@@ -244,10 +252,10 @@ export function forgottenNote({ vm, node }: { vm: string; node: NodeId }): strin
   return `${vm}: vm forget is recorded, not yet done: node ${node} has not confirmed it`;
 }
 
-/** Empty where the notes on what hosts lack say it all, or the VM waits for a host and says why. */
+/** Empty if the notes on what hosts lack already explain it, or if the VM is blocked and shows that reason. */
 export function noOtherHostNotes(line: VmLine): string[] {
-  const isSaid = line.blocked !== null || lackedEverywhere(line).length > 0;
-  return typeof line.noOtherHost !== "string" || isSaid
+  const isExplained = line.blocked !== null || lackedEverywhere(line).length > 0;
+  return typeof line.noOtherHost !== "string" || isExplained
     ? []
     : [`no other host could start it now (${line.noOtherHost})`];
 }

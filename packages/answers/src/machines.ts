@@ -5,7 +5,10 @@ import { parseConfiguration } from "./configuration-file.ts";
 import type { VmList, VmPlan } from "./machine-form.ts";
 import { type KnownVms, vmLines } from "./machine-lines.ts";
 
-/** Where no machine is under care nobody answers for them, which must not look like a service that is down. */
+/**
+ * Runs `act`, and turns "unreachable" into MACHINES_OFF if VM management is off. No service answers VM requests then,
+ * which must not look like an outage.
+ */
 export async function unlessVmsOff<Result>(
   bus: Bus,
   nodeId: NodeId,
@@ -15,7 +18,7 @@ export async function unlessVmsOff<Result>(
     return await act();
   } catch (error) {
     const isSilent = error instanceof QuorateError && error.exitCode === EXIT_CODES.unreachable;
-    if (!isSilent || (await hasMachines(bus, nodeId))) throw error;
+    if (!isSilent || (await managesVms(bus, nodeId))) throw error;
     throw new QuorateError(
       "MACHINES_OFF",
       "The configuration has no section `machines`, so Quorate manages no VMs.",
@@ -25,7 +28,7 @@ export async function unlessVmsOff<Result>(
   }
 }
 
-async function hasMachines(bus: Bus, nodeId: NodeId): Promise<boolean> {
+async function managesVms(bus: Bus, nodeId: NodeId): Promise<boolean> {
   try {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
     return parseConfiguration(text, "running.conf").config.machines !== undefined;
@@ -34,21 +37,21 @@ async function hasMachines(bus: Bus, nodeId: NodeId): Promise<boolean> {
   }
 }
 
-async function ask(bus: Bus, node: NodeId): Promise<KnownVms> {
+async function requestVms(bus: Bus, node: NodeId): Promise<KnownVms> {
   return await bus.request("failover-actuator", "machines", node, {}, ASK_LIMIT_MS);
 }
 
-/** What this node knows, with the master's decisions where there is one who can be asked. */
+/** Fetches this node's knowledge of the VMs, and the master's too if there is a master and it answers. */
 export async function lookAround(
   bus: Bus,
   nodeId: NodeId,
 ): Promise<{ own: KnownVms; master: KnownVms | null }> {
-  const own = await ask(bus, nodeId);
+  const own = await requestVms(bus, nodeId);
   const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
   if (quorum.leader === null) return { own, master: null };
   if (quorum.leader === nodeId) return { own, master: own };
   try {
-    return { own, master: await ask(bus, quorum.leader) };
+    return { own, master: await requestVms(bus, quorum.leader) };
   } catch (error) {
     if (error instanceof QuorateError) return { own, master: null };
     throw error;
@@ -76,7 +79,7 @@ async function planner(bus: Bus, nodeId: NodeId): Promise<NodeId> {
   );
 }
 
-/** `quorate plan --if "node 4 loses vmbr0" --json`. */
+/** The output of `quorate plan --if "node 4 loses vmbr0" --json`. */
 export type NetworkPlan = { node: NodeId; device: string } & Pick<
   Extract<Answer<"failover-actuator", "machine-plan-network">, { ok: true }>,
   "moved" | "left"
@@ -110,13 +113,13 @@ export async function planWithout(bus: Bus, nodeId: NodeId, down: readonly NodeI
   return { down: [...down], placed, left, unreachable, orderedWithinMs, elsewhere };
 }
 
-/** `node 4 loses vmbr0`; null: it says something else. */
+/** Parses text such as `node 4 loses vmbr0`. Returns null for anything else. */
 export function lostNetwork(text: string): { node: string; device: string } | null {
   const [, node, device] = /^node (\S+) loses (\S+)$/.exec(text.trim()) ?? [];
   return node === undefined || device === undefined ? null : { node, device };
 }
 
-/** `node 4 down`. Throws QuorateError USAGE. */
+/** Parses text such as `node 4 down` and returns the node. Throws QuorateError USAGE. */
 export function downNode(text: string): string {
   const match = /^node (\S+) down$/.exec(text.trim());
   if (match?.[1] !== undefined) return match[1];

@@ -4,7 +4,7 @@ import { spanMs } from "@quorate/corosync-conf";
 const SHORTEST_MS = 1000;
 const LONGEST_MS = 7 * 86_400_000;
 
-/** `30m`, `90 s`, `1h30m`, for automation and maintenance. Throws QuorateError USAGE. */
+/** Parses a duration such as `30m`, `90 s` or `1h30m`, as used to disarm or drain. Throws QuorateError USAGE. */
 export function parseDuration(text: string): number {
   const ms = spanMs(text.trim());
   if (ms !== null && ms >= SHORTEST_MS && ms <= LONGEST_MS) return ms;
@@ -17,9 +17,9 @@ export function parseDuration(text: string): number {
 }
 
 /**
- * A point in time as people say it: `2026-11-22T10:15:03`, `2026-11-22 10:15`, `10:15`, `10:15:03.4` (today, or
- * yesterday when that is still to come), `5m ago`, `90s`. Without a zone it is the host's. Null: not a time at all.
- * Throws QuorateError USAGE for what looks like a time and is none.
+ * Parses a point in time: `2026-11-22T10:15:03`, `2026-11-22 10:15`, `10:15`, `10:15:03.4`, `5m ago` or `90s`. A time
+ * of day means today, or yesterday if it is still in the future. The default time zone is the host's.
+ * Returns null if the text does not resemble a time. Throws QuorateError USAGE if it resembles one but is invalid.
  */
 export function parseMoment(text: string, nowMs: number): number | null {
   const agoMs = spanMs(text.trim().replace(/\s*ago$/i, ""));

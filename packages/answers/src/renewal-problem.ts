@@ -3,16 +3,16 @@ import { join } from "node:path";
 import { readRunFile, writeRunFileSync } from "@quorate/runtime";
 import { z } from "zod";
 
-/** `<run-dir>/renewal.json`: why processes of an older program run on; not there while none do. */
+/** `<run-dir>/renewal.json` records why a rolling restart left old processes running. It only exists while some do. */
 const ProblemSchema = z.object({ process: z.string(), why: z.string() });
-export type RenewalProblem = z.infer<typeof ProblemSchema>;
+export type RollingRestartProblem = z.infer<typeof ProblemSchema>;
 
 function pathOf(runDir: string): string {
   return join(runDir, "renewal.json");
 }
 
-/** Null when nothing waits to be renewed. */
-export function readRenewalProblem(runDir: string): RenewalProblem | null {
+/** Returns null if no rolling restart has failed. */
+export function readRollingRestartProblem(runDir: string): RollingRestartProblem | null {
   try {
     return readRunFile(pathOf(runDir), ProblemSchema);
   } catch {
@@ -20,12 +20,12 @@ export function readRenewalProblem(runDir: string): RenewalProblem | null {
   }
 }
 
-/** Best effort: the log and the journal have it too. */
-export function noteRenewalProblem(runDir: string, problem: RenewalProblem | null): void {
+/** Writes or removes the file. This is best effort, because the log and the journal also record the problem. */
+export function noteRenewalProblem(runDir: string, problem: RollingRestartProblem | null): void {
   try {
     if (problem === null) rmSync(pathOf(runDir), { force: true });
     else writeRunFileSync(pathOf(runDir), problem, 0o644);
   } catch {
-    // A full run directory.
+    // The run directory may be full.
   }
 }

@@ -32,7 +32,7 @@ import {
 } from "@quorate/runtime";
 import { ASK_LIMIT_MS, openBus } from "./bus-client.ts";
 import { parseConfiguration } from "./configuration-file.ts";
-import { readRenewalProblem, type RenewalProblem } from "./renewal-problem.ts";
+import { readRollingRestartProblem, type RollingRestartProblem } from "./renewal-problem.ts";
 import { askJournal, type JournalAnswer } from "./journal-source.ts";
 import type { KnownVms } from "./machine-lines.ts";
 
@@ -41,16 +41,16 @@ export interface Places {
   stateDir?: string | undefined;
 }
 
-/** What this node knows of machines, and the master where it could be asked. */
-export interface KnownAround {
+/** What this node knows about the VMs, and what the master knows if it answered. */
+export interface VmKnowledge {
   readonly own: KnownVms;
   readonly master: KnownVms | null;
 }
 
-/** What one service said when asked, or why it said nothing. */
+/** A service's reply, or the reason why there is none. */
 export interface Said<Value> {
   value: Value | null;
-  /** Age of what it said, by the clock that all processes of the host share. */
+  /** The age of the value, by the monotonic clock that all processes of the host share. */
   ageMs: number | null;
   /** Why there is no value; empty when there is one. */
   problem: string;
@@ -73,7 +73,7 @@ export interface Snapshot {
   nowUs: number;
   wallClock: Date;
   busAnswers: boolean;
-  /** Whether any process of the node lives. */
+  /** Whether any process of the node is alive. */
   isRunning: boolean;
   quorum: Said<QuorumMessage>;
   peers: Said<{
@@ -84,35 +84,37 @@ export interface Snapshot {
   }>;
   report: Said<ReportMessage>;
   distributor: Said<DistributorAnswer>;
-  /** Null where the configuration has no section `machines`: nobody is asked then. */
-  machines: Said<KnownAround> | null;
-  /** State files that were once refused and still lie there. */
+  /** Null if the configuration has no `machines` section, in which case no request is sent. */
+  machines: Said<VmKnowledge> | null;
+  /** State files that were rejected as invalid and are still on disk. */
   refusedFiles: RefusedFile[];
-  /** Bytes that the file system of the state folder still takes; null when that cannot be known. */
+  /** The free space on the state directory's file system, or null if it is unknown. */
   stateRoomBytes: number | null;
-  /** What services left that ended by an error of their own. */
+  /** The recordings that crashed services left behind. */
   crashes: CrashRecording[];
-  /** Why processes of an older program run on; null when none do. */
-  renewal: RenewalProblem | null;
+  /** Why a rolling restart left old processes running, or null if it did not. */
+  renewal: RollingRestartProblem | null;
   journal: Pick<JournalAnswer, "answers" | "problem">;
-  /** From the state folder; asked for only when a service does not answer. */
+  /** The quorum-evaluator's state file. It is only read when that service does not answer. */
   durable: Said<EvaluatorState>;
   config: ClusterConfig | null;
   configText: string | null;
-  /** Of the text above. */
+  /** Where `configText` came from. */
   configSource: "config-distributor" | "file" | "none";
   configAgeMs: number | null;
 }
 
-/** Where the node lives and who it is; from node.json, or from the state folder when it does not run. */
-export function locateNode(places: Places): {
+/**
+ * Returns the node's identity and directories, from node.json or, if the node is not running, from the state directory.
+ */
+export function locateNode(paths: Places): {
   nodeId: NodeId;
   clusterName: string;
   stateDir: string;
   runDir: string;
 } {
-  const runDir = places.runDir ?? DEFAULT_RUN_DIR;
-  let stateDir = places.stateDir;
+  const runDir = paths.runDir ?? DEFAULT_RUN_DIR;
+  let stateDir = paths.stateDir;
   try {
     const node = readNodeFile(runDir);
     return {
@@ -125,16 +127,19 @@ export function locateNode(places: Places): {
     stateDir ??= DEFAULT_STATE_DIR;
     const runningConf = join(stateDir, "config", "running.conf");
     const durable = existsSync(stateDir) ? readDurable(stateDir).value : null;
-    const text = documentOnDisk(stateDir);
+    const text = configTextOnDisk(stateDir);
     if (durable === null || text === null) throw error;
     const { config } = parseConfiguration(text, runningConf);
     return { nodeId: durable.node, clusterName: config.clusterName, stateDir, runDir };
   }
 }
 
-/** Asks all services of this node at once. Never throws because one of them is down; for all but root it does. */
-export async function takeSnapshot(places: Places): Promise<Snapshot> {
-  const where = locateNode(places);
+/**
+ * Queries all services of this node in parallel. A service that is down causes no error. Throws QuorateError NOT_ROOT
+ * for users other than root.
+ */
+export async function takeSnapshot(paths: Places): Promise<Snapshot> {
+  const where = locateNode(paths);
   const bus = await openBus(where).catch((error: unknown) => {
     if (error instanceof QuorateError && error.code === "NOT_ROOT") throw error;
     return null;
@@ -146,15 +151,15 @@ export async function takeSnapshot(places: Places): Promise<Snapshot> {
   }
 }
 
-/** As `takeSnapshot`, over a bus that stays open. */
+/** Like `takeSnapshot`, but uses the caller's bus connection and leaves it open. */
 export async function ask(bus: Bus | null, where: ReturnType<typeof locateNode>): Promise<Snapshot> {
   const { nodeId, stateDir, runDir } = where;
   const [quorum, peers, report, distributor, journal] = await Promise.all([
-    said(bus, async (open) => {
+    replyOf(bus, async (open) => {
       const { quorum: value } = await open.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
       return { value, stampUs: value.stampUs };
     }),
-    said(bus, async (open) => {
+    replyOf(bus, async (open) => {
       const answer = await open.request("membership", "status", nodeId, {}, ASK_LIMIT_MS);
       return {
         value: {
@@ -165,11 +170,11 @@ export async function ask(bus: Bus | null, where: ReturnType<typeof locateNode>)
         stampUs: answer.peers.stampUs,
       };
     }),
-    said(bus, async (open) => {
+    replyOf(bus, async (open) => {
       const { report: value } = await open.request("failover-actuator", "status", nodeId, {}, ASK_LIMIT_MS);
       return { value, stampUs: value.stampUs };
     }),
-    said(bus, async (open) => {
+    replyOf(bus, async (open) => {
       const { ok: _, ...value } = await open.request(
         "config-distributor",
         "status",
@@ -183,9 +188,9 @@ export async function ask(bus: Bus | null, where: ReturnType<typeof locateNode>)
   ]);
   const durable: Said<EvaluatorState> =
     quorum.value === null ? readDurable(stateDir) : { value: null, ageMs: null, problem: "" };
-  const document = readDocument(distributor, stateDir);
-  const isCared = document.config?.machines !== undefined;
-  const machines = isCared ? await askVms(bus, nodeId, quorum.value?.leader ?? null) : null;
+  const configuration = readConfig(distributor, stateDir);
+  const managesVms = configuration.config?.machines !== undefined;
+  const machines = managesVms ? await askVms(bus, nodeId, quorum.value?.leader ?? null) : null;
   return {
     ...where,
     nowUs: monotonicUs(),
@@ -203,16 +208,16 @@ export async function ask(bus: Bus | null, where: ReturnType<typeof locateNode>)
     refusedFiles: listRefused(where),
     stateRoomBytes: roomInBytes(stateDir),
     crashes: crashRecordings(stateDir),
-    renewal: readRenewalProblem(runDir),
+    renewal: readRollingRestartProblem(runDir),
     journal: { answers: journal.answers, problem: journal.problem },
-    ...document,
+    ...configuration,
   };
 }
 
-/** This node, and the master where there is another one: only he knows what waits, and why. */
-async function askVms(bus: Bus | null, nodeId: NodeId, leader: NodeId | null): Promise<Said<KnownAround>> {
+/** Queries this node and the master, because only the master knows which VMs are waiting, and why. */
+async function askVms(bus: Bus | null, nodeId: NodeId, leader: NodeId | null): Promise<Said<VmKnowledge>> {
   const askNode = (node: NodeId) =>
-    said(bus, async (open) => {
+    replyOf(bus, async (open) => {
       const value = await open.request("failover-actuator", "machines", node, {}, ASK_LIMIT_MS);
       return { value, stampUs: monotonicUs() };
     });
@@ -225,13 +230,13 @@ async function askVms(bus: Bus | null, nodeId: NodeId, leader: NodeId | null): P
   return { ...own, value: { own: own.value, master } };
 }
 
-async function said<Value>(
+async function replyOf<Value>(
   bus: Bus | null,
-  asking: (bus: Bus) => Promise<{ value: Value; stampUs: number }>,
+  request: (bus: Bus) => Promise<{ value: Value; stampUs: number }>,
 ): Promise<Said<Value>> {
   if (bus === null) return { value: null, ageMs: null, problem: "The local NATS server does not answer." };
   try {
-    const { value, stampUs } = await asking(bus);
+    const { value, stampUs } = await request(bus);
     return { value, ageMs: Math.max(0, Math.round((monotonicUs() - stampUs) / 1000)), problem: "" };
   } catch (error) {
     return { value: null, ageMs: null, problem: error instanceof Error ? error.message : String(error) };
@@ -239,12 +244,12 @@ async function said<Value>(
 }
 
 function listRefused({ stateDir, runDir }: { stateDir: string; runDir: string }): RefusedFile[] {
-  const documents = join(stateDir, "config");
-  return [stateDir, documents, join(documents, "history"), runDir].flatMap(refusedStateFiles);
+  const configDir = join(stateDir, "config");
+  return [stateDir, configDir, join(configDir, "history"), runDir].flatMap(refusedStateFiles);
 }
 
-/** What the disk holds of the document, when somebody vouches for it. */
-function documentOnDisk(stateDir: string): string | null {
+/** Reads the running config revision from disk. Returns null if it is missing or cannot be verified. */
+function configTextOnDisk(stateDir: string): string | null {
   try {
     return decodeText(readRunningDocument({ stateDir, configFile: "", encodeText }).bytes);
   } catch {
@@ -271,14 +276,14 @@ function readDurable(stateDir: string): Said<EvaluatorState> {
   }
 }
 
-function readDocument(
+function readConfig(
   distributor: Said<DistributorAnswer>,
   stateDir: string,
 ): Pick<Snapshot, "config" | "configText" | "configSource" | "configAgeMs"> {
   const path = join(stateDir, "config", "running.conf");
   const candidates: Array<[Snapshot["configSource"], string | null, number | null]> = [
     ["config-distributor", distributor.value?.text ?? null, distributor.ageMs],
-    ["file", documentOnDisk(stateDir), fileAgeMs(path)],
+    ["file", configTextOnDisk(stateDir), fileAgeMs(path)],
   ];
   for (const [configSource, configText, configAgeMs] of candidates) {
     if (configText === null) continue;
@@ -286,13 +291,13 @@ function readDocument(
       const { config } = parseConfiguration(configText, path);
       return { config, configText, configSource, configAgeMs };
     } catch {
-      // Of another version: the next candidate.
+      // Another version may have written this text, so the next candidate is tried.
     }
   }
   return { config: null, configText: null, configSource: "none", configAgeMs: null };
 }
 
-/** What this node has stored, by the best witness there is. */
+/** Returns the config revision that this node has stored, from the most reliable source available. */
 export function storedRef(snapshot: Snapshot): ConfigRef | null {
   const ref =
     snapshot.distributor.value?.stored ?? snapshot.quorum.value?.stored ?? snapshot.durable.value?.stored;

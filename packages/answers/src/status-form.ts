@@ -1,4 +1,4 @@
-/** The form of `quorate status --json`. Only generators need it at run time: everybody else imports the types. */
+/** The schema of `quorate status --json`. Only generators need it at run time; all other code imports the types. */
 import {
   ConfigRefSchema,
   FeatureInUseSchema,
@@ -20,7 +20,7 @@ const LossSchema = z.object({
   quorate: z.boolean(),
   nextMaster: NodeIdSchema.nullable().describe("Who would lead then; null: nobody could."),
 });
-/** What the death of one host alone would do to the cluster. */
+/** The effect on the cluster if this one host failed. */
 export type Loss = z.infer<typeof LossSchema>;
 
 const LostStorageSchema = z
@@ -34,7 +34,7 @@ const LostStorageSchema = z
       .describe("Machines that should run, need it, and are on those nodes or nobody's."),
   })
   .readonly();
-/** A storage that does not answer at least one of the nodes that say what they have. */
+/** A storage that at least one reporting node cannot reach. */
 export type LostStorage = z.infer<typeof LostStorageSchema>;
 
 const VmsStatusSchema = z
@@ -203,5 +203,5 @@ export const StatusSchema = z.object({
     .record(z.enum(["quorum", "peers", "report", "configuration", "evaluatorFile"]), ms.nullable())
     .describe("Age of what each part was said from; null: it did not answer."),
 });
-/** `quorate status --json`. Ages in milliseconds; null where nothing is known. */
+/** The output of `quorate status --json`. Ages are in milliseconds, and null means unknown. */
 export type Status = z.infer<typeof StatusSchema>;

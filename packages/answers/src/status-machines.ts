@@ -9,7 +9,7 @@ import {
   proofNeeded,
   unprotectedOf,
 } from "./machine-lines.ts";
-import type { KnownAround, Said } from "./snapshot.ts";
+import type { VmKnowledge, Said } from "./snapshot.ts";
 import { lostStorages } from "./status-storages.ts";
 import { lackedEverywhere, lackProblems, lackText } from "./vm-offers.ts";
 import { VmStates } from "./vm-state.ts";
@@ -17,18 +17,18 @@ import type { VmsStatus, Status } from "./status-form.ts";
 
 type Guarantee = Status["guarantees"][number];
 
-export function vmsStatus(said: Said<KnownAround> | null): VmsStatus | null {
-  const around = said?.value ?? null;
-  if (around === null) return null;
-  const lines = vmLines(around.own, around.master);
+export function vmsStatus(reply: Said<VmKnowledge> | null): VmsStatus | null {
+  const knowledge = reply?.value ?? null;
+  if (knowledge === null) return null;
+  const lines = vmLines(knowledge.own, knowledge.master);
   const wanted = lines.filter((line) => line.wanted === "running");
   const running = wanted.filter((line) => line.state === "running" || line.state === "migrating");
-  const unprotected = unprotectedOf(around.master ?? around.own);
-  const { featuresInUse = [], fencingNotes = [] } = around.own;
-  const unstopped = unstoppedVms(around, lines);
+  const unprotected = unprotectedOf(knowledge.master ?? knowledge.own);
+  const { featuresInUse = [], fencingNotes = [] } = knowledge.own;
+  const unstopped = unstoppedVms(knowledge, lines);
   const stopping = [
     ...unstopped,
-    ...((around.master ?? around.own).forgotten ?? []).map((each) => ({
+    ...((knowledge.master ?? knowledge.own).forgotten ?? []).map((each) => ({
       vm: each.vm,
       why: `${forgottenNote(each)}.`,
     })),
@@ -41,19 +41,19 @@ export function vmsStatus(said: Said<KnownAround> | null): VmsStatus | null {
     running: running.length,
     waiting: wanted
       .filter((line) => !running.includes(line))
-      .map((line) => ({ vm: line.vm, why: whyNot(line) })),
+      .map((line) => ({ vm: line.vm, why: whyNotRunning(line) })),
     stopped: lines.length - wanted.length - unstopped.length,
-    notRelocatable: lines.flatMap((line) => hindranceOf(line)),
-    lostStorages: lostStorages(around.master ?? around.own),
-    masterKnown: around.master !== null,
-    powerDevices: around.own.powerDevices ?? [],
-    power: powerOf(around.master),
-    watchdog: around.own.watchdog ?? null,
+    notRelocatable: lines.flatMap((line) => relocationObstacleOf(line)),
+    lostStorages: lostStorages(knowledge.master ?? knowledge.own),
+    masterKnown: knowledge.master !== null,
+    powerDevices: knowledge.own.powerDevices ?? [],
+    power: powerOf(knowledge.master),
+    watchdog: knowledge.own.watchdog ?? null,
   };
 }
 
-/** The VMs that are to be stopped and may still run: on their host, or started there without Quorate. */
-function unstoppedVms({ own, master }: KnownAround, lines: readonly VmLine[]) {
+/** Returns the VMs that should be stopped but may still run, either on their owner or started outside Quorate. */
+function unstoppedVms({ own, master }: VmKnowledge, lines: readonly VmLine[]) {
   const states = new VmStates(own, master);
   const foreign = new Map(
     (master ?? own).reports
@@ -72,8 +72,8 @@ function unstoppedVms({ own, master }: KnownAround, lines: readonly VmLine[]) {
 }
 
 function powerOf(master: KnownVms | null): VmsStatus["power"] {
-  const proved = (master?.offProofs ?? []).map(({ node, witness, agoMs }) => {
-    const whose = witness === "operator" ? "as an operator confirmed" : "as its power device reported";
+  const proved = (master?.offProofs ?? []).map(({ node, witness: confirmedBy, agoMs }) => {
+    const whose = confirmedBy === "operator" ? "as an operator confirmed" : "as its power device reported";
     return { node, text: `node ${node} is off, ${whose} ${Math.round(agoMs / 1000)} s ago` };
   });
   const asked = (master?.offAttempts ?? []).map(({ node, failures, why }) => {
@@ -83,17 +83,17 @@ function powerOf(master: KnownVms | null): VmsStatus["power"] {
   return [...proved, ...asked];
 }
 
-function whyNot({ vm, state, blocked, node, troubles }: VmLine): string {
+function whyNotRunning({ vm, state, blocked, node, troubles: problems }: VmLine): string {
   if (blocked !== null) return blocked;
   if (node === null)
     return state === "unknown"
       ? `${vm} may be down: no host that has it is heard.`
       : `${vm} has no host yet.`;
-  if (state === "unknown" && troubles.length === 0)
+  if (state === "unknown" && problems.length === 0)
     return `${vm} may be down: node ${node} does not report its VMs.`;
   const is = state === "unknown" ? "may be down" : `is ${state}`;
-  // Whatever follows a command, even a full stop, would be copied with it.
-  const ordered = troubles.toSorted(
+  // A note that ends in a command goes last, because any text after it, even a full stop, would be copied with it.
+  const ordered = problems.toSorted(
     (left, right) => Number(endsInCommand(left)) - Number(endsInCommand(right)),
   );
   const text = `${vm} ${is} on node ${node}${ordered.length === 0 ? "" : `: ${ordered.join("; ")}`}`;
@@ -104,7 +104,7 @@ function endsInCommand(text: string): boolean {
   return /: (virsh|quorate) [^:]*$/.test(text);
 }
 
-function hindranceOf(line: VmLine): { vm: string; why: string }[] {
+function relocationObstacleOf(line: VmLine): { vm: string; why: string }[] {
   const { vm, storage, obstacles } = line;
   if (storage === "local") {
     const why = obstacles.length === 0 ? "its disk is on that host" : obstacles.join("; ");
@@ -112,7 +112,7 @@ function hindranceOf(line: VmLine): { vm: string; why: string }[] {
   }
   const lacks = lackedEverywhere(line);
   if (lacks.length > 0) return [{ vm, why: `it stays down: ${lacks.map(lackText).join("; ")}` }];
-  // A VM that waits has a line of its own.
+  // A blocked VM is left out here, because it is listed as waiting.
   if (typeof line.noOtherHost === "string" && line.wanted === "running" && line.blocked === null)
     return [{ vm, why: `it stays down: no other host could start it now (${line.noOtherHost})` }];
   const proof = proofNeeded(line);
@@ -121,56 +121,62 @@ function hindranceOf(line: VmLine): { vm: string; why: string }[] {
     : [{ vm, why: `it is not started elsewhere at once: ${obstacles.join("; ")}; ${proof}` }];
 }
 
-/** A guest that dies at each boot runs for most of the time, so it is not among those that wait. */
-export function vmsThatKeepEnding(said: Said<KnownAround> | null): Reason[] {
-  const around = said?.value ?? null;
-  if (around === null || around.master?.table.some(({ ends = 0 }) => ends > 0) !== true) return [];
-  return vmLines(around.own, around.master).flatMap(({ vm, ends }) => {
+/** Reports VMs in a crash loop. Such a VM runs most of the time, so it is not listed as waiting. */
+export function vmsThatKeepEnding(reply: Said<VmKnowledge> | null): Reason[] {
+  const knowledge = reply?.value ?? null;
+  if (knowledge === null || knowledge.master?.table.some(({ ends = 0 }) => ends > 0) !== true) return [];
+  return vmLines(knowledge.own, knowledge.master).flatMap(({ vm, ends }) => {
     if (ends === undefined) return [];
     const remedy = `Check the guest's console and its definition. How it ended: quorate why ${quotedForShell(vm)}`;
     return { code: "machine_keeps_ending", message: `${vm} ${endsText(ends)}.`, facts: { vm, ends, remedy } };
   });
 }
 
-export function hostsThatLack(said: Said<KnownAround> | null): Reason[] {
-  const around = said?.value ?? null;
-  if (around === null) return [];
-  const { offers } = around.master ?? around.own;
+export function hostsThatLack(reply: Said<VmKnowledge> | null): Reason[] {
+  const knowledge = reply?.value ?? null;
+  if (knowledge === null) return [];
+  const { offers } = knowledge.master ?? knowledge.own;
   if (offers === undefined || offers.lacking.length === 0) return [];
-  return lackProblems(vmLines(around.own, around.master));
+  return lackProblems(vmLines(knowledge.own, knowledge.master));
 }
 
-/** The hypervisor's and the gates' troubles on this host, as its service says them. */
-export function vmProblems(said: Said<KnownAround> | null): readonly Reason[] {
-  return said?.value?.own.problems ?? [];
+/** Returns the problems with the hypervisor and the gates that this host's failover-actuator reports. */
+export function vmProblems(reply: Said<VmKnowledge> | null): readonly Reason[] {
+  return reply?.value?.own.problems ?? [];
 }
 
-/** What fences machines on this host in truth, and what does not. */
-export function vmGuarantees(said: Said<KnownAround> | null): Guarantee[] {
-  if (said === null) return [];
-  const own = said.value?.own ?? null;
-  const troubled = vmProblems(said).find(({ facts }) => String(facts?.["subject"]).endsWith("-gates"));
+/** Returns which kinds of VM fencing are in force on this host, and which are not. */
+export function vmGuarantees(reply: Said<VmKnowledge> | null): Guarantee[] {
+  if (reply === null) return [];
+  const own = reply.value?.own ?? null;
+  const gateProblem = vmProblems(reply).find(({ facts }) => String(facts?.["subject"]).endsWith("-gates"));
   const isExcepted = own?.report?.copies.some(({ unprotected }) => unprotected === true) === true;
   const which = isExcepted ? "Protected VMs" : "VMs";
   const held = `${which} reach their bridges and their network storage only while this host belongs to a quorum.`;
-  const why = own === null ? said.problem : troubled?.message;
-  return [{ name: "machines' gates", inForce: why === undefined, detail: why ?? held }, besideTheGates(own)];
+  const why = own === null ? reply.problem : gateProblem?.message;
+  return [
+    { name: "machines' gates", inForce: why === undefined, detail: why ?? held },
+    ungatedFencingGuarantee(own),
+  ];
 }
 
-const NOT_HELD = "Local disks, macvtap, host devices and the kernel's own storage clients are not covered";
+const NOT_GATED = "Local disks, macvtap, host devices and the kernel's own storage clients are not covered";
 
-/** In force where every host's device can be used, as far as this node can tell; a watchdog is each machine's own. */
-function besideTheGates(own: KnownVms | null): Guarantee {
+/**
+ * Describes the fencing of what gates cannot cut off. It is in force if every host has a power device that this node
+ * can use. A watchdog does not count, because it only covers the VMs that were started under it.
+ */
+function ungatedFencingGuarantee(own: KnownVms | null): Guarantee {
   const devices = own?.powerDevices ?? [];
   const without = (own?.reports ?? []).map(({ node }) => node).filter((node) => !devices.includes(node));
   const name = "machines beside the gates";
   if (devices.length === 0 && own?.watchdog != null) {
     const seconds = own.watchdog.timeoutMs / 1000;
-    const detail = `${NOT_HELD}: where VMs were started under a watchdog, it resets their silent host, and they start elsewhere ${3 * (seconds + 1)} s and a token after that host is fenced. The others wait until you confirm that it is off.`;
+    const detail = `${NOT_GATED}: where VMs were started under a watchdog, it resets their silent host, and they start elsewhere ${3 * (seconds + 1)} s and a token after that host is fenced. The others wait until you confirm that it is off.`;
     return { name, inForce: false, detail };
   }
   if (devices.length === 0) {
-    const detail = `${NOT_HELD}, and no host has a power device. Such VMs wait until you confirm that their host is off (quorate node confirm-off).`;
+    const detail = `${NOT_GATED}, and no host has a power device. Such VMs wait until you confirm that their host is off (quorate node confirm-off).`;
     return { name, inForce: false, detail };
   }
   const broken = own?.problems.some(({ facts }) => String(facts?.["subject"]).startsWith("power-device/"));
@@ -180,17 +186,17 @@ function besideTheGates(own: KnownVms | null): Guarantee {
   return {
     name,
     inForce: without.length === 0 && broken !== true,
-    detail: `${NOT_HELD}; power devices switch off the hosts of ${which}${rest}${doubt}. VMs on a local disk wait for their host.`,
+    detail: `${NOT_GATED}; power devices switch off the hosts of ${which}${rest}${doubt}. VMs on a local disk wait for their host.`,
   };
 }
 
-const WATCHDOG_WORDS = {
+const WATCHDOG_TEXTS = {
   armed: (ms: number) => `the watchdog of this host is armed, with ${ms / 1000} s`,
   missing: () => "the watchdog of this host CANNOT BE USED",
   starving: (ms: number) => `the watchdog of this host IS NOT FED and resets it within ${ms / 1000} s`,
 };
 
-/** The part of the text; empty where there is nothing to say. */
+/** Returns the VM section of the status text, which is empty if the VMs are unmanaged or unknown. */
 export function machineRows(machines: VmsStatus | null): string[] {
   if (machines === null) return [];
   const { running, waiting, stopped, notRelocatable, masterKnown, powerDevices, power, watchdog } = machines;
@@ -209,6 +215,6 @@ export function machineRows(machines: VmsStatus | null): string[] {
     ...power.map(({ text }) => text),
     ...(watchdog == null || watchdog.state === "idle"
       ? []
-      : [WATCHDOG_WORDS[watchdog.state](watchdog.timeoutMs)]),
+      : [WATCHDOG_TEXTS[watchdog.state](watchdog.timeoutMs)]),
   ];
 }

@@ -5,18 +5,18 @@ function nodesText(nodes: readonly NodeId[]): string {
   return `${nodes.length === 1 ? "node" : "nodes"} ${nodes.join(" ")}`;
 }
 
-/** Which hosts do not reach each other there; null where nobody is known to be apart. */
-export function partedText({ sides }: Network): string | null {
+/** Describes which hosts cannot reach each other on the network. Returns null if no partition is known. */
+export function partitionText({ sides }: Network): string | null {
   return sides.length < 2 ? null : `${list(sides.map(nodesText))} do not reach each other`;
 }
 
-/** One line for each network that is watched. */
+/** Returns one line for each monitored network. */
 export function networkRows(networks: readonly Network[]): string[] {
   return networks.map((network) => {
     const { device, sides, unknown } = network;
     const [side = []] = sides;
     const whole = side.length > 1 ? `${nodesText(side)} reach each other` : null;
-    const known = partedText(network) ?? whole;
+    const known = partitionText(network) ?? whole;
     const rest = unknown.length === 0 ? null : `not known of ${nodesText(unknown)}`;
     return `${device}: ${[known, rest].filter((text) => text !== null).join("; ") || "no other host is there"}`;
   });

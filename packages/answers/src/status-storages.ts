@@ -1,7 +1,7 @@
 import type { KnownVms } from "./machine-lines.ts";
 import type { LostStorage } from "./status-form.ts";
 
-/** By name. Of a node that does not speak nothing is known. */
+/** Returns the unreachable storages, sorted by name. Nodes that have sent no report are not considered. */
 export function lostStorages({ reports }: Pick<KnownVms, "reports">): LostStorage[] {
   const names = [...new Set(reports.flatMap(({ storageGone }) => storageGone))].sort();
   return names.map((storage) => {

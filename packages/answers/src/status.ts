@@ -1,7 +1,7 @@
 import { consoleAddresses } from "./console-login.ts";
 import { drainLeftMs, type NodeId, type Role } from "@quorate/contracts";
 import { degradation } from "./degradation.ts";
-import { enduranceOf, lossesOf } from "./losses.ts";
+import { quorumToleranceText, lossesOf } from "./losses.ts";
 import { type Snapshot, storedRef } from "./snapshot.ts";
 import { vmGuarantees, vmsStatus } from "./status-machines.ts";
 import type { NodeLine, Status } from "./status-form.ts";
@@ -19,7 +19,8 @@ export function statusOf(snapshot: Snapshot): Status {
   const view = quorum?.view ?? durable?.view ?? null;
   const leader = quorum?.leader ?? null;
   const nodes = nodeLines(snapshot, leader);
-  // Both: who lost sight of the others keeps the old view, and who is heard one way only is in none.
+  // A node must be both heard and in the view. An isolated node keeps its old view, and a peer that is only heard one
+  // way is not in the view.
   const members = nodes
     .filter(({ id, isMember }) => isMember && quorum?.view.members.some(({ node }) => node === id) === true)
     .map(({ id }) => id);
@@ -41,7 +42,7 @@ export function statusOf(snapshot: Snapshot): Status {
     quorate: quorum?.quorate ?? "unknown",
     votes: quorum?.votes ?? null,
     witness,
-    endurance: config === null || quorum === null ? null : enduranceOf(config, members),
+    endurance: config === null || quorum === null ? null : quorumToleranceText(config, members),
     losses: config === null || quorum === null ? [] : lossesOf(config, members, leader, wallMs),
     view:
       view === null
@@ -134,7 +135,7 @@ function nodeLines(snapshot: Snapshot, leader: NodeId | null): NodeLine[] {
   });
 }
 
-/** This node's own state; a node whose evaluator does not answer says nothing of itself. */
+/** Returns this node's own state, which is unknown while its quorum-evaluator does not answer. */
 function localState(role: Role | null): "joined" | "suspended" | "unknown" {
   if (role === null) return "unknown";
   return role === "suspended" ? "suspended" : "joined";
@@ -221,7 +222,7 @@ function summarize(status: Status): string {
   const answers = status.clusterIp.state === "present" && status.clusterIp.gate === "open";
   const isUnable = status.degraded.some(({ code }) => code === "MASTER_UNABLE");
   const lack = here ? "but does not hold" : "but cannot serve";
-  // Of another host nothing is heard but that it leads and could serve.
+  // For a remote master, this node only knows that it is elected and eligible, not that it holds the address.
   const serves = here ? "and holds" : "and in charge of";
   const verb = (here ? answers : !isUnable) ? serves : lack;
   const holds = addresses === "" ? "" : ` ${verb} ${addresses}`;

@@ -1,4 +1,4 @@
-/** How many hosts may die, whichever they are, before a VM stays down. */
+/** Computes how many hosts may fail, in any combination, before a VM stays down. */
 import { NodeIdSchema, type NodeId, ReasonSchema, VmIdSchema } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { z } from "zod";
@@ -6,8 +6,8 @@ import type { VmPlan } from "./machine-form.ts";
 import { planWithout } from "./machines.ts";
 import type { Status } from "./status-form.ts";
 
-/** Each is a question that the master answers beside its own work. */
-const QUESTIONS_LIMIT = 60;
+/** The maximum number of plans to request. The master computes each one alongside its real work. */
+const PLAN_REQUESTS_LIMIT = 60;
 
 export const ToleranceSchema = z.object({
   hosts: z.int().describe("So many may die at once, whichever: every machine runs again."),
@@ -22,7 +22,7 @@ export const ToleranceSchema = z.object({
     .describe("VMs that wait already, and are not counted; missing: none."),
   sentence: z.string(),
 });
-/** `quorate plan --json`. */
+/** The output of `quorate plan --json`. */
 export type Tolerance = z.infer<typeof ToleranceSchema>;
 
 type Left = VmPlan["left"];
@@ -39,16 +39,18 @@ export async function toleranceOf(bus: Bus, { node, nodes, votes }: Status): Pro
   return { ...found, sentence: sentenceOf(found) };
 }
 
-/** `leftWithout`: the machines that would not run without these nodes. */
+/**
+ * Tries ever larger sets of failed hosts. `leftWithout` returns the VMs that would stay down without the given nodes.
+ */
 export async function search(
   members: readonly { id: NodeId; votes: number }[],
   spareVotes: number,
   leftWithout: (down: readonly NodeId[]) => Promise<Left>,
 ): Promise<Found> {
-  // What waits already would wait whoever died.
+  // VMs that are already waiting are not counted, because they would wait whichever host failed.
   const waiting = new Set((await leftWithout([])).map(({ vm }) => vm));
   const heaviestFirst = members.map(({ votes }) => votes).toSorted((left, right) => right - left);
-  let questions = 0;
+  let requests = 0;
   for (let count = 1; ; count += 1) {
     const end = (why: Found["end"], down: NodeId[] = [], left: Left = []): Found => {
       return {
@@ -61,8 +63,8 @@ export async function search(
     };
     const lost = heaviestFirst.slice(0, count).reduce((sum, votes) => sum + votes, 0);
     if (lost > spareVotes || count >= members.length) return end("votes");
-    questions += choices(members.length, count);
-    if (questions > QUESTIONS_LIMIT) return end("not-tried");
+    requests += binomial(members.length, count);
+    if (requests > PLAN_REQUESTS_LIMIT) return end("not-tried");
     for (const down of subsets(
       members.map(({ id }) => id),
       count,
@@ -73,9 +75,9 @@ export async function search(
   }
 }
 
-/** How many subsets of `count` there are. */
-function choices(of: number, count: number): number {
-  return count === 0 ? 1 : (choices(of - 1, count - 1) * of) / count;
+/** Returns the binomial coefficient: the number of subsets of size `count`. */
+function binomial(of: number, count: number): number {
+  return count === 0 ? 1 : (binomial(of - 1, count - 1) * of) / count;
 }
 
 function* subsets(ids: readonly NodeId[], count: number): Generator<NodeId[]> {
@@ -93,8 +95,8 @@ export function sentenceOf(found: Found): string {
 }
 
 function verdictOf({ hosts, end, down, left }: Found, vms: string): string {
-  const bears = hosts === 1 ? "Any one host may fail" : `Any ${hosts} hosts may fail at once`;
-  const good = `${bears}, and ${vms} run again`;
+  const tolerates = hosts === 1 ? "Any one host may fail" : `Any ${hosts} hosts may fail at once`;
+  const good = `${tolerates}, and ${vms} run again`;
   if (end === "machines") {
     const names = left.map(({ vm }) => vm);
     const shown = names.length > 3 ? `${names.length} VMs would stay` : `${names.join(", ")} would stay`;

@@ -1,4 +1,4 @@
-/** The form of a line of `quorate config log --json`. Only generators need it at run time. */
+/** The schema of a line of `quorate config log --json`. Only generators need it at run time. */
 import { ConfigHistoryEntrySchema } from "@quorate/contracts";
 import { z } from "zod";
 

@@ -9,9 +9,11 @@ const ELSEWHERE_LIMIT_MS = 500;
 const ALL_ENTRIES = 1000;
 
 /**
- * What speaks against an entry, newest first as they come; null: nothing. A later term that had an older version, or
- * the same one with other content, began without this one: no quorum had it, since no committed version is ever lost
- * (INV-5). `elsewhere`: what other nodes have. Who was cut off with a version of its own has not seen what came instead.
+ * Returns, for each entry (newest first), why it may not be committed, or null if there is no doubt.
+ * If a later term has an older version, or the same version with other content, that term began without the entry. No
+ * quorum can have stored it then, because a committed revision is never lost (INV-5).
+ * `elsewhere` lists the revisions of other nodes. A node that was cut off with its own revision has not seen what
+ * replaced it.
  */
 export function commitDoubts(
   entries: readonly { ref: ConfigRef }[],
@@ -30,7 +32,7 @@ export function commitDoubts(
   });
 }
 
-/** The versions that the other nodes have, as far as they answer. */
+/** Returns the config revisions of the other nodes that answer. */
 async function versionsElsewhere(bus: Bus, own: NodeId, text: string): Promise<ConfigRef[]> {
   const { nodes } = parseConfiguration(text, "running.conf").config;
   const asked = nodes
@@ -51,11 +53,11 @@ export interface Versions {
   entries: readonly Version[];
   committed: ConfigRef | null;
   elsewhere: readonly ConfigRef[];
-  /** What could not be read. */
+  /** The error messages of history files that could not be read. */
   leftOut: readonly string[];
 }
 
-/** The node's own word, and what the others have. Throws QuorateError when it does not answer. */
+/** Fetches the config history of this node and of the others. Throws QuorateError if this node does not answer. */
 export async function askVersions(bus: Bus, nodeId: NodeId, limit: number): Promise<Versions> {
   const [{ entries }, { committed, text }] = await Promise.all([
     bus.request("config-distributor", "history", nodeId, { limit }, HISTORY_LIMIT_MS),
@@ -64,7 +66,9 @@ export async function askVersions(bus: Bus, nodeId: NodeId, limit: number): Prom
   return { entries, committed, elsewhere: await versionsElsewhere(bus, nodeId, text), leftOut: [] };
 }
 
-/** What lies in the state folder: nobody there says whether the newest is committed. */
+/**
+ * Reads the config history from the state directory, which does not record whether the newest revision is committed.
+ */
 export function readVersions(stateDir: string, limit: number): Versions {
   const entries: Version[] = [];
   const leftOut: string[] = [];
@@ -96,7 +100,7 @@ export function versionList({ entries, committed, elsewhere }: Versions): Versio
   return entries.map((entry, index) => ({ ...entry, doubt: doubts[index] ?? null }));
 }
 
-/** The text of a version that this node has had; null when it has not, or no more. */
+/** Returns the text of a config revision, or null if it is not in this node's history. */
 export function versionText(stateDir: string, digest: string): string | null {
   try {
     for (const { ref, text } of readDocumentHistory(stateDir, encodeText, () => undefined)) {

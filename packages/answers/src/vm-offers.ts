@@ -30,7 +30,7 @@ export function lackedEverywhere({ offers, node, keeper }: VmLine): HostLack[] {
   return offers.lacking.filter(({ nodes }) => nodes.some((each) => each !== (node ?? keeper)));
 }
 
-/** Whether no other host has confirmed that it could start the VM, and some have not said. */
+/** Returns true if no other host has confirmed that it could start the VM, and some are still unchecked. */
 export function isUnconfirmed({ offers }: Pick<VmLine, "offers">): boolean {
   return offers !== undefined && offers.able.length === 0 && offers.unchecked.length > 0;
 }

@@ -6,7 +6,7 @@ type Known = Extract<Answer<"failover-actuator", "machines">, { ok: true }>;
 
 export class VmStates {
   readonly #silent: ReadonlySet<NodeId>;
-  readonly #blind: ReadonlySet<NodeId>;
+  readonly #hypervisorSilent: ReadonlySet<NodeId>;
   readonly #down: ReadonlySet<string>;
   readonly #hasMaster: boolean;
 
@@ -14,38 +14,40 @@ export class VmStates {
     // A master of an older version does not name the silent hosts, but this host gets the same reports.
     this.#silent = new Set(master?.silent ?? own.silent);
     const { reports } = master ?? own;
-    this.#blind = new Set(reports.flatMap(({ node, hypervisorSilent }) => (hypervisorSilent ? node : [])));
+    this.#hypervisorSilent = new Set(
+      reports.flatMap(({ node, hypervisorSilent }) => (hypervisorSilent ? node : [])),
+    );
     this.#down = new Set(master?.down);
     this.#hasMaster = master !== null;
   }
 
-  /** Whether this report still says what is on its host. */
+  /** Returns whether the report is up to date, which it is until its host falls silent. */
   isCurrent({ node }: Pick<VmReport, "node">): boolean {
     return !this.#silent.has(node);
   }
 
   /** `node` is null for a VM that no host has; `keeper` is the host with its newest record. */
-  of(vm: string, node: NodeId | null, keeper: NodeId, copy: InstanceReport | undefined): string {
+  of(vm: string, node: NodeId | null, keeper: NodeId, instance: InstanceReport | undefined): string {
     if (node === null) {
       // Without a master, this host would not have heard of a start.
       return this.#hasMaster || !this.#silent.has(keeper) ? "stopped" : "unknown";
     }
     if (this.#silent.has(node)) return this.#down.has(vm) ? "down" : "unknown";
-    if (copy === undefined) return "stopped";
-    if (this.#blind.has(node)) return "unknown";
-    if (copy.pausedBy === "panic") return "crashed";
-    const isCutOff = copy.state === "running" && !copy.confirmed && copy.unprotected !== true;
-    return isCutOff ? "running, cut off" : copy.state;
+    if (instance === undefined) return "stopped";
+    if (this.#hypervisorSilent.has(node)) return "unknown";
+    if (instance.pausedBy === "panic") return "crashed";
+    const isCutOff = instance.state === "running" && !instance.confirmed && instance.unprotected !== true;
+    return isCutOff ? "running, cut off" : instance.state;
   }
 
-  /** Every instance of a VM that a host has reported, with the state that can be believed. */
+  /** Returns every reported instance of a VM, with its state adjusted for stale reports. */
   instancesOf(vm: string, reports: readonly VmReport[]) {
-    return reports.flatMap(({ node, copies }) =>
-      copies
-        .filter((copy) => copy.vm === vm)
-        .map((copy) => {
-          const state = this.of(vm, node, node, copy);
-          return { node, ...copy, state: state === "running, cut off" ? copy.state : state };
+    return reports.flatMap(({ node, copies: instances }) =>
+      instances
+        .filter((instance) => instance.vm === vm)
+        .map((instance) => {
+          const state = this.of(vm, node, node, instance);
+          return { node, ...instance, state: state === "running, cut off" ? instance.state : state };
         }),
     );
   }

@@ -4,12 +4,12 @@ import { search, sentenceOf } from "../src/tolerance.ts";
 const hosts = (count: number) => Array.from({ length: count }, (_, index) => ({ id: index + 1, votes: 1 }));
 const reason = { code: "NO_ROOM", message: "No host has room." };
 
-/** `waits`: these machines would not run without these nodes. */
+/** `waits` returns the VMs that would stay down without the given nodes. */
 function plans(waits: (down: readonly number[]) => string[]) {
   return async (down: readonly number[]) => waits(down).map((vm) => ({ vm, reason }));
 }
 
-it("counts the hosts that may die, whichever, until a machine stays down", async () => {
+it("counts how many hosts may fail, in any combination, before a VM stays down", async () => {
   const needsEither = plans((down) => (down.includes(2) && down.includes(5) ? ["web"] : []));
   expect(await search(hosts(7), 3, needsEither)).toMatchObject({ hosts: 1, end: "machines", down: [2, 5] });
   const isLocal = plans((down) => (down.includes(3) ? ["disk"] : []));
@@ -27,7 +27,7 @@ it("does not count a VM that is down already, and names it", async () => {
   expect(sentenceOf(found)).not.toContain("all VMs");
 });
 
-it("ends with the votes, also where one host has more of them, and asks no master a thousand times", async () => {
+it("stops when the quorum is lost, also with unequal votes, and limits the requests to the master", async () => {
   const none = plans(() => []);
   expect(await search(hosts(5), 2, none)).toMatchObject({ hosts: 2, end: "votes" });
   expect(await search([{ id: 9, votes: 3 }, ...hosts(4)], 2, none)).toMatchObject({ hosts: 0, end: "votes" });

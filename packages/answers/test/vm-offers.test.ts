@@ -38,8 +38,8 @@ it.each([
   ["no: bridge missing", lacking(4, 8)],
   ["unknown", unchecked(4, 8)],
   ["unknown", { ...lacking(4), ...unchecked(8) }],
-])("RELOCATABLE is %s for %j", (word, offers) => {
-  expect(vmLines(known(offers), known(offers)).map(relocatable)).toEqual([word]);
+])("RELOCATABLE is %s for %j", (expected, offers) => {
+  expect(vmLines(known(offers), known(offers)).map(relocatable)).toEqual([expected]);
 });
 
 it("a host that lacks something degrades the cluster", () => {
@@ -50,7 +50,7 @@ it("a host that lacks something degrades the cluster", () => {
   expect(problems(known(unchecked(4)))).toEqual([]);
 });
 
-it("what an older version did not look for is a warning while any host that is heard reports an upgrade", () => {
+it("a problem that an older version did not detect is a warning while any live host reports an upgrade", () => {
   const codes = ["peer_away", "group_broken", "host_lacks", "machine_keeps_ending", "BRIDGE_FILTERED"];
   const found = codes.map((code) => ({ code, message: "" }));
   const sorted = (own: KnownVms) => withUpgradeWarnings(found, { own, master: own });
@@ -60,9 +60,9 @@ it("what an older version did not look for is a warning while any host that is h
 });
 
 it("RELOCATABLE is not yes for a VM that its host does not confine", () => {
-  const word = (isUnconfined: boolean) => {
+  const expected = (isUnconfined: boolean) => {
     const fencingNotes = [{ vm: "web", message: "", remedy: "", isUnconfined }];
     return vmLines({ ...known({}), fencingNotes }, known({})).map(relocatable);
   };
-  expect([word(true), word(false)]).toEqual([["not confined"], ["yes"]]);
+  expect([expected(true), expected(false)]).toEqual([["not confined"], ["yes"]]);
 });

@@ -1,6 +1,6 @@
 /**
- * What another host says of the same time. From outside a dead host and a cut cable look alike; the host itself knows, once
- * it can be asked.
+ * An account is another host's own explanation of an incident. From outside, a dead host and a cut cable look alike,
+ * but the host itself knows the difference once it can be asked.
  */
 import type { Decision, NodeId } from "@quorate/contracts";
 import { asRows, inOrder, type JournalRow } from "@quorate/journal-file";
@@ -10,41 +10,44 @@ import type { Account } from "./form.ts";
 import { headlineOf, severitiesOf, incidents } from "./headlines.ts";
 import { numberFact, peerOf } from "./rows.ts";
 
-/** Causes that this host sees from outside only. */
-const OF_OTHERS: readonly string[] = [
+/** Causes that this host can only observe from outside. */
+const REMOTE_CAUSES: readonly string[] = [
   "peer-silent",
   "peer-left",
   "peer-removed",
   "evaluator-silent",
   "one-way",
   "handed-over",
-  // Whether the others still heard it tells a one-way fault from a cut.
+  // Whether the others still heard this host distinguishes a one-way fault from a full cut.
   "cut-off",
 ];
 
-/** Of a host that lost all others each of them would say the same. */
-const ASKED_MOST = 2;
+/** The maximum number of accounts. When a host has lost all its peers, they would all report the same. */
+const MAX_ACCOUNTS = 2;
 
-/** A host notices its own trouble before others miss it: by no more than this. */
+/** A host notices its own problem at most this long before the others miss it. */
 const BEFORE_MS = 2000;
 
-/** The hosts that the cause is about. */
+/** Returns the other hosts that the cause is about. */
 export function hostsBehind({ cause, decision }: Explanation): NodeId[] {
-  if (cause === null || !OF_OTHERS.includes(cause.kind)) return [];
+  if (cause === null || !REMOTE_CAUSES.includes(cause.kind)) return [];
   const nodes = cause.rows.map((row) => numberFact(row, "releasedBy") ?? peerOf(row));
   return [...new Set(nodes)]
     .filter((node) => node !== null)
     .filter((node) => node !== decision.node)
-    .slice(0, ASKED_MOST);
+    .slice(0, MAX_ACCOUNTS);
 }
 
-/** From when on the others' own stories belong to it: since they were last heard, where that is known. */
+/**
+ * Returns the time from which other hosts' incidents belong to this one: just before those hosts were last heard, if
+ * that is known.
+ */
 export function beganMs({ cause, decision }: Explanation): number {
   const heard = (cause?.rows ?? []).map((row) => row.wallMs - (numberFact(row, "silentMs") ?? 0));
   return Math.min(decision.wallMs, ...heard) - BEFORE_MS;
 }
 
-/** `decisions` are that host's, dated by the clock of the one that asks. */
+/** Builds a host's account from its decisions, whose times must already be converted to the local clock. */
 export function accountOf(node: NodeId, decisions: readonly Decision[], sinceMs: number): Account {
   const rows: JournalRow[] = inOrder(asRows(decisions, []));
   const severities = severitiesOf(rows);
@@ -60,7 +63,7 @@ export function accountOf(node: NodeId, decisions: readonly Decision[], sinceMs:
   };
 }
 
-/** Without the guesses, when every host that they are about has told its side. */
+/** Removes the guesses from the explanation once every host involved has given its account. */
 export function toldByAll(explanation: Explanation, accounts: readonly Account[]): Explanation {
   const { cause } = explanation;
   const isCutFromAll =
@@ -71,16 +74,18 @@ export function toldByAll(explanation: Explanation, accounts: readonly Account[]
     const phrase = "no host heard any other: the network between them was down (a switch, or its power)";
     return { ...explanation, sentence: explanation.sentence.replace(cause.phrase, phrase) };
   }
-  const isTold = accounts.length > 0 && accounts.every(({ sentence }) => sentence !== null);
-  if (!isTold || cause?.sure === undefined) return explanation;
+  const areAllExplained = accounts.length > 0 && accounts.every(({ sentence }) => sentence !== null);
+  if (!areAllExplained || cause?.sure === undefined) return explanation;
   return { ...explanation, sentence: explanation.sentence.replace(cause.phrase, cause.sure) };
 }
 
-/** Against the cause, as the host that it is about names it, where that is known. */
+/** Returns advice on preventing the cause. The cause that the affected host itself reports takes precedence. */
 export function advise({ cause }: Explanation, accounts: readonly Account[]): string | null {
-  const told = [...accounts.map((account) => account.cause?.kind), cause?.kind];
-  // Whoever cannot hear takes that for a cut; who hears him all the same knows better.
-  const kinds = told.toSorted((left, right) => Number(right === "one-way") - Number(left === "one-way"));
+  const reportedKinds = [...accounts.map((account) => account.cause?.kind), cause?.kind];
+  // A one-way fault goes first: the host that hears nothing reports a cut, but a peer that still hears it knows better.
+  const kinds = reportedKinds.toSorted(
+    (left, right) => Number(right === "one-way") - Number(left === "one-way"),
+  );
   return kinds.map(adviceFor).find((advice) => advice !== null) ?? null;
 }
 

@@ -1,4 +1,4 @@
-/** What keeps a cause from doing harm again, by the cause's kind; only where that is known. */
+/** Advice on preventing a recurrence, by kind of cause. Not every kind has an entry. */
 const ADVICE: Readonly<Record<string, string>> = {
   "no-carrier":
     "Check the cable and the switch port. With a bond (and `miimon`), or a second ring on another switch, one bad cable does no harm.",

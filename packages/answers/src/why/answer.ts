@@ -6,7 +6,7 @@ import { type locateNode, takeSnapshot } from "../snapshot.ts";
 import { statusOf } from "../status.ts";
 import { advise, beganMs, hostsBehind, toldByAll } from "./accounts.ts";
 import { accountsOf, asJournal, type PeerLog, peerLogs, type TimeSpan } from "./ask-hosts.ts";
-import { awayIn, awaySinceRemoval } from "./away.ts";
+import { awayIn, outagesSinceRemoval } from "./away.ts";
 import { choose, NEAR_MS } from "./choose.ts";
 import { type Explanation, explain } from "./explain.ts";
 import type { Account, Away, WhyJson } from "./form.ts";
@@ -14,10 +14,13 @@ import { ago, list } from "./phrases.ts";
 import { parseTarget, targetText, type WhyTarget } from "./target.ts";
 import { chooseTelling } from "./telling.ts";
 
-/** Enough for months of peace and for a bad day. */
+/** This covers months of normal operation, or one day with many failures. */
 const ROWS_LIMIT = 20_000;
 
-/** Others may have noticed it earlier, and who lost its power tells of it when it is up again. */
+/**
+ * The margins of the time span requested from peers. They may have noticed an incident earlier, and a host that lost
+ * power only records that after it has booted.
+ */
 const BEFORE_MS = 2 * 60_000;
 const AFTER_MS = 15 * 60_000;
 
@@ -26,22 +29,22 @@ export interface WhyAnswer {
   accounts: Account[];
   away: Away[];
   advice: string | null;
-  /** What is wrong now, as this host's status has it; only for who asks what happened last. */
+  /** The current problems from this host's status. They are only included when `why` is run without an argument. */
   wrongNow: string[];
   notes: string[];
 }
 
-/** What an answer rests on. */
+/** The inputs from which an answer is built. */
 export interface WhySource {
-  /** Whose journal this is. */
+  /** The node whose journal `rows` comes from. */
   node: NodeId;
   /** That host's decisions, oldest first. */
   rows: readonly JournalRow[];
-  /** Why some may be missing; null when none is. */
+  /** Why rows may be missing, or null if they are complete. */
   problem: string | null;
   config: ClusterConfig | null;
   nowMs: number;
-  /** What all other hosts have decided then. */
+  /** Fetches the decisions of all other hosts within the time span. */
   ask(span: TimeSpan): Promise<PeerLog[]>;
 }
 
@@ -50,7 +53,7 @@ export function otherNodes({ stateDir, nodeId }: { stateDir: string; nodeId: Nod
   return nodes.map(({ id }) => id).filter((id) => id !== nodeId);
 }
 
-/** Why things are as they are, from the journals of all hosts that can be asked. */
+/** Answers `quorate why` from the journals of all reachable hosts. */
 export async function whyOf(
   where: ReturnType<typeof locateNode>,
   about: string | undefined,
@@ -76,30 +79,30 @@ export async function whyOf(
 export async function whyFrom(source: WhySource, about: string | undefined): Promise<WhyAnswer> {
   const { rows, problem, config, nowMs } = source;
   const target = parseTarget(about, config, nowMs);
-  const told = await source.ask(spanOf(target, choose(rows, target), nowMs));
+  const logs = await source.ask(spanOf(target, choose(rows, target), nowMs));
   const own = { node: source.node, rows };
-  const others = told.map(asJournal);
+  const others = logs.map(asJournal);
   const telling = chooseTelling(own, others, target);
   if (telling === null) throw nothingKnown(targetText(target), rows.length, rows[0]?.wallMs);
-  const ofTeller = explain(telling.rows, telling.headline);
-  const explained = { ...ofTeller, since: telling.since ?? ofTeller.since };
-  const behind = [...hostsBehind(explained), ...(telling.heir === null ? [] : [telling.heir])];
-  const ofAll: PeerLog[] = [{ node: source.node, decisions: [...rows], problem: null }, ...told];
+  const sourceExplanation = explain(telling.rows, telling.headline);
+  const explained = { ...sourceExplanation, since: telling.since ?? sourceExplanation.since };
+  const involved = [...hostsBehind(explained), ...(telling.newMaster === null ? [] : [telling.newMaster])];
+  const allLogs: PeerLog[] = [{ node: source.node, decisions: [...rows], problem: null }, ...logs];
   const accounts = accountsOf(
-    [...new Set(behind)].flatMap((node) => ofAll.find((each) => each.node === node) ?? []),
+    [...new Set(involved)].flatMap((node) => allLogs.find((each) => each.node === node) ?? []),
     beganMs(explained),
   );
   const explanation = toldByAll(explained, accounts);
   const journals = [rows, ...others.map((journal) => journal.rows)];
-  const sinceRemoval = awaySinceRemoval(explanation, journals);
+  const sinceRemoval = outagesSinceRemoval(explanation, journals);
   const away = sinceRemoval.length > 0 ? sinceRemoval : awayIn(explanation, journals);
-  const notes = [...incomplete(rows, problem, nowMs), ...unasked(told, accounts)];
+  const notes = [...incomplete(rows, problem, nowMs), ...unreachableNotes(logs, accounts)];
   return { explanation, accounts, away, advice: advise(explanation, accounts), wrongNow: [], notes };
 }
 
-/** From when on another host may know more of it, or of something newer. */
+/** Returns the time span in which other hosts may know more about the target, or about a newer incident. */
 function spanOf(target: WhyTarget, own: JournalRow | null, nowMs: number): TimeSpan {
-  // What a VM's story began with may be long ago.
+  // A VM's incident may have begun long ago.
   if (target.kind === "vm") return { fromMs: 0, untilMs: nowMs };
   if (target.kind === "time") {
     return { fromMs: target.atMs - NEAR_MS - BEFORE_MS, untilMs: target.atMs + NEAR_MS + AFTER_MS };
@@ -116,10 +119,10 @@ function incomplete(rows: readonly JournalRow[], problem: string | null, nowMs: 
   return [`The journal may be incomplete: ${problem}.${age}`];
 }
 
-/** Whoever the answer is about is named there. */
-function unasked(told: readonly PeerLog[], accounts: readonly Account[]): string[] {
+/** Returns notes on the hosts that could not be asked, except those whose account already says so. */
+function unreachableNotes(logs: readonly PeerLog[], accounts: readonly Account[]): string[] {
   const byProblem = Map.groupBy(
-    told.filter(
+    logs.filter(
       ({ node, problem }) => problem !== null && !accounts.some((account) => account.node === node),
     ),
     ({ problem }) => problem,

@@ -6,17 +6,17 @@ import { accountOf } from "./accounts.ts";
 import type { Account } from "./form.ts";
 import type { Journal } from "./journal.ts";
 
-/** Clocks that differ by more are asked again for the right time. */
-const CLOCK_MS = 30_000;
+/** If a host's clock is off by more than this, the request is repeated with a corrected time span. */
+const CLOCK_OFFSET_LIMIT_MS = 30_000;
 
-/** Each may answer with some megabytes. */
-const AT_ONCE = 8;
+/** The number of parallel requests is limited, because each answer may be several megabytes. */
+const MAX_PARALLEL = 8;
 
 export interface PeerLog {
   node: NodeId;
-  /** Dated by the clock of this host. */
+  /** The host's decisions, with times converted to the local clock. */
   decisions: Decision[];
-  /** Why it could not be asked; null when it could. */
+  /** Why the host could not be asked, or null if it answered. */
   problem: string | null;
 }
 
@@ -29,13 +29,13 @@ export function asJournal({ node, decisions }: PeerLog): Journal {
   return { node, rows: inOrder(asRows(decisions, [])) };
 }
 
-export function accountsOf(told: readonly PeerLog[], sinceMs: number): Account[] {
-  return told.map(({ node, decisions, problem }) =>
+export function accountsOf(logs: readonly PeerLog[], sinceMs: number): Account[] {
+  return logs.map(({ node, decisions, problem }) =>
     problem === null ? accountOf(node, decisions, sinceMs) : { node, sentence: null, cause: null, problem },
   );
 }
 
-/** What these hosts' own journals have of that time. Never throws. */
+/** Fetches these hosts' journals for the time span. An unreachable host yields a `problem` instead of an error. */
 export async function peerLogs(
   where: { nodeId: NodeId; clusterName: string; runDir: string },
   nodes: readonly NodeId[],
@@ -45,12 +45,12 @@ export async function peerLogs(
   try {
     const bus = await openBus(where);
     try {
-      const told: PeerLog[] = [];
-      for (let from = 0; from < nodes.length; from += AT_ONCE) {
-        const some = nodes.slice(from, from + AT_ONCE);
-        told.push(...(await Promise.all(some.map((node) => peerLog(bus, node, span)))));
+      const logs: PeerLog[] = [];
+      for (let from = 0; from < nodes.length; from += MAX_PARALLEL) {
+        const some = nodes.slice(from, from + MAX_PARALLEL);
+        logs.push(...(await Promise.all(some.map((node) => peerLog(bus, node, span)))));
       }
-      return told;
+      return logs;
     } finally {
       await bus.close();
     }
@@ -59,11 +59,11 @@ export async function peerLogs(
   }
 }
 
-/** What that host's own journal has of that time. Never throws. */
+/** Fetches one host's journal for the time span. An unreachable host yields a `problem` instead of an error. */
 export async function peerLog(bus: Bus, node: NodeId, span: TimeSpan): Promise<PeerLog> {
   try {
     const first = await decisionsOf(bus, node, span, 0);
-    const isFar = Math.abs(first.aheadMs) > CLOCK_MS;
+    const isFar = Math.abs(first.aheadMs) > CLOCK_OFFSET_LIMIT_MS;
     const { aheadMs, decisions } = isFar ? await decisionsOf(bus, node, span, first.aheadMs) : first;
     const dated = decisions.map((decision) => ({ ...decision, wallMs: decision.wallMs - aheadMs }));
     return { node, decisions: dated, problem: null };
@@ -72,7 +72,7 @@ export async function peerLog(bus: Bus, node: NodeId, span: TimeSpan): Promise<P
   }
 }
 
-/** `aheadMs`: by how much that host's clock is ahead of this one's, as far as it is known. */
+/** `aheadMs` is the current estimate of how far that host's clock is ahead of the local one. */
 async function decisionsOf(
   bus: Bus,
   node: NodeId,
@@ -83,7 +83,7 @@ async function decisionsOf(
   const range = { fromMs: fromMs + aheadMs, untilMs: untilMs + aheadMs };
   const answer = await bus.request("config-distributor", "decisions", node, range, ASK_LIMIT_MS);
   const answeredMs = Date.now();
-  // A difference within the round trip is noise, and would make every host that asks arrive at other times.
+  // An offset within the round trip is noise. Applying it would make each asking host compute different times.
   const isSameClock = answer.nowMs >= askedMs && answer.nowMs <= answeredMs;
   const midwayMs = (askedMs + answeredMs) / 2;
   return { aheadMs: isSameClock ? 0 : Math.round(answer.nowMs - midwayMs), decisions: answer.decisions };

@@ -1,6 +1,6 @@
 /**
- * For how long nobody was served. Which host tells a story depends on where the question is asked, so the times are not taken
- * from the teller: they come from the journal of the host that took over.
+ * Computes the downtime of the address, the service and the VMs. Which journal explains an incident depends on where
+ * the question is asked, so the times always come from the journal of the host that took over.
  */
 import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
@@ -14,18 +14,20 @@ import {
   vmsOf,
   peerOf,
   removalsIn,
-  removalsOfUnasked,
+  removalsWithoutJournal,
   roleAfter,
   INCIDENT_US,
 } from "./rows.ts";
 
 type Journals = readonly (readonly JournalRow[])[];
 
-/** What belongs to one story: a new master has the address well within this, and a VM boots. */
+/**
+ * The limits of one incident: a new master has the address well within the first, and a VM starts within the second.
+ */
 const TAKEN_WITHIN_MS = 10_000;
 const STARTED_WITHIN_MS = 120_000;
-/** A host that acts may record it a little before the one that decided it. */
-const TOLD_LATE_MS = 1000;
+/** A host may record an action up to this long before another host records the decision behind it. */
+const RECORDING_SKEW_MS = 1000;
 
 const VM_LOST: readonly ReasonCode[] = [
   ...WAITS_FOR_LOST_HOST,
@@ -38,14 +40,14 @@ const VM_LOST: readonly ReasonCode[] = [
 ];
 /** A start that follows one of these is not due to a lost host. */
 const VM_OTHER_CAUSE: readonly ReasonCode[] = ["VM_ORDERED", "VM_RESTARTING", "VM_MOVING", "VM_FAILED"];
-const OF_POWER: readonly ReasonCode[] = [
+const POWER_CODES: readonly ReasonCode[] = [
   "HOST_OFF_ORDERED",
   "HOST_OFF_PROVED",
   "HOST_OFF_CONFIRMED",
   "HOST_OFF_VOID",
 ];
 
-/** Empty where nothing was away. */
+/** Returns the outages of an incident, or an empty list if there was no downtime. */
 export function awayIn(
   { decision, cause }: Pick<Explanation, "decision" | "cause">,
   journals: Journals,
@@ -70,10 +72,10 @@ export function awayIn(
 }
 
 /**
- * A host's boot, and what its power device did, may come long after its removal and are stories of their own. Their outage is the
- * one that began with that removal. Empty for any other decision.
+ * Returns the outages that began with a host's removal from the view, if the decision is about that host's boot or its
+ * power device. These may come long after the removal and count as separate incidents. Empty for any other decision.
  */
-export function awaySinceRemoval(explanation: Explanation, journals: Journals): Away[] {
+export function outagesSinceRemoval(explanation: Explanation, journals: Journals): Away[] {
   const removal = removalBehind(explanation, journals);
   if (removal === undefined) return [];
   return awayIn({ decision: removal, cause: causeOf(journalOf(journals, removal), removal) }, journals);
@@ -81,7 +83,7 @@ export function awaySinceRemoval(explanation: Explanation, journals: Journals): 
 
 function removalBehind({ decision, cause }: Explanation, journals: Journals): JournalRow | undefined {
   const before = removalsIn(journals).filter(({ wallMs }) => wallMs < decision.wallMs);
-  if (OF_POWER.includes(decision.code)) return before.findLast((row) => peerOf(row) === peerOf(decision));
+  if (POWER_CODES.includes(decision.code)) return before.findLast((row) => peerOf(row) === peerOf(decision));
   const own = journalOf(journals, decision);
   const isBoot = cause?.kind === "host-went-down" && isFirstOfBoot(own, decision);
   if (!isBoot && decision.code !== "HOST_WENT_DOWN") return undefined;
@@ -89,56 +91,68 @@ function removalBehind({ decision, cause }: Explanation, journals: Journals): Jo
   // A host that was cut off first went on writing its journal after its removal.
   const lastRole = earlier.findLast((row) => roleAfter(row) !== null);
   const isCutOff = lastRole !== undefined && roleAfter(lastRole) === "suspended";
-  const lastMs = isCutOff ? lastRole.wallMs - TOLD_LATE_MS : (earlier.at(-1)?.wallMs ?? 0);
+  const lastMs = isCutOff ? lastRole.wallMs - RECORDING_SKEW_MS : (earlier.at(-1)?.wallMs ?? 0);
   return before.find((row) => peerOf(row) === decision.node && row.wallMs > lastMs);
 }
 
-function addressOutage(rows: readonly JournalRow[], journals: Journals, atMs: number, told: Cause | null) {
+function addressOutage(
+  rows: readonly JournalRow[],
+  journals: Journals,
+  atMs: number,
+  fallbackCause: Cause | null,
+) {
   const opened = rows.find(
     ({ event, wallMs }) =>
-      event === "failover.gate_opened" && wallMs >= atMs - TOLD_LATE_MS && wallMs < atMs + TAKEN_WITHIN_MS,
+      event === "failover.gate_opened" &&
+      wallMs >= atMs - RECORDING_SKEW_MS &&
+      wallMs < atMs + TAKEN_WITHIN_MS,
   );
   if (opened === undefined) return null;
   const journal = journalOf(journals, opened);
   const elected = journal.findLast(
-    (row) => roleAfter(row) === "master" && row.wallMs <= opened.wallMs + TOLD_LATE_MS,
+    (row) => roleAfter(row) === "master" && row.wallMs <= opened.wallMs + RECORDING_SKEW_MS,
   );
   const isNew = elected !== undefined && opened.wallMs - elected.wallMs < TAKEN_WITHIN_MS;
-  const silenceMs = silentSinceMs(isNew ? causeOf(journal, elected) : told);
-  // Where the details have been dropped from a journal, an old silence may pass for the cause.
+  const silenceMs = silentSinceMs(isNew ? causeOf(journal, elected) : fallbackCause);
+  // If details have been pruned from a journal, an old silence could be mistaken for the cause.
   const isServedSince = (row: JournalRow) =>
     row.event === "failover.gate_opened" &&
     row.wallMs > (silenceMs ?? 0) &&
     row.wallMs < opened.wallMs - TAKEN_WITHIN_MS;
   const silentMs = journals.some((each) => each.some(isServedSince)) ? null : silenceMs;
-  const shut = rows.findLast(
+  const closed = rows.findLast(
     ({ event, wallMs }) => event === "failover.gate_shut" && wallMs <= opened.wallMs,
   );
-  const lostMs = silentMs ?? shut?.wallMs;
-  // An outage that began after the decision belongs to the next story.
-  return lostMs === undefined || lostMs > atMs + 2 * TOLD_LATE_MS ? null : { opened, lostMs, silentMs };
+  const lostMs = silentMs ?? closed?.wallMs;
+  // An outage that began after the decision belongs to the next incident.
+  return lostMs === undefined || lostMs > atMs + 2 * RECORDING_SKEW_MS ? null : { opened, lostMs, silentMs };
 }
 
-/** Of the VMs that were lost around `atMs`. `toldMs` is the beginning for those for which no master names the lost host. */
+/**
+ * Returns the outages of the VMs that were lost around `atMs`. `defaultLostMs` is the start of the outage for VMs whose
+ * lost host no master has named.
+ */
 function vmOutages(
   rows: readonly JournalRow[],
   journals: Journals,
   atMs: number,
-  toldMs: number | null,
+  defaultLostMs: number | null,
 ): Away[] {
   const byVm = Map.groupBy(
     rows.flatMap((row) => vmsOf(row).map((name) => ({ name, row }))),
     ({ name }) => name,
   );
-  // All VMs of a host were lost at the same moment, and finding it takes a pass over a journal.
+  // The time is cached per host: all its VMs were lost at once, and finding the time takes a pass over a journal.
   const hostLostMs = new Map<number | null, number | null>();
   const lostMsOf = (wait: JournalRow) =>
-    hostLostMs.get(peerOf(wait)) ?? silentSinceMs(causeOf(journalOf(journals, wait), wait)) ?? toldMs;
-  const laterLosses = removalsOfUnasked(journals).filter(({ wallMs }) => wallMs > atMs + INCIDENT_US / 1000);
+    hostLostMs.get(peerOf(wait)) ?? silentSinceMs(causeOf(journalOf(journals, wait), wait)) ?? defaultLostMs;
+  const laterLosses = removalsWithoutJournal(journals).filter(
+    ({ wallMs }) => wallMs > atMs + INCIDENT_US / 1000,
+  );
   return [...byVm].flatMap(([name, entries]): Away[] => {
     const about = entries
       .map(({ row }) => row)
-      .filter(({ wallMs }) => wallMs > (toldMs ?? atMs - TOLD_LATE_MS));
+      .filter(({ wallMs }) => wallMs > (defaultLostMs ?? atMs - RECORDING_SKEW_MS));
     const from = about.findIndex(({ code }) => VM_LOST.includes(code) || VM_OTHER_CAUSE.includes(code));
     const first = about[from];
     if (first === undefined || VM_OTHER_CAUSE.includes(first.code)) return [];
@@ -147,12 +161,14 @@ function vmOutages(
     const end = incident.findIndex(({ code }) => code === "VM_STARTED" || code === "VM_REACHABLE");
     if (end === -1) return [];
     const waits = incident.slice(0, end).filter(({ code }) => WAITS_FOR_LOST_HOST.includes(code));
-    // It may have run in between, on a host that was lost later and cannot be asked.
+    // The VM may have run in between, on a host that was lost later and cannot be asked.
     const isOfLaterLoss = (row: JournalRow) =>
-      laterLosses.some((loss) => peerOf(loss) === peerOf(row) && row.wallMs > loss.wallMs - TOLD_LATE_MS);
+      laterLosses.some(
+        (loss) => peerOf(loss) === peerOf(row) && row.wallMs > loss.wallMs - RECORDING_SKEW_MS,
+      );
     if (waits.some(isOfLaterLoss)) return [];
     const [wait] = waits;
-    const lostMs = wait === undefined ? toldMs : lostMsOf(wait);
+    const lostMs = wait === undefined ? defaultLostMs : lostMsOf(wait);
     if (wait !== undefined) hostLostMs.set(peerOf(wait), lostMs);
     if (lostMs === null) return [];
     const back = backFrom(incident.slice(end));
@@ -179,7 +195,7 @@ function backFrom([first, ...later]: readonly JournalRow[]): JournalRow {
   return back;
 }
 
-/** A host that was not heard, or was stalled, served nobody from then on. */
+/** Returns when the host went silent or stalled, which is when its outage began. */
 function silentSinceMs(cause: Cause | null): number | null {
   const silences = (cause?.rows ?? [])
     .filter((row) => durationUs(row) > 0)
@@ -191,13 +207,13 @@ function journalOf(journals: Journals, row: JournalRow): readonly JournalRow[] {
   return journals.find((journal) => journal.includes(row)) ?? [row];
 }
 
-/** `for 1.0 s`, of each that was away. */
+/** Formats the outages, as in `the service for 1.0 s`. */
 export function awayText(away: readonly Away[]): string {
-  const words = away.map(({ what, name, ms, resumed }) => {
+  const parts = away.map(({ what, name, ms, resumed }) => {
     const time = `${(ms / 1000).toFixed(1)} s`;
     if (resumed === true) return `${name} resumed with its memory after ${time}`;
     if (what === "vm") return `${name} was started again after ${time}`;
     return `${what === "address" ? "the cluster address" : "the service"} for ${time}`;
   });
-  return words.length === 0 ? "" : `Away: ${words.join(", ")}.`;
+  return parts.length === 0 ? "" : `Away: ${parts.join(", ")}.`;
 }

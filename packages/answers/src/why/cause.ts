@@ -1,19 +1,19 @@
 import type { JournalRow } from "@quorate/journal-file";
 
 export interface Cause {
-  /** A stable word for programs: what kind of thing it was. */
+  /** A stable identifier of the kind of cause, for use by programs. */
   kind: string;
-  /** Goes on after "because". */
+  /** The text that follows "because". */
   phrase: string;
-  /** The same without what this host can only guess: for when the host that it is about has told its side. */
+  /** The phrase without this host's guesses. It is used once the affected host has given its own account. */
   sure?: string;
   rows: JournalRow[];
 }
 
-/** What may be noticed a little after what followed from it: a frozen process notices last. */
+/** A cause may be recorded up to this long after its effect, because a frozen process is the last to notice. */
 export const NOTICED_LATE_US = 1_500_000;
 
-/** A sentence as it goes on after "because". */
+/** Turns a sentence into a clause that can follow "because". */
 export function lower(sentence: string): string {
   const text = sentence.replace(/\.$/, "");
   const first = text.split(" ", 1)[0] ?? "";

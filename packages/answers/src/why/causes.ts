@@ -8,11 +8,11 @@ import {
   disk,
   killed,
   operator,
-  ownTrouble,
+  localCause,
   service,
   unhealthy,
 } from "./own-troubles.ts";
-import { everybodyGone, ofOldMaster, ofOthers, ofPeer } from "./peer-troubles.ts";
+import { allPeersLost, oldMasterCause, lostPeersCause, peerCause } from "./peer-troubles.ts";
 import { clock } from "./phrases.ts";
 import {
   around,
@@ -28,12 +28,12 @@ import {
 /** In these the master names the lost host for which a VM waits. */
 export const WAITS_FOR_LOST_HOST: readonly ReasonCode[] = ["VM_OWNER_NOT_FENCED", "VM_WAITS_FOR_HOST"];
 
-/** Why the headline came about, as far as this node's journal can tell; null when nothing in it explains it. */
+/** Finds the cause of the headline in this node's journal. Returns null if nothing there explains it. */
 export function causeOf(rows: readonly JournalRow[], headline: JournalRow): Cause | null {
   const near = around(rows, headline, INCIDENT_US, NOTICED_LATE_US).filter(
     (row) => row.event !== "failover.problem_gone" && !beganAfter(row, headline),
   );
-  const own = () => ownTrouble(near, headline);
+  const own = () => localCause(near, headline);
   const role = roleAfter(headline);
   if (isFirstOfBoot(rows, headline)) {
     const start = ownStart(rows, headline);
@@ -45,51 +45,54 @@ export function causeOf(rows: readonly JournalRow[], headline: JournalRow): Caus
       return own() ?? afterSuspension(rows, headline) ?? ownStart(rows, headline);
     }
     return (
-      ofOldMaster(rows, near, headline, before) ??
+      oldMasterCause(rows, near, headline, before) ??
       ownStart(rows, headline) ??
       own() ??
       afterSuspension(rows, headline)
     );
   }
-  if (role !== null) return own() ?? ofOthers(near, headline) ?? ownStart(rows, headline);
+  if (role !== null) return own() ?? lostPeersCause(near, headline) ?? ownStart(rows, headline);
   if (headline.event === "quorum.master_changed") {
     const before = masterBefore(rows, headline);
-    if (before === headline.node) return own() ?? ofOthers(near, headline);
-    // Lost from sight and found again, or this node's evaluator was away: who is back may have fallen silent.
-    if (before !== null && before === headline.new) return own() ?? ofPeer(rows, near, headline, before);
-    return ofOldMaster(rows, near, headline, before) ?? own() ?? ownStart(rows, headline);
+    if (before === headline.node) return own() ?? lostPeersCause(near, headline);
+    // The same master is back. Either this node's evaluator was down, or the master fell silent for a while.
+    if (before !== null && before === headline.new) return own() ?? peerCause(rows, near, headline, before);
+    return oldMasterCause(rows, near, headline, before) ?? own() ?? ownStart(rows, headline);
   }
   if (headline.event === "quorum.node_removed") {
     const peer = peerOf(headline);
-    return peer === null ? null : ofPeer(rows, near, headline, peer);
+    return peer === null ? null : peerCause(rows, near, headline, peer);
   }
   if (headline.event === "membership.peer_state_changed") {
     const peer = peerOf(headline);
     return (
-      own() ?? everybodyGone(near, headline) ?? (peer === null ? null : ofPeer(rows, near, headline, peer))
+      own() ?? allPeersLost(near, headline) ?? (peer === null ? null : peerCause(rows, near, headline, peer))
     );
   }
   if (headline.event === "quorum.quorum_changed" || headline.code === "MASTERSHIP_OVER") {
-    return own() ?? ofOthers(near, headline);
+    return own() ?? lostPeersCause(near, headline);
   }
   if (headline.event === "quorum.handover_started" || headline.event === "failover.ability_changed") {
-    return operator(near, headline) ?? carrier(near) ?? selfTold(headline);
+    return operator(near, headline) ?? carrier(near) ?? causeFromMessage(headline);
   }
   if (WAITS_FOR_LOST_HOST.includes(headline.code)) {
     const owner = peerOf(headline);
-    return owner === null ? null : ofPeer(rows, near, headline, owner);
+    return owner === null ? null : peerCause(rows, near, headline, owner);
   }
-  return ofItself(near, headline) ?? own() ?? selfTold(headline);
+  return rootCause(near, headline) ?? own() ?? causeFromMessage(headline);
 }
 
-/** A stall or a silence that began only then explains nothing, however soon afterwards it was noticed. */
+/** A stall or silence that began after the headline cannot be its cause, however soon it was noticed. */
 function beganAfter(row: JournalRow, headline: JournalRow): boolean {
   const lastedUs = durationUs(row);
   return lastedUs > 0 && row.monoUs - lastedUs > headline.monoUs;
 }
 
-/** A clock that was set, a full disk, a killed process: what else went wrong just then is not its cause. */
-function ofItself(near: readonly JournalRow[], headline: JournalRow): Cause | null {
+/**
+ * Handles headlines that are a root cause, such as a clock step, a full disk or a killed process. Other faults at the
+ * same time did not cause them.
+ */
+function rootCause(near: readonly JournalRow[], headline: JournalRow): Cause | null {
   if (headline.event === "node.process_restarted") return crashed(near) ?? killed(near);
   if (headline.event === "failover.repaired" && headline.new === "managed service") return service(near);
   switch (headline.code) {
@@ -97,7 +100,7 @@ function ofItself(near: readonly JournalRow[], headline: JournalRow): Cause | nu
     case "VM_ENDED_HARD":
     case "VM_PAUSED":
     case "STORAGE_GONE":
-      return selfTold(headline);
+      return causeFromMessage(headline);
     case "CLOCK_STEPPED":
       return clockStep([headline]);
     case "DISK_REFUSED":
@@ -110,7 +113,10 @@ function ofItself(near: readonly JournalRow[], headline: JournalRow): Cause | nu
   }
 }
 
-/** Nobody led because this node, and perhaps all of them, had been suspended: that one's cause is this one's. */
+/**
+ * There was no master because this node, and perhaps all nodes, had been suspended. The cause of that suspension is the
+ * cause here too.
+ */
 function afterSuspension(rows: readonly JournalRow[], headline: JournalRow): Cause | null {
   const before = rows.slice(0, rows.indexOf(headline));
   const lapsed = before.findLast((row) => roleAfter(row) === "suspended" && isSameBoot(row, headline));
@@ -121,14 +127,14 @@ function afterSuspension(rows: readonly JournalRow[], headline: JournalRow): Cau
   return { kind: cause.kind, phrase, rows: [...cause.rows, lapsed] };
 }
 
-/** There was nobody before: the node, or the cluster, had just started. */
+/** Explains the headline by a recent start of the node or the cluster, before which there was no master. */
 function ownStart(rows: readonly JournalRow[], headline: JournalRow): Cause | null {
   const index = rows.indexOf(headline);
   for (let at = index; at >= 0; at--) {
     const row = rows[at];
     if (row === undefined || (isSameBoot(row, headline) && headline.monoUs - row.monoUs > 6 * INCIDENT_US))
       break;
-    // It took part since then: what it lost now it did not lose by its start.
+    // The node has been a member since it started, so the start does not explain this suspension.
     if (
       row !== headline &&
       roleAfter(headline) === "suspended" &&
@@ -140,7 +146,7 @@ function ownStart(rows: readonly JournalRow[], headline: JournalRow): Cause | nu
     if (row.event === "node.node_started") {
       const isFound = headline.event === "quorum.master_changed";
       const phrase = `the node was started at ${clock(row.wallMs)}${isFound ? "" : " and nobody was master"}`;
-      // The journal, which knows it, is the last to start.
+      // HOST_WENT_DOWN may come after this row, because the journal service records it and is the last to start.
       const earlier = rows.find(
         (other) =>
           other.code === "HOST_WENT_DOWN" &&
@@ -157,7 +163,7 @@ function ownStart(rows: readonly JournalRow[], headline: JournalRow): Cause | nu
   return null;
 }
 
-/** The decision's own reason is all there is, and says it. */
-function selfTold(headline: JournalRow): Cause {
+/** Uses the decision's own message as its cause. */
+function causeFromMessage(headline: JournalRow): Cause {
   return { kind: headline.code, phrase: lower(headline.message), rows: [] };
 }

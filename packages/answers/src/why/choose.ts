@@ -1,14 +1,14 @@
 import { assertNever } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { headlineOf, type Severities, severitiesOf, incidents, TOLD_FROM } from "./headlines.ts";
+import { headlineOf, type Severities, severitiesOf, incidents, REPORTED_FROM } from "./headlines.ts";
 import { vmIncident } from "./machine-story.ts";
 import { peerOf, roleAfter } from "./rows.ts";
 import type { WhyTarget } from "./target.ts";
 
-/** "Around" a time: the story that is nearest within this. */
+/** A query for a time finds the nearest incident within this distance. */
 export const NEAR_MS = 10 * 60_000;
 
-/** The decision that is to be explained; null when these rows know nothing of what was asked for. */
+/** Selects the decision to explain. Returns null if the rows contain nothing about the target. */
 export function choose(rows: readonly JournalRow[], target: WhyTarget): JournalRow | null {
   const severities = severitiesOf(rows);
   switch (target.kind) {
@@ -27,7 +27,7 @@ export function choose(rows: readonly JournalRow[], target: WhyTarget): JournalR
   }
 }
 
-/** The last thing of importance in which that node is the one that something happened to. */
+/** Returns the latest important decision that affected the node. */
 function aboutNode(rows: readonly JournalRow[], severities: Severities, node: number): JournalRow | null {
   const about = rows.filter((row) => {
     if (row.event === "quorum.master_changed") return row.new === node || row.old === node;
@@ -35,11 +35,11 @@ function aboutNode(rows: readonly JournalRow[], severities: Severities, node: nu
     if (row.node === node) return peer === null || roleAfter(row) !== null;
     return peer === node;
   });
-  const told = headlineOf(incidents(about, severities).at(-1) ?? [], severities);
-  return told ?? about.findLast(({ weight }) => weight !== "detail") ?? null;
+  const headline = headlineOf(incidents(about, severities).at(-1) ?? [], severities);
+  return headline ?? about.findLast(({ weight }) => weight !== "detail") ?? null;
 }
 
-/** Who became master of that term here; else what is said of it most loudly. */
+/** Returns the row in which a master won the term, or else the most severe row about the term. */
 function aboutTerm(rows: readonly JournalRow[], severities: Severities, term: number): JournalRow | null {
   const of = rows.filter((row) => row.facts["term"] === term);
   const won = of.find(
@@ -49,7 +49,7 @@ function aboutTerm(rows: readonly JournalRow[], severities: Severities, term: nu
   return (
     won ??
     headlineOf(of, severities) ??
-    rows.find((row) => row.term === term && (severities.get(row) ?? 0) >= TOLD_FROM) ??
+    rows.find((row) => row.term === term && (severities.get(row) ?? 0) >= REPORTED_FROM) ??
     null
   );
 }

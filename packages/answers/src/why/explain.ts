@@ -13,10 +13,10 @@ export interface Explanation {
   cause: Cause | null;
   rule: string | null;
   otherwise: string | null;
-  /** What led to it and what followed at once, oldest first; noise left out. */
+  /** The rows that led to the decision, and those that followed at once. Both are oldest first and omit noise. */
   before: JournalRow[];
   after: JournalRow[];
-  /** What has become of it since; empty when nothing has. */
+  /** What has happened since, or an empty string. */
   since: string;
 }
 
@@ -24,8 +24,8 @@ const CHAIN_BEFORE = 12;
 const CHAIN_AFTER = 10;
 const AFTER_US = 3_000_000;
 
-/** Steps of an election are details, and yet the chain is told by them. */
-const TOLD_DETAILS: readonly ReasonCode[] = [
+/** The steps of an election are only details in the journal, but the chain of events needs them. */
+const SHOWN_DETAILS: readonly ReasonCode[] = [
   "STANDING",
   "VOTED",
   "heartbeats-missing",
@@ -36,9 +36,9 @@ const TOLD_DETAILS: readonly ReasonCode[] = [
 export function explain(rows: readonly JournalRow[], headline: JournalRow): Explanation {
   const cause = causeOf(rows, headline);
   const rule = decisionRule(headline.service, headline.code);
-  const because = cause === null ? "" : `${linkTo(rows, headline, cause)} ${cause.phrase}`;
+  const because = cause === null ? "" : `${conjunctionFor(rows, headline, cause)} ${cause.phrase}`;
   const what = whatHappened(rows, headline);
-  // The decision names its cause itself.
+  // The decision's own message already states the cause.
   const isItself =
     cause !== null &&
     (cause.rows.length === 0 ||
@@ -55,8 +55,11 @@ export function explain(rows: readonly JournalRow[], headline: JournalRow): Expl
   };
 }
 
-/** Neither that a host found a master when it was back, nor that it leads again, is an effect of its fall. */
-function linkTo(rows: readonly JournalRow[], headline: JournalRow, { kind }: Cause): string {
+/**
+ * Returns the conjunction between event and cause. "Because" would be wrong for a host that finds a master after a
+ * reboot, or for a master that is re-elected after a failure.
+ */
+function conjunctionFor(rows: readonly JournalRow[], headline: JournalRow, { kind }: Cause): string {
   if (headline.code === "VM_WAITS_FOR_HOST") return ". Before that,";
   if (headline.event !== "quorum.master_changed") return " because";
   if (kind === "host-went-down") return "; before that,";
@@ -67,7 +70,7 @@ function isSameMaster(rows: readonly JournalRow[], row: JournalRow): boolean {
   return typeof row.new === "number" && masterBefore(rows, row) === row.new;
 }
 
-/** What was decided, without why. */
+/** Describes the decision without its cause. */
 function whatHappened(rows: readonly JournalRow[], row: JournalRow): string {
   const at = `At ${clock(row.wallMs)}`;
   const who = `node ${row.node}`;
@@ -121,8 +124,8 @@ function termBefore(rows: readonly JournalRow[], row: JournalRow): string {
   return typeof term === "number" ? ` of term ${term}` : "";
 }
 
-function isTold(row: JournalRow): boolean {
-  return row.weight !== "detail" || TOLD_DETAILS.includes(row.code);
+function isShown(row: JournalRow): boolean {
+  return row.weight !== "detail" || SHOWN_DETAILS.includes(row.code);
 }
 
 function chainBefore(rows: readonly JournalRow[], headline: JournalRow, cause: Cause | null): JournalRow[] {
@@ -132,14 +135,14 @@ function chainBefore(rows: readonly JournalRow[], headline: JournalRow, cause: C
     headline.monoUs - 3_000_000,
     ...[...causes].filter((row) => isSameBoot(row, headline)).map(({ monoUs }) => monoUs),
   );
-  const machines = vmsOf(headline);
-  const isItsOwn = (row: JournalRow) => vmsOf(row).some((vm) => machines.includes(vm));
-  const isNear = (row: JournalRow) => isSameBoot(row, headline) && row.monoUs >= oldest && isTold(row);
+  const vms = vmsOf(headline);
+  const isAboutSameVm = (row: JournalRow) => vmsOf(row).some((vm) => vms.includes(vm));
+  const isNear = (row: JournalRow) => isSameBoot(row, headline) && row.monoUs >= oldest && isShown(row);
   const near = withoutRepeats(
-    rows.slice(0, index).filter((row) => causes.has(row) || isNear(row) || isItsOwn(row)),
+    rows.slice(0, index).filter((row) => causes.has(row) || isNear(row) || isAboutSameVm(row)),
   );
   const newest = new Set(near.slice(-CHAIN_BEFORE));
-  // What was noticed only afterwards led to it all the same.
+  // A cause belongs in the chain even if it was recorded after the headline.
   const late = [...causes].filter((row) => rows.indexOf(row) > index);
   return [...near.filter((row) => causes.has(row) || newest.has(row)), ...late];
 }
@@ -156,7 +159,7 @@ function chainAfter(rows: readonly JournalRow[], headline: JournalRow): JournalR
   ).slice(0, CHAIN_AFTER);
 }
 
-/** The same sentence twice in a row says nothing new. */
+/** Keeps only the first row with each message. */
 function withoutRepeats(rows: readonly JournalRow[]): JournalRow[] {
   return rows.filter((row, index) => rows.findIndex(({ message }) => message === row.message) === index);
 }
@@ -164,16 +167,16 @@ function withoutRepeats(rows: readonly JournalRow[]): JournalRow[] {
 function sinceThen(rows: readonly JournalRow[], headline: JournalRow): string {
   const later = rows.slice(rows.indexOf(headline) + 1);
   const role = later.findLast((row) => roleAfter(row) !== null);
-  const words: string[] = [];
+  const sentences: string[] = [];
   if (role !== undefined) {
     const master = masterBefore([...rows, role], role);
     const of =
       roleAfter(role) === "slave" && typeof master === "number" && master !== role.node
         ? ` of node ${master}`
         : "";
-    words.push(`Node ${role.node} is ${roleAfter(role)}${of} since ${clock(role.wallMs)}.`);
+    sentences.push(`Node ${role.node} is ${roleAfter(role)}${of} since ${clock(role.wallMs)}.`);
   }
   const more = incidents(later, severitiesOf(rows)).filter((incident) => !incident.includes(headline)).length;
-  if (more > 1) words.push("Other things happened since; `quorate log` lists them.");
-  return words.join(" ");
+  if (more > 1) sentences.push("Other things happened since; `quorate log` lists them.");
+  return sentences.join(" ");
 }

@@ -1,4 +1,4 @@
-/** The form of `quorate why --json`. Only generators need it at run time. */
+/** The schema of `quorate why --json`. Only generators need it at run time. */
 import { DecisionSchema, NodeIdSchema, type ReasonCode } from "@quorate/contracts";
 import { z } from "zod";
 
@@ -24,11 +24,11 @@ const AwaySchema = z.object({
 });
 export type Away = z.infer<typeof AwaySchema>;
 
-/** What another host says of the same time. */
+/** Another host's own explanation of the same incident. */
 export type Account = z.infer<typeof AccountSchema>;
 
 export const RowSchema = DecisionSchema.extend({
-  // One of another version stands here as it is.
+  // A code from another version is passed through unchanged.
   code: DecisionSchema.shape.code as unknown as z.ZodType<ReasonCode>,
   id: z.int().describe("In the order in which the journal learnt of them."),
   weight: z.enum(["detail", "notable", "important"]),
@@ -50,5 +50,5 @@ export const WhySchema = z.object({
   since: z.string().describe("What has become of it since; empty when nothing has."),
   notes: z.array(z.string()),
 });
-/** `quorate why --json`. */
+/** The output of `quorate why --json`. */
 export type WhyJson = z.infer<typeof WhySchema>;

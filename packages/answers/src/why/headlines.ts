@@ -2,8 +2,8 @@ import { decisionRule, type NodeId, type ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { durationUs, isSameBoot, leaderAfter, roleAfter, INCIDENT_US } from "./rows.ts";
 
-/** Below this nothing is told by itself: recoveries and everyday life. */
-export const TOLD_FROM = 45;
+/** Rows below this severity, such as recoveries and routine events, never form an incident of their own. */
+export const REPORTED_FROM = 45;
 
 const BY_EVENT: Readonly<Record<string, number>> = {
   "quorum.handover_started": 90,
@@ -25,21 +25,21 @@ const BY_EVENT: Readonly<Record<string, number>> = {
   "config.store_failed": 62,
 };
 
-/** What people would call an incident: not that a node returns, or that a service was restarted once. */
+/** The severity from which an administrator would speak of an incident. A returning node is below it. */
 export const INCIDENT_FROM = 55;
 
-/** On a busy host there are many short ones: a process that ended is told before them. */
+/** A busy host has many short stalls, so they rank below a process that exited. */
 const STALLS: readonly ReasonCode[] = ["PROCESS_FROZEN", "PROCESS_STARVED"];
 const SHORT_STALL_US = 500_000;
 const SHORT_STALL_SEVERITY = 53;
 
-/** A restarted evaluator that goes on in its term says again what it was: no news. */
+/** A restarted evaluator that resumes its term announces its role again within this time, which is no real change. */
 const RESUMED_US = 2_000_000;
 
-/** How much a decision is worth telling; recoveries little, who leads most. */
+/** How important each decision is. Recoveries rank low, and changes of master rank highest. */
 export type Severities = ReadonlyMap<JournalRow, number>;
 
-/** Of all these rows, which must be in order: what a decision means depends on what this node was before it. */
+/** Rates all rows. They must be in order, because a decision's severity depends on the node's state before it. */
 export function severitiesOf(rows: readonly JournalRow[]): Severities {
   const found = new Map<JournalRow, number>();
   let boot = "";
@@ -60,24 +60,27 @@ export function severitiesOf(rows: readonly JournalRow[]): Severities {
     const goesOn = resumed !== null && isSameBoot(resumed, row) && row.monoUs - resumed.monoUs < RESUMED_US;
     const role = roleAfter(row);
     const leader = leaderAfter(row);
-    // A restarted evaluator finds whom it followed before: nobody became master.
+    // A restarted evaluator rediscovers the master that it followed before, so there was no election.
     const again = leader !== null && row.new === led?.by && row.facts["term"] === led?.term;
-    const returns = again || (served && isSuspended);
-    found.set(row, goesOn && role === "master" ? 40 : severityOf(row, returns));
+    const isCatchingUp = again || (served && isSuspended);
+    found.set(row, goesOn && role === "master" ? 40 : severityOf(row, isCatchingUp));
     if (leader !== null && typeof row.facts["term"] === "number")
       led = { by: leader, term: row.facts["term"] };
     if (row.code === "VIEW_ADOPTED_OUT" && isSuspended) foundOut.push(row);
     if (role === null) continue;
     isSuspended = role === "suspended";
-    // A host that boots after its removal finds that it is out. That is news only until it is admitted.
+    // A host that boots after its removal finds that it is outside the view. That only matters until it is readmitted.
     if (!isSuspended) for (const earlier of foundOut.splice(0)) found.set(earlier, 40);
     served ||= !isSuspended;
   }
   return found;
 }
 
-/** `returns`: this node was suspended or its evaluator away, so what it learns now is news to it alone. */
-function severityOf(row: JournalRow, returns: boolean): number {
+/**
+ * `isCatchingUp` means that this node was suspended or its evaluator was down, so it only learns what the others
+ * already know.
+ */
+function severityOf(row: JournalRow, isCatchingUp: boolean): number {
   const role = roleAfter(row);
   const ofCode = decisionRule(row.service, row.code)?.headline ?? 0;
   if (role !== null) {
@@ -86,12 +89,12 @@ function severityOf(row: JournalRow, returns: boolean): number {
     if (role === "suspended") return row.old === "master" ? 100 : 95;
     return row.old === "master" ? 100 : 40;
   }
-  // To learn of one's removal when one is back is no news.
-  if (returns && row.code === "VIEW_ADOPTED_OUT") return 40;
+  // It is unimportant that a returning node learns of its own removal.
+  if (isCatchingUp && row.code === "VIEW_ADOPTED_OUT") return 40;
   switch (row.event) {
     case "quorum.master_changed":
       if (typeof row.new !== "number" || row.new === row.node) return 44;
-      return returns ? 40 : 92;
+      return isCatchingUp ? 40 : 92;
     case "quorum.quorum_changed":
       return row.new === "no" ? 80 : 30;
     case "failover.ability_changed":
@@ -104,7 +107,7 @@ function severityOf(row: JournalRow, returns: boolean): number {
       return row.new === "failed" || row.new === "one-way" ? 52 : row.new === "left" ? 50 : 10;
     case null:
       if (STALLS.includes(row.code) && durationUs(row) < SHORT_STALL_US) return SHORT_STALL_SEVERITY;
-      // The link that is back is what the trouble ended with.
+      // A link that comes back up is the end of a problem.
       if (row.code === "CARRIER" && row.message.endsWith("up.")) return 30;
       return ofCode;
     default:
@@ -112,8 +115,8 @@ function severityOf(row: JournalRow, returns: boolean): number {
   }
 }
 
-/** What comes from outside, and of which the decisions before it cannot be the cause. */
-const FROM_OUTSIDE: readonly ReasonCode[] = [
+/** External events, which earlier decisions cannot have caused. */
+const EXTERNAL_EVENTS: readonly ReasonCode[] = [
   "process_exit",
   "TABLES_LOST",
   "CLOCK_STEPPED",
@@ -123,12 +126,18 @@ const FROM_OUTSIDE: readonly ReasonCode[] = [
   "MOVE_ORDERED",
 ];
 const ELECTION_SEVERITY = 90;
-/** Who acts on something may write it down before who noticed it does. */
+/** A reaction may be recorded up to this long before the event that triggered it. */
 const NOTICED_LATE_US = 1_000_000;
 
-/** Something else strikes after the story has had its end: another story, unless it is the same thing again. */
-function beginsAnew(incident: readonly JournalRow[], row: JournalRow, severities: Severities): boolean {
-  if (!FROM_OUTSIDE.includes(row.code)) return false;
+/**
+ * An external event after the election is over starts a new incident, unless it repeats an event of the current one.
+ */
+function startsNewIncident(
+  incident: readonly JournalRow[],
+  row: JournalRow,
+  severities: Severities,
+): boolean {
+  if (!EXTERNAL_EVENTS.includes(row.code)) return false;
   const isKnown = incident.some(
     ({ code, facts }) => code === row.code && facts["process"] === row.facts["process"],
   );
@@ -138,22 +147,25 @@ function beginsAnew(incident: readonly JournalRow[], row: JournalRow, severities
   );
 }
 
-/** What happened in one go: no quiet of five seconds in it. Oldest first. */
+/** Groups the important rows into incidents, oldest first. A gap of five seconds ends an incident. */
 export function incidents(rows: readonly JournalRow[], severities: Severities): JournalRow[][] {
   const found: JournalRow[][] = [];
   let last: JournalRow | null = null;
   for (const row of rows) {
-    if ((severities.get(row) ?? 0) < TOLD_FROM) continue;
+    if ((severities.get(row) ?? 0) < REPORTED_FROM) continue;
     const incident = found.at(-1);
     const goesOn = last !== null && isSameBoot(last, row) && row.monoUs - last.monoUs < INCIDENT_US;
-    if (incident !== undefined && goesOn && !beginsAnew(incident, row, severities)) incident.push(row);
+    if (incident !== undefined && goesOn && !startsNewIncident(incident, row, severities)) incident.push(row);
     else found.push([row]);
     last = row;
   }
   return found;
 }
 
-/** The decision of a story that matters most; of equals the last: it is what the node is in now. */
+/**
+ * Returns the headline of an incident: its most severe decision. On a tie the last one wins, because it reflects the
+ * node's current state.
+ */
 export function headlineOf(incident: readonly JournalRow[], severities: Severities): JournalRow | null {
   let best: JournalRow | null = null;
   let highest = 0;

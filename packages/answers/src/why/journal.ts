@@ -3,14 +3,14 @@ import type { JournalRow } from "@quorate/journal-file";
 
 export interface Journal {
   node: NodeId;
-  /** Oldest first, dated by the clock of the host that asks. */
+  /** The rows, oldest first, with times by the clock of the asking host. */
   rows: readonly JournalRow[];
 }
 
-export interface Telling extends Journal {
+export interface IncidentView extends Journal {
   headline: JournalRow;
-  /** Another host that became master in the same story: what followed. */
-  heir: NodeId | null;
-  /** What has become of it, where that host alone could not tell. */
+  /** Another host that became master in the same incident. */
+  newMaster: NodeId | null;
+  /** What has happened since. It is set when that takes more than this host's journal to determine. */
   since?: string;
 }

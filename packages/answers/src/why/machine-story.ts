@@ -1,14 +1,14 @@
 /**
- * What happened to a VM is spread over the journals of the host that ran it, of the master, and of the host that runs it now.
+ * Reconstructs a VM's latest incident, which is spread over the journals of its old host, the master and its new host.
  */
 import type { ReasonCode } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { nameAsTyped } from "../configuration-file.ts";
 import { clock, nodeNamed, seconds } from "./phrases.ts";
-import { vmsOf, peerOf, removalsOfUnasked, textFact } from "./rows.ts";
-import type { Journal, Telling } from "./journal.ts";
+import { vmsOf, peerOf, removalsWithoutJournal, textFact } from "./rows.ts";
+import type { Journal, IncidentView } from "./journal.ts";
 
-/** What follows from something else: a start, a place, gates that open. */
+/** Codes that are always the effect of something else, such as a placement, a start or opening gates. */
 const CONSEQUENCES: readonly ReasonCode[] = [
   "VM_PLACED",
   "VM_STARTED",
@@ -19,52 +19,54 @@ const CONSEQUENCES: readonly ReasonCode[] = [
   "VM_ORDER_REFUSED",
   "STORAGE_BACK",
 ];
-/** Of a host's storages: the VM's affair while it runs there, when it uses them. */
-const OF_STORAGES: readonly ReasonCode[] = ["STORAGE_GONE", "STORAGE_BACK"];
-/** With these a trouble is over. */
-const WELL: readonly ReasonCode[] = ["VM_REACHABLE", "VM_PAUSED", "STORAGE_BACK"];
+/** Codes about a host's storages. They concern a VM while it runs on that host and uses that storage. */
+const STORAGE_CODES: readonly ReasonCode[] = ["STORAGE_GONE", "STORAGE_BACK"];
+/** Codes that can mark the end of a problem. */
+const RECOVERY_CODES: readonly ReasonCode[] = ["VM_REACHABLE", "VM_PAUSED", "STORAGE_BACK"];
 
 const HOST_LOST: readonly ReasonCode[] = ["VM_LEASE_LAPSED", "VM_WAITS_FOR_ANSWER", "VM_OWNER_NOT_FENCED"];
 
 /** The service that acts on a removal may record that before the one that decided it. */
 const NOTICED_EARLY_MS = 1000;
 
-interface Told extends Journal {
+interface SourcedRow extends Journal {
   row: JournalRow;
 }
 
-/** The last that happened to it, told by what began it; null when no journal knows the VM. */
-export function vmIncident(journals: readonly Journal[], wanted: string): Telling | null {
+/**
+ * Returns the VM's latest incident, with its first cause as the headline. Returns null if no journal mentions the VM.
+ */
+export function vmIncident(journals: readonly Journal[], wanted: string): IncidentView | null {
   const name = nameAsTyped(
     journals.flatMap(({ rows }) => rows.flatMap(vmsOf)),
     wanted,
   );
   if (name === undefined) return null;
-  const about = aboutMachine(journals, name).filter((_, index, all) => !isRollCall(all, index));
+  const about = rowsAboutVm(journals, name).filter((_, index, all) => !isNewMasterWait(all, index));
   const notable = about.filter(({ row }) => row.weight !== "detail");
   const incident = sinceLastLoss(lastIncident(notable.length > 0 ? notable : about), journals);
   const causes = incident.filter(({ row }) => !isConsequence(row));
-  // Of a move that failed the failure is the news.
+  // If a move failed, the failure is the headline, not the move.
   const first = causes.find(({ row }) => row.code !== "VM_MOVING") ?? causes[0] ?? incident[0];
   // Of a lost host, the wait explains most: why the VM was down for so long, or why it kept its memory.
   const isHostLost = first !== undefined && HOST_LOST.includes(first.row.code);
-  const told = (isHostLost ? causes.find(({ row }) => row.code === "VM_WAITS_FOR_HOST") : first) ?? first;
-  if (told === undefined) return null;
-  const later = incident.slice(incident.indexOf(told) + 1).map(({ row }) => row);
-  const since = becameOf(name, later, told.row.wallMs);
-  return { node: told.node, rows: told.rows, headline: told.row, heir: null, since };
+  const entry = (isHostLost ? causes.find(({ row }) => row.code === "VM_WAITS_FOR_HOST") : first) ?? first;
+  if (entry === undefined) return null;
+  const later = incident.slice(incident.indexOf(entry) + 1).map(({ row }) => row);
+  const since = outcomeText(name, later, entry.row.wallMs);
+  return { node: entry.node, rows: entry.rows, headline: entry.row, newMaster: null, since };
 }
 
-/** Oldest first. */
-function aboutMachine(journals: readonly Journal[], name: string): Told[] {
+/** Returns the rows of all journals that concern the VM, oldest first. */
+function rowsAboutVm(journals: readonly Journal[], name: string): SourcedRow[] {
   const all = journals
     .flatMap(({ node, rows }) => rows.map((row) => ({ node, rows, row })))
-    .filter(({ row }) => vmsOf(row).includes(name) || OF_STORAGES.includes(row.code))
+    .filter(({ row }) => vmsOf(row).includes(name) || STORAGE_CODES.includes(row.code))
     .toSorted((left, right) => left.row.wallMs - right.row.wallMs);
   let host: number | null = null;
   let storages: string[] = [];
   return all.filter(({ node, row }) => {
-    if (OF_STORAGES.includes(row.code))
+    if (STORAGE_CODES.includes(row.code))
       return node === host && storages.includes(textFact(row, "storage") ?? "");
     if (row.code === "VM_REACHABLE") {
       host = node;
@@ -75,10 +77,10 @@ function aboutMachine(journals: readonly Journal[], name: string): Told[] {
 }
 
 /**
- * Every new master waits for a moment to hear where each VM runs. That is news only while it lasts, or when nothing else
- * explains the start that follows.
+ * Returns true for the brief wait in which every new master learns where each VM runs. That wait is only reported while
+ * it lasts, or when nothing else explains the start that follows.
  */
-function isRollCall(about: readonly Told[], index: number): boolean {
+function isNewMasterWait(about: readonly SourcedRow[], index: number): boolean {
   if (about[index]?.row.code !== "VM_WAITS_FOR_ANSWER") return false;
   const later = about
     .slice(index)
@@ -87,42 +89,48 @@ function isRollCall(about: readonly Told[], index: number): boolean {
   return later.length > 0 && later.find((code) => code !== "VM_RECOGNISED") !== "VM_PLACED";
 }
 
-/** All since the VM was last well, however long that is ago: it may wait for a power device, or for somebody. */
-function lastIncident(about: readonly Told[]): readonly Told[] {
+/**
+ * Returns all rows since the VM was last healthy. There is no time limit, because it may be waiting for a power device
+ * or an operator.
+ */
+function lastIncident(about: readonly SourcedRow[]): readonly SourcedRow[] {
   let from = about.findLastIndex(({ row }) => !isConsequence(row));
-  while (from > 0 && !isWell(about[from - 1]?.row)) from -= 1;
+  while (from > 0 && !isRecovery(about[from - 1]?.row)) from -= 1;
   return about.slice(Math.max(0, from));
 }
 
-/** The row that says that a VM was well is in its host's journal. If that is missing, the loss of that host begins the story. */
-function sinceLastLoss(incident: readonly Told[], journals: readonly Journal[]): readonly Told[] {
-  for (const removal of removalsOfUnasked(journals.map(({ rows }) => rows)).toReversed()) {
-    const isOfLoss = ({ row }: Told) =>
+/**
+ * Only a VM's own host records that it was healthy. If that journal is missing, the incident begins with the loss of
+ * that host.
+ */
+function sinceLastLoss(incident: readonly SourcedRow[], journals: readonly Journal[]): readonly SourcedRow[] {
+  for (const removal of removalsWithoutJournal(journals.map(({ rows }) => rows)).toReversed()) {
+    const isOfLoss = ({ row }: SourcedRow) =>
       peerOf(row) === peerOf(removal) &&
       row.wallMs > removal.wallMs - NOTICED_EARLY_MS &&
       !isConsequence(row);
     const from = incident.findIndex(isOfLoss);
     if (from === -1) continue;
     const before = incident[from - 1]?.row;
-    // A VM that has no host waits for every lost host too, and its story goes on.
+    // A VM without a host also waits for every lost host. In that case the earlier incident continues.
     const wasThere =
       (before !== undefined && isConsequence(before)) ||
-      incident.some((told) => isOfLoss(told) && told.row.code === "VM_WAITS_FOR_HOST");
+      incident.some((entry) => isOfLoss(entry) && entry.row.code === "VM_WAITS_FOR_HOST");
     if (wasThere) return incident.slice(from);
   }
   return incident;
 }
 
-function isWell(row: JournalRow | undefined): boolean {
-  return row !== undefined && isConsequence(row) && WELL.includes(row.code);
+function isRecovery(row: JournalRow | undefined): boolean {
+  return row !== undefined && isConsequence(row) && RECOVERY_CODES.includes(row.code);
 }
 
 function isConsequence({ code, facts }: JournalRow): boolean {
   return CONSEQUENCES.includes(code) || (code === "VM_PAUSED" && facts["held"] === false);
 }
 
-/** Where it runs now and how long that took, or what else has happened to it since. */
-function becameOf(name: string, later: readonly JournalRow[], fromMs: number): string {
+/** Describes where the VM runs now and how long that took, or else the latest thing that happened to it. */
+function outcomeText(name: string, later: readonly JournalRow[], fromMs: number): string {
   const after = (wallMs: number) => `since ${clock(wallMs)}, ${seconds(wallMs - fromMs)} later`;
   for (const row of later.toReversed()) {
     const { code, node, wallMs, message } = row;

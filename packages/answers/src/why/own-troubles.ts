@@ -4,38 +4,38 @@ import { type Cause, lower } from "./cause.ts";
 import { clock, list, seconds } from "./phrases.ts";
 import { durationUs, numberFact, roleAfter, textFact } from "./rows.ts";
 
-/** Shorter stalls explain something only when nothing better does: on a busy host there are many. */
+/** Shorter stalls only count as the cause when nothing better is found, because a busy host has many. */
 const SURE_STALL_MS = 1500;
 const LONG_STALL_MS = 500;
 
 const HIGH_PRESSURE_PERCENT = 20;
 
-/** What went wrong on this host itself, the most fundamental first. */
-export function ownTrouble(near: readonly JournalRow[], headline: JournalRow): Cause | null {
+/** Finds a cause on this host itself. The most fundamental causes are tried first. */
+export function localCause(near: readonly JournalRow[], headline: JournalRow): Cause | null {
   const link = carrier(near);
   const dead = killed(near);
-  // A cable ends no process: one that ended after the link was lost is the later trouble, and an own one.
+  // A lost link cannot end a process, so a process that ended after it is a newer, independent fault.
   const isOutdated = link !== null && (isBackBefore(near, link.rows, headline) || isLater(dead, link));
   return (
     kernelPaused(near) ??
-    stopped(near, SURE_STALL_MS) ??
+    stalled(near, SURE_STALL_MS) ??
     (isOutdated ? null : link) ??
-    besides(disk(near), dead) ??
+    combined(disk(near), dead) ??
     crashed(near) ??
     dead ??
     unhealthy(near) ??
-    stopped(near, LONG_STALL_MS) ??
-    busAway(near) ??
-    filter(near) ??
+    stalled(near, LONG_STALL_MS) ??
+    busDown(near) ??
+    interference(near) ??
     clockStep(near) ??
     operator(near, headline) ??
     link ??
-    stopped(near, 0)
+    stalled(near, 0)
   );
 }
 
-/** Two things went wrong, and neither follows from the other. */
-function besides(first: Cause | null, second: Cause | null): Cause | null {
+/** Combines two independent causes. Returns null if there is no first one. */
+function combined(first: Cause | null, second: Cause | null): Cause | null {
   if (first === null || second === null) return first;
   return {
     ...first,
@@ -50,7 +50,9 @@ function isLater(left: Cause | null, right: Cause): boolean {
   return from !== undefined && than !== undefined && from.wallMs > than.wallMs;
 }
 
-/** Whether the link was there again by then: what was lost before that explains it only when nothing else does. */
+/**
+ * Returns whether the link was back before the headline. Its loss then only counts as the cause if nothing else does.
+ */
 function isBackBefore(
   near: readonly JournalRow[],
   lost: readonly JournalRow[],
@@ -71,7 +73,7 @@ function kernelPaused(near: readonly JournalRow[]): Cause | null {
   return { kind: "kernel-paused", phrase, rows: [row] };
 }
 
-function stopped(near: readonly JournalRow[], atLeastMs: number): Cause | null {
+function stalled(near: readonly JournalRow[], atLeastMs: number): Cause | null {
   for (const [code, kind] of [
     ["PROCESS_FROZEN", "processes-frozen"],
     ["PROCESS_STARVED", "host-overloaded"],
@@ -99,9 +101,9 @@ function stopped(near: readonly JournalRow[], atLeastMs: number): Cause | null {
   return null;
 }
 
-/** What the kernel said of the host's load then, where it is worth a word; empty when nothing is. */
+/** Describes the kernel's pressure figures at that time. Empty unless one of them is high. */
 function pressureText(row: JournalRow): string {
-  const words = [
+  const parts = [
     ["cpuPressurePercent", "CPU"],
     ["memoryPressurePercent", "memory"],
     ["ioPressurePercent", "disk"],
@@ -109,7 +111,7 @@ function pressureText(row: JournalRow): string {
     const percent = numberFact(row, fact);
     return percent === null || percent < HIGH_PRESSURE_PERCENT ? [] : [`${name} ${Math.round(percent)} %`];
   });
-  return words.length === 0 ? "" : `; pressure on the host: ${words.join(", ")}`;
+  return parts.length === 0 ? "" : `; pressure on the host: ${parts.join(", ")}`;
 }
 
 export function carrier(near: readonly JournalRow[]): Cause | null {
@@ -129,7 +131,7 @@ export function carrier(near: readonly JournalRow[]): Cause | null {
   }
   const apart = near.find(({ code }) => code === "NOT_REACHED");
   if (apart !== undefined) {
-    // The hand-over, which names it too, is what is being explained.
+    // The message also mentions the handover. That part is removed, because it is the effect being explained.
     const why = apart.message.replace(/^.*hands over to node \d+: /, "");
     const phrase = `${lower(why)} (cable, switch port, VLAN or a firewall)`;
     return { kind: "not-reached", phrase, rows: [apart] };
@@ -146,41 +148,41 @@ export function disk(near: readonly JournalRow[]): Cause | null {
   return row === undefined ? null : { kind: "disk-refused", phrase: lower(row.message), rows };
 }
 
-const AILMENTS: Readonly<Record<string, string>> = {
+const HEALTH_CAUSES: Readonly<Record<string, string>> = {
   DISK_SLOW: "disk-slow",
   MEMORY_LOW: "memory-low",
   CPU_SHORT: "host-overloaded",
   SERVICE_SLOW: "service-slow",
 };
 
-/** Nothing has failed yet: the host found that it serves badly, or soon would. */
+/** Finds a case in which nothing has failed yet, but the host found that it performs badly or soon would. */
 export function unhealthy(near: readonly JournalRow[]): Cause | null {
   for (const row of near) {
-    const kind = AILMENTS[row.code];
+    const kind = HEALTH_CAUSES[row.code];
     if (kind !== undefined) return { kind, phrase: lower(row.message), rows: [row] };
   }
   return null;
 }
 
-/** A service that ended itself: a fault of ours. */
+/** Finds a service that crashed, which is a bug in Quorate. */
 export function crashed(near: readonly JournalRow[]): Cause | null {
   const rows = near.filter(({ code }) => code === "CRASHED");
   const [first] = rows;
   if (first === undefined) return null;
   const recording = textFact(first, "recording");
-  const kept = recording === null ? "" : ` (recording: ${recording})`;
-  const phrase = `${first.service} of this node ended by an error of its own at ${clock(first.wallMs)}: ${first.message}${kept}`;
+  const recordingNote = recording === null ? "" : ` (recording: ${recording})`;
+  const phrase = `${first.service} of this node ended by an error of its own at ${clock(first.wallMs)}: ${first.message}${recordingNote}`;
   return { kind: "service-crashed", phrase, rows };
 }
 
-/** Nobody was there to see the processes end. */
+/** Codes that mean the supervisor itself died, so that no process exits were recorded. */
 const SUPERVISOR_ENDS: readonly string[] = [
   "node_start_after_kill",
   "supervisor_restarted",
   "SUPERVISOR_GONE",
 ];
 
-/** Processes of ours that ended by themselves or by a signal. */
+/** Finds Quorate processes that exited or were killed by a signal. */
 export function killed(near: readonly JournalRow[]): Cause | null {
   const rows = near.filter(({ code }) => code === "process_exit");
   const [first] = rows;
@@ -196,15 +198,15 @@ export function killed(near: readonly JournalRow[]): Cause | null {
   return { kind: "process-killed", phrase, rows };
 }
 
-/** What the managed service did by itself, or what was done to it. */
+/** Finds a failure of the managed service, whether it exited or was killed. */
 export function service(near: readonly JournalRow[]): Cause | null {
   const row = near.findLast(({ code }) => code === "SERVICE_FAILED");
   return row === undefined ? null : { kind: "service-failed", phrase: lower(row.message), rows: [row] };
 }
 
-function busAway(near: readonly JournalRow[]): Cause | null {
+function busDown(near: readonly JournalRow[]): Cause | null {
   const stop = near.find(({ event }) => event === "node.node_stopped");
-  // A node that is stopped ends its message server too: that follows from the order and explains nothing.
+  // Stopping a node also stops its NATS server, so a bus outage after the stop is not a cause.
   const row = near.findLast(
     ({ code, monoUs }) => code === "BUS_AWAY" && (stop === undefined || monoUs < stop.monoUs),
   );
@@ -217,8 +219,8 @@ function busAway(near: readonly JournalRow[]): Cause | null {
       };
 }
 
-/** What others did to the kernel's state that is ours. */
-function filter(near: readonly JournalRow[]): Cause | null {
+/** Finds interference by other software or hosts with Quorate's nftables rules or addresses. */
+function interference(near: readonly JournalRow[]): Cause | null {
   const row =
     near.find(({ code, event }) => code === "TABLES_LOST" && event === null) ??
     near.find(({ code }) => code === "TABLES_LOST");
@@ -247,21 +249,21 @@ export function clockStep(near: readonly JournalRow[]): Cause | null {
 const ORDERS: readonly string[] = ["MOVE_ORDERED", "PRIO_RAISED", "DRAINED", "DRAIN_ORDERED", "signal"];
 
 export function operator(near: readonly JournalRow[], headline: JournalRow): Cause | null {
-  const heir = newMasterOf(headline);
+  const newMaster = newMasterOf(headline);
   const row = near.find((each) => {
     if (!ORDERS.includes(each.code) || each.monoUs > headline.monoUs) return false;
     const named = each.code === "MOVE_ORDERED" ? numberFact(each, "node") : null;
-    // The order of another move, which came to nothing, is not why this one leads.
-    return heir === null || named === null || named === heir;
+    // An order to hand over to a different node does not explain why this one became master.
+    return newMaster === null || named === null || named === newMaster;
   });
   if (row === undefined) return null;
-  // Who raised it stands with the configuration.
+  // The row of the configuration change says who raised the priority.
   const edit = row.code === "PRIO_RAISED" ? near.find(({ code }) => code === "operator_prio") : undefined;
   const phrase = [row, edit].flatMap((each) => (each === undefined ? [] : lower(each.message))).join(": ");
   return { kind: "operator", phrase, rows: edit === undefined ? [row] : [edit, row] };
 }
 
-/** Who leads from then on; null when the decision names nobody. */
+/** Returns the new master that the decision names, or null if it names none. */
 function newMasterOf(row: JournalRow): NodeId | null {
   if (roleAfter(row) === "master") return row.node;
   return row.event === "quorum.master_changed" && typeof row.new === "number" ? row.new : null;

@@ -6,8 +6,8 @@ import { around, isSameBoot, numberFact, peerOf, INCIDENT_US, textFact } from ".
 
 const PEER_ORDER: readonly string[] = ["failed", "left", "one-way", "suspect"];
 
-/** The old master's end, as this node saw it. */
-export function ofOldMaster(
+/** Explains how the previous mastership ended, as this node observed it. */
+export function oldMasterCause(
   rows: readonly JournalRow[],
   near: readonly JournalRow[],
   headline: JournalRow,
@@ -20,10 +20,10 @@ export function ofOldMaster(
     const phrase = `${sure} (a hand-over: that node's journal says why)`;
     return { kind: "handed-over", phrase, sure, rows: [released] };
   }
-  return before === null ? null : ofPeer(rows, near, headline, before);
+  return before === null ? null : peerCause(rows, near, headline, before);
 }
 
-export function ofPeer(
+export function peerCause(
   rows: readonly JournalRow[],
   near: readonly JournalRow[],
   headline: JournalRow,
@@ -36,7 +36,7 @@ export function ofPeer(
   const rank = (row: JournalRow) => PEER_ORDER.indexOf(String(row.new));
   const worst = about.toSorted((left, right) => rank(left) - rank(right) || right.monoUs - left.monoUs)[0];
   if (worst !== undefined) return { ...peerPhrase(near, worst, peer), rows: about };
-  // Lost longer ago, and not back since.
+  // The peer may have been lost earlier and not have come back since.
   const last = rows
     .slice(0, rows.indexOf(headline))
     .findLast((row) => isSameBoot(row, headline) && isAbout(row));
@@ -91,9 +91,9 @@ function peerPhrase(near: readonly JournalRow[], row: JournalRow, peer: NodeId):
   }
 }
 
-/** This node lost its lease: who of the others was lost, and what that says. */
-export function ofOthers(near: readonly JournalRow[], headline: JournalRow): Cause | null {
-  const gone = everybodyGone(near, headline);
+/** Explains this node's lost lease by the peers that it lost. */
+export function lostPeersCause(near: readonly JournalRow[], headline: JournalRow): Cause | null {
+  const gone = allPeersLost(near, headline);
   if (gone !== null) return gone;
   const oneWay = near.filter((row) => row.event === "membership.peer_state_changed" && row.new === "one-way");
   if (oneWay.length > 0) {
@@ -104,7 +104,7 @@ export function ofOthers(near: readonly JournalRow[], headline: JournalRow): Cau
   const became = (state: string) =>
     near.filter((row) => row.event === "membership.peer_state_changed" && row.new === state);
   const failed = became("failed");
-  // The last one that was needed may have been stopped by somebody, while another was away already.
+  // An operator may have stopped the last node that the quorum needed, while another one was already down.
   const lost = failed.length > 0 ? failed : became("left");
   const [first] = lost;
   if (first === undefined) return null;
@@ -112,8 +112,8 @@ export function ofOthers(near: readonly JournalRow[], headline: JournalRow): Cau
   return peer === null ? null : { ...peerPhrase(near, first, peer), rows: lost };
 }
 
-/** More than one peer lost at once and none left: the fault is most likely on this side. */
-export function everybodyGone(near: readonly JournalRow[], headline: JournalRow): Cause | null {
+/** Detects that all peers, at least two, were lost at once. The fault is then most likely on this host's side. */
+export function allPeersLost(near: readonly JournalRow[], headline: JournalRow): Cause | null {
   const states = new Map<NodeId, JournalRow>();
   for (const row of near) {
     const peer = peerOf(row);

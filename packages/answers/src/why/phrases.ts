@@ -1,6 +1,6 @@
-/** Words for hosts, times and lists, as people read them. Times are the host's own: `TZ` decides. */
+/** Formats hosts, times and lists for people. Times are in the host's time zone (`TZ`). */
 
-/** What a node says of itself, for readers who may sit at another one. */
+/** Replaces "this host" and "this node" with the node's id, because the reader may be on another host. */
 export function nodeNamed(sentence: string, node: number): string {
   return sentence.replace(
     /\b(t)his (?:host|node)\b/gi,
@@ -30,9 +30,9 @@ export function seconds(durationMs: number): string {
 }
 
 /** `a`, `a and b`, `a, b and c` */
-export function list(words: readonly string[]): string {
-  if (words.length < 2) return words[0] ?? "";
-  return `${words.slice(0, -1).join(", ")} and ${words.at(-1)}`;
+export function list(items: readonly string[]): string {
+  if (items.length < 2) return items[0] ?? "";
+  return `${items.slice(0, -1).join(", ")} and ${items.at(-1)}`;
 }
 
 /** How long ago, roughly: `12 s`, `5 min`, `3 h`, `2 days`. */

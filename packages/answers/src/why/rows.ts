@@ -1,7 +1,7 @@
 import { type NodeId, type Role, splitVmNames } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 
-/** Decisions closer to each other than this belong to one story, at a token of a second. */
+/** Decisions closer together than this belong to one incident. The value assumes a token of one second. */
 export const INCIDENT_US = 5_000_000;
 
 export function numberFact(row: JournalRow, name: string): number | null {
@@ -19,7 +19,7 @@ export function peerOf(row: JournalRow): NodeId | null {
   return numberFact(row, "peer") ?? numberFact(row, "node");
 }
 
-/** The machines that a decision is about. */
+/** The VMs that a decision is about. */
 export function vmsOf(row: JournalRow): string[] {
   const one = textFact(row, "vm");
   const many = textFact(row, "vms");
@@ -31,7 +31,7 @@ export function roleAfter(row: JournalRow): Role | null {
   return row.new === "master" || row.new === "slave" || row.new === "suspended" ? row.new : null;
 }
 
-/** For how long something had been going on when it was noticed: its cause is that much older. */
+/** Returns how long a stall or silence had lasted when it was recorded. Its cause is that much older than the row. */
 export function durationUs(row: JournalRow): number {
   const ms = numberFact(row, "lateMs") ?? numberFact(row, "pauseMs") ?? numberFact(row, "silentMs") ?? 0;
   return ms * 1000;
@@ -42,7 +42,10 @@ export function isSameBoot(left: JournalRow, right: JournalRow): boolean {
   return left.bootId === right.bootId;
 }
 
-/** From `beforeUs` before the row until `afterUs` after it, by the time at which the thing itself began. */
+/**
+ * Returns the rows from `beforeUs` before `row` to `afterUs` after it, within the same boot. An earlier row's window is
+ * widened by its duration.
+ */
 export function around(
   rows: readonly JournalRow[],
   row: JournalRow,
@@ -57,10 +60,13 @@ export function around(
   });
 }
 
-/** Nothing was served in this boot before that row, and it is about whom to follow: it belongs to the start. */
+/**
+ * Returns true for a change of role or master that is part of startup, because the node has not yet been a member in
+ * this boot.
+ */
 export function isFirstOfBoot(rows: readonly JournalRow[], row: JournalRow): boolean {
   if (row.event !== "quorum.master_changed" && row.event !== "quorum.role_changed") return false;
-  // These rows may begin in the middle of a boot: what was before stands in what came after it.
+  // The rows may begin in the middle of a boot, so the earlier state is read from a row's `old` value.
   const hasServed = ({ old }: JournalRow) => old === "slave" || old === "master" || typeof old === "number";
   if (hasServed(row)) return false;
   return !rows
@@ -81,12 +87,12 @@ export function removalsIn(journals: readonly (readonly JournalRow[])[]): Journa
 }
 
 /** The removals of hosts whose own journal is missing. Nobody else has recorded whether a VM ran there before. */
-export function removalsOfUnasked(journals: readonly (readonly JournalRow[])[]): JournalRow[] {
+export function removalsWithoutJournal(journals: readonly (readonly JournalRow[])[]): JournalRow[] {
   const asked = new Set(journals.map((rows) => rows[0]?.node ?? null));
   return removalsIn(journals).filter((row) => !asked.has(peerOf(row)));
 }
 
-/** Whom this node took for master before that row; itself included. */
+/** Returns the node that this node last regarded as master before the row, which may be itself. */
 export function masterBefore(rows: readonly JournalRow[], row: JournalRow): NodeId | null {
   const index = rows.indexOf(row);
   for (let at = index - 1; at >= 0; at--) {
@@ -98,7 +104,7 @@ export function masterBefore(rows: readonly JournalRow[], row: JournalRow): Node
   return null;
 }
 
-/** Whom this node has taken for master last, as this row tells; null when it tells nothing of that. */
+/** Returns the most recent master that the row mentions, or null if it mentions none. */
 export function leaderAfter(row: JournalRow): NodeId | null {
   if (row.event === "quorum.master_changed") {
     if (typeof row.new === "number") return row.new;

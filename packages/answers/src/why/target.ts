@@ -10,9 +10,9 @@ export type WhyTarget =
   | { kind: "vm"; vm: string };
 
 /**
- * What `why` is asked about: nothing (the last thing of importance), `node:4` or a node's id, name or address,
- * `term:7`, a time, or `vm:web` or a machine's name. A bare number is the node of that id when the node list has one, else
- * a term; a name that no node has is a machine's.
+ * Parses the argument of `why`: none (the latest incident), `node:4` or a node's id, name or address, `term:7`, a time,
+ * or `vm:web` or a VM's name. A bare number is a node id if the node list has it, and otherwise a term. A name that no
+ * node has is taken for a VM.
  */
 export function parseTarget(
   text: string | undefined,
@@ -62,7 +62,7 @@ function wholeNumber(text: string, what: string): number {
   );
 }
 
-/** How the question is put in messages. */
+/** Describes the target for use in messages. */
 export function targetText(target: WhyTarget): string {
   switch (target.kind) {
     case "last":

@@ -1,13 +1,13 @@
 /**
- * Each host has a journal of its own, and what happened to one may have gone unnoticed by all others. Here is found out whose
- * journal tells a story best.
+ * Selects the journal that best explains an incident. Each host has its own journal, and what happened to one host may
+ * have gone unnoticed by all others.
  */
 import type { NodeId } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
 import { choose } from "./choose.ts";
-import { headlineOf, INCIDENT_FROM, severitiesOf, incidents, TOLD_FROM } from "./headlines.ts";
+import { headlineOf, INCIDENT_FROM, severitiesOf, incidents, REPORTED_FROM } from "./headlines.ts";
 import { vmIncident } from "./machine-story.ts";
-import type { Journal, Telling } from "./journal.ts";
+import type { Journal, IncidentView } from "./journal.ts";
 import { isFirstOfBoot, roleAfter, INCIDENT_US } from "./rows.ts";
 import type { WhyTarget } from "./target.ts";
 
@@ -17,37 +17,45 @@ interface View extends Journal {
 }
 
 const INCIDENT_MS = INCIDENT_US / 1000;
-/** From here on it is about who leads or takes part, which all hosts notice. What is less is the affair of one host. */
+/**
+ * From this severity on, an incident concerns mastership or membership, which all hosts notice. Below it, it is local
+ * to one host.
+ */
 const SHARED_FROM = 70;
 
-/** The newest, or the nearest to the time asked for, of what these journals have of it. */
-export function chooseTelling(own: Journal, others: readonly Journal[], target: WhyTarget): Telling | null {
+/** Selects the incident that matches the target: the newest one, or the nearest to the requested time. */
+export function chooseTelling(
+  own: Journal,
+  others: readonly Journal[],
+  target: WhyTarget,
+): IncidentView | null {
   if (target.kind === "vm") return vmIncident([own, ...others], target.vm);
-  if (target.kind === "last") return tellings(own, others, TOLD_FROM).at(-1) ?? null;
+  if (target.kind === "last") return tellings(own, others, REPORTED_FROM).at(-1) ?? null;
   const found = [own, ...others].flatMap((journal) => {
     const headline = choose(journal.rows, target);
     if (headline === null) return [];
-    // That a host is back tells those more who have missed it.
+    // A host's own record of its return explains less than the journals of the hosts that lost it.
     if (journal !== own && target.kind === "node" && isFirstOfBoot(journal.rows, headline)) return [];
     return [{ ...journal, headline, severity: severitiesOf(journal.rows).get(headline) ?? 0 }];
   });
-  const worthTelling = found.filter(({ severity }) => severity >= TOLD_FROM);
-  const views = worthTelling.length > 0 ? worthTelling : found;
+  const important = found.filter(({ severity }) => severity >= REPORTED_FROM);
+  const views = important.length > 0 ? important : found;
   const distance = ({ headline }: View) => {
     if (target.kind === "time") return Math.abs(headline.wallMs - target.atMs);
-    // A term begins once; who comes back later learns of it anew.
+    // The earliest row about a term is preferred, because a node that returns later records the same term again.
     return target.kind === "term" ? headline.wallMs : -headline.wallMs;
   };
   const [next] = views.toSorted((left, right) => distance(left) - distance(right));
   if (next === undefined) return null;
-  return tellingOf(views.filter((view) => view === next || isSameIncident(view, next)));
+  return bestView(views.filter((view) => view === next || isSameIncident(view, next)));
 }
 
 /**
- * All that happened, oldest first. Of this host's journal what matters at least so much; of others only what people would call an
- * incident, and not that they are back: who has missed them says more, and they are asked for their side of that.
+ * Returns all incidents, oldest first. This host's journal contributes those with a severity of at least `least`. Other
+ * journals contribute only serious incidents, and not their own startup: the hosts that lost them explain that better,
+ * and their account is added separately.
  */
-export function tellings(own: Journal, others: readonly Journal[], least: number): Telling[] {
+export function tellings(own: Journal, others: readonly Journal[], least: number): IncidentView[] {
   const views = [
     ...viewsIn(own).filter(({ severity }) => severity >= least),
     ...others
@@ -61,7 +69,7 @@ export function tellings(own: Journal, others: readonly Journal[], least: number
     if (last !== undefined && isSame === true) last.push(view);
     else groups.push([view]);
   }
-  return groups.flatMap((group) => tellingOf(group.toSorted(byNearness(own.node))) ?? []);
+  return groups.flatMap((group) => bestView(group.toSorted(byNearness(own.node))) ?? []);
 }
 
 function isSameIncident(left: View, right: View): boolean {
@@ -81,10 +89,12 @@ function byNearness(own: NodeId): (left: View, right: View) => number {
   return (left, right) => Number(right.node === own) - Number(left.node === own);
 }
 
-/** Of several hosts' views of the same the one that matters most; of equals the first. */
-function tellingOf(views: readonly View[]): Telling | null {
-  const [teller] = views.toSorted((left, right) => right.severity - left.severity);
-  if (teller === undefined) return null;
-  const heir = views.find(({ node, headline }) => node !== teller.node && roleAfter(headline) === "master");
-  return { node: teller.node, rows: teller.rows, headline: teller.headline, heir: heir?.node ?? null };
+/** Picks the most severe of several hosts' views of one incident. On a tie the first one wins. */
+function bestView(views: readonly View[]): IncidentView | null {
+  const [best] = views.toSorted((left, right) => right.severity - left.severity);
+  if (best === undefined) return null;
+  const newMaster = views.find(
+    ({ node, headline }) => node !== best.node && roleAfter(headline) === "master",
+  );
+  return { node: best.node, rows: best.rows, headline: best.headline, newMaster: newMaster?.node ?? null };
 }
