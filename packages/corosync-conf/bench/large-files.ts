@@ -1,10 +1,10 @@
-// Prints what reading a configuration costs as it grows: node packages/corosync-conf/bench/large-files.ts
+// Prints how parsing time grows with the size of a configuration: node packages/corosync-conf/bench/large-files.ts
 import { readClusterConfig } from "../src/index.ts";
 
 const NODES = [1, 2, 3].map((id) => ` node {\n  nodeid: ${id}\n  ring0_addr: 10.0.0.${id}\n }\n`).join("");
 const HEAD = `totem {\n version: 2\n cluster_name: bench\n}\nnodelist {\n${NODES}}\n`;
 
-/** Pairs of machines, each with one in common with the next. */
+/** Generates groups of two VMs, each of which shares one VM with the next. */
 function withGroups(count: number): string {
   const groups = Array.from({ length: count }, (_, index) => {
     const placement = index % 2 === 0 ? "together" : "apart";

@@ -1,15 +1,15 @@
 export type TypedValue = number | boolean | string;
 
 /** What is wrong, and what to do about it. */
-export interface Complaint {
+export interface ValueProblem {
   readonly what: string;
   readonly remedy: string;
 }
 
 export type CheckedValue =
-  /** `doubt`: it can be read, and is likely not what was meant. */
-  | { readonly ok: true; readonly value: TypedValue; readonly doubt?: Complaint }
-  | ({ readonly ok: false } & Complaint);
+  /** `warning` is set when the value is valid but probably not what the author meant. */
+  | { readonly ok: true; readonly value: TypedValue; readonly warning?: ValueProblem }
+  | ({ readonly ok: false } & ValueProblem);
 
 const INVISIBLE = /(?! )[\p{Zs}\p{Cf}]/gu;
 
@@ -17,12 +17,12 @@ export function refused(what: string, remedy: string): CheckedValue {
   return { ok: false, what, remedy };
 }
 
-/** The same in quotes, where it has none of its own. */
+/** Like `clipped`, but adds quotes unless the text already has them. */
 export function quoted(text: string): string {
   return /^["“„]/.test(text) ? clipped(text) : `"${clipped(text)}"`;
 }
 
-/** For a message: short, and with a name for what the eye takes for nothing or for a blank. */
+/** Shortens text for a message, and shows invisible characters and unusual spaces as code points. */
 export function clipped(text: string): string {
   const visible = text.replace(INVISIBLE, (character) => {
     const code = (character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, "0");

@@ -1,10 +1,10 @@
 /**
- * `error` refuses the file; `dangerous` lets it be read, but a node must not start with it; `warning` wants a
- * look; `note` says what we do with something that is kept.
+ * An `error` makes the file invalid. With `dangerous` the file can be read, but a node must not start with it. A
+ * `warning` needs attention. A `note` explains how an accepted entry is treated.
  */
 export type Severity = "error" | "dangerous" | "warning" | "note";
 
-/** One finding, at a place. Lines and columns count from 1; a tab is one column. */
+/** One finding and its position. Lines and columns count from 1, and a tab is one column. */
 export interface Diagnostic {
   readonly severity: Severity;
   readonly file: string;
@@ -14,20 +14,20 @@ export interface Diagnostic {
   readonly remedy: string;
 }
 
-/** `file:line:column: what; what to do`. Whatever isn't an error says so before the `what`. */
+/** Formats `file:line:column: what; remedy`. Any severity other than error is printed before `what`. */
 export function formatDiagnostic(diagnostic: Diagnostic): string {
   const { severity, file, line, column, what, remedy } = diagnostic;
   const label = severity === "error" ? "" : `${severity}: `;
   return `${file}:${line}:${column}: ${label}${what}; ${remedy}`;
 }
 
-/** A place in a file. */
-export interface Place {
+/** A position in a file. */
+export interface Position {
   readonly line: number;
   readonly column: number;
 }
 
-/** In reading order; findings at one place keep the order in which they were made. */
-export function sortedByPlace<T extends Place>(findings: readonly T[]): T[] {
+/** Sorts findings into reading order. Findings at the same position keep their order. */
+export function sortedByPosition<T extends Position>(findings: readonly T[]): T[] {
   return [...findings].sort((a, b) => a.line - b.line || a.column - b.column);
 }

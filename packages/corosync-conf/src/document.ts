@@ -1,8 +1,8 @@
-import type { Diagnostic, Place } from "./diagnostic.ts";
+import type { Diagnostic, Position } from "./diagnostic.ts";
 
 /**
- * A parsed file: its text, and an index of what stands where in it. The text is the truth; an edit splices
- * the text and indexes it anew, so whatever an edit doesn't touch stays byte for byte.
+ * A parsed file: its text, and an index of the sections and keys in it. The text is authoritative. An edit splices the
+ * text and parses it again, so everything else is preserved byte for byte.
  */
 export interface ConfDocument {
   readonly fileName: string;
@@ -10,25 +10,25 @@ export interface ConfDocument {
   readonly root: ConfSection;
 }
 
-export interface ConfSection extends Place {
+export interface ConfSection extends Position {
   readonly kind: "section";
   /** Empty for the root. */
   readonly name: string;
-  /** Keys and sections in the order of the file; comments and blank lines live in the text alone. */
+  /** Keys and sections in file order. Comments and blank lines exist only in the text. */
   readonly entries: readonly ConfEntry[];
-  /** Offsets into the text: the opening line, the inside, the closing line. */
+  /** Offsets into the text: `start` and `end` enclose the whole section, `insideStart` and `insideEnd` its body. */
   readonly start: number;
   readonly insideStart: number;
   readonly insideEnd: number;
   readonly end: number;
 }
 
-export interface ConfKeyValue extends Place {
+export interface ConfKeyValue extends Position {
   readonly kind: "key";
   readonly key: string;
   readonly value: string;
   readonly valueColumn: number;
-  /** Offsets into the text: the whole line with its ending, the end of the key, the value. */
+  /** Offsets into the text: `start` and `end` enclose the whole line, including its line ending. */
   readonly start: number;
   readonly keyEnd: number;
   readonly valueStart: number;
@@ -42,19 +42,19 @@ export type ParseResult =
   | { readonly ok: true; readonly document: ConfDocument; readonly warnings: readonly Diagnostic[] }
   | { readonly ok: false; readonly diagnostics: readonly Diagnostic[] };
 
-/** The sections of that name directly inside, in the order of the file. */
+/** Returns the direct subsections with that name, in file order. */
 export function sectionsNamed(section: ConfSection, name: string): ConfSection[] {
   return section.entries.filter(
     (entry): entry is ConfSection => entry.kind === "section" && entry.name === name,
   );
 }
 
-/** The keys directly inside, in the order of the file. */
+/** Returns the section's own keys, in file order. */
 export function keysOf(section: ConfSection): ConfKeyValue[] {
   return section.entries.filter((entry): entry is ConfKeyValue => entry.kind === "key");
 }
 
-/** The last key of that name directly inside: corosync lets the last one win. */
+/** Returns the section's last key with that name, which is the one that corosync uses. */
 export function lastKey(section: ConfSection, key: string): ConfKeyValue | undefined {
   return keysOf(section).findLast((entry) => entry.key === key);
 }

@@ -1,14 +1,14 @@
 import { type CheckedValue, clipped, quoted, refused } from "./checked-value.ts";
 
 /**
- * Every duration of the file is a whole number of milliseconds, without a unit: corosync reads its own so, and a node
- * of an earlier version would refuse the whole document for one that has a unit.
+ * Every duration in the file is a whole number of milliseconds without a unit. corosync reads its own durations that
+ * way, and a node of an earlier version would reject the whole file because of one unit.
  */
 export interface DurationType {
   readonly kind: "duration";
   readonly minimum: number;
   readonly maximum: number;
-  /** What is shorter makes no sense in milliseconds: whoever writes it means seconds, as most programs do. */
+  /** A value below this makes no sense in milliseconds, so its author probably meant seconds. */
   readonly secondsBelow: number;
 }
 
@@ -31,7 +31,7 @@ const UNITS_MS: ReadonlyMap<string, number> = new Map([
 const SPAN = /^(?:\d{1,9}(?:\.\d{1,3})?\s*[a-z]{1,12}[\s,]*)+$/i;
 const PART = /(\d+(?:\.\d+)?)\s*([a-z]+)/gi;
 
-/** `10s`, `10 sec`, `1.5 h`, `1h30m`: numbers with their units, as milliseconds; null for anything else. */
+/** Converts text such as `10s`, `10 sec`, `1.5 h` or `1h30m` to milliseconds. Returns null for anything else. */
 export function spanMs(text: string): number | null {
   if (!SPAN.test(text)) return null;
   let sumMs = 0;
@@ -58,7 +58,7 @@ export function checkDuration(type: DurationType, key: string, text: string): Ch
     return refused(what, canBeSeconds ? asSeconds : expected);
   }
   if (value >= type.secondsBelow || !canBeSeconds) return { ok: true, value };
-  return { ok: true, value, doubt: { what: `"${key}" is ${value} milliseconds`, remedy: asSeconds } };
+  return { ok: true, value, warning: { what: `"${key}" is ${value} milliseconds`, remedy: asSeconds } };
 }
 
 export function durationExpectation({ minimum, maximum }: Omit<DurationType, "kind">): string {

@@ -3,7 +3,7 @@ import type { ConfDocument } from "./document.ts";
 import { lastKey, sectionsNamed } from "./document.ts";
 import { insertSection, sectionRemoval, spliced } from "./edit.ts";
 
-/** Adds a token of the console; everything else stays byte for byte. */
+/** Adds a console access token. The rest of the file is unchanged. */
 export function addConsoleToken(document: ConfDocument, token: ConsoleToken): ConfDocument {
   const section = sectionsNamed(document.root, "console").at(-1);
   const names = section === undefined ? ["console", "token"] : ["token"];
@@ -15,7 +15,10 @@ export function addConsoleToken(document: ConfDocument, token: ConsoleToken): Co
   return spliced(document, [insertSection(document, section ?? document.root, names, keys)]);
 }
 
-/** Takes out every token of that name, and a section that had nothing else; null when there is none. */
+/**
+ * Removes every token with that name, and its section if nothing else is left in it. Returns null if there is no such
+ * token.
+ */
 export function removeConsoleToken(document: ConfDocument, name: string): ConfDocument | null {
   const removals = sectionsNamed(document.root, "console").flatMap((section) => {
     const tokens = sectionsNamed(section, "token").filter((each) => lastKey(each, "name")?.value === name);

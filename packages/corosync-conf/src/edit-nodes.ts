@@ -6,15 +6,15 @@ import { linksOf, nodeSections } from "./members.ts";
 
 export interface NewNode {
   readonly id: number;
-  /** By ring. */
+  /** One address per ring. */
   readonly addresses: readonly string[];
   readonly name: string | null;
   readonly prio: number;
-  /** Null: it has none of its own. */
+  /** The node's own host key, or null if it has none. */
   readonly key: string | null;
 }
 
-/** Adds a node to the node list, in the manner of the file; everything else stays byte for byte. */
+/** Adds a node to the node list, in the file's own layout. The rest of the file is unchanged. */
 export function addNode(document: ConfDocument, node: NewNode): ConfDocument {
   const listed = withNodelist(document);
   const nodelist = sectionsNamed(listed.root, "nodelist").at(-1) ?? listed.root;
@@ -29,7 +29,7 @@ export function addNode(document: ConfDocument, node: NewNode): ConfDocument {
   return spliced(listed, [insertSection(listed, nodelist, ["node"], keys)]);
 }
 
-/** Takes a node out of the node list, and its power device with it. Throws QuorateError NODE_UNKNOWN. */
+/** Removes a node from the node list, together with its power device. Throws QuorateError NODE_UNKNOWN. */
 export function removeNode(document: ConfDocument, nodeId: number): ConfDocument {
   const listed = withNodelist(document);
   const section = nodeSections(listed.root).find((each) => numberIn(each, "nodeid") === nodeId);
@@ -50,7 +50,7 @@ export function setNodeVotes(document: ConfDocument, nodeId: number, votes: numb
   return setValue(listed, [...stepsTo(listed, nodeId), "quorum_votes"], String(votes));
 }
 
-/** `quorum.expected_votes` where the file has it, made from what it says; else the document as it is. */
+/** Applies `change` to `quorum.expected_votes`. A file without that key is returned unchanged. */
 export function changeExpectedVotes(
   document: ConfDocument,
   change: (expected: number) => number,

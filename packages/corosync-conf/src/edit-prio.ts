@@ -14,8 +14,8 @@ interface Ranked {
 }
 
 /**
- * Sets a node's `prio`. In a file of corosync 1's style, with members and no nodelist, a nodelist is added.
- * Throws QuorateError NODE_UNKNOWN, or CONFIG_INVALID for what can't be a prio.
+ * Sets a node's `prio`. A corosync 1 file, which has members and no nodelist, gets a nodelist first. Throws
+ * QuorateError NODE_UNKNOWN, or CONFIG_INVALID for an invalid priority.
  */
 export function setNodePrio(document: ConfDocument, nodeId: number, prio: number): ConfDocument {
   if (!Number.isSafeInteger(prio) || prio < 0 || prio > PRIO_MAXIMUM) {
@@ -40,7 +40,7 @@ export function setMaintenanceUntil(
   return setOrRemove(document, nodeId, "maintenance_until", until);
 }
 
-/** Sets by which keys a node is known, or removes them with null. Throws QuorateError NODE_UNKNOWN. */
+/** Sets a node's host keys, or removes them with null. Throws QuorateError NODE_UNKNOWN. */
 export function setHostKeys(
   document: ConfDocument,
   nodeId: number,
@@ -50,8 +50,8 @@ export function setHostKeys(
 }
 
 /**
- * The same with the keys by which these nodes are known: a file that somebody has written changes none. Of a node that is
- * not among them it counts what the file says.
+ * Overwrites the host keys in the file with those of `nodes`, so that a hand-edited file cannot change them. Nodes that
+ * are not in `nodes` keep the keys in the file.
  */
 export function withHostKeysOf(document: ConfDocument, nodes: readonly NodeConfig[]): ConfDocument {
   const listed = nodeSections(document.root).map((section) => numberIn(section, "nodeid"));
@@ -78,10 +78,10 @@ function setOrRemove(
 }
 
 /**
- * Sticky mastership: the node swaps its `prio` with the highest. Afterwards it ranks first by (prio, then
- * lowest id). Where equal prios make swapping not enough it gets one more than they have. A document in which
- * it ranks first already is returned as it is.
- * Throws QuorateError NODE_UNKNOWN, or CONFIG_INVALID for a node of `prio: 0`, which never leads.
+ * Makes mastership sticky: the node swaps its `prio` with the highest one, and then ranks first (by prio, then lowest
+ * id). If a tie would still outrank it, it gets one more than the tied nodes. If it already ranks first, nothing
+ * changes.
+ * Throws QuorateError NODE_UNKNOWN, or CONFIG_INVALID for a node with `prio: 0`, which never becomes master.
  */
 export function swapPrioWithHighest(document: ConfDocument, nodeId: number): ConfDocument {
   const nodes = rankedNodes(document);
@@ -99,7 +99,7 @@ export function swapPrioWithHighest(document: ConfDocument, nodeId: number): Con
   return edited;
 }
 
-/** The prios that change. */
+/** Returns the priorities that must change. */
 function swapped(nodes: readonly Ranked[], own: Ranked): Ranked[] {
   const [highest = own] = nodes.toSorted((a, b) => b.prio - a.prio || a.id - b.id);
   if (highest.id === own.id) return [];
@@ -114,7 +114,7 @@ function swapped(nodes: readonly Ranked[], own: Ranked): Ranked[] {
   return [...changes, ...lowered, { id: own.id, prio: highest.prio }];
 }
 
-/** Every node that can be told, with the `prio` that counts for it. */
+/** Returns every node in the file with its effective `prio`. */
 function rankedNodes(document: ConfDocument): Ranked[] {
   const defaultPrio = Number(referenceFor("nodelist.node", "prio")?.default);
   const sections = nodeSections(document.root);
@@ -138,7 +138,7 @@ export function numberIn(section: ConfSection, key: string): number {
   );
 }
 
-/** The way to the node's section: a nodeid may be written with leading zeros, so the number decides. */
+/** Returns the path to the node's section. Ids are compared as numbers, because a nodeid may have leading zeros. */
 export function stepsTo(document: ConfDocument, nodeId: number): PathStep[] {
   const sections = nodeSections(document.root);
   const index = sections.findIndex((section) => numberIn(section, "nodeid") === nodeId);
@@ -146,7 +146,7 @@ export function stepsTo(document: ConfDocument, nodeId: number): PathStep[] {
   return ["nodelist", { section: "node", index }];
 }
 
-/** The document itself, or where it has members and no nodelist, with a nodelist that says the same. */
+/** Adds an equivalent nodelist to a file that only has corosync 1 members. Any other file is returned unchanged. */
 export function withNodelist(document: ConfDocument): ConfDocument {
   if (nodeSections(document.root).length > 0) return document;
   const members = membersOf(document.root);

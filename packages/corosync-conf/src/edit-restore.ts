@@ -1,31 +1,42 @@
-/** Brings back what a saved configuration has and the running one lacks. Nothing that runs is replaced or removed. */
+/**
+ * Restores the settings that a saved configuration has and the running one lacks. No running setting is replaced or
+ * removed.
+ */
 import { splitVmNames } from "@quorate/contracts";
 import { type ConfDocument, type ConfSection, keysOf, lastKey, sectionsNamed } from "./document.ts";
 import { insertSection, setValue, spliced } from "./edit.ts";
 
-/** Their keys are restored one by one. */
+/** The keys of these sections are restored one by one. */
 const BY_KEY = new Set(["machines", "fencing", "console"]);
-/** Each describes one thing, so it is restored only if the running configuration has no such section. */
+/**
+ * Each of these sections describes one thing, so it is only restored if the running configuration has no such section.
+ */
 const WHOLE = new Set(["cluster_ip", "managed_service", "ihttpd", "paths"]);
-/** Who the hosts are and how they vote belongs to the running cluster. A token that was removed must stay removed. */
+/**
+ * These are never restored. The hosts and their votes belong to the running cluster, and a revoked token must stay
+ * revoked.
+ */
 const NEVER = new Set(["nodelist", "quorum", "witness", "totem", "bus", "automation", "console.token"]);
 
 export interface RestoredSettings {
   readonly document: ConfDocument;
-  /** Paths of keys and sections, such as `machines.group`. */
+  /** The paths of the restored keys and sections, such as `machines.group`. */
   readonly added: readonly string[];
-  /** Those that differ in the saved configuration, and stay as they are. */
+  /** The paths that differ in the saved configuration but were left unchanged. */
   readonly kept: readonly string[];
 }
 
-/** `isSameHosts` false: only `machines` is restored, because addresses, services and power devices belong to hosts. */
+/**
+ * If `isSameHosts` is false, only `machines` is restored, because addresses, services and power devices are specific to
+ * hosts.
+ */
 export function withMissingSettings(
   running: ConfDocument,
   saved: ConfDocument,
   isSameHosts: boolean,
 ): RestoredSettings {
   let document = running;
-  const [added, kept] = [new Set<string>(), new Set<string>()];
+  const [added, unchanged] = [new Set<string>(), new Set<string>()];
   const add = (path: readonly [string] | readonly [string, string], section: ConfSection) => {
     const parent = path.length === 1 ? undefined : sectionsNamed(document.root, path[0]).at(-1);
     const names = parent === undefined ? path : path.slice(1);
@@ -37,30 +48,30 @@ export function withMissingSettings(
     if (NEVER.has(name)) continue;
     const present = sectionsNamed(running.root, name);
     if (present.some((each) => contentOf(each) === contentOf(section))) continue;
-    if (!isSameHosts && name !== "machines") kept.add(name);
+    if (!isSameHosts && name !== "machines") unchanged.add(name);
     else if (WHOLE.has(name) && present.length === 0) add([name], section);
-    else if (!BY_KEY.has(name)) kept.add(name);
+    else if (!BY_KEY.has(name)) unchanged.add(name);
     else {
-      // Even an empty one switches the management of VMs on.
+      // Even an empty `machines` section turns VM management on.
       if (name === "machines" && sectionsNamed(document.root, name).length === 0) add([name], section);
       for (const [key, value] of pairsOf(section)) {
         const now = present.flatMap((each) => lastKey(each, key) ?? []).at(-1);
         if (now === undefined) document = setValue(document, [name, key], value);
-        if (now?.value !== value) (now === undefined ? added : kept).add(`${name}.${key}`);
+        if (now?.value !== value) (now === undefined ? added : unchanged).add(`${name}.${key}`);
       }
       for (const inner of subsectionsOf(section)) {
         const path = `${name}.${inner.name}`;
         const others = present.flatMap((each) => sectionsNamed(each, inner.name));
         if (NEVER.has(path) || others.some((other) => contentOf(other) === contentOf(inner))) continue;
-        if (others.some((other) => isAboutSame(path, other, inner))) kept.add(path);
+        if (others.some((other) => isAboutSame(path, other, inner))) unchanged.add(path);
         else add([name, inner.name], inner);
       }
     }
   }
-  return { document, added: [...added], kept: [...kept] };
+  return { document, added: [...added], kept: [...unchanged] };
 }
 
-/** Whether the running section is a later form of the saved one. */
+/** Returns whether the running section is an edited version of the saved one. */
 function isAboutSame(path: string, running: ConfSection, saved: ConfSection): boolean {
   const valueOf = (section: ConfSection, key: string) => lastKey(section, key)?.value ?? "";
   if (path === "fencing.watchdog") return true;
@@ -81,7 +92,7 @@ function pairsOf(section: ConfSection): [string, string][] {
   return keysOf(section).map(({ key, value }) => [key, value]);
 }
 
-/** Without comments, layout and order. */
+/** Returns a canonical form of the section that ignores comments, layout and order. */
 function contentOf(section: ConfSection): string {
   const inner = subsectionsOf(section).map((each) => `${each.name}{${contentOf(each)}}`);
   return [...pairsOf(section).map((pair) => pair.join(":")), ...inner].sort().join("\n");

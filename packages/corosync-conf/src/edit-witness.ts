@@ -3,7 +3,7 @@ import type { ConfDocument } from "./document.ts";
 import { sectionsNamed } from "./document.ts";
 import { insertSection, sectionRemoval, spliced } from "./edit.ts";
 
-/** Writes the witness down in the place of any before; null takes it out. Everything else stays byte for byte. */
+/** Replaces the `witness` section, or removes it with null. The rest of the file is unchanged. */
 export function setWitness(document: ConfDocument, witness: WitnessConfig | null): ConfDocument {
   const before = sectionsNamed(document.root, "witness").map((section) => sectionRemoval(document, section));
   const cleared = spliced(document, before);
@@ -22,8 +22,8 @@ function keysOf({ id, address, port, key }: WitnessConfig): [string, string][] {
 }
 
 /**
- * What a witness is told of a configuration: who votes, by which key, and the token. A document like any other, so that it
- * is read like any other, without addresses that are served, services, machines or secrets.
+ * Returns the reduced configuration that is sent to a witness: the voters, their keys and the token. It is an ordinary
+ * configuration file, so the usual parser reads it, but it has no cluster addresses, services, VMs or secrets.
  */
 export function witnessText(config: ClusterConfig): string {
   const { clusterName, configVersion, tokenMs, totalVotes, nodes, witness } = config;

@@ -5,16 +5,16 @@ import { indentationUnit, lineEndingOf, newKeyLine, sectionLines } from "./layou
 import { parseDocument } from "./syntax.ts";
 import { isWritableName, isWritableValue } from "./text-scan.ts";
 
-/** One section on the way to a key: by name, by its index among those of that name, or by a key inside it. */
+/** One section in the path to a key, selected by name, by its index among those of that name, or by a key inside it. */
 export type PathStep =
   | string
   | { readonly section: string; readonly index: number }
   | { readonly section: string; readonly key: string; readonly value: string };
 
-/** The sections on the way, then the key. */
+/** The enclosing sections, followed by the key. */
 export type ConfPath = readonly [...PathStep[], string];
 
-/** A stretch of the text and what takes its place. */
+/** A range of the text and its replacement. */
 export interface Splice {
   readonly start: number;
   readonly end: number;
@@ -22,10 +22,10 @@ export interface Splice {
 }
 
 /**
- * Sets a key. Sections of one name are one, as in reading: the key is set wherever it stands. One that stands
- * nowhere is added to the last of them, and a section that is missing (and named plainly) is added too, in the
- * file's own indentation and line ending. Everything else stays byte for byte. Returns a new document.
- * Throws QuorateError CONFIG_INVALID when the value can't be written in this grammar or the path leads nowhere.
+ * Sets a key and returns a new document. As in reading, sections with the same name count as one, so every occurrence
+ * of the key is set. A missing key is added to the last of them. A missing section is added too if the path gives it by
+ * name only. Additions use the file's own indentation and line ending, and the rest of the file is unchanged.
+ * Throws QuorateError CONFIG_INVALID if the grammar cannot express the value, or the path matches no section.
  */
 export function setValue(document: ConfDocument, path: ConfPath, value: string): ConfDocument {
   checkWritable(path, value);
@@ -56,8 +56,8 @@ export function setConfigVersion(document: ConfDocument, configVersion: number):
 }
 
 /**
- * Sets `automation.disarmed_until` (ISO 8601, UTC), or removes it with null. Removing what setting has added
- * gives back the very bytes from before.
+ * Sets `automation.disarmed_until` (ISO 8601, UTC), or removes it with null. Setting and then removing it restores the
+ * original bytes.
  */
 export function setDisarmedUntil(document: ConfDocument, disarmedUntil: string | null): ConfDocument {
   if (disarmedUntil !== null) return setValue(document, ["automation", "disarmed_until"], disarmedUntil);
@@ -73,7 +73,7 @@ export function setDisarmedUntil(document: ConfDocument, disarmedUntil: string |
   return spliced(document, splices);
 }
 
-/** Applies the splices, which must not overlap, and indexes the new text. */
+/** Applies the splices, which must not overlap, and parses the new text. */
 export function spliced(document: ConfDocument, splices: readonly Splice[]): ConfDocument {
   let text = document.text;
   for (const splice of splices.toSorted((a, b) => b.start - a.start)) {
@@ -85,7 +85,7 @@ export function spliced(document: ConfDocument, splices: readonly Splice[]): Con
   return parsed.document;
 }
 
-/** The whole section goes, and with the last section of a file without a final newline the newline before it. */
+/** Removes a whole section. If it ends a file that has no final newline, the newline before it is removed too. */
 export function sectionRemoval({ text }: ConfDocument, section: ConfSection): Splice {
   const hasEnding = text[section.end - 1] === "\n";
   let start = section.start;
@@ -105,13 +105,13 @@ function newKey(document: ConfDocument, section: ConfSection, key: string, value
   return { start, end: start, text: `${missingEnding(document, start)}${line}` };
 }
 
-/** What must come before a line that is added behind a line without an ending. */
+/** Returns the line ending to insert before a new line, if the previous line has none. */
 function missingEnding({ text }: ConfDocument, offset: number): string {
   const isAtLineStart = offset === 0 || text[offset - 1] === "\n" || text.slice(0, offset) === "\uFEFF";
   return isAtLineStart ? "" : lineEndingOf(text);
 }
 
-/** The sections from the first missing one on, with the key in the innermost. */
+/** Adds the missing sections of the path, with the key in the innermost one. */
 function newSections(document: ConfDocument, steps: readonly PathStep[], key: string, value: string): Splice {
   let parent = document.root;
   let depth = 0;
@@ -132,7 +132,7 @@ function newSections(document: ConfDocument, steps: readonly PathStep[], key: st
   return insertSection(document, parent, names, [[key, value]]);
 }
 
-/** A new section (or several, each in the one before) with keys, as the last thing inside `parent`. */
+/** Appends a new section, or several nested ones, to `parent`. The keys go into the innermost. */
 export function insertSection(
   document: ConfDocument,
   parent: ConfSection,
@@ -148,12 +148,12 @@ export function insertSection(
   const lines = sectionLines(names, keys, outer, indentationUnit(document));
   const start = isRoot ? text.length : parent.insideEnd;
   const before = missingEnding(document, start);
-  // A file without a final newline stays one.
+  // A file that had no final newline does not get one.
   const after = before === "" ? ending : "";
   return { start, end: start, text: `${before}${lines.join(ending)}${after}` };
 }
 
-/** Every section that the steps lead to; sections of one plain name count as one. */
+/** Returns every section that the path matches. A step that is only a name matches all sections with that name. */
 function sectionsAt(document: ConfDocument, steps: readonly PathStep[]): ConfSection[] {
   let sections: ConfSection[] = [document.root];
   for (const step of steps) {

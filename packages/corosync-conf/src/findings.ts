@@ -1,11 +1,11 @@
 import type { NotHonoured } from "@quorate/contracts";
-import type { Diagnostic, Place, Severity } from "./diagnostic.ts";
-import { sortedByPlace } from "./diagnostic.ts";
+import type { Diagnostic, Position, Severity } from "./diagnostic.ts";
+import { sortedByPosition } from "./diagnostic.ts";
 
-/** Of each severity. More nobody reads; a file with so many has one cause. */
+/** The limit per severity. Nobody reads more, and so many findings usually have a single cause. */
 export const FINDINGS_MAX = 200;
 
-/** Collects what is found while a file's meaning is read, so that all of it is reported at once. */
+/** Collects the diagnostics of validation, so that all of them can be reported at once. */
 export class Findings {
   readonly #fileName: string;
   readonly #diagnostics: Diagnostic[] = [];
@@ -21,44 +21,44 @@ export class Findings {
     return this.#hasErrors;
   }
 
-  error(place: Place, what: string, remedy: string): void {
+  error(position: Position, what: string, remedy: string): void {
     this.#hasErrors = true;
-    this.#add("error", place, what, remedy);
+    this.#add("error", position, what, remedy);
   }
 
-  warning(place: Place, what: string, remedy: string): void {
-    this.#add("warning", place, what, remedy);
+  warning(position: Position, what: string, remedy: string): void {
+    this.#add("warning", position, what, remedy);
   }
 
-  note(place: Place, what: string, remedy: string): void {
-    this.#add("note", place, what, remedy);
+  note(position: Position, what: string, remedy: string): void {
+    this.#add("note", position, what, remedy);
   }
 
-  /** Also among the diagnostics, so that nobody who prints those keeps silent about it. */
-  notHonoured(place: Place, key: string, dangerous: boolean, message: string, hint: string): void {
-    const { line, column } = place;
+  /** Records a setting that Quorate does not implement. It also becomes a diagnostic, so that every report shows it. */
+  notHonoured(position: Position, key: string, dangerous: boolean, message: string, hint: string): void {
+    const { line, column } = position;
     this.#notHonoured.push({ key, line, column, dangerous, message, hint });
-    this.#add(dangerous ? "dangerous" : "warning", place, message, hint);
+    this.#add(dangerous ? "dangerous" : "warning", position, message, hint);
   }
 
-  /** Everything, in reading order. */
+  /** Returns all diagnostics in reading order. */
   all(): Diagnostic[] {
-    return sortedByPlace(this.#diagnostics);
+    return sortedByPosition(this.#diagnostics);
   }
 
   allNotHonoured(): NotHonoured[] {
-    return sortedByPlace(this.#notHonoured);
+    return sortedByPosition(this.#notHonoured);
   }
 
-  #add(severity: Severity, place: Place, what: string, remedy: string): void {
+  #add(severity: Severity, position: Position, what: string, remedy: string): void {
     const count = this.#counts.get(severity) ?? 0;
     if (count >= FINDINGS_MAX) return;
     this.#counts.set(severity, count + 1);
     this.#diagnostics.push({
       severity,
       file: this.#fileName,
-      line: place.line,
-      column: place.column,
+      line: position.line,
+      column: position.column,
       what,
       remedy,
     });

@@ -1,4 +1,5 @@
-// Writes docs/reference/configuration.md from the reference's table; with --check it only says whether it is up to date.
+// Writes docs/reference/configuration.md from the reference table. With --check it only tests whether the file is up to
+// date.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { renderReference } from "./reference-markdown.ts";

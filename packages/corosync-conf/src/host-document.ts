@@ -6,32 +6,35 @@ import { type ReadConfig, type ReadResult, readClusterConfig, refusalError } fro
 import { encodeText } from "./text-encoding.ts";
 
 /**
- * How a document is named and read on a host, in one place: two services that disagree about a digest or about
- * the address of a name never commit anything. The text is always one from `decodeText`.
+ * All services hash and parse a config revision through this module, because two that disagreed about a digest or about
+ * the address of a name would never commit anything. The text must always come from `decodeText`.
  */
 export const HOSTS_FILE = "/etc/hosts";
 
-/** SHA-256, hex, of the bytes of the file: what tells two documents apart in the whole cluster. */
+/** Returns the hex SHA-256 of the file's bytes, which identifies a config revision across the cluster. */
 export function documentDigest(text: string): string {
   return createHash("sha256").update(encodeText(text)).digest("hex");
 }
 
 /**
- * `readClusterConfig` with the names of this host's own table: DNS may be down when we are needed. Without that
- * file only addresses work, and the refusal says which name was not found. Never throws.
+ * Calls `readClusterConfig` and resolves names from this host's hosts file, because DNS may be down during a failover.
+ * Without that file only addresses work, and the error names the unresolved host. Never throws.
  */
 export function readHostConfig(text: string, fileName: string, hostsFile = HOSTS_FILE): ReadResult {
   return readClusterConfig(text, fileName, { resolveName: hostsResolver(hostsText(hostsFile)) });
 }
 
-/** The same for who cannot go on without it. Throws QuorateError CONFIG_SYNTAX or CONFIG_INVALID. */
+/** Like `readHostConfig`, but throws QuorateError CONFIG_SYNTAX or CONFIG_INVALID for an invalid file. */
 export function hostConfig(text: string, fileName: string, hostsFile = HOSTS_FILE): ClusterConfig {
   const read = readHostConfig(text, fileName, hostsFile);
   if (!read.ok) throw refusalError(read);
   return read.config;
 }
 
-/** A document as another service sent it; null when it is not the one that `ref` names, or cannot be read. */
+/**
+ * Parses a config revision that another service sent. Returns null if it does not match the digest in `ref`, or is
+ * invalid.
+ */
 export function readSentDocument(
   sent: { readonly ref: { readonly digest: string }; readonly text: string },
   fileName: string,

@@ -1,8 +1,8 @@
 import { isLoopback, parseAddress, unusableReason } from "@quorate/contracts/addresses";
 
 /**
- * Looks names up in the text of an /etc/hosts. Loopback lines are passed over: Debian gives a host's own name
- * to 127.0.1.1, which no other host can reach.
+ * Returns a resolver for the names in the text of an /etc/hosts. Loopback lines are skipped, because Debian maps a
+ * host's own name to 127.0.1.1, which no other host can reach.
  */
 export function hostsResolver(hostsText: string): (name: string) => string | undefined {
   const addresses = new Map<string, string>();

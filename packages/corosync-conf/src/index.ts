@@ -1,4 +1,4 @@
-export type { Diagnostic, Place, Severity } from "./diagnostic.ts";
+export type { Diagnostic, Position, Severity } from "./diagnostic.ts";
 export { formatDiagnostic } from "./diagnostic.ts";
 export type { ConfDocument, ConfEntry, ConfKeyValue, ConfSection, ParseResult } from "./document.ts";
 export { spanMs } from "./durations.ts";

@@ -4,13 +4,13 @@ import { keysOf } from "./document.ts";
 const DEFAULT_UNIT = "\t";
 const DEFAULT_SEPARATOR = ": ";
 
-/** The ending of the file's first line; a newline where there is none. */
+/** Returns the line ending of the file's first line, or LF if it has none. */
 export function lineEndingOf(text: string): string {
   const newline = text.indexOf("\n");
   return newline > 0 && text[newline - 1] === "\r" ? "\r\n" : "\n";
 }
 
-/** By how much the file indents what stands inside a section: taken from the first key in one. */
+/** Returns one level of the file's indentation, taken from the first key inside a section. */
 export function indentationUnit(document: ConfDocument): string {
   const pending: ConfSection[] = [document.root];
   for (let section = pending.shift(); section !== undefined; section = pending.shift()) {
@@ -25,7 +25,7 @@ export function indentationUnit(document: ConfDocument): string {
   return DEFAULT_UNIT;
 }
 
-/** The line for a key that is added to a section, in the manner of its neighbours there. */
+/** Formats the line for a new key in the style of the other keys in the section. */
 export function newKeyLine(document: ConfDocument, section: ConfSection, key: string, value: string): string {
   const siblings = keysOf(section);
   const last = siblings.at(-1);
@@ -36,7 +36,7 @@ export function newKeyLine(document: ConfDocument, section: ConfSection, key: st
     siblings.filter((sibling) => sibling.value !== "").map((sibling) => separatorOf(document, sibling)),
   );
   const [only = DEFAULT_SEPARATOR] = separators;
-  // Values in a column have separators of different lengths; copying one of them would look like a mistake.
+  // Aligned values have separators of different lengths, and copying one of them would look like a mistake.
   const separator = separators.size === 1 ? only : DEFAULT_SEPARATOR;
   return `${indentation}${key}${separator}${value}${ending}`;
 }
@@ -54,7 +54,7 @@ function separatorOf({ text }: ConfDocument, entry: ConfKeyValue): string {
   return text.slice(entry.keyEnd, entry.valueStart);
 }
 
-/** Lines, without endings, of sections each inside the one before, with keys in the innermost. */
+/** Returns the lines, without line endings, of nested sections with the keys in the innermost one. */
 export function sectionLines(
   names: readonly string[],
   keys: readonly (readonly [string, string])[],

@@ -4,10 +4,10 @@ import { sectionsNamed } from "./document.ts";
 import type { Findings } from "./findings.ts";
 import { TypedSection } from "./typed-section.ts";
 
-/** Where nobody says otherwise. */
+/** The console's default port. */
 const PORT = 7443;
 
-/** The section `console`; what is not written follows from the service. */
+/** Reads the `console` section. The default port depends on whether there is a managed service. */
 export function readConsole(
   root: ConfSection,
   { managedService, ihttpdPorts }: Pick<ClusterConfig, "managedService" | "ihttpdPorts">,
@@ -20,7 +20,7 @@ export function readConsole(
   const port = given?.value ?? (isFree ? (ihttpdPorts[0] ?? PORT) : 0);
   if (!isFree && port !== 0 && ihttpdPorts.includes(port)) {
     const what = `the managed service and the console have the same port ${port}`;
-    findings.error(given?.place ?? typed.place, what, "write another port, 7443 for example");
+    findings.error(given?.position ?? typed.position, what, "write another port, 7443 for example");
   }
   const tokens = sections
     .flatMap((section) => sectionsNamed(section, "token"))

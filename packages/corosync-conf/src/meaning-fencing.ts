@@ -5,11 +5,11 @@ import type { Findings } from "./findings.ts";
 import { SECRET_KEY } from "./reference-fencing.ts";
 import { TypedSection } from "./typed-section.ts";
 
-/** A process that is killed is back, and knows its lease, within one. */
+/** The minimum watchdog timeout, in tokens. A killed process restarts and learns its lease again within one token. */
 const WATCHDOG_TOKENS = 3;
-const OURS: readonly string[] = ["node", "agent", "timeout", "secrets_file"];
+const OWN_DEVICE_KEYS: readonly string[] = ["node", "agent", "timeout", "secrets_file"];
 
-/** The section `fencing.watchdog`; undefined without it. */
+/** Reads the `fencing.watchdog` section. Returns undefined if there is none. */
 export function readWatchdog(
   root: ConfSection,
   tokenMs: number,
@@ -20,17 +20,17 @@ export function readWatchdog(
   if (first === undefined) return undefined;
   const typed = new TypedSection("fencing.watchdog", sections, findings, first);
   const timeout = typed.integerOrDefault("timeout");
-  const place = timeout.place ?? first;
+  const position = timeout.position ?? first;
   const leastMs = WATCHDOG_TOKENS * tokenMs;
   if (timeout.value % 1000 !== 0)
     findings.error(
-      place,
+      position,
       `a watchdog takes whole seconds, not ${timeout.value} ms`,
       "write a multiple of 1000",
     );
   if (timeout.value < leastMs) {
     const what = `a watchdog of ${timeout.value} ms may reset a healthy host: it is too short for a token of ${tokenMs} ms`;
-    findings.error(place, what, `write ${leastMs} or more: three tokens`);
+    findings.error(position, what, `write ${leastMs} or more: three tokens`);
   }
   if (sectionsNamed(root, "machines").length === 0) {
     const what = "a watchdog has no effect without the section machines";
@@ -43,7 +43,7 @@ export function readWatchdog(
   };
 }
 
-/** The power devices of the section `fencing`; undefined without any. */
+/** Reads the power devices in the `fencing` section. Returns undefined if there are none. */
 export function readPowerDevices(
   root: ConfSection,
   nodes: readonly NodeId[],
@@ -73,7 +73,7 @@ export function readPowerDevices(
   return [...devices.values()].sort((left, right) => left.node - right.node);
 }
 
-/** Where no two hosts go on without each other by them. */
+/** Warns of power devices in a cluster without VMs. The caller skips this with `two_node`, which also uses them. */
 export function warnOfIdleDevices(root: ConfSection, findings: Findings): void {
   const [first] = sectionsNamed(root, "fencing").flatMap((section) => sectionsNamed(section, "device"));
   if (first === undefined || sectionsNamed(root, "machines").length > 0) return;
@@ -85,10 +85,10 @@ export function warnOfIdleDevices(root: ConfSection, findings: Findings): void {
   );
 }
 
-/** The same agent, told the same, cuts the same plug. */
+/** Identifies a power outlet: the same agent with the same parameters switches the same plug. */
 function plugOf({ agent, parameters, secretsFile }: PowerDeviceConfig): string {
-  const told = Object.entries(parameters).sort(([left], [right]) => (left < right ? -1 : 1));
-  return JSON.stringify([agent, secretsFile, told]);
+  const sortedParameters = Object.entries(parameters).sort(([left], [right]) => (left < right ? -1 : 1));
+  return JSON.stringify([agent, secretsFile, sortedParameters]);
 }
 
 function readDevice(
@@ -114,12 +114,12 @@ function readDevice(
   const agent = typed.string("agent");
   if (node !== undefined && !nodes.includes(node.value)) {
     const what = `node ${node.value} is not in the node list`;
-    findings.error(node.place ?? section, what, `write one of ${nodes.join(", ")}`);
+    findings.error(node.position ?? section, what, `write one of ${nodes.join(", ")}`);
     return null;
   }
   if (node === undefined || agent === undefined) return null;
   const parameters = typed.keys().flatMap((key) => {
-    const found = OURS.includes(key) ? undefined : typed.get(key);
+    const found = OWN_DEVICE_KEYS.includes(key) ? undefined : typed.get(key);
     return found === undefined ? [] : [[found.entry.key, String(found.value)] as const];
   });
   return {

@@ -5,7 +5,7 @@ import { sectionsNamed } from "./document.ts";
 import type { Findings } from "./findings.ts";
 import { TypedSection } from "./typed-section.ts";
 
-/** The section `machines`; undefined without it. */
+/** Reads the `machines` section. Returns undefined if there is none. */
 export function readVms(root: ConfSection, findings: Findings): VmsConfig | undefined {
   const sections = sectionsNamed(root, "machines");
   const [first] = sections;
@@ -83,23 +83,26 @@ function readGroups(machines: ConfSection, findings: Findings): Group[] {
     if (placement === undefined || members === undefined) return [];
     const names = [...new Set(splitVmNames(members.value))].sort();
     if (names.length < 2) {
-      findings.warning(members.place ?? section, "a group with one VM has no effect", "name at least two");
+      findings.warning(members.position ?? section, "a group with one VM has no effect", "name at least two");
     }
     return [{ placement: placement.value, members: names, section }];
   });
 }
 
-/** Two that are to be together, by one group or by several that share a machine, and apart: neither would ever start. */
+/**
+ * Rejects two VMs that must run both apart and together, because neither could ever start. They may be tied together by
+ * one group, or by several groups that share a VM.
+ */
 function refuseContradictions(groups: readonly Group[], findings: Findings): void {
   const heads = togetherHeads(groups.filter(({ placement }) => placement === "together"));
   for (const { placement, members, section } of groups) {
     if (placement !== "apart") continue;
-    const companies = new Map<string, string[]>();
+    const membersByHead = new Map<string, string[]>();
     for (const name of members) {
       const head = headOf(name, heads);
-      companies.set(head, [...(companies.get(head) ?? []), name]);
+      membersByHead.set(head, [...(membersByHead.get(head) ?? []), name]);
     }
-    for (const both of companies.values()) {
+    for (const both of membersByHead.values()) {
       if (both.length < 2) continue;
       const what = `${both.join(" and ")} must be kept apart, but another group keeps them together`;
       findings.error(section, what, "remove one of them from one of the groups");
@@ -107,7 +110,10 @@ function refuseContradictions(groups: readonly Group[], findings: Findings): voi
   }
 }
 
-/** Groups that share a machine are one, known by one of its machines: each points to another of it, the last to itself. */
+/**
+ * Merges groups that share a VM, by union-find. Each VM maps to its parent, and the head of a merged group maps to
+ * itself.
+ */
 function togetherHeads(groups: readonly Group[]): Map<string, string> {
   const heads = new Map<string, string>();
   for (const { members } of groups) {
@@ -120,7 +126,7 @@ function togetherHeads(groups: readonly Group[]): Map<string, string> {
 function headOf(name: string, heads: Map<string, string>): string {
   let head = name;
   for (let next = heads.get(head); next !== undefined && next !== head; next = heads.get(head)) {
-    // Each walk halves the way for the next one.
+    // Path compression shortens the next lookup.
     heads.set(head, heads.get(next) ?? next);
     head = next;
   }

@@ -1,23 +1,23 @@
 import type { NodeConfig } from "@quorate/contracts";
 import { isLoopback, parseAddress, unusableReason } from "@quorate/contracts/addresses";
-import type { Place } from "./diagnostic.ts";
+import type { Position } from "./diagnostic.ts";
 import type { ConfSection } from "./document.ts";
 import { lastKey, sectionsNamed } from "./document.ts";
 import type { Findings } from "./findings.ts";
 import { interfaceSections, linksOf, memberEntries, membersOf, nodeSections } from "./members.ts";
-import { TypedSection, valuePlace } from "./typed-section.ts";
+import { TypedSection, valuePosition } from "./typed-section.ts";
 
-interface AddressPlace extends Place {
+interface AddressPosition extends Position {
   readonly key: string;
 }
 
-/** A node with the places that later checks point at. */
-export interface PlacedNode {
+/** A node together with the file positions that later diagnostics refer to. */
+export interface LocatedNode {
   readonly config: NodeConfig;
-  readonly place: Place;
-  /** By ring, with the key that it stands behind. */
-  readonly addressPlaces: readonly AddressPlace[];
-  /** Whether the file says the `prio`. */
+  readonly position: Position;
+  /** The position and key of each address, by ring. */
+  readonly addressPositions: readonly AddressPosition[];
+  /** Whether the file sets `prio` explicitly. */
   readonly hasPrio: boolean;
 }
 
@@ -26,8 +26,8 @@ export interface NodeDefaults {
   readonly resolveName: ((name: string) => string | undefined) | undefined;
 }
 
-/** The nodes, sorted by id: those of the nodelist, else corosync 1's members. Empty when none can be read. */
-export function readNodes(root: ConfSection, defaults: NodeDefaults, findings: Findings): PlacedNode[] {
+/** Reads the nodes from the nodelist, or else from corosync 1's members, sorted by id. Invalid nodes are left out. */
+export function readNodes(root: ConfSection, defaults: NodeDefaults, findings: Findings): LocatedNode[] {
   const sections = nodeSections(root);
   const [nodelist, ...others] = sectionsNamed(root, "nodelist");
   for (const other of others) {
@@ -40,7 +40,7 @@ export function readNodes(root: ConfSection, defaults: NodeDefaults, findings: F
       findings.note(entry, `"memberaddr" has no effect`, "the nodes are those of the nodelist");
     }
   }
-  const nodes: PlacedNode[] = [];
+  const nodes: LocatedNode[] = [];
   const links = linksOf(root);
   for (const section of sections) {
     const node = readNode(section, links, defaults, findings);
@@ -55,8 +55,8 @@ export function readNodes(root: ConfSection, defaults: NodeDefaults, findings: F
   return nodes.sort((a, b) => a.config.id - b.config.id);
 }
 
-/** Whether each node that the file lists could be read: who counts without one of them blames what is right. */
-export function isNodelistRead(root: ConfSection, nodes: readonly PlacedNode[]): boolean {
+/** Returns whether every listed node is valid. Checks that count nodes or votes would report false errors otherwise. */
+export function isNodelistRead(root: ConfSection, nodes: readonly LocatedNode[]): boolean {
   const sections = nodeSections(root);
   return sections.length === 0 || sections.length === nodes.length;
 }
@@ -66,12 +66,12 @@ function readNode(
   links: readonly number[],
   defaults: NodeDefaults,
   findings: Findings,
-): PlacedNode | undefined {
+): LocatedNode | undefined {
   const typed = new TypedSection("nodelist.node", [section], findings, section);
   const id = typed.integer("nodeid");
   if (!typed.isWritten("nodeid")) reportMissingId(section, findings);
   const addresses: string[] = [];
-  const addressPlaces: AddressPlace[] = [];
+  const addressPositions: AddressPosition[] = [];
   if (!typed.isWritten("ring0_addr")) {
     findings.error(
       section,
@@ -82,16 +82,16 @@ function readNode(
   for (const [ring, link] of links.entries()) {
     const key = `ring${link}_addr`;
     const given = typed.string(key);
-    if (given?.place === undefined) continue;
+    if (given?.position === undefined) continue;
     const before = `ring${links[ring - 1]}_addr`;
     if (ring > 0 && !typed.isWritten(before) && typed.isWritten("ring0_addr")) {
       const what = `the node has ${key} but no ${before}, which other nodes have`;
-      findings.error(given.place, what, "give all nodes the same rings, with the same numbers");
+      findings.error(given.position, what, "give all nodes the same rings, with the same numbers");
     }
-    const address = resolved(given.value, key, given.place, defaults, findings);
+    const address = resolved(given.value, key, given.position, defaults, findings);
     if (address === undefined) continue;
     addresses.push(address);
-    addressPlaces.push({ ...given.place, key });
+    addressPositions.push({ ...given.position, key });
   }
   if (id === undefined || addresses.length === 0) return undefined;
   const name = typed.string("name");
@@ -108,8 +108,8 @@ function readNode(
       votes: typed.integer("quorum_votes")?.value ?? defaults.votes,
       ...(keys === undefined ? {} : { keys: keys.value.split(" ") }),
     },
-    place: typed.placeOf("nodeid"),
-    addressPlaces,
+    position: typed.positionOf("nodeid"),
+    addressPositions,
     hasPrio: typed.isWritten("prio"),
   };
 }
@@ -130,7 +130,7 @@ function reportMissingId(section: ConfSection, findings: Findings): void {
 function resolved(
   text: string,
   key: string,
-  place: Place,
+  position: Position,
   defaults: NodeDefaults,
   findings: Findings,
 ): string | undefined {
@@ -138,15 +138,15 @@ function resolved(
   const found = parseAddress(defaults.resolveName?.(text) ?? "");
   if (found !== undefined && unusableReason(found) === undefined) return found.text;
   findings.error(
-    place,
+    position,
     `"${key}" is the name "${text}", which has no address in /etc/hosts that other nodes can reach`,
     "write the address, or add the name to /etc/hosts on every node (not for 127.0.1.1); DNS is not used",
   );
   return undefined;
 }
 
-/** corosync 1: no nodelist, only addresses. */
-function readMembers(root: ConfSection, defaults: NodeDefaults, findings: Findings): PlacedNode[] {
+/** Reads the nodes of a corosync 1 file, which has member addresses and no nodelist. */
+function readMembers(root: ConfSection, defaults: NodeDefaults, findings: Findings): LocatedNode[] {
   const members = membersOf(root);
   const entries = interfaceSections(root).flatMap(memberEntries);
   const taken = new Set(members.map((member) => member.entry));
@@ -159,12 +159,12 @@ function readMembers(root: ConfSection, defaults: NodeDefaults, findings: Findin
     findings.error(entry, what, "write a nodelist with ring0_addr, ring1_addr and nodeid of each node");
   }
   if (entries.length === 0) {
-    const place = sectionsNamed(root, "nodelist")[0] ?? { line: 1, column: 1 };
+    const position = sectionsNamed(root, "nodelist")[0] ?? { line: 1, column: 1 };
     const remedy =
       "list every node, as in: nodelist { / node { / nodeid: 1 / ring0_addr: 10.0.0.1 / } / } on lines of their own";
-    findings.error(place, "the file names no node", remedy);
+    findings.error(position, "the file names no node", remedy);
   }
-  const nodes: PlacedNode[] = members.map(({ entry, address, nodeId }) => ({
+  const nodes: LocatedNode[] = members.map(({ entry, address, nodeId }) => ({
     config: {
       id: nodeId,
       addresses: [address],
@@ -172,8 +172,8 @@ function readMembers(root: ConfSection, defaults: NodeDefaults, findings: Findin
       replication: true,
       votes: defaults.votes,
     },
-    place: valuePlace(entry),
-    addressPlaces: [{ ...valuePlace(entry), key: entry.key }],
+    position: valuePosition(entry),
+    addressPositions: [{ ...valuePosition(entry), key: entry.key }],
     hasPrio: false,
   }));
   const [first] = members;
@@ -185,38 +185,38 @@ function readMembers(root: ConfSection, defaults: NodeDefaults, findings: Findin
   return nodes.sort((a, b) => a.config.id - b.config.id);
 }
 
-function checkIds(nodes: readonly PlacedNode[], findings: Findings): void {
-  const seen = new Map<number, PlacedNode>();
+function checkIds(nodes: readonly LocatedNode[], findings: Findings): void {
+  const seen = new Map<number, LocatedNode>();
   for (const node of nodes) {
     const earlier = seen.get(node.config.id);
     if (earlier === undefined) seen.set(node.config.id, node);
     else {
-      const what = `nodeid ${node.config.id} is already in line ${earlier.place.line}`;
-      findings.error(node.place, what, "give each node its own number");
+      const what = `nodeid ${node.config.id} is already in line ${earlier.position.line}`;
+      findings.error(node.position, what, "give each node its own number");
     }
   }
 }
 
-function checkAddresses(nodes: readonly PlacedNode[], links: readonly number[], findings: Findings): void {
-  const seen = new Map<string, Place>();
+function checkAddresses(nodes: readonly LocatedNode[], links: readonly number[], findings: Findings): void {
+  const seen = new Map<string, Position>();
   for (const node of nodes) {
     for (const [ring, address] of node.config.addresses.entries()) {
-      const place = node.addressPlaces[ring] ?? node.place;
+      const position = node.addressPositions[ring] ?? node.position;
       const earlier = seen.get(address);
-      if (earlier === undefined) seen.set(address, place);
+      if (earlier === undefined) seen.set(address, position);
       else
         findings.error(
-          place,
+          position,
           `the address ${address} is already in line ${earlier.line}`,
           "give each node its own address on each ring",
         );
-      checkFamily(nodes, ring, address, place, findings);
+      checkFamily(nodes, ring, address, position, findings);
     }
   }
   const onLoopback = nodes.find(({ config }) => config.addresses.some(isLoopbackText));
   if (nodes.length > 1 && onLoopback !== undefined) {
     findings.warning(
-      onLoopback.place,
+      onLoopback.position,
       `node ${onLoopback.config.id} has a loopback address`,
       "write an address that other hosts can reach, unless all nodes are to run on one host",
     );
@@ -226,7 +226,7 @@ function checkAddresses(nodes: readonly PlacedNode[], links: readonly number[], 
     const { id, addresses } = node.config;
     if (addresses.length === most) continue;
     findings.warning(
-      node.place,
+      node.position,
       `node ${id} has no ring${links[addresses.length]}_addr, others have`,
       "add it, or this node cannot use that ring",
     );
@@ -234,24 +234,24 @@ function checkAddresses(nodes: readonly PlacedNode[], links: readonly number[], 
 }
 
 function checkFamily(
-  nodes: readonly PlacedNode[],
+  nodes: readonly LocatedNode[],
   ring: number,
   address: string,
-  place: Place,
+  position: Position,
   findings: Findings,
 ): void {
   const first = nodes.find(({ config }) => config.addresses[ring] !== undefined);
   const firstAddress = first?.config.addresses[ring];
   if (firstAddress === undefined || firstAddress.includes(":") === address.includes(":")) return;
-  const what = `the address ${address} and ${firstAddress} (line ${first?.addressPlaces[ring]?.line}) are of different families`;
-  const key = first?.addressPlaces[ring]?.key;
-  findings.error(place, what, `use IPv4 or IPv6 for all of ${key}`);
+  const what = `the address ${address} and ${firstAddress} (line ${first?.addressPositions[ring]?.line}) are of different families`;
+  const key = first?.addressPositions[ring]?.key;
+  findings.error(position, what, `use IPv4 or IPv6 for all of ${key}`);
 }
 
-/** Commands take a node by its id or its name. */
-function checkNames(nodes: readonly PlacedNode[], findings: Findings): void {
+/** Warns of ambiguous names, because commands accept a node's id or its name. */
+function checkNames(nodes: readonly LocatedNode[], findings: Findings): void {
   const ids = new Map(nodes.map((node) => [String(node.config.id), node]));
-  const names = new Map<string, PlacedNode>();
+  const names = new Map<string, LocatedNode>();
   for (const node of nodes) {
     const { id, name } = node.config;
     if (name === undefined) continue;
@@ -262,42 +262,42 @@ function checkNames(nodes: readonly PlacedNode[], findings: Findings): void {
     if (other === undefined) continue;
     const whose = other === sameName ? "the name" : "the id";
     findings.warning(
-      node.place,
+      node.position,
       `the name "${name}" of node ${id} is ${whose} of node ${other.config.id} too`,
       "give each node its own name: commands accept a node's id or name",
     );
   }
 }
 
-function checkSomeoneMayLead(nodes: readonly PlacedNode[], findings: Findings): void {
+function checkSomeoneMayLead(nodes: readonly LocatedNode[], findings: Findings): void {
   const [first] = nodes;
   if (first === undefined || nodes.some(({ config }) => config.prio > 0)) return;
   findings.error(
-    first.place,
+    first.position,
     "every node has prio: 0, so none can become master",
     "give at least one node, better two, a higher priority",
   );
 }
 
-/** The largest cluster that has been run (docs/evidence/figures.md). */
+/** The largest cluster that has been tested (docs/evidence/figures.md). */
 const NODES_TESTED = 32;
 
-function checkSize(nodes: readonly PlacedNode[], findings: Findings): void {
+function checkSize(nodes: readonly LocatedNode[], findings: Findings): void {
   const beyond = nodes[NODES_TESTED];
   if (beyond === undefined) return;
   findings.warning(
-    beyond.place,
+    beyond.position,
     `${nodes.length} nodes are more than Quorate has been run with: 12 with the default token, ${NODES_TESTED} with a token of 30 s`,
     "split the hosts into several clusters, or raise the token and test failovers first: each node's load grows with their number",
   );
 }
 
-function checkPrios(nodes: readonly PlacedNode[], findings: Findings): void {
+function checkPrios(nodes: readonly LocatedNode[], findings: Findings): void {
   const without = nodes.filter((node) => !node.hasPrio);
   if (without.length === 0 || without.length === nodes.length) return;
   for (const node of without) {
     findings.warning(
-      node.place,
+      node.position,
       `node ${node.config.id} has no prio, others have; it counts as ${node.config.prio}`,
       "add prio: to set when it becomes master",
     );

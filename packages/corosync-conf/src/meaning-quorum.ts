@@ -1,29 +1,29 @@
 import { type PowerDeviceConfig, quorumOf, type WitnessConfig } from "@quorate/contracts";
-import type { Place } from "./diagnostic.ts";
+import type { Position } from "./diagnostic.ts";
 import type { ConfSection } from "./document.ts";
 import { sectionsNamed } from "./document.ts";
 import type { Findings } from "./findings.ts";
-import type { PlacedNode } from "./meaning-nodes.ts";
+import type { LocatedNode } from "./meaning-nodes.ts";
 import { readTieBreaker } from "./meaning-tie-breaker.ts";
 import { withoutDevice } from "./meaning-two-node.ts";
 import { TypedSection } from "./typed-section.ts";
 
-const THIRD =
+const THIRD_VOTE_REMEDY =
   "add a third vote: `quorate witness` makes one on any small machine, and a node with prio: 0 votes but never becomes master";
 
 export interface Votes {
   readonly totalVotes: number;
   readonly quorumVotes: number;
-  /** Of them, those of the witness. */
+  /** The witness's share of the votes. */
   readonly witnessVotes: number;
-  /** The node that has one more than the file gives it. */
-  readonly tieBreaker: PlacedNode | null;
+  /** The node that gets one extra vote to break ties. */
+  readonly tieBreaker: LocatedNode | null;
 }
 
-interface Surroundings {
-  readonly nodes: readonly PlacedNode[];
+interface QuorumContext {
+  readonly nodes: readonly LocatedNode[];
   readonly powerDevices: readonly PowerDeviceConfig[] | undefined;
-  /** Two hosts that go on without each other by their power devices. */
+  /** Whether `two_node` is in effect: each of two hosts can continue alone after powering the other off. */
   readonly isTwoNode: boolean;
 }
 
@@ -31,10 +31,10 @@ export function quorumSection(root: ConfSection, findings: Findings): TypedSecti
   return new TypedSection("quorum", sectionsNamed(root, "quorum"), findings, { line: 1, column: 1 });
 }
 
-/** Reckons the votes. */
+/** Computes the total votes and the quorum. */
 export function readVotes(
   quorum: TypedSection,
-  nodes: readonly PlacedNode[],
+  nodes: readonly LocatedNode[],
   witness: WitnessConfig | undefined,
   findings: Findings,
 ): Votes {
@@ -47,18 +47,18 @@ export function readVotes(
   const votes = { totalVotes, quorumVotes: quorumOf(totalVotes), witnessVotes, tieBreaker };
   const [first] = nodes;
   if (first === undefined) return votes;
-  if (expected?.place !== undefined && expected.value < sum) {
+  if (expected?.position !== undefined && expected.value < sum) {
     findings.note(
-      expected.place,
+      expected.position,
       `"expected_votes" ${expected.value} is below the sum of the nodes' votes`,
       `${sum} is used, because with fewer both halves of a split cluster could have a quorum`,
     );
   }
   if (totalVotes - plainVotes + sum < votes.quorumVotes) {
-    const place = expected?.place ?? first.place;
+    const position = expected?.position ?? first.position;
     const what = `all nodes together have ${sum} of ${totalVotes} votes, and the quorum is ${votes.quorumVotes}`;
     findings.error(
-      place,
+      position,
       what,
       sum === 0
         ? "give the nodes votes with quorum_votes"
@@ -68,31 +68,36 @@ export function readVotes(
   return votes;
 }
 
-/** The nodes with the votes that count. */
-export function votingNodes(nodes: readonly PlacedNode[], { tieBreaker }: Votes): readonly PlacedNode[] {
+/** Returns the nodes with their effective votes, including the tie breaker's extra one. */
+export function votingNodes(nodes: readonly LocatedNode[], { tieBreaker }: Votes): readonly LocatedNode[] {
   return nodes.map((node) => (node.config.id === tieBreaker?.config.id ? tieBreaker : node));
 }
 
-/** Warns where the death of one node stops all; that is safe, but it isn't what HA is for. */
-export function warnOfLosses(votes: Votes, nodes: readonly PlacedNode[], findings: Findings): void {
+/** Warns if the failure of a single node would stop the cluster. That is safe, but it defeats high availability. */
+export function warnOfSingleFailures(votes: Votes, nodes: readonly LocatedNode[], findings: Findings): void {
   const [first] = nodes;
   const sum = nodes.reduce((total, { config }) => total + config.votes, votes.witnessVotes);
   if (first === undefined || sum < votes.quorumVotes || survivesAnyLoss(votes, nodes)) return;
-  // Said where the file asks for it.
-  if (votes.tieBreaker === null) reportFragile(votes, nodes, first.place, findings);
+  // With a tie breaker, `readTieBreaker` has already warned.
+  if (votes.tieBreaker === null) reportFragile(votes, nodes, first.position, findings);
 }
 
-/** Whether whichever single node dies, the others still have a quorum. */
-function survivesAnyLoss(votes: Votes, nodes: readonly PlacedNode[]): boolean {
+/** Returns whether a quorum remains after the failure of any single voter. */
+function survivesAnyLoss(votes: Votes, nodes: readonly LocatedNode[]): boolean {
   const sum = nodes.reduce((total, { config }) => total + config.votes, votes.witnessVotes);
   const most = Math.max(votes.witnessVotes, ...nodes.map(({ config }) => config.votes));
   return sum - most >= votes.quorumVotes;
 }
 
-function reportFragile(votes: Votes, nodes: readonly PlacedNode[], place: Place, findings: Findings): void {
+function reportFragile(
+  votes: Votes,
+  nodes: readonly LocatedNode[],
+  position: Position,
+  findings: Findings,
+): void {
   if (nodes.length === 1) {
     findings.warning(
-      place,
+      position,
       "there is one node, so nothing can fail over",
       "add nodes; at least three are needed to survive the loss of one",
     );
@@ -100,18 +105,18 @@ function reportFragile(votes: Votes, nodes: readonly PlacedNode[], place: Place,
   }
   if (nodes.length === 2 && votes.witnessVotes === 0) {
     findings.warning(
-      place,
+      position,
       "there are two nodes and no third vote: if one fails, the other stops too",
-      THIRD,
+      THIRD_VOTE_REMEDY,
     );
     return;
   }
   const sum = nodes.reduce((total, { config }) => total + config.votes, votes.witnessVotes);
   const heavy = nodes.filter(({ config }) => sum - config.votes < votes.quorumVotes);
-  for (const { config, place: nodePlace } of heavy) {
+  for (const { config, position: nodePosition } of heavy) {
     const what = `without node ${config.id} the others have ${sum - config.votes} of ${votes.totalVotes} votes, and the quorum is ${votes.quorumVotes}, so if it fails, everything stops`;
     findings.warning(
-      nodePlace,
+      nodePosition,
       what,
       "distribute the votes so that any one node may fail, or lower expected_votes",
     );
@@ -119,23 +124,23 @@ function reportFragile(votes: Votes, nodes: readonly PlacedNode[], place: Place,
 }
 
 function reportTwoNode(
-  place: Place,
+  position: Position,
   votes: Votes,
-  { nodes, powerDevices }: { nodes: readonly PlacedNode[]; powerDevices: readonly PowerDeviceConfig[] },
+  { nodes, powerDevices }: { nodes: readonly LocatedNode[]; powerDevices: readonly PowerDeviceConfig[] },
   findings: Findings,
 ): void {
-  const say = (isDangerous: boolean, message: string, hint: string) =>
-    findings.notHonoured(place, "quorum.two_node", isDangerous, message, hint);
+  const report = (isDangerous: boolean, message: string, hint: string) =>
+    findings.notHonoured(position, "quorum.two_node", isDangerous, message, hint);
   if (votes.witnessVotes > 0) {
     const message = "two_node is not needed: with the witness's vote either node goes on without the other";
-    return say(false, message, "delete it");
+    return report(false, message, "delete it");
   }
   if (votes.tieBreaker !== null) {
     const message = `two_node has no effect beside auto_tie_breaker, by which node ${votes.tieBreaker.config.id} goes on`;
-    return say(false, message, "delete one of the two");
+    return report(false, message, "delete one of the two");
   }
   if (nodes.length !== 2 || survivesAnyLoss(votes, nodes))
-    return say(
+    return report(
       false,
       "two_node is not honoured, because it is only for clusters with two nodes",
       "delete it",
@@ -143,38 +148,38 @@ function reportTwoNode(
   const silent = nodes.find(({ config }) => config.votes === 0);
   if (silent !== undefined) {
     const message = `two_node has no effect while node ${silent.config.id} has no vote`;
-    return say(false, message, "leave it: `quorate node add` gives that node its vote again");
+    return report(false, message, "leave it: `quorate node add` gives that node its vote again");
   }
   const missing = withoutDevice(nodes, powerDevices);
   if (missing.length === 0) {
     const message =
       "two_node is not honoured: it needs two nodes with equal votes, and here the loss of one stops both";
-    return say(true, message, "give both the same quorum_votes, or delete two_node to accept that");
+    return report(true, message, "give both the same quorum_votes, or delete two_node to accept that");
   }
   const who = missing.length === 1 ? `node ${missing[0]} has` : `nodes ${missing.join(" and ")} have`;
-  say(
+  report(
     true,
     `two_node is not honoured: either node may go on alone only when a power device has switched the other off, and ${who} none`,
-    `add a section fencing.device for each node; or ${THIRD}; or delete two_node, and accept that the loss of either stops both`,
+    `add a section fencing.device for each node; or ${THIRD_VOTE_REMEDY}; or delete two_node, and accept that the loss of either stops both`,
   );
 }
 
 /**
- * What the file asks of quorum and we don't do. Ignoring is never a danger to safety here: our quorum is a
- * strict majority of all votes, which is at least as strict as each of these. It is dangerous where it turns a
- * failure that the file means to survive into a stop of everything: then the node must not start in silence.
+ * Reports the quorum options that Quorate does not implement. Ignoring them is always safe, because Quorate's quorum is
+ * a strict majority of all votes, which is at least as strict as any of them. An option is dangerous if ignoring it
+ * turns a failure that the file intends to survive into a full outage. The node must then refuse to start.
  */
 export function reportNotHonoured(
   root: ConfSection,
   quorum: TypedSection,
   votes: Votes,
-  { nodes, powerDevices = [], isTwoNode }: Surroundings,
+  { nodes, powerDevices = [], isTwoNode }: QuorumContext,
   findings: Findings,
 ): void {
   const isFragile = nodes.length > 1 && !survivesAnyLoss(votes, nodes);
-  const isSet = (key: string): Place | undefined => {
+  const isSet = (key: string): Position | undefined => {
     const given = quorum.boolean(key);
-    return given?.value === true ? given.place : undefined;
+    return given?.value === true ? given.position : undefined;
   };
   const twoNode = isSet("two_node");
   if (twoNode !== undefined && !isTwoNode) reportTwoNode(twoNode, votes, { nodes, powerDevices }, findings);
@@ -199,10 +204,10 @@ export function reportNotHonoured(
     );
   }
   for (const key of ["allow_downscale", "expected_votes_tracking"]) {
-    const place = isSet(key);
-    if (place === undefined) continue;
+    const position = isSet(key);
+    if (position === undefined) continue;
     findings.notHonoured(
-      place,
+      position,
       `quorum.${key}`,
       false,
       `${key} is not honoured: votes change only with the configuration`,
@@ -219,7 +224,7 @@ export function reportNotHonoured(
       isFragile,
       message,
       isFragile
-        ? `${THIRD}; then delete the device section, or delete it to accept that`
+        ? `${THIRD_VOTE_REMEDY}; then delete the device section, or delete it to accept that`
         : "delete the section; `quorate witness` gives such a vote",
     );
   }

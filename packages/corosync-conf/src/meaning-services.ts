@@ -6,30 +6,30 @@ import {
   parseAddress,
   parsePrefixLength,
 } from "@quorate/contracts/addresses";
-import type { Place } from "./diagnostic.ts";
+import type { Position } from "./diagnostic.ts";
 import type { ConfSection } from "./document.ts";
 import { sectionsNamed } from "./document.ts";
 import type { Findings } from "./findings.ts";
-import type { PlacedNode } from "./meaning-nodes.ts";
+import type { LocatedNode } from "./meaning-nodes.ts";
 import { TypedSection } from "./typed-section.ts";
 
-const NOWHERE: Place = { line: 1, column: 1 };
+const NOWHERE: Position = { line: 1, column: 1 };
 
 function typedOf(root: ConfSection, path: string, findings: Findings): TypedSection {
   return new TypedSection(path, sectionsNamed(root, path), findings, NOWHERE);
 }
 
-/** Every `cluster_ip`, in the order of the file. */
+/** Reads every `cluster_ip` section, in file order. */
 export function readClusterIps(
   root: ConfSection,
-  nodes: readonly PlacedNode[],
+  nodes: readonly LocatedNode[],
   findings: Findings,
 ): ClusterIp[] {
   const clusterIps: ClusterIp[] = [];
   const seen = new Map<string, { readonly whose: string; readonly line: number }>();
-  for (const { config, addressPlaces, place } of nodes) {
+  for (const { config, addressPositions, position } of nodes) {
     for (const [ring, address] of config.addresses.entries()) {
-      const { key, line } = addressPlaces[ring] ?? { ...place, key: "address" };
+      const { key, line } = addressPositions[ring] ?? { ...position, key: "address" };
       seen.set(address, { whose: `the ${key} of node ${config.id}`, line });
     }
   }
@@ -46,22 +46,22 @@ export function readClusterIps(
     }
     const given = typed.string("address");
     const address = parseAddress(given?.value ?? "");
-    if (given?.place === undefined || address === undefined) continue;
+    if (given?.position === undefined || address === undefined) continue;
     const prefixLength = readPrefixLength(typed, address.family, findings);
     if (prefixLength === undefined) continue;
     const earlier = seen.get(address.text);
     if (earlier !== undefined) {
       const remedy = "use an address that no host has, because it moves between the nodes";
       findings.error(
-        given.place,
+        given.position,
         `the cluster address ${address.text} is ${earlier.whose} (line ${earlier.line})`,
         remedy,
       );
     }
-    seen.set(address.text, { whose: "another cluster_ip", line: given.place.line });
+    seen.set(address.text, { whose: "another cluster_ip", line: given.position.line });
     if (isLoopback(address)) {
       findings.error(
-        given.place,
+        given.position,
         `the cluster address ${address.text} is a loopback address, which every host has for itself`,
         "use an address of the network that the hosts share",
       );
@@ -69,35 +69,38 @@ export function readClusterIps(
     const role = networkRole(address, prefixLength);
     if (role !== "host") {
       const what = `the cluster address ${address.text} is the ${role === "network" ? "address of the network" : "broadcast address"} of its /${prefixLength}`;
-      findings.error(given.place, what, "use an address inside the network, or correct the mask");
+      findings.error(given.position, what, "use an address inside the network, or correct the mask");
     }
     const device = typed.stringOrDefault("CloudIpDev").value;
-    const witness = readWitness(typed, address, [...seen.keys()], findings);
+    const pingTarget = readPingTarget(typed, address, [...seen.keys()], findings);
     clusterIps.push({
       address: address.text,
       family: address.family,
       device,
       prefixLength,
-      ...(witness === undefined ? {} : { witness }),
+      ...(pingTarget === undefined ? {} : { witness: pingTarget }),
     });
   }
   return clusterIps;
 }
 
-/** `ours` are the addresses of the nodes and of the cluster: none of them is a witness. */
-function readWitness(
+/**
+ * Reads the ping target (`cluster_ip.witness`). It must not be one of `clusterAddresses`, the addresses of the nodes
+ * and the cluster.
+ */
+function readPingTarget(
   typed: TypedSection,
   own: Address,
-  ours: readonly string[],
+  clusterAddresses: readonly string[],
   findings: Findings,
 ): string | undefined {
   const given = typed.string("witness");
-  const witness = parseAddress(given?.value ?? "");
-  if (given?.place === undefined || witness === undefined) return undefined;
-  if (!ours.includes(witness.text) && witness.family === own.family) return witness.text;
+  const pingTarget = parseAddress(given?.value ?? "");
+  if (given?.position === undefined || pingTarget === undefined) return undefined;
+  if (!clusterAddresses.includes(pingTarget.text) && pingTarget.family === own.family) return pingTarget.text;
   findings.error(
-    given.place,
-    `the witness ${witness.text} cannot show which host reaches the cluster address ${own.text}`,
+    given.position,
+    `the witness ${pingTarget.text} cannot show which host reaches the cluster address ${own.text}`,
     `name another machine of that network by its IPv${own.family} address, the gateway for example`,
   );
   return undefined;
@@ -106,19 +109,19 @@ function readWitness(
 function readPrefixLength(typed: TypedSection, family: 4 | 6, findings: Findings): number | undefined {
   const full = family === 4 ? 32 : 128;
   const mask = typed.string("CloudMask");
-  if (mask?.place === undefined) return full;
+  if (mask?.position === undefined) return full;
   const length = parsePrefixLength(mask.value, family);
   if (length !== undefined && length > 0) return length;
   const example = family === 4 ? "24 or 255.255.255.0" : "64";
   findings.error(
-    mask.place,
+    mask.position,
     `"${mask.value}" is not a valid mask for an IPv${family} address`,
     `write a length from 1 to ${full}, as ${example}`,
   );
   return undefined;
 }
 
-/** `ihttpd`: port0 … portN-1. */
+/** Reads `port0` to `portN-1` from the `ihttpd` section. */
 export function readPorts(root: ConfSection, findings: Findings): number[] {
   const typed = typedOf(root, "ihttpd", findings);
   const written = typed.keys().filter((key) => key.startsWith("port"));
@@ -128,14 +131,14 @@ export function readPorts(root: ConfSection, findings: Findings): number[] {
   for (let index = 0; index < wanted; index += 1) {
     const key = `port${index}`;
     const port = typed.integer(key);
-    if (port?.place === undefined) {
+    if (port?.position === undefined) {
       if (typed.isWritten(key)) continue;
       const what =
         count === undefined
           ? `"${key}" is missing before a higher one`
           : `"count" is ${wanted}, but there is no ${key}`;
       findings.error(
-        count?.place ?? typed.place,
+        count?.position ?? typed.position,
         what,
         `add ${key}: with a port, or correct ${count === undefined ? "the numbers" : "count"}`,
       );
@@ -143,7 +146,7 @@ export function readPorts(root: ConfSection, findings: Findings): number[] {
     }
     if (ports.includes(port.value)) {
       findings.error(
-        port.place,
+        port.position,
         `the port ${port.value} is there twice`,
         "give each port once, and count them again",
       );
@@ -153,7 +156,7 @@ export function readPorts(root: ConfSection, findings: Findings): number[] {
   for (const key of written) {
     if (Number(key.slice("port".length)) < wanted || count === undefined) continue;
     findings.warning(
-      typed.placeOf(key),
+      typed.positionOf(key),
       `"${key}" has no effect: "count" is ${wanted}`,
       "raise count, or delete the port",
     );
@@ -161,7 +164,7 @@ export function readPorts(root: ConfSection, findings: Findings): number[] {
   return ports;
 }
 
-/** At most one `managed_service`, with either `unit` or `command`. */
+/** Reads the `managed_service` section. There may be only one, with either `unit` or `command`. */
 export function readManagedService(root: ConfSection, findings: Findings): ManagedServiceConfig {
   const [section, ...others] = sectionsNamed(root, "managed_service");
   if (section === undefined) return { kind: "none" };
@@ -176,7 +179,7 @@ export function readManagedService(root: ConfSection, findings: Findings): Manag
   const stopTimeoutMs = typed.integerOrDefault("stop_timeout").value;
   if (typed.isWritten("unit") && typed.isWritten("command")) {
     findings.error(
-      typed.placeOf("command"),
+      typed.positionOf("command"),
       "the managed_service has both a unit and a command",
       "delete one of them",
     );
@@ -196,25 +199,29 @@ export function readManagedService(root: ConfSection, findings: Findings): Manag
 
 export type Places = Pick<ClusterConfig, "routePort" | "lockFile" | "relocatedMarker" | "disarmedUntil">;
 
-/** The small sections: bus, paths, automation. */
-export function readPlaces(root: ConfSection, ihttpdPorts: readonly number[], findings: Findings): Places {
+/** Reads the small sections `bus`, `paths` and `automation`. */
+export function readMiscSettings(
+  root: ConfSection,
+  ihttpdPorts: readonly number[],
+  findings: Findings,
+): Places {
   const bus = typedOf(root, "bus", findings);
   const paths = typedOf(root, "paths", findings);
   const automation = typedOf(root, "automation", findings);
   const routePort = bus.integerOrDefault("route_port");
   if (ihttpdPorts.includes(routePort.value)) {
-    const place = routePort.place ?? sectionsNamed(root, "ihttpd")[0] ?? NOWHERE;
+    const position = routePort.position ?? sectionsNamed(root, "ihttpd")[0] ?? NOWHERE;
     findings.error(
-      place,
+      position,
       `the managed service and the connection between the nodes have the same port ${routePort.value}`,
       "set route_port in the section bus to another port",
     );
   }
   const lockFile = paths.string("lock_file");
   const relocatedMarker = paths.string("relocated_marker");
-  if (relocatedMarker?.place !== undefined && lockFile?.value === relocatedMarker.value) {
+  if (relocatedMarker?.position !== undefined && lockFile?.value === relocatedMarker.value) {
     findings.error(
-      relocatedMarker.place,
+      relocatedMarker.position,
       "the lock file and the marker are the same file",
       "give each its own path",
     );

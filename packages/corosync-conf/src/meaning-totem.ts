@@ -1,10 +1,10 @@
 import type { ClusterConfig, Ring } from "@quorate/contracts";
 import { parseAddress } from "@quorate/contracts/addresses";
-import type { Place } from "./diagnostic.ts";
+import type { Position } from "./diagnostic.ts";
 import type { ConfSection } from "./document.ts";
 import { sectionsNamed } from "./document.ts";
 import type { Findings } from "./findings.ts";
-import type { PlacedNode } from "./meaning-nodes.ts";
+import type { LocatedNode } from "./meaning-nodes.ts";
 import { interfaceSections, linksOf } from "./members.ts";
 import { outlivesRestart, TOKEN_RESTART_MS } from "./timing.ts";
 import { TypedSection } from "./typed-section.ts";
@@ -19,15 +19,15 @@ export interface Totem {
   readonly interfaces: ReadonlyMap<number, TypedSection>;
 }
 
-const NOWHERE: Place = { line: 1, column: 1 };
-const PATIENT_TOKEN_MS = 10_000;
+const NOWHERE: Position = { line: 1, column: 1 };
+const LONG_TOKEN_MS = 10_000;
 
-/** The totem sections: who we are, how fast, and how heartbeats travel. */
+/** Reads the `totem` sections: the cluster's name, the token and the heartbeat transport. */
 export function readTotem(root: ConfSection, findings: Findings): Totem {
   const typed = new TypedSection("totem", sectionsNamed(root, "totem"), findings, NOWHERE);
   const interfaces = readInterfaces(root, findings);
   const tokenMs = typed.integerOrDefault("token");
-  if (tokenMs.place !== undefined) checkToken(tokenMs.value, tokenMs.place, findings);
+  if (tokenMs.position !== undefined) checkToken(tokenMs.value, tokenMs.position, findings);
   return {
     clusterName: typed.stringOrDefault("cluster_name").value,
     configVersion: typed.integerOrDefault("config_version").value,
@@ -37,19 +37,19 @@ export function readTotem(root: ConfSection, findings: Findings): Totem {
   };
 }
 
-function checkToken(tokenMs: number, place: Place, findings: Findings): void {
+function checkToken(tokenMs: number, position: Position, findings: Findings): void {
   if (!outlivesRestart(tokenMs)) {
     const what = `with "token" ${tokenMs} ms a crash of one of Quorate's processes may cause a failover`;
     findings.note(
-      place,
+      position,
       what,
       `a restart takes about 300 ms; use ${TOKEN_RESTART_MS} ms or more to avoid that`,
     );
   }
-  if (tokenMs <= PATIENT_TOKEN_MS) return;
+  if (tokenMs <= LONG_TOKEN_MS) return;
   const seconds = Math.round(tokenMs * 1.3) / 1000;
   findings.warning(
-    place,
+    position,
     `with "token" ${tokenMs} ms the address may be away for ${seconds} s`,
     "use 1000 unless the network needs more time",
   );
@@ -73,9 +73,9 @@ function readInterfaces(root: ConfSection, findings: Findings): Map<number, Type
     const earlier = interfaces.get(ring.value);
     if (earlier === undefined) interfaces.set(ring.value, typed);
     else {
-      const what = `ring ${ring.value} already has an interface section, in line ${earlier.place.line}`;
+      const what = `ring ${ring.value} already has an interface section, in line ${earlier.position.line}`;
       findings.error(
-        ring.place ?? section,
+        ring.position ?? section,
         what,
         "give each interface section its own ringnumber (or linknumber)",
       );
@@ -84,7 +84,7 @@ function readInterfaces(root: ConfSection, findings: Findings): Map<number, Type
   return interfaces;
 }
 
-/** `transport:` decides; else the presence of `mcastaddr`. */
+/** The `transport` key decides. Without it, an `mcastaddr` selects multicast. */
 function readTransport(
   totem: TypedSection,
   interfaces: ReadonlyMap<number, TypedSection>,
@@ -96,14 +96,14 @@ function readTransport(
     for (const section of multicast) {
       const what =
         "heartbeats go to this address, by multicast, as with corosync 1 and 2; corosync 3 takes knet";
-      findings.note(section.placeOf("mcastaddr"), what, "write transport: udpu in totem for unicast");
+      findings.note(section.positionOf("mcastaddr"), what, "write transport: udpu in totem for unicast");
     }
     return multicast.length > 0 ? "udp" : "udpu";
   }
   if (given === "udp") return given;
   for (const section of multicast) {
     findings.note(
-      section.placeOf("mcastaddr"),
+      section.positionOf("mcastaddr"),
       `"mcastaddr" has no effect with transport: ${given}`,
       "heartbeats go to each node by unicast",
     );
@@ -111,27 +111,27 @@ function readTransport(
   return given;
 }
 
-/** One ring for each number under which nodes have addresses, with what its interface section says. */
+/** Returns one ring for each link number that the nodes use, with the settings from its `interface` section. */
 export function readRings(
   root: ConfSection,
   totem: Totem,
-  nodes: readonly PlacedNode[],
+  nodes: readonly LocatedNode[],
   findings: Findings,
 ): Ring[] {
   const links = linksOf(root);
   for (const [link, section] of totem.interfaces) {
     if (links.includes(link)) continue;
     findings.warning(
-      section.place,
+      section.position,
       `no node has a ring${link}_addr, so ring ${link} has no effect`,
       `add ring${link}_addr to the nodes, or delete this section`,
     );
   }
   return links.map((link, ring) => {
     if (link !== ring) {
-      const place = nodes[0]?.addressPlaces[ring] ?? NOWHERE;
+      const position = nodes[0]?.addressPositions[ring] ?? NOWHERE;
       const what = `the ring of ring${link}_addr is called ring ${ring}`;
-      findings.note(place, what, "rings are counted without gaps in `quorate status` and in events");
+      findings.note(position, what, "rings are counted without gaps in `quorate status` and in events");
     }
     const family = nodes.some(({ config }) => config.addresses[ring]?.includes(":")) ? 6 : 4;
     return readRing(totem, { link, ring, family }, findings);
@@ -148,7 +148,7 @@ function readRing(
     const given = section.string(key);
     if (given === undefined || parseAddress(given.value)?.family === family) continue;
     const what = `"${key}" is not an IPv${family} address, but ring${link}_addr of the nodes is`;
-    findings.error(section.placeOf(key), what, `write an IPv${family} address`);
+    findings.error(section.positionOf(key), what, `write an IPv${family} address`);
   }
   const bindnetaddr = section.string("bindnetaddr")?.value;
   const mcastaddr = section.string("mcastaddr")?.value ?? derivedMulticast(totem.clusterName, ring, family);
@@ -161,7 +161,7 @@ function readRing(
   };
 }
 
-/** corosync's rule for a cluster name without a multicast address: a 16-bit sum of the name, plus the ring. */
+/** Derives the default multicast address as corosync does: a 16-bit checksum of the cluster name, plus the ring. */
 export function derivedMulticast(clusterName: string, ring: number, family: 4 | 6): string {
   let sum = 0;
   for (const byte of new TextEncoder().encode(clusterName)) sum = (sum * 2 + byte) & 0xffff;

@@ -2,17 +2,20 @@ import type { ClusterConfig, PowerDeviceConfig, WitnessConfig } from "@quorate/c
 import type { ConfSection } from "./document.ts";
 import { sectionsNamed } from "./document.ts";
 import type { Findings } from "./findings.ts";
-import type { PlacedNode } from "./meaning-nodes.ts";
+import type { LocatedNode } from "./meaning-nodes.ts";
 import { TypedSection } from "./typed-section.ts";
 
 interface Parts {
-  readonly nodes: readonly PlacedNode[];
+  readonly nodes: readonly LocatedNode[];
   readonly witness: WitnessConfig | undefined;
   readonly powerDevices: readonly PowerDeviceConfig[] | undefined;
-  readonly tieBreaker: PlacedNode | null;
+  readonly tieBreaker: LocatedNode | null;
 }
 
-/** `two_node` as it is honoured: two hosts of equal weight, no third vote, and a power device for each; undefined else. */
+/**
+ * Reads `two_node`. It only takes effect with two hosts that have equal votes, no third vote and a power device each.
+ * Returns undefined otherwise.
+ */
 export function readTwoNode(
   root: ConfSection,
   quorum: TypedSection,
@@ -26,9 +29,9 @@ export function readTwoNode(
   const isWanted = quorum.boolean("two_node")?.value === true;
   if (isWanted && isPair && withoutDevice(nodes, powerDevices).length === 0) {
     const waits = quorum.boolean("wait_for_all");
-    if (waits?.value === false && waits.place !== undefined)
+    if (waits?.value === false && waits.position !== undefined)
       findings.notHonoured(
-        waits.place,
+        waits.position,
         "quorum.wait_for_all",
         false,
         "wait_for_all is always on with two_node: a host that has booted waits until it has contact with the other one, which may have a newer configuration",
@@ -36,13 +39,13 @@ export function readTwoNode(
       );
     return { headStartMs: headStart.value };
   }
-  if (headStart.place !== undefined)
-    findings.warning(headStart.place, "head_start has no effect without two_node", "delete it");
+  if (headStart.position !== undefined)
+    findings.warning(headStart.position, "head_start has no effect without two_node", "delete it");
   return undefined;
 }
 
 export function withoutDevice(
-  nodes: readonly PlacedNode[],
+  nodes: readonly LocatedNode[],
   powerDevices: readonly PowerDeviceConfig[],
 ): number[] {
   return nodes.map(({ config }) => config.id).filter((id) => !powerDevices.some(({ node }) => node === id));

@@ -2,14 +2,14 @@ import { type WitnessConfig, WITNESS_RING } from "@quorate/contracts";
 import type { ConfSection } from "./document.ts";
 import { sectionsNamed } from "./document.ts";
 import type { Findings } from "./findings.ts";
-import type { PlacedNode } from "./meaning-nodes.ts";
+import type { LocatedNode } from "./meaning-nodes.ts";
 import { linksOf } from "./members.ts";
 import { TypedSection } from "./typed-section.ts";
 
-/** The section `witness`; undefined: there is none, or it cannot be read. */
+/** Reads the `witness` section. Returns undefined if it is missing or incomplete. */
 export function readWitness(
   root: ConfSection,
-  nodes: readonly PlacedNode[],
+  nodes: readonly LocatedNode[],
   findings: Findings,
 ): WitnessConfig | undefined {
   const sections = sectionsNamed(root, "witness");
@@ -28,8 +28,8 @@ export function readWitness(
   if (id === undefined || address === undefined || key === undefined) return undefined;
   const namesake = nodes.find(({ config }) => config.id === id.value);
   if (namesake !== undefined) {
-    const what = `nodeid ${id.value} of the witness is already in line ${namesake.place.line}`;
-    findings.error(typed.placeOf("nodeid"), what, "give it its own number");
+    const what = `nodeid ${id.value} of the witness is already in line ${namesake.position.line}`;
+    findings.error(typed.positionOf("nodeid"), what, "give it its own number");
   }
   if (linksOf(root).length > WITNESS_RING)
     findings.error(section, "all eight rings are in use, and the witness needs one", "remove one ring");

@@ -1,26 +1,31 @@
 import type { ClusterConfig } from "@quorate/contracts";
 import { QuorateError } from "@quorate/contracts";
 import type { Diagnostic } from "./diagnostic.ts";
-import { formatDiagnostic, sortedByPlace } from "./diagnostic.ts";
+import { formatDiagnostic, sortedByPosition } from "./diagnostic.ts";
 import type { ConfDocument, ConfSection } from "./document.ts";
 import { sectionsNamed } from "./document.ts";
 import { Findings } from "./findings.ts";
 import { readConsole } from "./meaning-console.ts";
 import { readPowerDevices, readWatchdog, warnOfIdleDevices } from "./meaning-fencing.ts";
 import { isNodelistRead, readNodes } from "./meaning-nodes.ts";
-import { quorumSection, readVotes, reportNotHonoured, votingNodes, warnOfLosses } from "./meaning-quorum.ts";
+import {
+  quorumSection,
+  readVotes,
+  reportNotHonoured,
+  votingNodes,
+  warnOfSingleFailures,
+} from "./meaning-quorum.ts";
 import { readVms } from "./meaning-machines.ts";
-import { readClusterIps, readManagedService, readPlaces, readPorts } from "./meaning-services.ts";
+import { readClusterIps, readManagedService, readMiscSettings, readPorts } from "./meaning-services.ts";
 import { readRings, readTotem } from "./meaning-totem.ts";
 import { readTwoNode } from "./meaning-two-node.ts";
-import { oneLineComplaint, parseDocument } from "./syntax.ts";
+import { lineEndingDiagnostic, parseDocument } from "./syntax.ts";
 import { readWitness } from "./meaning-witness.ts";
 import { TypedSection } from "./typed-section.ts";
 import { reportWithoutEffect } from "./unknown.ts";
 
-/** What the reader is told beside the text. */
 export interface ReadOptions {
-  /** Address of a host name, for files with names in `ring0_addr`; see `hostsResolver`. DNS is never asked. */
+  /** Resolves host names in `ring0_addr`; see `hostsResolver`. DNS is never used. */
   readonly resolveName?: ((name: string) => string | undefined) | undefined;
 }
 
@@ -28,40 +33,41 @@ export interface ReadConfig {
   readonly ok: true;
   readonly config: ClusterConfig;
   readonly document: ConfDocument;
-  /** Warnings and notes; each of `config.notHonoured` is among them. */
+  /** Warnings and notes, including one for each entry of `config.notHonoured`. */
   readonly warnings: readonly Diagnostic[];
 }
 
 export interface RefusedConfig {
   readonly ok: false;
-  /** Meaning is looked at only when the syntax is right. */
+  /** The stage that failed. "meaning" is validation, which only runs if the syntax is correct. */
   readonly stage: "syntax" | "meaning";
-  /** The errors; for `meaning` everything else as well, in reading order. */
+  /** The errors, in reading order. After validation the warnings and notes are included too. */
   readonly diagnostics: readonly Diagnostic[];
 }
 
 export type ReadResult = ReadConfig | RefusedConfig;
 
 /**
- * Reads and checks a whole file: all problems at once, each with its place and a remedy. Never throws.
- * A config that is returned may still hold dangerous entries in `notHonoured`: a node must refuse to start then.
+ * Parses and validates a whole file, and reports all problems at once, each with its position and a remedy. Never
+ * throws. A returned config may still have dangerous entries in `notHonoured`, in which case a node must refuse to
+ * start.
  */
 export function readClusterConfig(text: string, fileName: string, options: ReadOptions = {}): ReadResult {
   const parsed = parseDocument(text, fileName);
   if (!parsed.ok) return { ok: false, stage: "syntax", diagnostics: parsed.diagnostics };
   const { document } = parsed;
-  const oneLine = document.root.entries.length === 0 ? oneLineComplaint(text, fileName) : null;
+  const oneLine = document.root.entries.length === 0 ? lineEndingDiagnostic(text, fileName) : null;
   if (oneLine !== null) return { ok: false, stage: "syntax", diagnostics: [oneLine] };
   const findings = new Findings(fileName);
-  const config = readMeaning(document.root, options, findings);
-  const diagnostics = sortedByPlace([...parsed.warnings, ...findings.all()]);
+  const config = validateConfig(document.root, options, findings);
+  const diagnostics = sortedByPosition([...parsed.warnings, ...findings.all()]);
   if (findings.hasErrors) {
     return { ok: false, stage: "meaning", diagnostics };
   }
   return { ok: true, config, document, warnings: diagnostics };
 }
 
-/** The error for a shell to end with: every message on a line of its own. */
+/** Converts an invalid result into the error that a program exits with. Each diagnostic gets its own line. */
 export function refusalError(refused: RefusedConfig): QuorateError {
   const errors = refused.diagnostics.filter((diagnostic) => diagnostic.severity === "error");
   const code = refused.stage === "syntax" ? "CONFIG_SYNTAX" : "CONFIG_INVALID";
@@ -73,7 +79,7 @@ export function refusalError(refused: RefusedConfig): QuorateError {
   );
 }
 
-function readMeaning(root: ConfSection, options: ReadOptions, findings: Findings): ClusterConfig {
+function validateConfig(root: ConfSection, options: ReadOptions, findings: Findings): ClusterConfig {
   const totem = readTotem(root, findings);
   const quorum = quorumSection(root, findings);
   const defaults = { votes: quorum.integerOrDefault("votes").value, resolveName: options.resolveName };
@@ -88,7 +94,7 @@ function readMeaning(root: ConfSection, options: ReadOptions, findings: Findings
   const pair = { nodes: counted, witness, powerDevices, tieBreaker: votes.tieBreaker };
   const twoNode = readTwoNode(root, quorum, pair, findings);
   const isTwoNode = twoNode !== undefined;
-  if (!isTwoNode) warnOfLosses(votes, voting, findings);
+  if (!isTwoNode) warnOfSingleFailures(votes, voting, findings);
   if (counted.length > 0)
     reportNotHonoured(root, quorum, votes, { nodes: voting, powerDevices, isTwoNode }, findings);
   reportOtherNotHonoured(root, findings);
@@ -99,7 +105,7 @@ function readMeaning(root: ConfSection, options: ReadOptions, findings: Findings
   const machines = readVms(root, findings);
   if (powerDevices !== undefined && !isTwoNode) warnOfIdleDevices(root, findings);
   const watchdog = readWatchdog(root, totem.tokenMs, findings);
-  const places = readPlaces(root, ihttpdPorts, findings);
+  const miscSettings = readMiscSettings(root, ihttpdPorts, findings);
   reportWithoutEffect(root, findings);
   return {
     clusterName: totem.clusterName,
@@ -120,7 +126,7 @@ function readMeaning(root: ConfSection, options: ReadOptions, findings: Findings
     ...(powerDevices === undefined ? {} : { powerDevices }),
     ...(twoNode === undefined ? {} : { twoNode }),
     ...(watchdog === undefined ? {} : { watchdog }),
-    ...places,
+    ...miscSettings,
     notHonoured: findings.allNotHonoured(),
   };
 }
@@ -128,10 +134,10 @@ function readMeaning(root: ConfSection, options: ReadOptions, findings: Findings
 function reportOtherNotHonoured(root: ConfSection, findings: Findings): void {
   const resources = new TypedSection("resources", sectionsNamed(root, "resources"), findings, root);
   const watchdog = resources.string("watchdog_device");
-  if (watchdog?.place !== undefined && watchdog.value !== "off") {
+  if (watchdog?.position !== undefined && watchdog.value !== "off") {
     const message = "watchdog_device is not honoured";
     findings.notHonoured(
-      watchdog.place,
+      watchdog.position,
       "resources.watchdog_device",
       false,
       message,

@@ -15,8 +15,8 @@ export function nodeSections(root: ConfSection): ConfSection[] {
 }
 
 /**
- * The numbers under which the nodes have addresses: `ring0_addr` and `ring2_addr` are what corosync leaves when link 1
- * is removed. A ring is known by its place among these, from 0 on.
+ * Returns the link numbers under which the nodes have addresses. They may have gaps: corosync leaves `ring0_addr` and
+ * `ring2_addr` when link 1 is removed. A ring's number is its index in this list.
  */
 export function linksOf(root: ConfSection): number[] {
   const keys = nodeSections(root).flatMap(keysOf);
@@ -30,9 +30,9 @@ export function interfaceSections(root: ConfSection): ConfSection[] {
 }
 
 /**
- * The members of ring 0, in the order of the file, with the node id that corosync 2 and 3 derive: the IPv4
- * address as a number. IPv6 members have none and are left out; so are the members of further rings, which
- * nothing ties to those of ring 0.
+ * Returns the members of ring 0 in file order, with the node id that corosync 2 and 3 derive: the IPv4 address as a
+ * number. IPv6 members have no id and are left out. So are the members of other rings, because nothing ties them to
+ * those of ring 0.
  */
 export function membersOf(root: ConfSection): Member[] {
   const members: Member[] = [];

@@ -1,6 +1,9 @@
 const ABBREVIATION_LETTERS = 3;
 
-/** The known word that differs by case, or by at most two letters in a word of five or more, one in a shorter. */
+/**
+ * Returns the known word closest to a misspelt one, ignoring case. Words of five or more letters may differ by two
+ * edits, and shorter ones by one.
+ */
 export function nearestWord(word: string, known: readonly string[]): string | undefined {
   if (word.length > 40) return undefined;
   let best: string | undefined;
@@ -15,7 +18,7 @@ export function nearestWord(word: string, known: readonly string[]): string | un
   return best;
 }
 
-/** The known word that is abbreviated, or written out: `prio` for `priority`. */
+/** Returns the known word that abbreviates `word`, or that `word` abbreviates, such as `prio` for `priority`. */
 export function abbreviatedWord(word: string, known: readonly string[]): string | undefined {
   const typed = word.toLowerCase();
   return known.find((candidate) => {
@@ -25,7 +28,7 @@ export function abbreviatedWord(word: string, known: readonly string[]): string 
   });
 }
 
-/** Levenshtein's distance: how many letters have to be put in, left out or changed. */
+/** Returns the Levenshtein distance: the number of letters that must be inserted, deleted or changed. */
 export function editDistance(a: string, b: string): number {
   let previous = Array.from({ length: b.length + 1 }, (_, index) => index);
   for (let row = 1; row <= a.length; row += 1) {

@@ -13,7 +13,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: { kind: "clusterName" },
     use: "honoured",
     default: "quorate",
-    meaning: "Name of the cluster. Part of every heartbeat and of the subjects on the bus.",
+    description: "Name of the cluster. Part of every heartbeat and of the subjects on the bus.",
     formula:
       "Heartbeats of another name are counted and dropped. Without `mcastaddr` it gives the multicast address.",
     tradeOff:
@@ -25,7 +25,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: { kind: "integer", minimum: 0, maximum: Number.MAX_SAFE_INTEGER },
     use: "honoured",
     default: "0",
-    meaning: "Version of this file. The master raises it by one with every committed change.",
+    description: "Version of this file. The master raises it by one with every committed change.",
     formula:
       "Newer = (term, version), term first. A file edited by hand needs a version above the running one.",
   },
@@ -35,7 +35,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: { kind: "token" },
     use: "honoured",
     default: "1000",
-    meaning:
+    description:
       "T, the one timing knob: every other duration is derived from it. corosync's own default is 3000.",
     formula: `Heartbeat T/10, lease and dead-peer limit T, address on the next master after a host's death 1.0 to 1.3 T. Safe when ${TIMING_INEQUALITY}: from ${TOKEN_MINIMUM_MS} ms on.`,
     tradeOff: `Smaller: faster failover, but a short stall of the network or of a host costs the role; below ${TOKEN_RESTART_MS} ms even the crash of one of Quorate's processes may. Larger: the address is away for longer.`,
@@ -45,8 +45,9 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     key: "transport",
     type: { kind: "word", words: ["udp", "udpu", "knet"] },
     use: "honoured",
-    defaultMeaning: "`udp` if an interface has `mcastaddr`, else `udpu`",
-    meaning: "How heartbeats travel: `udp` is multicast, `udpu` and `knet` are unicast to each known node.",
+    defaultDescription: "`udp` if an interface has `mcastaddr`, else `udpu`",
+    description:
+      "How heartbeats travel: `udp` is multicast, `udpu` and `knet` are unicast to each known node.",
     formula:
       "When set it decides, whether there is a `mcastaddr` or not. Without it a `mcastaddr` means multicast, as for corosync 1 and 2; corosync 3 takes knet then.",
     tradeOff:
@@ -59,7 +60,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: { kind: "integer", minimum: 0, maximum: 7 },
     use: "honoured",
     default: "0",
-    meaning: "The ring (link) that this section is about; number N belongs to `ringN_addr` of the nodes.",
+    description: "The ring (link) that this section is about; number N belongs to `ringN_addr` of the nodes.",
     tradeOff:
       "A peer counts as joined while any ring works: a second ring on other switches survives the first.",
   },
@@ -68,8 +69,8 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     key: "bindnetaddr",
     type: { kind: "network" },
     use: "honoured",
-    defaultMeaning: "the node's own `ringN_addr`",
-    meaning: "Which interface to use: one of its addresses, or the address of its network.",
+    defaultDescription: "the node's own `ringN_addr`",
+    description: "Which interface to use: one of its addresses, or the address of its network.",
     formula:
       "Matched as a network with the interface's own mask; without a match the node's own `ringN_addr` is bound.",
   },
@@ -78,8 +79,9 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     key: "mcastaddr",
     type: { kind: "multicast" },
     use: "honoured",
-    defaultMeaning: "for `transport: udp` derived from the cluster's name and the ring, as corosync does",
-    meaning: "Multicast address of the heartbeats. Used with `transport: udp`, or without any `transport`.",
+    defaultDescription: "for `transport: udp` derived from the cluster's name and the ring, as corosync does",
+    description:
+      "Multicast address of the heartbeats. Used with `transport: udp`, or without any `transport`.",
     tradeOff: "Use 239.0.0.0/8 or ff15::/16: 224.0.0.0/24 belongs to routers.",
   },
   {
@@ -88,7 +90,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: PORT,
     use: "honoured",
     default: "5405",
-    meaning: "UDP port of the heartbeats on this ring, for multicast and unicast.",
+    description: "UDP port of the heartbeats on this ring, for multicast and unicast.",
     formula:
       "The same port on every ring, where corosync 3 takes 5405 + N for link N: firewalls must let it through. corosync also uses the one below it: leave a gap of two when both run on a host.",
   },
@@ -98,7 +100,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: { kind: "integer", minimum: 0, maximum: 255 },
     use: "honoured",
     default: "1",
-    meaning: "Time to live of multicast heartbeats.",
+    description: "Time to live of multicast heartbeats.",
     tradeOff: "More than 1 lets them pass routers, and out of the site too.",
   },
   {
@@ -106,8 +108,9 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     key: "memberaddr",
     type: { kind: "address" },
     use: "honoured",
-    defaultMeaning: "none",
-    meaning: "A node, in the style of corosync 1. Read when there is no nodelist; with one it is ignored.",
+    defaultDescription: "none",
+    description:
+      "A node, in the style of corosync 1. Read when there is no nodelist; with one it is ignored.",
     formula:
       "Its node id is its IPv4 address as a number, as corosync 2 and 3 derive it. The first change of a `prio` writes a nodelist.",
     tradeOff: "A nodelist says more: id, prio, votes, a second ring.",
@@ -117,8 +120,8 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     key: "nodeid",
     type: { kind: "integer", minimum: 1, maximum: 0xffff_ffff },
     use: "honoured",
-    defaultMeaning: "none: every node needs one",
-    meaning:
+    defaultDescription: "none: every node needs one",
+    description:
       "The node's number, unique and for ever. corosync would derive a missing one from the IPv4 address; Quorate refuses, because it changes with the address.",
   },
   {
@@ -128,8 +131,8 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     numbered: numbered("ring#_addr", 8),
     type: { kind: "host" },
     use: "honoured",
-    defaultMeaning: "none: `ring0_addr` is needed",
-    meaning:
+    defaultDescription: "none: `ring0_addr` is needed",
+    description:
       "The node's address on each ring; ring 0 is needed, and all nodes have the same numbers. With `ring0_addr` and `ring2_addr` alone the second ring is called ring 1. A name is looked up in /etc/hosts, never in DNS: failing over must not wait for a name server.",
     tradeOff: "Addresses say the same on every host; names are only as equal as the hosts files.",
   },
@@ -138,8 +141,8 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     key: "name",
     type: { kind: "name" },
     use: "honoured",
-    defaultMeaning: "none; the address is shown",
-    meaning: "Name of the node, for people.",
+    defaultDescription: "none; the address is shown",
+    description: "Name of the node, for people.",
   },
   {
     section: "nodelist.node",
@@ -147,7 +150,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: { kind: "integer", minimum: 0, maximum: PRIO_MAXIMUM },
     use: "honoured",
     default: "1",
-    meaning:
+    description:
       "Priority for the master role: the node with the highest becomes master, among equals the one with the lowest id. With 0 it votes but never becomes master.",
     formula:
       "A lower priority only makes a node wait one heartbeat longer per rank; it never excludes it. A new master swaps its `prio` with the highest, so that the role stays where it is.",
@@ -159,7 +162,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: BOOLEAN,
     use: "honoured",
     default: "on",
-    meaning: "Whether the node keeps a copy of all nodes' lists of VMs.",
+    description: "Whether the node keeps a copy of all nodes' lists of VMs.",
     tradeOff:
       "Off saves a little disk and traffic. A master without one has to read it from a node that has one; while none is reachable, the VMs of dead hosts stay down.",
   },
@@ -168,8 +171,8 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     key: "maintenance_until",
     type: { kind: "instant" },
     use: "honoured",
-    defaultMeaning: "no maintenance",
-    meaning:
+    defaultDescription: "no maintenance",
+    description:
       "Until then the node's VMs are moved away, and it gets no others. Ends automatically. Written by `quorate node drain` and `quorate node undrain`.",
   },
   {
@@ -182,8 +185,8 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
       rule: "as `quorate keys` shows it",
     },
     use: "honoured",
-    defaultMeaning: "the key that all hosts have",
-    meaning:
+    defaultDescription: "the key that all hosts have",
+    description:
       "Public part of the host's own key, by which the others recognise this node. Written by `quorate`; a file that is applied changes none. While the key is changed the one before stands behind it; `common` is that of all hosts.",
   },
   {
@@ -191,8 +194,8 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     key: "quorum_votes",
     type: VOTES,
     use: "honoured",
-    defaultMeaning: "`quorum.votes`, else 1",
-    meaning: "Votes of the node.",
+    defaultDescription: "`quorum.votes`, else 1",
+    description: "Votes of the node.",
     formula: "Quorum = floor(V / 2) + 1, where V = max(expected_votes, sum of all quorum_votes).",
     tradeOff: "If one node has half of all votes, its failure stops the cluster.",
   },
@@ -201,8 +204,8 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     key: "expected_votes",
     type: { kind: "integer", minimum: 1, maximum: 1_000_000 },
     use: "honoured",
-    defaultMeaning: "the sum of the nodes' votes",
-    meaning:
+    defaultDescription: "the sum of the nodes' votes",
+    description:
       "Votes to reckon with. Raised to the sum of the nodes' votes when it is below (with a note): a quorum of fewer could exist twice.",
     formula: "V = max(expected_votes, sum of all quorum_votes); quorum = floor(V / 2) + 1.",
     tradeOff:
@@ -214,7 +217,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     type: VOTES,
     use: "honoured",
     default: "1",
-    meaning: "Votes of each node without a `quorum_votes` of its own (corosync's older spelling).",
+    description: "Votes of each node without a `quorum_votes` of its own (corosync's older spelling).",
   },
   {
     section: "quorum",
@@ -223,7 +226,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     mayBeEmpty: true,
     use: "honoured",
     default: "off",
-    meaning:
+    description:
       "Of two hosts without a third vote, each with a power device (`fencing.device`), either goes on without the other. The master goes on without the other. For anything more (another master, another configuration, the silent host's VMs) the other host must be proved to be off.",
     formula:
       "A host that has been silent for 3 x `token` is switched off by the master; a master that has been silent for 3 x `token` + `fencing.head_start`, by the other host. What its device says to be off already is not waited for.",
@@ -237,7 +240,7 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     mayBeEmpty: true,
     use: "honoured",
     default: "off",
-    meaning: "If the cluster splits into two equal halves, the one with a certain node goes on.",
+    description: "If the cluster splits into two equal halves, the one with a certain node goes on.",
     formula: "Where V is even, that node has one vote more.",
     tradeOff: "With two nodes, the failure of that one stops the other.",
   },
@@ -253,6 +256,6 @@ export const CLUSTER_KEYS: readonly ReferenceKey[] = [
     mayBeEmpty: true,
     use: "honoured",
     default: "lowest",
-    meaning: "Which node that is, whether it is there or not. Of several ids the first counts.",
+    description: "Which node that is, whether it is there or not. Of several ids the first counts.",
   },
 ];

@@ -9,12 +9,12 @@ const ALL_RINGS = "Heartbeats go out on every ring at the same time.";
 const NO_KNET = "Rings are plain UDP; a heartbeat fits into one small datagram.";
 const RESOLVED = "Addresses are written as such, or looked up in /etc/hosts.";
 
-/** Whatever stands behind them: a value that does nothing cannot be wrong. */
-function ignored(section: string, keys: readonly string[], meaning: string): ReferenceKey[] {
-  return keys.map((key) => ({ section, key, type: TEXT, use: "ignored", meaning }));
+/** Ignored keys accept any text, because a value without effect cannot be wrong. */
+function ignored(section: string, keys: readonly string[], description: string): ReferenceKey[] {
+  return keys.map((key) => ({ section, key, type: TEXT, use: "ignored", description }));
 }
 
-/** What corosync knows, and we keep without acting on it. `meaning` says why. */
+/** The corosync keys that Quorate preserves but does not act on. Each row's description says why. */
 export const IGNORED_KEYS: readonly ReferenceKey[] = [
   ...ignored("", ["compatibility"], "Told corosync 1 to speak to older releases."),
   ...ignored(
@@ -110,15 +110,17 @@ export const IGNORED_KEYS: readonly ReferenceKey[] = [
 
 const SWITCH: ValueType = BOOLEAN;
 
-/** What corosync does and we don't, by our own decision; see not-honoured.ts for when that is dangerous. */
+/**
+ * The corosync features that Quorate deliberately lacks. `reportNotHonoured` decides when ignoring one is dangerous.
+ */
 export const NOT_HONOURED_KEYS: readonly ReferenceKey[] = [
   {
     section: "quorum",
     key: "wait_for_all",
     type: SWITCH,
     use: "notHonoured",
-    defaultMeaning: "off; always on where `two_node` is honoured",
-    meaning: "No quorum after a cold start until all nodes were seen at once.",
+    defaultDescription: "off; always on where `two_node` is honoured",
+    description: "No quorum after a cold start until all nodes were seen at once.",
     tradeOff:
       "Harmless to ignore: a quorum here is always a majority of all votes, and a VM starts only when every other node has answered that it does not run it, or is fenced. `machines.boot_grace` says how long hosts are waited for after a cold start.",
   },
@@ -127,8 +129,8 @@ export const NOT_HONOURED_KEYS: readonly ReferenceKey[] = [
     key: "last_man_standing",
     type: SWITCH,
     use: "notHonoured",
-    defaultMeaning: "off",
-    meaning: "Lowers the expected votes as nodes die one after the other.",
+    defaultDescription: "off",
+    description: "Lowers the expected votes as nodes die one after the other.",
     tradeOff:
       "Harmless to ignore: stricter. If it were lowered automatically, the newest configuration would soon be only on the last few nodes, and the others could not go on without them. `quorate node remove` takes a node that stays away off the list.",
   },
@@ -137,8 +139,8 @@ export const NOT_HONOURED_KEYS: readonly ReferenceKey[] = [
     key: "allow_downscale",
     type: SWITCH,
     use: "notHonoured",
-    defaultMeaning: "off",
-    meaning: "Lowers the expected votes when nodes leave in an orderly way.",
+    defaultDescription: "off",
+    description: "Lowers the expected votes when nodes leave in an orderly way.",
     tradeOff: "Harmless to ignore: stricter.",
   },
   {
@@ -146,8 +148,8 @@ export const NOT_HONOURED_KEYS: readonly ReferenceKey[] = [
     key: "expected_votes_tracking",
     type: SWITCH,
     use: "notHonoured",
-    defaultMeaning: "off",
-    meaning: "Keeps the highest number of expected votes ever seen.",
+    defaultDescription: "off",
+    description: "Keeps the highest number of expected votes ever seen.",
     tradeOff:
       "Harmless to ignore: votes change only by a committed configuration, which needs the old quorum too.",
   },
@@ -156,8 +158,8 @@ export const NOT_HONOURED_KEYS: readonly ReferenceKey[] = [
     key: "watchdog_device",
     type: TEXT,
     use: "notHonoured",
-    defaultMeaning: "off",
-    meaning: "Watchdog that corosync feeds.",
+    defaultDescription: "off",
+    description: "Watchdog that corosync feeds.",
     tradeOff: "Harmless to ignore here: which watchdog is in force, if any, is in `quorate status`.",
   },
 ];

@@ -52,7 +52,7 @@ nodes; a quorum \`device\` where the loss of one node leaves no majority. There 
 what is meant: a third vote (\`quorate witness\` makes one on any small machine), power devices, or the line deleted.
 `;
 
-/** The whole of docs/reference/configuration.md. */
+/** Renders the whole of docs/reference/configuration.md. */
 export function renderReference(): string {
   const parts = [INTRODUCTION, timingTable(), "## Sections and keys\n"];
   for (const section of REFERENCE_SECTIONS) {
@@ -91,7 +91,7 @@ function sectionTable(section: ReferenceSection, rows: readonly ReferenceKey[]):
   const lines = [
     `### ${title}`,
     "",
-    section.meaning,
+    section.description,
     "",
     tableRow(["key", "value", "default", "what it does", "formula", "trade-off"]),
     tableRow(["---", "---", "---", "---", "---", "---"]),
@@ -100,7 +100,7 @@ function sectionTable(section: ReferenceSection, rows: readonly ReferenceKey[]):
         keyCell(row),
         expectation(row.type),
         defaultCell(row),
-        row.meaning,
+        row.description,
         row.formula ?? "",
         row.tradeOff ?? "",
       ]),
@@ -118,17 +118,17 @@ function notHonouredTable(): string {
     "",
     tableRow(["what", "in corosync", "ignoring it"]),
     tableRow(["---", "---", "---"]),
-    ...keys.map((row) => tableRow([`\`${row.section}.${row.key}\``, row.meaning, row.tradeOff ?? ""])),
-    ...sections.map((row) => tableRow([`\`${row.section} { … }\``, row.meaning, row.ignoring ?? ""])),
+    ...keys.map((row) => tableRow([`\`${row.section}.${row.key}\``, row.description, row.tradeOff ?? ""])),
+    ...sections.map((row) => tableRow([`\`${row.section} { … }\``, row.description, row.ignoring ?? ""])),
     "",
   ].join("\n");
 }
 
 function ignoredTable(): string {
-  const byMeaning = new Map<string, string[]>();
+  const byDescription = new Map<string, string[]>();
   for (const row of CONFIG_REFERENCE.filter((candidate) => candidate.use === "ignored")) {
     const name = row.section === "" ? row.key : `${row.section}.${row.key}`;
-    byMeaning.set(row.meaning, [...(byMeaning.get(row.meaning) ?? []), `\`${name}\``]);
+    byDescription.set(row.description, [...(byDescription.get(row.description) ?? []), `\`${name}\``]);
   }
   const sections = REFERENCE_SECTIONS.filter((row) => row.use === "ignored");
   return [
@@ -136,8 +136,8 @@ function ignoredTable(): string {
     "",
     tableRow(["what", "why"]),
     tableRow(["---", "---"]),
-    ...[...byMeaning].map(([meaning, names]) => tableRow([names.join(", "), meaning])),
-    ...sections.map((row) => tableRow([`\`${row.section} { … }\``, row.meaning])),
+    ...[...byDescription].map(([description, names]) => tableRow([names.join(", "), description])),
+    ...sections.map((row) => tableRow([`\`${row.section} { … }\``, row.description])),
     "",
   ].join("\n");
 }
@@ -148,7 +148,7 @@ function keyCell(row: ReferenceKey): string {
 }
 
 function defaultCell(row: ReferenceKey): string {
-  return row.default === undefined ? (row.defaultMeaning ?? "none") : `\`${row.default}\``;
+  return row.default === undefined ? (row.defaultDescription ?? "none") : `\`${row.default}\``;
 }
 
 function tableRow(cells: readonly string[]): string {

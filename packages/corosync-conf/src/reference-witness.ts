@@ -1,14 +1,14 @@
 import { PORT, type ReferenceKey } from "./reference-types.ts";
 
-/** The keys of `witness`: the vote of a machine that is no host. */
+/** The keys of the `witness` section, which adds the vote of a computer that is not a host. */
 export const WITNESS_KEYS: readonly ReferenceKey[] = [
   {
     section: "witness",
     key: "address",
     type: { kind: "address" },
     use: "honoured",
-    defaultMeaning: "none: needed",
-    meaning:
+    defaultDescription: "none: needed",
+    description:
       "Where the hosts reach the witness. It answers to the address and port that they send from, so they need no open port for it.",
   },
   {
@@ -17,15 +17,15 @@ export const WITNESS_KEYS: readonly ReferenceKey[] = [
     type: PORT,
     use: "honoured",
     default: "5409",
-    meaning: "Its UDP port.",
+    description: "Its UDP port.",
   },
   {
     section: "witness",
     key: "nodeid",
     type: { kind: "integer", minimum: 1, maximum: 0xffff_ffff },
     use: "honoured",
-    defaultMeaning: "none: needed",
-    meaning: "A number that no host has.",
+    defaultDescription: "none: needed",
+    description: "A number that no host has.",
   },
   {
     section: "witness",
@@ -37,8 +37,8 @@ export const WITNESS_KEYS: readonly ReferenceKey[] = [
       rule: "as `quorate-witness` prints it",
     },
     use: "honoured",
-    defaultMeaning: "none: needed",
-    meaning:
+    defaultDescription: "none: needed",
+    description:
       "Public half of its key. Each host needs its own key to talk to a witness: `quorate keys` shows them.",
   },
 ];

@@ -7,8 +7,8 @@ import type { ReferenceKey, ReferenceSection } from "./reference-types.ts";
 import { WITNESS_KEYS } from "./reference-witness.ts";
 
 /**
- * Every key we know: what may stand behind it, its default, what it does and what it costs. Files are checked
- * against this table, and docs/reference/configuration.md is made from it, so that they cannot differ.
+ * Every known key with its type, default, effect and trade-off. Files are validated against this table, and
+ * docs/reference/configuration.md is generated from it, so the two cannot disagree.
  */
 export const CONFIG_REFERENCE: readonly ReferenceKey[] = [
   ...CLUSTER_KEYS,
@@ -20,7 +20,7 @@ export const CONFIG_REFERENCE: readonly ReferenceKey[] = [
   ...IGNORED_KEYS,
 ];
 
-/** Every section we know. One that isn't here is kept, and a note says that it has no effect. */
+/** Every known section. An unknown section stays in the file, and a note says that it has no effect. */
 export const REFERENCE_SECTIONS: readonly ReferenceSection[] = [
   section("", "honoured", "Keys outside of all sections."),
   section("totem", "honoured", "The cluster as such, and its timing."),
@@ -96,17 +96,17 @@ export const REFERENCE_SECTIONS: readonly ReferenceSection[] = [
   section("pload", "ignored", "corosync's load test."),
 ];
 
-function section(path: string, use: ReferenceSection["use"], meaning: string): ReferenceSection {
-  return { section: path, use, repeatable: false, meaning };
+function section(path: string, use: ReferenceSection["use"], description: string): ReferenceSection {
+  return { section: path, use, repeatable: false, description };
 }
 
-function repeatable(path: string, use: ReferenceSection["use"], meaning: string): ReferenceSection {
-  return { section: path, use, repeatable: true, meaning };
+function repeatable(path: string, use: ReferenceSection["use"], description: string): ReferenceSection {
+  return { section: path, use, repeatable: true, description };
 }
 
 const ROWS_BY_SECTION = Map.groupBy(CONFIG_REFERENCE, ({ section }) => section);
 
-/** The row for a key as written in a section, other spellings and families included. */
+/** Finds the row for a key in a section, including alternative spellings and key families. */
 export function referenceFor(sectionPath: string, key: string): ReferenceKey | undefined {
   return ROWS_BY_SECTION.get(sectionPath)?.find(
     (row) => row.key === key || row.also?.includes(key) || row.family?.test(key),
@@ -118,7 +118,7 @@ export function referenceForSection(path: string): ReferenceSection | undefined 
   return REFERENCE_SECTIONS.find((row) => row.section === path);
 }
 
-/** The spelling under which a key is looked up: its row's key, or for a family the key itself. */
+/** Returns the spelling under which a key is looked up: the row's key, or the key itself if it belongs to a family. */
 export function canonicalKey(row: ReferenceKey, key: string): string {
   return row.family === undefined ? row.key : key;
 }

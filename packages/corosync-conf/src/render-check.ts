@@ -4,19 +4,19 @@ import { formatDiagnostic } from "./diagnostic.ts";
 import type { ReadResult } from "./meaning.ts";
 
 export interface RenderedCheck {
-  /** Lines, each ended by a newline. */
+  /** The report, in which every line ends with a newline. */
   readonly text: string;
   readonly exitCode: ExitCode;
 }
 
-/** What keeps a node with this configuration from starting; empty when nothing does. */
+/** Returns the entries that keep a node from starting with this configuration. */
 export function dangerousEntries(config: ClusterConfig): readonly NotHonoured[] {
   return config.notHonoured.filter((entry) => entry.dangerous);
 }
 
 /**
- * The answer of `quorate config check FILE`: every finding in reading order, then one line that says whether a
- * node would start with it. Exit code 0, or 78 when it would not.
+ * Renders the output of `quorate config check FILE`: every finding in reading order, then one line that says whether a
+ * node would start with the file. The exit code is 0 if it would, and 78 if not.
  */
 export function renderCheck(fileName: string, result: ReadResult): RenderedCheck {
   const diagnostics = result.ok ? result.warnings : result.diagnostics;

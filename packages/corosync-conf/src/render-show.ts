@@ -13,13 +13,13 @@ import type { TypedValue } from "./checked-value.ts";
 export interface ShownValue {
   readonly path: string;
   readonly value: string;
-  /** `line N`, `default`, or `derived` for what follows from other values. */
+  /** `line N`, `default`, or `derived` for a value that is computed from others. */
   readonly origin: string;
 }
 
 type Computed = Readonly<Record<string, string | undefined>>;
 
-/** Everything that counts, defaults and what follows from them included, in a fixed order. */
+/** Returns all effective values in a fixed order, including defaults and derived values. */
 export function shownValues(read: ReadConfig): ShownValue[] {
   const { config, document } = read;
   const { root } = document;
@@ -124,7 +124,7 @@ function shownNode(
   });
 }
 
-/** The honoured keys of one section, in the table's order. */
+/** Returns the honoured keys of one section, in the order of the reference table. */
 function shown(
   label: string,
   path: string,

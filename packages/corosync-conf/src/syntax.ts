@@ -1,5 +1,5 @@
 import type { Diagnostic } from "./diagnostic.ts";
-import { sortedByPlace } from "./diagnostic.ts";
+import { sortedByPosition } from "./diagnostic.ts";
 import type { ConfDocument, ConfEntry, ConfSection, ParseResult } from "./document.ts";
 import { findControl, indexWithin, isWritableName, skipBlanks, trimBlanks } from "./text-scan.ts";
 
@@ -7,24 +7,23 @@ const BYTE_ORDER_MARK = "\uFEFF";
 const TEXT_LENGTH_MAX = 1024 * 1024;
 const DEPTH_MAX = 16;
 const FINDINGS_MAX = 50;
-/** As `decodeText` leaves it: with a byte order mark, or with a NUL in every second place. */
+/** Detects UTF-16 in the output of `decodeText`, by its byte order mark or by a NUL in every second position. */
 const UTF16_START = /^(?:\udcff\udcfe|\udcfe\udcff|\0?[^\0]\0[^\0])/;
-/** How other languages begin a comment, or end one of several lines. Some of these can begin a key, as in `//totem {`. */
+/** Matches the comment markers of other languages. Some of them can also begin a valid name, as in `//totem {`. */
 const FOREIGN_COMMENT = /^(?:\/\/|\/\*|\*|;|--|<!--)|\*\/$/;
-/** corosync reads into 512 bytes, of which the line's end and a NUL take two. */
+/** corosync reads each line into 512 bytes, of which the newline and a NUL take two. */
 const COROSYNC_LINE_BYTES_MAX = 510;
 
 /**
- * Reads a file of corosync's grammar without losing a byte: line by line, a comment (`#` first), `name {`,
- * `}`, or `key: value`. Says nothing about meaning. All broken lines are reported, each at its place; the
- * first fifty of them. Never throws.
+ * Parses corosync's grammar losslessly. Each line is a comment (starting with `#`), `name {`, `}` or `key: value`.
+ * Values are not validated. Up to fifty syntax errors are reported, each with its position. Never throws.
  */
 export function parseDocument(text: string, fileName: string): ParseResult {
   const expanded = expandEmptySections(text);
   return new Parser(expanded.text, fileName, expanded.addedLines).parse();
 }
 
-/** Byte for byte what was read, unless it was edited or has an empty section on one line. */
+/** Returns the original text byte for byte, unless it was edited or had an empty section on one line. */
 export function printDocument(document: ConfDocument): string {
   return document.text;
 }
@@ -57,7 +56,7 @@ interface OpenSection {
   readonly column: number;
 }
 
-/** One line: `start` to `contentEnd` is what it says, up to `end` is its ending. */
+/** One line. Its content runs from `start` to `contentEnd`, and its line ending from there to `end`. */
 interface Line {
   readonly number: number;
   readonly start: number;
@@ -129,8 +128,8 @@ class Parser {
       );
     }
     if (this.#errors.length > 0) {
-      const oneLine = oneLineComplaint(this.#text, this.#fileName);
-      return { ok: false, diagnostics: oneLine === null ? sortedByPlace(this.#errors) : [oneLine] };
+      const oneLine = lineEndingDiagnostic(this.#text, this.#fileName);
+      return { ok: false, diagnostics: oneLine === null ? sortedByPosition(this.#errors) : [oneLine] };
     }
     const root = this.#open[0] as OpenSection;
     const end = this.#text.length;
@@ -389,15 +388,18 @@ class Parser {
   }
 }
 
-/** Lines that end as an old Mac's (CR alone), or in Unicode's way, are one line, and often one comment. Null: there are lines. */
-export function oneLineComplaint(text: string, file: string): Diagnostic | null {
+/**
+ * Detects CR or Unicode line endings, which make the whole file one line, and often one comment. Returns null if there
+ * are none, or the file has LF endings.
+ */
+export function lineEndingDiagnostic(text: string, file: string): Diagnostic | null {
   if (text.includes("\n") || !/[\r\u0085\u2028\u2029][^]/.test(text)) return null;
   const what = "the lines do not end with LF, so all of the file is one line";
   const remedy = "save it with Unix line ends; for those of an old Mac (CR): mac2unix FILE";
   return { severity: "error", file, line: 1, column: 1, what, remedy };
 }
 
-/** What would have to be the name of a key or section. */
+/** Returns the part of a line that would be the name of a key or section. */
 function nameOf(content: string): string {
   return (/^[^:{]*(?=[:{])/.exec(content)?.[0] ?? "").trimEnd();
 }

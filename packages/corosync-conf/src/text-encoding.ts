@@ -1,15 +1,15 @@
 import { isUtf8 } from "node:buffer";
 
-/** Bytes that are no UTF-8 become these lone surrogates, one for each, and become the same bytes again. */
+/** Each byte that is not valid UTF-8 is decoded to a lone surrogate at this base, and encoded back to the same byte. */
 const ESCAPE_BASE = 0xdc00;
 const ESCAPED = /[\udc80-\udcff]/;
-/** By whole characters: the second half of a pair is none of them. */
+/** The `u` flag matches whole code points, so the second half of a surrogate pair is not taken for an escape. */
 const LONE_ESCAPED = /[\udc80-\udcff]/gu;
 const UTF8_BYTES_PER_UNIT = 3;
 
 /**
- * The text of a file, losing nothing: a comment in an old code page survives `encodeText`. A byte order mark
- * stays in the text.
+ * Decodes a file losslessly, so that a comment in a legacy code page survives `encodeText`. A byte order mark stays in
+ * the text.
  */
 export function decodeText(bytes: Uint8Array): string {
   try {
@@ -39,7 +39,7 @@ function decodeDamaged(bytes: Uint8Array): string {
   return parts.join("") + buffer.toString("utf8", whole);
 }
 
-/** How long the UTF-8 sequence that starts here claims to be; 1 for what starts none. */
+/** Returns the length that the UTF-8 lead byte announces, or 1 if it is not a lead byte. */
 function sequenceLength(bytes: Uint8Array, start: number): number {
   const byte = bytes[start] ?? 0;
   if (byte >= 0xf0) return 4;
@@ -47,7 +47,7 @@ function sequenceLength(bytes: Uint8Array, start: number): number {
   return byte >= 0xc0 ? 2 : 1;
 }
 
-/** The bytes of a text from `decodeText`. */
+/** Encodes text from `decodeText` back into its original bytes. */
 export function encodeText(text: string): Uint8Array {
   if (!ESCAPED.test(text)) return new TextEncoder().encode(text);
   const bytes = Buffer.alloc(text.length * UTF8_BYTES_PER_UNIT);

@@ -1,4 +1,4 @@
-/** What corosync's icmap takes as a name. */
+/** The names that corosync's icmap accepts. */
 const NAME_PATTERN = /^[A-Za-z0-9._/-]+$/;
 
 /** Whether a key or a section can have this name. */
@@ -6,7 +6,7 @@ export function isWritableName(name: string): boolean {
   return NAME_PATTERN.test(name);
 }
 
-/** Whether this can stand behind a colon and be read back as it is. */
+/** Whether this value can be written after a colon and read back unchanged. */
 export function isWritableValue(value: string): boolean {
   if (value === "" || value !== value.trim() || value.includes("{")) return false;
   return findControl(value, 0, value.length) === -1;

@@ -1,28 +1,28 @@
 import { CLOCK_RATE_ERROR, HEARTBEATS_PER_TOKEN, KERNEL_TICK_US, permitUsOf } from "@quorate/contracts";
 
-/** What follows from the token. All in milliseconds. */
+/** The durations that derive from the token, in milliseconds. */
 export interface Timing {
   readonly tokenMs: number;
-  /** One heartbeat, and with it one ballot, in this time. */
+  /** The interval between heartbeats, each of which carries a voter state. */
   readonly heartbeatMs: number;
-  /** How long a lease runs from the moment its ballot was sent, clock error taken off. */
+  /** How long a lease lasts from the moment its heartbeat was sent, minus the clock error. */
   readonly leaseMs: number;
-  /** How late a command to the gate may take effect; taken off the gate's own timeout. */
+  /** How late a command to the gate may take effect. This is subtracted from the gate's timeout. */
   readonly permitMs: number;
-  /** How much of the lease a renewal may use up in the worst allowed case; see `leaseNeedMs`. */
+  /** How much of the lease a renewal may use up in the worst allowed case; see `TIMING_INEQUALITY`. */
   readonly leaseNeedMs: number;
 }
 
-/** What the gate subtracts for the kernel's ticks. */
+/** The margin that the gate subtracts for the kernel's timer ticks. */
 const KERNEL_TICKS_MS = (2 * KERNEL_TICK_US) / 1000;
-/** Ballots in a row that may be lost without costing the lease. */
+/** The number of consecutive heartbeats that may be lost without losing the lease. */
 const LOST_HEARTBEATS = 2;
-/** One heartbeat until the next ballot is sent, one until its answer is. */
+/** A renewal takes one interval until the next heartbeat is sent, and one until it is acknowledged. */
 const RENEWAL_HEARTBEATS = 2;
-/** A process of ours that crashed is back within this time. */
+/** A crashed Quorate process has restarted within this time. */
 const RESTART_MS = 300;
 
-/** The condition on T, in the words of the error message and of the manual. */
+/** The safety condition on the token T, as the error message and the manual state it. */
 export const TIMING_INEQUALITY =
   "T * (1 - 0.01) >= 2 * T/10 (two lost heartbeats) + 2 * T/10 (the next ballot and its answer)" +
   " + M (the gate's renewal) + M (its permit) + 20 ms (two kernel ticks), where M = max(20 ms, T/20)";
@@ -45,7 +45,7 @@ export function isSafeToken(tokenMs: number): boolean {
   return leaseMs >= leaseNeedMs;
 }
 
-/** Whether a lease also outlives the crash and restart of one of our own processes. */
+/** Whether a lease also outlives the crash and restart of a Quorate process. */
 export function outlivesRestart(tokenMs: number): boolean {
   const { leaseMs, leaseNeedMs } = timingOf(tokenMs);
   return leaseMs >= leaseNeedMs + RESTART_MS;
@@ -58,9 +58,9 @@ function smallest(holds: (tokenMs: number) => boolean): number {
   return tokenMs;
 }
 
-/** 102: the smallest `totem.token` that is accepted. */
+/** The smallest `totem.token` that is accepted: 102. */
 export const TOKEN_MINIMUM_MS = smallest(isSafeToken);
-/** 654: from here on the restart of one of our processes costs no lease. */
+/** The smallest token with which a Quorate process can restart without losing a lease: 654. */
 export const TOKEN_RESTART_MS = smallest(outlivesRestart);
-/** Above it a file is more likely wrong than patient. */
+/** A larger token is more likely a mistake than a deliberate choice. */
 export const TOKEN_MAXIMUM_MS = 600_000;

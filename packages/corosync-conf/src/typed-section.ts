@@ -1,5 +1,5 @@
 import { invariant } from "@quorate/contracts";
-import type { Place } from "./diagnostic.ts";
+import type { Position } from "./diagnostic.ts";
 import type { ConfKeyValue, ConfSection } from "./document.ts";
 import { keysOf } from "./document.ts";
 import type { Findings } from "./findings.ts";
@@ -7,34 +7,34 @@ import type { TypedValue } from "./checked-value.ts";
 import { canonicalKey, referenceFor } from "./reference.ts";
 import { checkValue } from "./value-types.ts";
 
-/** A value as the file gives it: checked against the table, with its place. */
+/** A value from the file that passed validation, with the entry that it came from. */
 export interface TypedKey {
   readonly entry: ConfKeyValue;
   readonly value: TypedValue;
 }
 
-/** A value that the file gives, or the table's default. */
+/** A value from the file, or the default from the reference table. */
 export interface Given<T> {
   readonly value: T;
-  /** Where it stands; undefined for a default. */
-  readonly place: Place | undefined;
+  /** The value's position, or undefined for a default. */
+  readonly position: Position | undefined;
 }
 
 /**
- * The keys of one section, or of several of one name read as one, checked against the reference's table.
- * A value that doesn't pass is reported and then reads as absent.
+ * The keys of one section, or of several merged sections with the same name, validated against the reference table. An
+ * invalid value is reported and then treated as absent.
  */
 export class TypedSection {
   readonly path: string;
-  /** The first section's opening line; where there is no such section, the place given instead. */
-  readonly place: Place;
+  /** The position of the first section's opening line, or the fallback position if there is no such section. */
+  readonly position: Position;
   readonly #keys: ReadonlyMap<string, TypedKey>;
-  /** Keys that were written, whether or not their value passed. */
+  /** The keys that appear in the file, whether or not their value is valid. */
   readonly #written: ReadonlySet<string>;
 
-  constructor(path: string, sections: readonly ConfSection[], findings: Findings, fallback: Place) {
+  constructor(path: string, sections: readonly ConfSection[], findings: Findings, fallback: Position) {
     this.path = path;
-    this.place = sections[0] ?? fallback;
+    this.position = sections[0] ?? fallback;
     const keys = new Map<string, TypedKey>();
     const written = new Map<string, ConfKeyValue>();
     for (const entry of sections.flatMap(keysOf)) {
@@ -44,60 +44,60 @@ export class TypedSection {
       const earlier = written.get(key);
       if (earlier !== undefined && row.use !== "ignored") reportRepeated(earlier, entry, findings);
       written.set(key, entry);
-      // What does nothing cannot be wrong, and corosync itself takes an empty value for none.
+      // An ignored value cannot be wrong, and corosync itself treats an empty value as absent.
       const mayBeEmpty = row.use === "notHonoured" || row.mayBeEmpty === true;
       if (row.use === "ignored" || (mayBeEmpty && entry.value === "")) continue;
       const checked = checkValue(row.type, entry.key, entry.value);
       if (!checked.ok) {
-        findings.error(valuePlace(entry), checked.what, checked.remedy);
+        findings.error(valuePosition(entry), checked.what, checked.remedy);
         continue;
       }
       keys.set(key, { entry, value: checked.value });
-      if (checked.doubt !== undefined)
-        findings.warning(valuePlace(entry), checked.doubt.what, checked.doubt.remedy);
+      if (checked.warning !== undefined)
+        findings.warning(valuePosition(entry), checked.warning.what, checked.warning.remedy);
     }
     this.#keys = keys;
     this.#written = new Set(written.keys());
   }
 
-  /** What the file gives for the key, if it passed. */
+  /** Returns the key's value from the file, if it is valid. */
   get(key: string): TypedKey | undefined {
     invariant(referenceFor(this.path, key) !== undefined, `${this.path}.${key} is not in the reference`);
     return this.#keys.get(key);
   }
 
-  /** Whether the key is there, even with a value that was refused. */
+  /** Returns whether the key appears in the file, even with an invalid value. */
   isWritten(key: string): boolean {
     return this.#written.has(key);
   }
 
-  /** The keys that passed, in the order of the file. */
+  /** Returns the keys with valid values, in file order. */
   keys(): string[] {
     return [...this.#keys.keys()];
   }
 
-  /** The place of a key's value, or of the section where the key is absent. */
-  placeOf(key: string): Place {
+  /** Returns the position of the key's value, or of the section if the key is absent. */
+  positionOf(key: string): Position {
     const found = this.get(key);
-    return found === undefined ? this.place : valuePlace(found.entry);
+    return found === undefined ? this.position : valuePosition(found.entry);
   }
 
   integer(key: string): Given<number> | undefined {
     const given = this.#given(key);
-    return typeof given?.value === "number" ? { value: given.value, place: given.place } : undefined;
+    return typeof given?.value === "number" ? { value: given.value, position: given.position } : undefined;
   }
 
   boolean(key: string): Given<boolean> | undefined {
     const given = this.#given(key);
-    return typeof given?.value === "boolean" ? { value: given.value, place: given.place } : undefined;
+    return typeof given?.value === "boolean" ? { value: given.value, position: given.position } : undefined;
   }
 
   string(key: string): Given<string> | undefined {
     const given = this.#given(key);
-    return typeof given?.value === "string" ? { value: given.value, place: given.place } : undefined;
+    return typeof given?.value === "string" ? { value: given.value, position: given.position } : undefined;
   }
 
-  /** A key with a default in the table: never absent. */
+  /** Reads a key that has a default in the reference table, so the result is never undefined. */
   integerOrDefault(key: string): Given<number> {
     const given = this.integer(key);
     invariant(given !== undefined, `${this.path}.${key} has no default of that type`);
@@ -118,16 +118,16 @@ export class TypedSection {
 
   #given(key: string): Given<TypedValue> | undefined {
     const found = this.get(key);
-    if (found !== undefined) return { value: found.value, place: valuePlace(found.entry) };
+    if (found !== undefined) return { value: found.value, position: valuePosition(found.entry) };
     const row = referenceFor(this.path, key);
     if (row?.default === undefined) return undefined;
     const checked = checkValue(row.type, key, row.default);
     invariant(checked.ok, `the default of ${this.path}.${key} does not pass its own type`);
-    return { value: checked.value, place: undefined };
+    return { value: checked.value, position: undefined };
   }
 }
 
-export function valuePlace(entry: ConfKeyValue): Place {
+export function valuePosition(entry: ConfKeyValue): Position {
   return { line: entry.line, column: entry.valueColumn };
 }
 

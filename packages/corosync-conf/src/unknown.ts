@@ -12,15 +12,15 @@ const OWN_SECTIONS: ReadonlySet<string> = new Set(
 );
 
 /**
- * Says what becomes of whatever has no effect: ignored keys and sections, unknown ones, misspelt ones. All of
- * them stay in the file.
+ * Reports the keys and sections that have no effect because they are ignored, unknown or misspelt. All of them stay in
+ * the file.
  */
 export function reportWithoutEffect(root: ConfSection, findings: Findings): void {
   const walker = new Walker(findings);
   walker.walk(root, "");
 }
 
-/** Stops after as many findings as are kept: looking for the nearest word of a million keys would take minutes. */
+/** The walk stops at `FINDINGS_MAX`, because finding spelling suggestions for a million keys would take minutes. */
 class Walker {
   readonly #findings: Findings;
   #reported = 0;
@@ -46,17 +46,21 @@ class Walker {
     this.#reported += 1;
     if (row === undefined) reportUnknownSection(section, path, parentPath, this.#findings);
     else if (row.use === "ignored") {
-      this.#findings.note(section, `the section "${path}" is kept and has no effect`, lowered(row.meaning));
+      this.#findings.note(
+        section,
+        `the section "${path}" is kept and has no effect`,
+        lowered(row.description),
+      );
     }
   }
 }
 
-/** Whether there was something to say. */
+/** Returns whether a finding was reported. */
 function reportKey(entry: ConfKeyValue, path: string, findings: Findings): boolean {
   const row = referenceFor(path, entry.key);
   if (row !== undefined) {
     if (row.use !== "ignored" || isSilent(entry, path)) return false;
-    findings.note(entry, `"${entry.key}" is kept and has no effect`, lowered(row.meaning));
+    findings.note(entry, `"${entry.key}" is kept and has no effect`, lowered(row.description));
     return true;
   }
   reportUnknownKey(entry, path, findings);
@@ -94,12 +98,12 @@ function reportUnknownKey(entry: ConfKeyValue, path: string, findings: Findings)
   }
 }
 
-/** No other program reads these sections: what is unknown there was meant for us. */
+/** No other program reads these sections, so an unknown entry in them was meant for Quorate. */
 function isOurs(path: string): boolean {
   return OWN_SECTIONS.has(path);
 }
 
-/** corosync needs it, and everybody has it: no word about it. */
+/** These ignored keys get no note, because corosync requires them and every file has them. */
 function isSilent(entry: ConfKeyValue, path: string): boolean {
   if (path === "totem" && entry.key === "version") return entry.value === "2";
   return path === "quorum" && entry.key === "provider" && entry.value === "corosync_votequorum";
@@ -151,7 +155,7 @@ function lastName(path: string): string {
   return path.slice(path.lastIndexOf(".") + 1);
 }
 
-/** A sentence of the table as the second half of a message. */
+/** Turns a sentence from the reference table into the second half of a message. */
 function lowered(sentence: string): string {
   const start = /^[A-Z][a-z]/.test(sentence) ? sentence.slice(0, 1).toLowerCase() : sentence.slice(0, 1);
   const end = sentence.endsWith(".") ? -1 : undefined;

@@ -14,37 +14,37 @@ import {
 } from "./written-text.ts";
 import { isSafeToken, TIMING_INEQUALITY, TOKEN_MAXIMUM_MS, TOKEN_MINIMUM_MS, timingOf } from "./timing.ts";
 
-/** What may stand behind a key. The reference's table names one for each key; checking and the manual use it. */
+/** The type of a key's value. The reference table gives one for each key, and both validation and the manual use it. */
 export type ValueType =
   | { readonly kind: "integer"; readonly minimum: number; readonly maximum: number }
   | DurationType
-  /** `totem.token`: a duration, refused where a lease would not outlive what it must. */
+  /** `totem.token`: a duration that is rejected if it would make leases too short to renew. */
   | { readonly kind: "token" }
   | { readonly kind: "boolean" }
   | { readonly kind: "word"; readonly words: readonly string[] }
   /** An address that a host can have. */
   | { readonly kind: "address" }
-  /** An address or the name of a network. */
+  /** The address of an interface or of a network. */
   | { readonly kind: "network" }
-  /** All addresses of a network, by its prefix length. */
+  /** A network with its prefix length. */
   | { readonly kind: "subnet" }
   /** TCP ports and ranges of them. */
   | { readonly kind: "ports" }
   | { readonly kind: "multicast" }
   /** An address, or a host name that the caller can resolve. */
   | { readonly kind: "host" }
-  /** Checked where the address is known. */
+  /** A network mask. It is validated later, together with its address. */
   | { readonly kind: "mask" }
   | { readonly kind: "path" }
   | { readonly kind: "instant" }
   | { readonly kind: "interface" }
   | { readonly kind: "clusterName" }
-  /** Virtual machines by name. */
+  /** A list of VM names. */
   | { readonly kind: "machines" }
   | { readonly kind: "pattern"; readonly name: string; readonly pattern: RegExp; readonly rule: string }
-  /** For /bin/sh. */
+  /** A command line for /bin/sh. */
   | { readonly kind: "command" }
-  /** One that people type. */
+  /** A name that people type in commands. */
   | { readonly kind: "name" }
   | { readonly kind: "text" };
 
@@ -63,7 +63,7 @@ const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
 const HOST_NAME = /^(?=.{1,253}$)[A-Za-z0-9_]([A-Za-z0-9_-]{0,62})(\.[A-Za-z0-9_][A-Za-z0-9_-]{0,62})*\.?$/;
 const INSTANT = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(\.\d{1,3})?Z$/;
 
-/** Checks one value against its type. `key` only appears in the words. */
+/** Validates one value against its type. `key` is only used in messages. */
 export function checkValue(type: ValueType, key: string, text: string): CheckedValue {
   if (text === "")
     return refused(
@@ -148,7 +148,7 @@ function checkFilled(type: ValueType, key: string, text: string): CheckedValue {
   }
 }
 
-/** Whether the text can only be a host name. What consists of digits and dots is a failed address. */
+/** Returns whether the text can only be a host name. Text of only digits and dots is a malformed address instead. */
 export function looksLikeName(text: string): boolean {
   return HOST_NAME.test(text) && !/^[0-9.]+$/.test(text);
 }
@@ -177,7 +177,7 @@ const TOKEN: DurationType = {
   maximum: TOKEN_MAXIMUM_MS,
   secondsBelow: TOKEN_MINIMUM_MS,
 };
-/** More seconds than these nobody means by a token. */
+/** A larger value is unlikely to be a token that was meant in seconds. */
 const TOKEN_SECONDS_MAXIMUM = 60;
 
 function checkToken(key: string, text: string): CheckedValue {
@@ -229,7 +229,7 @@ function checkSubnet(type: ValueType, key: string, text: string): CheckedValue {
   return refused(`"${key}": ${value} ${reason}`, `write ${expectation(type)}`);
 }
 
-/** Reads as `3300,6800-7568`, as they were written otherwise. */
+/** Normalises the list to the form `3300,6800-7568`. */
 function checkPorts(type: ValueType, key: string, text: string): CheckedValue {
   const parts = text
     .replace(/\s*-\s*/g, "-")
@@ -245,7 +245,7 @@ function checkPorts(type: ValueType, key: string, text: string): CheckedValue {
   return { ok: true, value: parts.join(",") };
 }
 
-/** Reads as the names with one blank between, those with blanks in quotes. */
+/** Normalises the list to names separated by one space. Names that contain spaces are quoted. */
 function checkVms(key: string, text: string): CheckedValue {
   const listed = splitVmNames(text);
   // A group of one VM has no effect, so one pair of quotes around everything encloses the list.
@@ -256,7 +256,7 @@ function checkVms(key: string, text: string): CheckedValue {
   const what = `"${key}" has "${clipped(impossible)}", which no machine can be called: the rule does not hold it`;
   const remedy =
     "write names as `quorate vm list` shows them: letters, digits, and _ . + - only; in quotes if they have blanks";
-  return { ok: true, value, doubt: { what, remedy } };
+  return { ok: true, value, warning: { what, remedy } };
 }
 
 function checkInstant(type: ValueType, key: string, text: string): CheckedValue {
@@ -269,7 +269,7 @@ function checkInstant(type: ValueType, key: string, text: string): CheckedValue 
   return { ok: true, value: instant.toISOString() };
 }
 
-/** What to write, in words: `a whole number from 1 to 65535`. Used by messages and by the manual alike. */
+/** Describes the valid values, as in `a whole number from 1 to 65535`. Both messages and the manual use it. */
 export function expectation(type: ValueType): string {
   switch (type.kind) {
     case "integer":

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 
-/** A generated file: its text, and what must be read out of it as `path=value` and `path{`. */
+/** A generated file, and the entries that the parser must find in it, as `path=value` and `path{`. */
 export interface GeneratedText {
   readonly text: string;
-  readonly said: readonly string[];
+  readonly flatEntries: readonly string[];
 }
 
 type Line =
@@ -54,7 +54,10 @@ const { lines } = fc.letrec<{ lines: Line[]; section: Line }>((tie) => ({
   }),
 }));
 
-/** Text of the grammar, with every liberty it leaves: blanks, comments, endings, repetition, nesting. */
+/**
+ * Generates valid text with every variation that the grammar allows: spaces, comments, line endings, repetition and
+ * nesting.
+ */
 export const generatedText: fc.Arbitrary<GeneratedText> = fc
   .record({
     lines,
@@ -63,28 +66,34 @@ export const generatedText: fc.Arbitrary<GeneratedText> = fc
   })
   .map((file) => {
     const physical: string[] = [];
-    const said: string[] = [];
-    write(file.lines, "", physical, said, 0);
+    const flatEntries: string[] = [];
+    write(file.lines, "", physical, flatEntries, 0);
     const { endings } = file;
     const ended = physical.map((line, index) => {
       const isLast = index === physical.length - 1;
       return isLast && !file.hasFinalEnding ? line : `${line}${endings[index % endings.length]}`;
     });
-    return { text: ended.join(""), said };
+    return { text: ended.join(""), flatEntries };
   });
 
-function write(list: readonly Line[], path: string, physical: string[], said: string[], depth: number): void {
+function write(
+  list: readonly Line[],
+  path: string,
+  physical: string[],
+  flatEntries: string[],
+  depth: number,
+): void {
   for (const line of list) {
     const [first = "", second = "", third = "", fourth = "", fifth = ""] =
       line.kind === "trivia" ? [] : line.blanks;
     if (line.kind === "trivia") physical.push(line.text);
     else if (line.kind === "key") {
-      said.push(`${path}${line.key}=${line.value}`);
+      flatEntries.push(`${path}${line.key}=${line.value}`);
       physical.push(`${first}${line.key}${second}:${third}${line.value}${fourth}`);
     } else if (depth < 10) {
-      said.push(`${path}${line.name}{`);
+      flatEntries.push(`${path}${line.name}{`);
       physical.push(`${first}${line.name}${second}{${third}`);
-      write(line.lines, `${path}${line.name}{`, physical, said, depth + 1);
+      write(line.lines, `${path}${line.name}{`, physical, flatEntries, depth + 1);
       physical.push(`${fourth}}${fifth}`);
     }
   }

@@ -16,12 +16,12 @@ function portOf(...sections: string[]): number | string {
     : (read.diagnostics.find(({ severity }) => severity === "error")?.what ?? "");
 }
 
-describe("the section console", () => {
+describe("the console section", () => {
   const service = "managed_service {\n\tunit: vmmgr.service\n}\n";
   const ports = "ihttpd {\n\tport0: 1500\n}\n";
   const own = (port: number) => `console {\n\tport: ${port}\n}\n`;
 
-  it("takes the service's port where there is no service, and none where there is one", () => {
+  it("defaults to the ihttpd port without a managed service, and to no port with one", () => {
     expect([portOf(), portOf(ports), portOf(ports, service)]).toEqual([7443, 1500, 0]);
     expect([portOf(ports, service, own(7000)), portOf(own(0))]).toEqual([7000, 0]);
     expect(portOf(ports, service, own(1500))).toMatch(
@@ -29,7 +29,7 @@ describe("the section console", () => {
     );
   });
 
-  it("gets tokens and loses them again, byte for byte", () => {
+  it("adding and removing tokens restores the original bytes", () => {
     for (const text of [config(), config(own(7000)), config().trimEnd()]) {
       const parsed = parseDocument(text, "cluster.conf");
       if (!parsed.ok) throw new Error("the test's file is broken");

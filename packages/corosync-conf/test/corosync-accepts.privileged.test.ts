@@ -18,11 +18,11 @@ import { nodeSections } from "../src/members.ts";
 import { type CorpusFile, corpus } from "./corpus.ts";
 
 /**
- * corosync looks for the local node's address, its key and its log folder before it calls a file good. A
- * network and mount namespace of its own gives it the addresses of the corpus on a loopback and the rest on
- * file systems in memory, so that `-t` judges the file, not this machine. Nothing of it outlives the command.
+ * corosync checks the local node's address, its key and its log directory before it accepts a file. Private network and
+ * mount namespaces provide the corpus's addresses on a loopback and the rest on tmpfs, so that `-t` tests the file and
+ * not this host. Nothing outlives the command.
  */
-const JUDGE = `
+const CHECK_SCRIPT = `
 set -e
 file=$1
 shift
@@ -41,7 +41,7 @@ chmod 400 /etc/corosync/authkey
 exec corosync -t -c "$file"
 `;
 
-/** Files for which corosync itself has other wishes, with the reason. */
+/** Files that corosync itself rejects, with the reason. */
 const REFUSED_BY_COROSYNC = new Map([
   ["broken-meaning.conf", "wrong on purpose"],
   ["broken-syntax.conf", "wrong on purpose"],
@@ -61,11 +61,11 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** "accepted", or what corosync says against it. */
+/** Returns "accepted", or corosync's error message. */
 function verdict(text: string, addresses: readonly string[]): string {
   const file = join(directory, "corosync.conf");
   writeFileSync(file, encodeText(text));
-  const command = ["-n", "-m", "sh", "-c", JUDGE, "judge", file, ...addresses];
+  const command = ["-n", "-m", "sh", "-c", CHECK_SCRIPT, "judge", file, ...addresses];
   const { status, stdout, stderr } = spawnSync("unshare", command, { encoding: "utf8", timeout: 20_000 });
   return status === 0 ? "accepted" : `${status}: ${stdout}${stderr}`;
 }
@@ -76,7 +76,7 @@ function parsed(file: CorpusFile): ConfDocument {
   return result.document;
 }
 
-/** The addresses of the first node: "this host". */
+/** Returns the addresses of the first node, which plays the local host. */
 function ownAddresses({ root }: ConfDocument): string[] {
   const keys = nodeSections(root).slice(0, 1).flatMap(keysOf);
   return keys.filter(({ key }) => /^ring[0-7]_addr$/.test(key)).map(({ value }) => value);
@@ -94,9 +94,9 @@ function edited(document: ConfDocument): ConfDocument {
   return setDisarmedUntil(result, "2033-01-01T00:00:00Z");
 }
 
-const judged = corpus().filter(({ name }) => !REFUSED_BY_COROSYNC.has(name));
+const checkedFiles = corpus().filter(({ name }) => !REFUSED_BY_COROSYNC.has(name));
 
-describe.each(judged)("$name", (file) => {
+describe.each(checkedFiles)("$name", (file) => {
   const document = parsed(file);
   const addresses = ownAddresses(document);
 
@@ -109,7 +109,7 @@ describe.each(judged)("$name", (file) => {
   });
 });
 
-test("corosync is here, and refuses what is wrong", () => {
+test("corosync is installed, and rejects an invalid file", () => {
   expect(execFileSync("corosync", ["-v"], { encoding: "utf8" })).toContain("version '3.");
   for (const [name, reason] of REFUSED_BY_COROSYNC) {
     const file = corpus().find((candidate) => candidate.name === name);

@@ -19,7 +19,7 @@ const HOSTS = `127.0.0.1 localhost
 `;
 
 describe.each(corpus())("$name", ({ name, bytes, text }) => {
-  // `npx vitest run packages/corosync-conf -u` writes the reports anew; read the difference.
+  // `npx vitest run packages/corosync-conf -u` regenerates the reports. Review the diff afterwards.
   test("is reported on as expected", async () => {
     const result = readClusterConfig(text, name);
     const { text: report, exitCode } = renderCheck(name, result);

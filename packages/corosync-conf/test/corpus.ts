@@ -10,7 +10,7 @@ export interface CorpusFile {
   readonly text: string;
 }
 
-/** Every file of test/corpus, written for these tests in the manner of what is found in the field. */
+/** Returns every file in test/corpus. They were written for these tests, in the style of real configurations. */
 export function corpus(): CorpusFile[] {
   return readdirSync(directory)
     .filter((name) => name.endsWith(".conf"))
@@ -21,7 +21,7 @@ export function corpus(): CorpusFile[] {
     });
 }
 
-/** Where the expected report on a file of the corpus lies. */
+/** Returns the path of the expected report for a corpus file. */
 export function expectedReport(name: string): string {
   return join(directory, name.replace(/\.conf$/, ".expect"));
 }

@@ -42,7 +42,7 @@ describe("setting a key", () => {
     );
   });
 
-  test("wherever it is repeated, so that the copies don't come to differ", () => {
+  test("sets every occurrence of a repeated key", () => {
     const text = "totem {\nconfig_version: 1\n}\ntotem {\nconfig_version: 1\n}\n";
     expect(printDocument(setConfigVersion(document(text), 2))).toBe(text.replaceAll("1", "2"));
   });
@@ -54,14 +54,14 @@ describe("setting a key", () => {
     expect(printDocument(setValue(document("a {\n c :\n}\n"), ["a", "c"], "x"))).toBe("a {\n c : x\n}\n");
   });
 
-  test("adds it behind the last key, indented and spaced as its neighbours", () => {
+  test("adds it after the last key, indented and spaced like its neighbours", () => {
     const text = "totem {\n    interface {\n        ttl:1\n    }\n    token:5\n    # kept\n}\n";
     expect(printDocument(setConfigVersion(document(text), 2))).toBe(
       "totem {\n    interface {\n        ttl:1\n    }\n    token:5\n    config_version:2\n    # kept\n}\n",
     );
   });
 
-  test("doesn't copy the blanks of a column", () => {
+  test("does not copy the padding of aligned values", () => {
     const text = "a {\n  one:      1\n  eleven:   2\n}\n";
     expect(printDocument(setValue(document(text), ["a", "c"], "3"))).toContain("  c: 3\n");
   });
@@ -73,7 +73,7 @@ describe("setting a key", () => {
     );
   });
 
-  test("adds missing sections, one in the other, with the file's line ending", () => {
+  test("adds missing nested sections, with the file's line ending", () => {
     expect(printDocument(setValue(document("a {\r\n  b: c\r\n}\r\n"), ["d", "e", "f"], "g"))).toBe(
       "a {\r\n  b: c\r\n}\r\nd {\r\n  e {\r\n    f: g\r\n  }\r\n}\r\n",
     );
@@ -148,7 +148,7 @@ test("an edit is seen by the next reader, and no other line changes", () => {
   );
 });
 
-test("disarming and arming again gives back the very bytes", () => {
+test("disarming and arming again restores the original bytes", () => {
   const check = (text: string): void => {
     const before = document(text);
     const disarmed = setDisarmedUntil(before, "2030-01-01T00:00:00Z");
@@ -163,13 +163,13 @@ test("disarming and arming again gives back the very bytes", () => {
   );
 });
 
-test("arming keeps what else stands in the section", () => {
+test("arming keeps the rest of the section", () => {
   const text = "automation {\n\t# why\n\tdisarmed_until: 2030-01-01T00:00:00Z\n}\n";
   expect(printDocument(setDisarmedUntil(document(text), null))).toBe("automation {\n\t# why\n}\n");
   expect(printDocument(setDisarmedUntil(document(ORIGINAL), null))).toBe(ORIGINAL);
 });
 
-test("maintenance of one node and its end give back the very bytes, and a node is drained by its own line", () => {
+test("starting and ending a node's maintenance restores the original bytes, and only that node is drained", () => {
   const until = "2030-01-01T00:00:00Z";
   const drained = setMaintenanceUntil(document(ORIGINAL), 4, until);
   const read = readClusterConfig(printDocument(drained), "f");
@@ -201,7 +201,7 @@ describe("prios", () => {
     expect(printDocument(after)).toBe(expected);
   });
 
-  test("the highest itself changes nothing", () => {
+  test("nothing changes if the node already has the highest prio", () => {
     const before = document(ORIGINAL);
     expect(swapPrioWithHighest(before, 4)).toBe(before);
   });
@@ -254,7 +254,7 @@ describe("prios", () => {
     expect(Math.max(...priosOf(conf))).toBeLessThanOrEqual(12);
   });
 
-  test("a voter, a stranger and a broken file are refused", () => {
+  test("a node with prio 0, an unknown node and an invalid file are rejected", () => {
     expect(codeOf(() => swapPrioWithHighest(document(base([0, 1])), 1))).toBe("CONFIG_INVALID");
     expect(codeOf(() => swapPrioWithHighest(document(base([1, 1])), 3))).toBe("NODE_UNKNOWN");
     expect(codeOf(() => setNodePrio(document(base([1, 1])), 3, 5))).toBe("NODE_UNKNOWN");
@@ -270,7 +270,7 @@ describe("prios", () => {
     expect(printDocument(setNodePrio(document(text), 7, 3))).toBe(text.replace("prio: 1", "prio: 3"));
   });
 
-  test("members get a nodelist that says the same", () => {
+  test("corosync 1 members get an equivalent nodelist", () => {
     const text = corpus().find(({ name }) => name === "corosync1-udpu-members.conf")?.text ?? "";
     const before = readClusterConfig(text, "f");
     if (!before.ok) throw new Error("refused");

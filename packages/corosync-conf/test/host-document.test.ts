@@ -23,7 +23,7 @@ function file(name: string): { text: string; bytes: Uint8Array } {
   return found;
 }
 
-describe("a document on a host", () => {
+describe("a config revision on a host", () => {
   it.each(corpus())("$name has the digest of its bytes, over JSON too", ({ bytes, text }) => {
     const digest = createHash("sha256").update(bytes).digest("hex");
     expect(documentDigest(text)).toBe(digest);
@@ -34,14 +34,14 @@ describe("a document on a host", () => {
     expect(documentDigest(sent.text)).toBe(digest);
   });
 
-  it("in an old code page is taken as it was sent", () => {
+  it("in a legacy code page is accepted as it was sent", () => {
     const { text } = file("old-code-page.conf");
     const ref = { digest: documentDigest(text) };
     expect(readSentDocument({ ref, text }, "f", hosts)?.config.clusterName).toBeTypeOf("string");
     expect(readSentDocument({ ref, text: `${text}\n` }, "f", hosts)).toBe(null);
   });
 
-  it("with host names needs the table of this host, and says so when it is away", () => {
+  it("with host names needs the local hosts file, and reports when that is missing", () => {
     const { text } = file("host-names.conf");
     expect(hostConfig(text, "f", hosts).nodes.map(({ addresses }) => addresses[0])).toEqual([
       "10.40.0.1",

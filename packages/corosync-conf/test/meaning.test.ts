@@ -25,14 +25,14 @@ function nodelist(count: number, ...extra: string[]): string {
   return `nodelist {\n${Array.from({ length: count }, (_, index) => node(index + 1)).join("")}}\n`;
 }
 
-test("every accepted file of the corpus has the agreed form", () => {
+test("every accepted file of the corpus matches the schema", () => {
   for (const { name, text } of corpus()) {
     const result = readClusterConfig(text, name);
     if (result.ok) expect(ClusterConfigSchema.parse(result.config)).toEqual(result.config);
   }
 });
 
-test("a name by which a command could mean another node is said, at the node", () => {
+test("an ambiguous node name gets a warning at that node", () => {
   const named = (...names: string[]) =>
     read(nodelist(3, ...names.map((name) => `  name: ${name}\n`)))
       .warnings.filter(({ what }) => what.startsWith("the name"))
@@ -95,7 +95,7 @@ describe("transport", () => {
       mcastaddr: undefined,
     },
     { name: "knet", lines: ["transport: knet"], transport: "knet", mcastaddr: undefined },
-    // 'n' * 2 + 'a' = 317 = 0x013d: corosync's rule for a name.
+    // corosync's checksum of the name: 'n' * 2 + 'a' = 317 = 0x013d.
     {
       name: "udp without an address",
       lines: ["transport: udp", "cluster_name: na"],
@@ -168,7 +168,7 @@ describe("votes", () => {
     );
   });
 
-  test("the death of one node that stops all is said, at the node", () => {
+  test("a node whose failure would stop the cluster gets a warning", () => {
     const { warnings } = read(nodelist(3, "  quorum_votes: 3\n"));
     expect(warnings.map(formatDiagnostic).filter((line) => line.includes("everything stops"))).toEqual([
       "f:3:11: warning: without node 1 the others have 2 of 5 votes, and the quorum is 3, so if it fails, everything stops; distribute the votes so that any one node may fail, or lower expected_votes",
@@ -179,7 +179,7 @@ describe("votes", () => {
   });
 });
 
-describe("what corosync would do and we don't", () => {
+describe("corosync features that are not honoured", () => {
   const inQuorum = (line: string): string => `quorum {\n\t${line}\n}\n`;
   const device = "quorum {\n\tdevice {\n\t\tmodel: net\n\t\tvotes: 1\n\t}\n}\n";
 
@@ -237,7 +237,7 @@ describe("what corosync would do and we don't", () => {
     },
     { text: "nozzle {\n\tname: a\n}\n", count: 3, key: "nozzle", line: 1, column: 1, dangerous: false },
   ])(
-    "$key with $count nodes is named, dangerous: $dangerous",
+    "$key with $count nodes is reported, dangerous: $dangerous",
     ({ text, count, key, line, column, dangerous }) => {
       const result = read(`${text}${nodelist(count)}`);
       expect(result.config.notHonoured).toEqual([
@@ -257,19 +257,19 @@ describe("what corosync would do and we don't", () => {
     },
   );
 
-  test("it is also named in a file that is refused", () => {
+  test("they are also reported in an invalid file", () => {
     const result = readClusterConfig(`${inQuorum("two_node: 1")}totem {\ntoken: x\n}\n${nodelist(2)}`, "f");
     expect(renderCheck("f", result).text).toContain("f:2:12: dangerous: two_node is not honoured");
   });
 });
 
 describe("timing", () => {
-  test("102 ms is the smallest token, and 654 the smallest that outlives a restart of ours", () => {
+  test("102 ms is the smallest token, and 654 the smallest that outlives a process restart", () => {
     expect([TOKEN_MINIMUM_MS, TOKEN_RESTART_MS]).toEqual([102, 654]);
     expect(read(`${nodelist(3)}totem {\ntoken: 102\n}\n`).config.tokenMs).toBe(102);
   });
 
-  test("whoever accepts a token accepts every larger one, so that the smallest is the smallest", () => {
+  test("the token checks are monotonic, so the search finds the true minimum", () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 600_000 }), (tokenMs) => {
         expect(isSafeToken(tokenMs)).toBe(tokenMs >= TOKEN_MINIMUM_MS);
@@ -299,7 +299,7 @@ test("a service and its addresses are read in every spelling", () => {
   });
 });
 
-test("show tells a default from a line of the file and from what follows", () => {
+test("show distinguishes defaults, values from the file and derived values", () => {
   const shown = new Map(
     shownValues(read(`totem {\n token: 2000\n}\n${nodelist(3)}`)).map((row) => [row.path, row]),
   );

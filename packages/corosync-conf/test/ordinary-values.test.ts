@@ -9,7 +9,7 @@ function read(text: string) {
   return result;
 }
 
-/** What is said of the file, notes left out. */
+/** Returns the diagnostics for the file, without notes. */
 function warnings(text: string): string[] {
   return read(text)
     .warnings.filter(({ severity }) => severity === "warning")
@@ -20,17 +20,17 @@ const service = (line: string) => section("managed_service", "unit: a", line);
 const device = (line: string) =>
   `${section("fencing", "device {", "node: 1", "agent: fence_ipmilan", line, "}")}machines {\n}\n`;
 
-describe("seconds written where milliseconds stand", () => {
+describe("seconds written where milliseconds are expected", () => {
   test.each([
-    { text: section("machines", "storage_settle: 5"), said: 'f:16:18: warning: "storage_settle" is 5' },
-    { text: section("machines", "boot_grace: 1800"), said: 'f:16:14: warning: "boot_grace" is 1800' },
-    { text: section("machines", "shutdown_grace: 60"), said: 'f:16:18: warning: "shutdown_grace" is 60' },
-    { text: service("start_timeout: 300"), said: 'f:17:17: warning: "start_timeout" is 300' },
-    { text: service("stop_timeout: 120"), said: 'f:17:16: warning: "stop_timeout" is 120' },
-    { text: device("timeout: 100"), said: 'f:19:11: warning: "timeout" is 100' },
-  ])("$said", ({ text, said }) => {
-    const number = said.split(" ").at(-1);
-    expect(warnings(text)).toEqual([`${said} milliseconds; write ${number}000 if seconds were meant`]);
+    { text: section("machines", "storage_settle: 5"), message: 'f:16:18: warning: "storage_settle" is 5' },
+    { text: section("machines", "boot_grace: 1800"), message: 'f:16:14: warning: "boot_grace" is 1800' },
+    { text: section("machines", "shutdown_grace: 60"), message: 'f:16:18: warning: "shutdown_grace" is 60' },
+    { text: service("start_timeout: 300"), message: 'f:17:17: warning: "start_timeout" is 300' },
+    { text: service("stop_timeout: 120"), message: 'f:17:16: warning: "stop_timeout" is 120' },
+    { text: device("timeout: 100"), message: 'f:19:11: warning: "timeout" is 100' },
+  ])("$said", ({ text, message }) => {
+    const number = message.split(" ").at(-1);
+    expect(warnings(text)).toEqual([`${message} milliseconds; write ${number}000 if seconds were meant`]);
   });
 
   test.each([
@@ -38,7 +38,7 @@ describe("seconds written where milliseconds stand", () => {
     section("machines", "storage_settle: 100", "boot_grace: 10000", "shutdown_grace: 2000"),
     service("start_timeout: 1000"),
     totem("token: 102"),
-  ])("what can be meant is left alone: %#", (text) => {
+  ])("a plausible value gets no warning: %#", (text) => {
     expect(warnings(text)).toEqual([]);
   });
 
@@ -90,14 +90,14 @@ describe("a group's members", () => {
     },
   );
 
-  test("a name that no machine can have is said: the rule would not hold it", () => {
+  test("an impossible VM name gets a warning, because the rule would not apply to it", () => {
     expect(warnings(group("db1 db/2"))).toEqual([
       expect.stringContaining('f:18:11: warning: "members" has "db/2", which no machine can be called'),
     ]);
   });
 });
 
-describe("what stands around a value", () => {
+describe("quotes and invisible characters around a value", () => {
   const named = (name: string) => THREE.replace("  nodeid: 1\n", `  nodeid: 1\n  name: ${name}\n`);
 
   test.each(['"alpha"', "alpha\u00a0", "\u200balpha", "“alpha”", "alpha,", "'alpha';"])("node %s", (name) => {
@@ -107,7 +107,7 @@ describe("what stands around a value", () => {
     ]);
   });
 
-  test("a name keeps what belongs to it", () => {
+  test("a name keeps the characters that are part of it", () => {
     for (const name of ["Zürich 2", "O'Brien", "a,b", "«»"]) {
       expect(read(named(name)).config.nodes[0]?.name).toBe(name);
       expect(warnings(named(name))).toEqual([]);
@@ -133,7 +133,7 @@ describe("what stands around a value", () => {
     expect(first?.parameters).toEqual({ username: "admin" });
   });
 
-  test("quotes in a command are the shell's; one word made of all of it is said", () => {
+  test("quotes in a command are left to the shell, and quoting all of it gets a warning", () => {
     const command = (text: string) => section("managed_service", `command: ${text}`);
     const all = '"/usr/bin/python3 -m http.server 1500"';
     expect(read(command(all)).config.managedService).toMatchObject({ command: all });
@@ -144,7 +144,7 @@ describe("what stands around a value", () => {
       expect(warnings(command(text))).toEqual([]);
   });
 
-  test("a cluster's name stays as an earlier version reads it, which is said", () => {
+  test("a cluster name is read as earlier versions read it, with a warning", () => {
     expect(read(totem('cluster_name: "prod"')).config.clusterName).toBe('"prod"');
     expect(warnings(totem('cluster_name: "prod"'))).toEqual([
       expect.stringContaining('f:16:16: warning: what stands around the name is part of "cluster_name"'),
@@ -154,7 +154,7 @@ describe("what stands around a value", () => {
 
 test("links 0 and 2, as corosync leaves them when link 1 is removed, are rings 0 and 1", () => {
   const text = THREE.replaceAll(/( +)ring0_addr: 10\.0\.0\.(\d)\n/g, "$&$1ring2_addr: 10.0.2.$2\n");
-  const { config, warnings: said } = read(
+  const { config, warnings: message } = read(
     `${text}totem {\n interface {\n  linknumber: 2\n  mcastport: 5500\n }\n}\n`,
   );
   expect(config.nodes.map(({ addresses }) => addresses)).toEqual([
@@ -166,7 +166,7 @@ test("links 0 and 2, as corosync leaves them when link 1 is removed, are rings 0
     [0, 5405],
     [1, 5500],
   ]);
-  expect(said.map(({ what }) => what)).toContain("the ring of ring2_addr is called ring 1");
+  expect(message.map(({ what }) => what)).toContain("the ring of ring2_addr is called ring 1");
 });
 
 test.each([
@@ -188,16 +188,16 @@ test.each([
     section("machines", "affinity {", "members: a b", "}"),
     'f:16:2: warning: the section "machines.affinity" is unknown and has no effect; machines knows storage, storage_network, shared_mount, group',
   ],
-])("what nobody knows in a section of ours is no note: %#", (text, said) => {
-  expect(warnings(text)).toEqual([said]);
+])("an unknown entry in one of Quorate's own sections is a warning, not a note: %#", (text, message) => {
+  expect(warnings(text)).toEqual([message]);
 });
 
 test("what pcs writes into every new cluster is known", () => {
-  const { warnings: said } = read(totem("cluster_uuid: 0123456789abcdef0123456789abcdef"));
-  expect(said.map(({ what }) => what)).toContain('"cluster_uuid" is kept and has no effect');
+  const { warnings: message } = read(totem("cluster_uuid: 0123456789abcdef0123456789abcdef"));
+  expect(message.map(({ what }) => what)).toContain('"cluster_uuid" is kept and has no effect');
 });
 
-test("a value that does nothing cannot be wrong", () => {
+test("the value of an ignored key is not validated", () => {
   const lines = ["knet_compression_level: -1", "keyfile:", "consensus: soon", "secauth: perhaps"];
   expect(warnings(totem(...lines))).toEqual([]);
   expect(read(`${THREE}quorum {\n provider:\n}\n`).config.totalVotes).toBe(3);

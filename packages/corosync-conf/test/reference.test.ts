@@ -13,7 +13,7 @@ const NODES = `nodelist {
 }
 `;
 
-test("the manual is what the table says", () => {
+test("the manual matches the reference table", () => {
   const file = join(import.meta.dirname, "../../../docs/reference/configuration.md");
   expect(readFileSync(file, "utf8")).toBe(renderReference());
 });
@@ -32,11 +32,11 @@ test("every default passes its own check", () => {
   }
 });
 
-test("every honoured key says its default, and every row belongs to a known section", () => {
+test("every honoured key has a default, and every row belongs to a known section", () => {
   const sections = new Set(REFERENCE_SECTIONS.map((row) => row.section));
   for (const row of CONFIG_REFERENCE) {
     expect(sections).toContain(row.section);
-    if (row.use === "honoured") expect(row.default ?? row.defaultMeaning, row.key).toBeDefined();
+    if (row.use === "honoured") expect(row.default ?? row.defaultDescription, row.key).toBeDefined();
   }
 });
 
@@ -51,7 +51,7 @@ const NUMBERS = CONFIG_REFERENCE.filter(
   ({ type, family }) => ["integer", "duration", "token"].includes(type.kind) && family === undefined,
 );
 
-describe("a word where a number must stand is refused, at its place", () => {
+describe("text where a number is expected is rejected, with its position", () => {
   test.each(NUMBERS.map((row) => ({ row, path: `${row.section}.${row.key}` })))("$path", ({ row }) => {
     const names = row.section.split(".");
     const opened = names.map((name) => `${name} {\n`).join("");
@@ -59,9 +59,9 @@ describe("a word where a number must stand is refused, at its place", () => {
     const text = `${opened}${row.key}: many\n${"}\n".repeat(names.length)}${others}`;
     const result = readClusterConfig(text, "f");
     const lines = result.ok ? [] : result.diagnostics.map(formatDiagnostic);
-    const place = `f:${names.length + 1}:${row.key.length + 3}`;
-    expect(lines.filter((line) => line.startsWith(place))).toEqual([
-      expect.stringContaining(`${place}: "${row.key}" must be a whole number, not "many"; `),
+    const position = `f:${names.length + 1}:${row.key.length + 3}`;
+    expect(lines.filter((line) => line.startsWith(position))).toEqual([
+      expect.stringContaining(`${position}: "${row.key}" must be a whole number, not "many"; `),
     ]);
   });
 });

@@ -319,7 +319,7 @@ const OWN: readonly Case[] = [
 describe("refused nodes and votes", () => {
   testCases(NODES);
 });
-const MACHINES: readonly Case[] = [
+const VMS: readonly Case[] = [
   {
     name: "a storage without a port",
     text: section("machines", "storage {", "address: 10.0.9.1", "}"),
@@ -448,10 +448,10 @@ describe("refused power devices and watchdogs", () => {
   testCases(FENCING);
 });
 
-describe("refused in our own sections", () => {
+describe("refused in Quorate's own sections", () => {
   testCases(OWN);
 });
 
-describe("refused machines", () => {
-  testCases(MACHINES);
+describe("refused VM settings", () => {
+  testCases(VMS);
 });

@@ -256,11 +256,11 @@ describe("refused in totem", () => {
   testCases(TOTEM);
 });
 
-test("the error for a shell carries every line, and tells syntax from meaning", () => {
+test("the thrown error carries every diagnostic, and distinguishes syntax from validation", () => {
   const syntax = readClusterConfig("a\nb\n", "f");
-  const meaning = readClusterConfig(totem("token: 1", "config_version: x"), "f");
-  if (syntax.ok || meaning.ok) throw new Error("accepted");
+  const description = readClusterConfig(totem("token: 1", "config_version: x"), "f");
+  if (syntax.ok || description.ok) throw new Error("accepted");
   expect(refusalError(syntax)).toMatchObject({ code: "CONFIG_SYNTAX", exitCode: 78 });
-  expect(refusalError(meaning)).toMatchObject({ code: "CONFIG_INVALID", exitCode: 78 });
-  expect(refusalError(meaning).message.split("\n")).toHaveLength(2);
+  expect(refusalError(description)).toMatchObject({ code: "CONFIG_INVALID", exitCode: 78 });
+  expect(refusalError(description).message.split("\n")).toHaveLength(2);
 });

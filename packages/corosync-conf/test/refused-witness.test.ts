@@ -1,7 +1,7 @@
 import { describe } from "vitest";
 import { section, testCases } from "./refused.ts";
 
-describe("refused as witness of a cluster address", () => {
+describe("refused as the ping target of a cluster address", () => {
   testCases([
     {
       name: "a node as witness",

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { formatDiagnostic, readClusterConfig } from "../src/index.ts";
 
-/** A file that is fine, and ends in line 14. */
+/** A valid file that ends in line 14. */
 export const THREE = `nodelist {
  node {
   nodeid: 1
@@ -18,7 +18,7 @@ export const THREE = `nodelist {
 }
 `;
 
-/** The errors alone, as printed, of a file called `f`. */
+/** Returns only the formatted errors, for a file named `f`. */
 function errors(text: string): string[] {
   const result = readClusterConfig(text, "f");
   if (result.ok) return [];
@@ -28,7 +28,7 @@ function errors(text: string): string[] {
 export interface Case {
   readonly name: string;
   readonly text: string;
-  /** One for each error, in order: the place in full, and how the `what` starts. */
+  /** One entry per error, in order: the full position and the start of `what`. */
   readonly expected: readonly string[];
 }
 

@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 import { parseDocument } from "../src/index.ts";
 import { generatedText } from "./arbitrary-text.ts";
 
-test("corosync finds no broken syntax in what we accept", () => {
+test("corosync finds no syntax errors in text that Quorate accepts", () => {
   const directory = mkdtempSync(join(tmpdir(), "corosync-syntax-"));
   const file = join(directory, "f.conf");
   const accepted = generatedText.filter(

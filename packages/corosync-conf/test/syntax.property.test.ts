@@ -14,13 +14,13 @@ import {
 import { generatedText } from "./arbitrary-text.ts";
 import { corpus } from "./corpus.ts";
 
-/** Everything the tree says, in the order of the file, and that its offsets point at it. */
-function said(section: ConfSection, text: string, path = ""): string[] {
+/** Lists all entries of the tree in file order, and asserts that their offsets point at them. */
+function flatEntries(section: ConfSection, text: string, path = ""): string[] {
   return section.entries.flatMap((entry) => {
     const lineStart = text.slice(entry.start);
     if (entry.kind === "section") {
       expect(lineStart.slice(entry.column - 1).startsWith(entry.name)).toBe(true);
-      return [`${path}${entry.name}{`, ...said(entry, text, `${path}${entry.name}{`)];
+      return [`${path}${entry.name}{`, ...flatEntries(entry, text, `${path}${entry.name}{`)];
     }
     expect(lineStart.slice(entry.column - 1).startsWith(entry.key)).toBe(true);
     expect(text.slice(entry.valueStart, entry.valueEnd)).toBe(entry.value);
@@ -35,14 +35,14 @@ test("whatever the grammar allows is read in full, and printed back as it was", 
     fc.property(generatedText, (generated) => {
       const parsed = parseDocument(generated.text, "f");
       if (!parsed.ok) throw new Error(parsed.diagnostics.map(formatDiagnostic).join("\n"));
-      expect(said(parsed.document.root, generated.text)).toEqual(generated.said);
+      expect(flatEntries(parsed.document.root, generated.text)).toEqual(generated.flatEntries);
       expect(printDocument(parsed.document)).toBe(generated.text);
     }),
     { numRuns: 500 },
   );
 });
 
-function checkPlaces(diagnostics: readonly Diagnostic[], text: string): void {
+function checkPositions(diagnostics: readonly Diagnostic[], text: string): void {
   const lines = text.split("\n");
   for (const { line, column, what, remedy } of diagnostics) {
     expect(line).toBeGreaterThanOrEqual(1);
@@ -54,10 +54,13 @@ function checkPlaces(diagnostics: readonly Diagnostic[], text: string): void {
   }
 }
 
-/** Whatever the text, an answer comes, its places lie in the text, and what is accepted can be shown. */
+/**
+ * Asserts that reading returns a result, that its positions lie within the text, and that an accepted file can be
+ * shown.
+ */
 function survives(text: string): void {
   const result = readClusterConfig(text, "f");
-  checkPlaces(result.ok ? result.warnings : result.diagnostics, text);
+  checkPositions(result.ok ? result.warnings : result.diagnostics, text);
   expect([0, 78]).toContain(renderCheck("f", result).exitCode);
   if (result.ok) expect(renderShow(result)).toContain("totem.token");
 }
@@ -130,7 +133,7 @@ test("any bytes survive as text", () => {
   }
 });
 
-test("a large file takes no long time", () => {
+test("a large file is parsed quickly", () => {
   const line = `${" ".repeat(100)}key${" ".repeat(100)}:${" ".repeat(200)}value${"\t".repeat(90)}\n`;
   for (const text of [
     line.repeat(2000),
@@ -139,7 +142,7 @@ test("a large file takes no long time", () => {
     "x\n".repeat(500_000),
     "totem {\ntokenx: 1\n}\n".repeat(50_000),
   ]) {
-    // Time on the processor, not on the wall: other tests run at the same time.
+    // This measures CPU time instead of wall time, because other tests run in parallel.
     const before = process.threadCpuUsage();
     readClusterConfig(text, "f");
     const { user } = process.threadCpuUsage(before);

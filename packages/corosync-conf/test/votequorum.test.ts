@@ -26,25 +26,40 @@ describe("two_node", () => {
   test("with a power device for each of two hosts either goes on without the other", () => {
     const { config, report, exitCode } = read("two_node: 1", [1, 1], devices(1, 2));
     expect(config.twoNode).toEqual({ headStartMs: 5000 });
-    // Nothing is left to be warned of, the devices' own section without machines included.
+    // No warning remains, not even the one about power devices without a `machines` section.
     expect([exitCode, report]).toEqual([0, expect.not.stringMatching(/warning|dangerous/)]);
   });
 
   test.each([
-    { what: "no device", quorum: "two_node: 1", votes: [1, 1], rest: "", says: "nodes 1 and 2 have none" },
-    { what: "one device", quorum: "two_node: 1", votes: [1, 1], rest: devices(1), says: "node 2 has none" },
-    { what: "uneven votes", quorum: "two_node: 1", votes: [2, 1], rest: devices(1, 2), says: "equal votes" },
-  ])("with $what a node refuses to start, and the ways out are named", ({ quorum, votes, rest, says }) => {
-    const { config, report, exitCode } = read(quorum, votes, rest);
-    expect(config.twoNode).toBeUndefined();
-    expect([exitCode, report]).toEqual([
-      78,
-      expect.stringMatching(new RegExp(`^f:2:11: dangerous: .*${says}`, "m")),
-    ]);
-    if (rest === "") expect(report).toMatch(/fencing.device .*quorate witness/);
-  });
+    { what: "no device", quorum: "two_node: 1", votes: [1, 1], rest: "", message: "nodes 1 and 2 have none" },
+    {
+      what: "one device",
+      quorum: "two_node: 1",
+      votes: [1, 1],
+      rest: devices(1),
+      message: "node 2 has none",
+    },
+    {
+      what: "uneven votes",
+      quorum: "two_node: 1",
+      votes: [2, 1],
+      rest: devices(1, 2),
+      message: "equal votes",
+    },
+  ])(
+    "with $what a node refuses to start, and the remedies are listed",
+    ({ quorum, votes, rest, message }) => {
+      const { config, report, exitCode } = read(quorum, votes, rest);
+      expect(config.twoNode).toBeUndefined();
+      expect([exitCode, report]).toEqual([
+        78,
+        expect.stringMatching(new RegExp(`^f:2:11: dangerous: .*${message}`, "m")),
+      ]);
+      if (rest === "") expect(report).toMatch(/fencing.device .*quorate witness/);
+    },
+  );
 
-  test("it waits while a node has no vote, as after quorate recover", () => {
+  test("it has no effect while a node has no vote, as after quorate recover", () => {
     const { config, report, exitCode } = read("two_node: 1", [1, 0], devices(1, 2));
     expect([exitCode, config.twoNode]).toEqual([0, undefined]);
     expect(report).toContain("f:2:11: warning: two_node has no effect while node 2 has no vote");
@@ -59,7 +74,7 @@ describe("two_node", () => {
     expect(read("two_node: 1\nwait_for_all: 1", [1, 1], devices(1, 2)).report).not.toContain("wait_for_all");
   });
 
-  test("a tie breaker goes before it, as in corosync", () => {
+  test("a tie breaker takes precedence, as in corosync", () => {
     const { config, report } = read("two_node: 1\nauto_tie_breaker: 1", [1, 1], devices(1, 2));
     expect([config.twoNode, config.tieBreaker]).toEqual([undefined, 1]);
     expect(report).toContain("f:2:11: warning: two_node has no effect beside auto_tie_breaker");
@@ -86,7 +101,7 @@ describe("auto_tie_breaker", () => {
     expect(sum).toBe(votes.length + (breaker === undefined ? 0 : 1));
   });
 
-  test("what it does is said in a sentence, and what it does not", () => {
+  test("a diagnostic explains its effect and its limits", () => {
     const half =
       "auto_tie_breaker gives node 1 one more vote: if the cluster splits in half, its half goes on";
     expect(read("auto_tie_breaker: 1", [1, 1]).report).toContain(
@@ -104,7 +119,7 @@ describe("auto_tie_breaker", () => {
       nodes.reduce((sum, { votes }) => sum + votes, 0) >= config.quorumVotes;
     const quorums = sets.filter(isQuorum);
     const older = sets.filter((nodes) => nodes.length >= 3);
-    // The half with node 1 is one, the other half is none.
+    // The half with node 1 is a quorum, and the other half is not.
     expect(quorums.filter((nodes) => nodes.length === 2)).toHaveLength(3);
     for (const one of quorums)
       for (const other of [...quorums, ...older]) expect(one.some((node) => other.includes(node))).toBe(true);

@@ -43,13 +43,13 @@ function read(text: string) {
   return result;
 }
 
-describe("the section witness", () => {
-  it("gives two hosts the vote that lets either die, and goes again without a trace", () => {
+describe("the witness section", () => {
+  it("adds the vote that lets either of two hosts fail, and can be removed without a trace", () => {
     const document = parsed(TWO_HOSTS);
     const added = setWitness(document, WITNESS);
     const { config } = read(printDocument(added));
     expect(config).toMatchObject({ witness: WITNESS, totalVotes: 3, quorumVotes: 2 });
-    // Not dangerous any more: what two_node wants is so.
+    // two_node is no longer dangerous, because the witness provides what it asks for.
     expect(config.notHonoured.map(({ key, dangerous }) => [key, dangerous])).toEqual([
       ["quorum.two_node", false],
     ]);
@@ -58,7 +58,7 @@ describe("the section witness", () => {
     expect(printDocument(setWitness(moved, null))).toBe(TWO_HOSTS);
   });
 
-  it("has a number of its own, and every key", () => {
+  it("needs its own node id, and all required keys", () => {
     const refused = (text: string) => {
       const result = readClusterConfig(text, "small.conf");
       return result.ok
@@ -73,14 +73,14 @@ describe("the section witness", () => {
     ]);
   });
 
-  it("is told who votes, by which key, and nothing else", () => {
+  it("the witness receives only the voters and their keys", () => {
     const { config } = read(printDocument(setWitness(parsed(TWO_HOSTS), WITNESS)));
     const text = witnessText(config);
     expect(text).not.toContain("10.0.0.77");
-    const told = read(text).config;
+    const received = read(text).config;
     for (const key of ["clusterName", "tokenMs", "totalVotes", "witness"] as const)
-      expect(told[key]).toEqual(config[key]);
-    expect(told.nodes).toEqual(config.nodes);
-    expect(told.powerDevices ?? []).toEqual([]);
+      expect(received[key]).toEqual(config[key]);
+    expect(received.nodes).toEqual(config.nodes);
+    expect(received.powerDevices ?? []).toEqual([]);
   });
 });
