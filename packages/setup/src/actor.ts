@@ -2,18 +2,21 @@ import type { NodeId } from "@quorate/contracts";
 import type { RunningCluster } from "./members.ts";
 import type { Finding, Hosts } from "./wish.ts";
 
-/** The host on which changes of the configuration are typed, and whom it sees. */
+/** The host on which configuration changes are run, and its view of the cluster. */
 export interface Actor {
   host: string;
   /** Ids of the nodes in its view. */
   view: readonly NodeId[];
-  /** He follows a master, or is him: the configuration can be changed. */
-  isLed: boolean;
+  /** Whether the host is master or follows one. Only then can the configuration be changed. */
+  hasMaster: boolean;
 }
 
-/** The master's host if it can be reached, else one that follows him, else any that runs; never the one that is to go. */
+/**
+ * Prefers the master's host, then a host that follows a master, then any running host. Never picks the node that is
+ * leaving.
+ */
 export function chooseActor(members: Hosts, leaving: NodeId | null): Actor | null {
-  const able = [...members].flatMap(([host, { status, nodeEnv }]) =>
+  const candidates = [...members].flatMap(([host, { status, nodeEnv }]) =>
     status === null || nodeEnv === leaving
       ? []
       : [
@@ -24,8 +27,8 @@ export function chooseActor(members: Hosts, leaving: NodeId | null): Actor | nul
           },
         ],
   );
-  const [actor] = able.toSorted((left, right) => right.rank - left.rank);
-  return actor === undefined ? null : { host: actor.host, view: actor.view, isLed: actor.rank > 0 };
+  const [actor] = candidates.toSorted((left, right) => right.rank - left.rank);
+  return actor === undefined ? null : { host: actor.host, view: actor.view, hasMaster: actor.rank > 0 };
 }
 
 export function noMaster({ config }: RunningCluster): Finding {

@@ -1,14 +1,16 @@
-/** A cluster from a file that exists: its own text, with what the user asked for beside it. */
+/**
+ * Builds a cluster from an existing configuration file. Its text is preserved, and the user's options are added to it.
+ */
 import { type ConfPath, setValue } from "@quorate/corosync-conf";
 import { interfaceWith, placeOf } from "./network.ts";
 import type { Cluster, Finding, GivenFile, Hosts, Wish } from "./wish.ts";
 
-export function adoptFile(file: GivenFile, wish: Wish, hosts: Hosts): Cluster | Finding[] {
+export function adoptFile(file: GivenFile, spec: Wish, hosts: Hosts): Cluster | Finding[] {
   const { config, name } = file;
   const findings: Finding[] = [];
   const refuse = (host: string | null, what: string, remedy: string) =>
     findings.push({ code: "CONFIG_INVALID", host, what, remedy, isFatal: true });
-  const members = wish.hosts.flatMap(({ name: host }) => {
+  const members = spec.hosts.flatMap(({ name: host }) => {
     const facts = hosts.get(host);
     const node = config.nodes.find(
       ({ addresses }) => facts !== undefined && addresses.some((address) => interfaceWith(facts, address)),
@@ -27,7 +29,7 @@ export function adoptFile(file: GivenFile, wish: Wish, hosts: Hosts): Cluster | 
     refuse(null, `Node ${id} of ${name} (${addresses[0]}) is not one of the named hosts.`, remedy);
   }
   const known = config.clusterIps.map(({ address }) => address);
-  if (known.length > 0 && !known.includes(wish.address))
+  if (known.length > 0 && !known.includes(spec.address))
     refuse(
       null,
       `${name} has the cluster address ${known.join(", ")}.`,
@@ -41,16 +43,16 @@ export function adoptFile(file: GivenFile, wish: Wish, hosts: Hosts): Cluster | 
   };
   let { clusterIps } = config;
   const facts = hosts.get(members[0]?.host ?? "");
-  const place = facts === undefined ? null : placeOf(facts, wish.address);
-  if (known.length === 0 && place !== null) {
-    const prefixLength = wish.prefixLength ?? place.prefixLength;
-    set(["cluster_ip", "address"], wish.address);
-    set(["cluster_ip", "CloudIpDev"], place.device);
+  const attachment = facts === undefined ? null : placeOf(facts, spec.address);
+  if (known.length === 0 && attachment !== null) {
+    const prefixLength = spec.prefixLength ?? attachment.prefixLength;
+    set(["cluster_ip", "address"], spec.address);
+    set(["cluster_ip", "CloudIpDev"], attachment.device);
     set(["cluster_ip", "CloudMask"], prefixLength);
-    const family = wish.address.includes(":") ? 6 : 4;
-    clusterIps = [{ address: wish.address, family, device: place.device, prefixLength }];
+    const family = spec.address.includes(":") ? 6 : 4;
+    clusterIps = [{ address: spec.address, family, device: attachment.device, prefixLength }];
   }
-  if (wish.service !== null && config.managedService.kind === "none")
-    set(["managed_service", "unit"], wish.service);
+  if (spec.service !== null && config.managedService.kind === "none")
+    set(["managed_service", "unit"], spec.service);
   return { document: document.text, config: { ...config, clusterIps }, members, hasBegun: false };
 }

@@ -1,11 +1,11 @@
 /**
- * Whether the hosts of a running cluster reach each other's message server by new connections, and how late connections and
- * processes are there. Heartbeats need no trial: the nodes say themselves whom they hear.
+ * Probes whether the hosts of a running cluster can open new connections to each other's NATS server, and measures
+ * connection and scheduling delays. Heartbeats need no probe, because the nodes report which peers they hear.
  */
 import { PERL_START } from "./perl.ts";
 import { SHELL_START, shellWord } from "./shell-words.ts";
 
-/** Each call is a line in the other's log, so there are few. */
+/** Connections are made sparingly, because each one adds a line to the peer's log. */
 const LIMITS = { leastMs: 1500, mostMs: 5000, everyMs: 500 };
 
 const PROBE = String.raw`${PERL_START}
@@ -60,18 +60,18 @@ export function callScript(
   { leastMs, mostMs, everyMs } = LIMITS,
 ): string {
   const values = [own.address, own.port, leastMs, mostMs, everyMs, ...peers];
-  const words = values.map((value) => shellWord(String(value))).join(" ");
-  return `${SHELL_START}printf '\\n${mark}\\n'\nperl - ${words} <<'END'\n${PROBE}\nEND\n`;
+  const args = values.map((value) => shellWord(String(value))).join(" ");
+  return `${SHELL_START}printf '\\n${mark}\\n'\nperl - ${args} <<'END'\n${PROBE}\nEND\n`;
 }
 
-/** What one host found. Milliseconds, the worst of all that was tried. */
+/** One host's results. Times are the worst of all attempts, in milliseconds. */
 export interface Calls {
-  /** By how much its own process ran late. */
+  /** The scheduling delay of the probe process itself. */
   lateMs: number;
   peers: { address: string; connects: boolean; worstMs: number }[];
 }
 
-/** Null: it did not come to its end. */
+/** Parses the probe's output. Returns null if the probe did not finish. */
 export function readCalls(output: string, mark: string): Calls | null {
   const text = output.split(`\n${mark}\n`)[1] ?? "";
   const late = /^late ([\d.]+)$/m.exec(text)?.[1];

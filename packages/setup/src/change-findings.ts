@@ -1,4 +1,4 @@
-/** What stands against a node that is to join, or to leave. */
+/** Finds the obstacles to adding or removing a node. */
 import { type ErrorCode, type NodeConfig, votersOf } from "@quorate/contracts";
 import type { Actor } from "./actor.ts";
 import { findingsOf } from "./findings.ts";
@@ -9,9 +9,12 @@ import type { Finding, Hosts, Wish } from "./wish.ts";
 import type { HostFacts } from "./facts.ts";
 
 export interface JoiningHost {
-  /** As ssh knows it. */
+  /** The host's name for ssh. */
   name: string;
-  /** 0: it votes and never leads; null: below all others, for nobody hands over because of a newcomer. */
+  /**
+   * 0 means that the node votes but never becomes master. Null ranks it below all others, so that adding it causes no
+   * handover.
+   */
   prio: number | null;
 }
 
@@ -47,7 +50,7 @@ export function joinFindings(
       ),
     ];
   }
-  const wish: Wish = {
+  const spec: Wish = {
     hosts: [...members.keys(), host].map((name) => ({ name, isVoter: name === host && isVoter })),
     address: config.clusterIps[0]?.address ?? config.nodes[0]?.addresses[0] ?? "",
     prefixLength: null,
@@ -58,8 +61,8 @@ export function joinFindings(
     tokenMs: config.tokenMs,
     file: null,
   };
-  // Of the others only what they have in common with it counts here; `quorate check` looks at them.
-  const findings = findingsOf(wish, new Map([...members, [host, facts]])).filter(
+  // Only findings about the new host count here. `quorate check` covers the other hosts.
+  const findings = findingsOf(spec, new Map([...members, [host, facts]])).filter(
     (finding) => finding.host === host,
   );
   const [first] = config.nodes;
@@ -108,7 +111,7 @@ export function leaveFindings(
       "Run there: systemctl disable --now quorate. Then run this command again.",
     );
   } else {
-    // Since the cluster was recovered without it, and others, it is only in the list that it is told who leads.
+    // The cluster was recovered without this node. It only learns of the new master while it stays in the node list.
     const isOldQuorum = leaving.votes === 0 && leaving.prio > 0;
     const danger = isOldQuorum
       ? " Together with other lost hosts it could go on as the old cluster. While it is in the node list, it would follow the new master instead."

@@ -1,10 +1,12 @@
-/** What a change of the nodes types on its hosts. */
+/** The shell scripts that a change of the node list runs on the hosts. */
 import type { NodeId } from "@quorate/contracts";
 import { encodeText } from "@quorate/corosync-conf";
 import { SHELL_START, shellVariables, shellWord } from "./shell-words.ts";
 import { LOCK, savedFiles, type SecretFile } from "./step-scripts.ts";
 
-/** A script ends with it when what it relies on has changed meanwhile: look again. */
+/**
+ * A script exits with this code when its precondition no longer holds. The caller must then inspect the hosts again.
+ */
 export const CHANGED_MEANWHILE = 75;
 
 interface Application {
@@ -15,11 +17,11 @@ interface Application {
 }
 
 /**
- * Applies a document that was made from `base`. Where it is refused for now, because a node is not fenced yet or an earlier
- * change is under way, it is tried again for a while.
+ * Applies a config revision that was derived from `base`. It retries for a while, because the change is refused until a
+ * node is fenced or an earlier change has finished.
  */
 export function applyScript({ kind, node, base, document }: Application): string {
-  // Its name stands in the reason of the new version.
+  // The file name appears in the reason that is recorded for the new revision.
   const file = `${{ list: "add", unlist: "remove", vote: "vote-of" }[kind]}-node-${node}.conf`;
   return `${SHELL_START}${LOCK}${shellVariables({ base, file })}
 folder=$(mktemp -d) || fail "cannot write below /tmp"
@@ -39,14 +41,14 @@ done
 `;
 }
 
-/** Typed on a host of the cluster, for a node that has lost the key by which it was known. */
+/** Runs on a host of the cluster, and accepts the new key of a node that has lost its old one. */
 export function acceptKeyScript({ node, key }: { node: NodeId; key: string }): string {
   return `${SHELL_START}${LOCK}${shellVariables({ node, key })}
 said=$(quorate keys accept "$node" "$key" 2>&1) || fail "$(echo "$said" | tr '\\n' ' ')"
 `;
 }
 
-/** The same command on a host of the cluster: a new key for each, or back to the common one. */
+/** Runs `quorate keys rotate` on a host of the cluster. Each host gets a new key, or goes back to the common one. */
 export function rotateKeysScript({
   common = false,
   without = [],
@@ -60,7 +62,7 @@ said=$(quorate keys rotate --yes --json ${more} 2>&1) || fail "$(echo "$said" | 
 `;
 }
 
-/** Its machines leave first, and a master hands over. */
+/** Stops the node. Its VMs are moved away first, and a master hands over. */
 export const STOP_SCRIPT = `${SHELL_START}${LOCK}
 said=$(systemctl disable --now quorate 2>&1) || fail "$said"
 `;
@@ -69,7 +71,7 @@ export const START_SCRIPT = `${SHELL_START}${LOCK}
 said=$(systemctl enable --now quorate 2>&1) || fail "$said"
 `;
 
-/** For a cluster that is made anew of the hosts that are left: everything that was promised to the old one is void. */
+/** Reinitialises a surviving host for a recovered cluster. All its promises to the old cluster become void. */
 export function recoverScript({ node, document }: { node: NodeId; document: string }): string {
   const files = [{ name: "cluster.conf", content: encodeText(document), mode: 0o644 }];
   return `${SHELL_START}${LOCK}${shellVariables({ node })}
@@ -80,7 +82,7 @@ said=$(quorate init --force --node-id "$node" 2>&1) || fail "quorate init: $said
 `;
 }
 
-/** What would let it speak or vote as a node of the cluster, should it ever start again. */
+/** Deletes the state and keys that would let the host act or vote as a node if it ever started again. */
 export const CLEAR_SCRIPT = `${SHELL_START}${LOCK}
 systemctl --quiet is-active quorate && fail "Quorate runs there again"
 # Without a configuration this unit would fail at every boot.
@@ -88,7 +90,7 @@ systemctl --quiet disable quorate-gates 2> /dev/null
 rm -rf /var/lib/quorate /etc/quorate || fail "cannot remove /var/lib/quorate and /etc/quorate"
 `;
 
-/** What runs there has been deaf with what it had: it begins anew. */
+/** Installs the cluster's keys. A running node is stopped, because it cannot talk to the others with its old keys. */
 export function rekeyScript(keys: readonly SecretFile[]): string {
   return `${SHELL_START}${LOCK}cd /etc/quorate || fail "there is no /etc/quorate"
 ${savedFiles(keys)}
@@ -99,7 +101,7 @@ said=$(systemctl stop quorate 2>&1) || fail "$said"
 
 const KEY_FILES = ["authkey", "route-password", "cluster.key", "ca.crt", "cluster.crt"];
 
-/** Prints the keys of the cluster, for a host that is to have them. They travel inside of ssh alone. */
+/** Prints the cluster's keys so that they can be copied to another host. They only ever travel inside ssh. */
 export function readKeysScript(mark: string): string {
   return `${SHELL_START}cd /etc/quorate || exit 1
 for name in ${KEY_FILES.map(shellWord).join(" ")}; do
@@ -108,7 +110,7 @@ done
 `;
 }
 
-/** Null: not all of them are there. */
+/** Parses the output of `readKeysScript`. Returns null if a key file is missing. */
 export function readKeys(output: string, mark: string): SecretFile[] | null {
   const files = output
     .split(`\n${mark} `)

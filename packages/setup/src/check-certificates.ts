@@ -1,12 +1,12 @@
-/** Certificates of a running cluster that would surprise somebody when their day comes. */
+/** Finds certificates of a running cluster that have expired or soon will. */
 import { X509Certificate } from "node:crypto";
-import type { Add, LookedAt } from "./check-host.ts";
+import type { AddFinding, InspectedHost } from "./check-host.ts";
 
 const DAYS = 30;
 const DAY_MS = 86_400_000;
 
-/** The cluster's own. */
-export function findCertificates({ host, facts }: LookedAt, fault: Add): void {
+/** Checks the cluster's own certificates. */
+export function findCertificates({ host, facts }: InspectedHost, fault: AddFinding): void {
   const when = endSoon(facts.certificates, facts.clockAheadMs);
   if (when === null) return;
   const remedy =
@@ -14,10 +14,10 @@ export function findCertificates({ host, facts }: LookedAt, fault: Add): void {
   fault("KEY_INVALID", host, `has a certificate of the cluster that ${when}`, remedy);
 }
 
-/** The operator's own for the console: whoever leads next shows it. */
-export function findConsoleCertificates(seen: readonly LookedAt[], note: Add): void {
-  const isUsed = seen.some(({ facts }) => facts.consoleCertificate !== "");
-  for (const { node, host, facts } of seen) {
+/** Checks the operator's console certificate on every host that may become master and would then serve it. */
+export function findConsoleCertificates(inspected: readonly InspectedHost[], note: AddFinding): void {
+  const isUsed = inspected.some(({ facts }) => facts.consoleCertificate !== "");
+  for (const { node, host, facts } of inspected) {
     if (!isUsed || node.prio === 0) continue;
     const when = endSoon(facts.consoleCertificate, facts.clockAheadMs);
     if (facts.consoleCertificate === "") {
@@ -30,7 +30,7 @@ export function findConsoleCertificates(seen: readonly LookedAt[], note: Add): v
   }
 }
 
-/** Of the first that ends soon or has ended. */
+/** Describes the first certificate that has expired or soon will. Returns null if there is none. */
 function endSoon(pems: string, clockAheadMs: number): string | null {
   const all = pems.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   const lefts = all.map((pem) => endOf(pem) - (Date.now() + clockAheadMs));
@@ -39,7 +39,7 @@ function endSoon(pems: string, clockAheadMs: number): string | null {
   return leftMs < 0 ? "has expired" : `expires in ${Math.floor(leftMs / DAY_MS)} days`;
 }
 
-/** One that cannot be read is somebody else's finding. */
+/** An unreadable certificate counts as never expiring, because reporting it is not this check's job. */
 function endOf(pem: string): number {
   try {
     return Date.parse(new X509Certificate(pem).validTo);

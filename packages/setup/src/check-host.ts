@@ -1,21 +1,26 @@
-/** One host of a running cluster, looked at for itself. */
+/** The checks that concern a single host of a running cluster. */
 import type { ErrorCode, NodeConfig } from "@quorate/contracts";
 import type { HostFacts } from "./facts.ts";
 import type { RunningCluster } from "./members.ts";
 import { hasLibvirt } from "./vm-management.ts";
 
-export interface LookedAt {
+export interface InspectedHost {
   node: NodeConfig;
   host: string;
   facts: HostFacts;
 }
 
-export type Add = (code: ErrorCode, host: string | null, what: string, remedy: string) => void;
+export type AddFinding = (code: ErrorCode, host: string | null, what: string, remedy: string) => void;
 
-/** Logs and the journal grow by tens of megabytes; who has less is told while there is time. */
-const ROOM_KB = { "/var/lib": 256 * 1024, "/etc": 4 * 1024 };
+/** The minimum free space. Logs and the journal grow by tens of megabytes, so this warns in good time. */
+const MINIMUM_FREE_KB = { "/var/lib": 256 * 1024, "/etc": 4 * 1024 };
 
-export function findHost(cluster: RunningCluster, member: LookedAt, fault: Add, note: Add): void {
+export function findHost(
+  cluster: RunningCluster,
+  member: InspectedHost,
+  fault: AddFinding,
+  note: AddFinding,
+): void {
   const { host, facts } = member;
   const quorate = facts.units["quorate"];
   if (quorate?.isActive !== true) {
@@ -40,17 +45,22 @@ export function findHost(cluster: RunningCluster, member: LookedAt, fault: Add, 
     const what = "would start libvirt before the packet filter for VMs is loaded after a reboot";
     note("STATE_MISSING", host, what, "systemctl enable quorate-gates");
   }
-  for (const [directory, needed] of Object.entries(ROOM_KB)) {
-    const room = facts.roomKb[directory] ?? Number.POSITIVE_INFINITY;
-    if (room >= needed) continue;
-    const what = `has ${Math.floor(room / 1024)} MB free in ${directory}: without free space it cannot vote`;
+  for (const [directory, needed] of Object.entries(MINIMUM_FREE_KB)) {
+    const availableKb = facts.freeKb[directory] ?? Number.POSITIVE_INFINITY;
+    if (availableKb >= needed) continue;
+    const what = `has ${Math.floor(availableKb / 1024)} MB free in ${directory}: without free space it cannot vote`;
     fault("DISK_FULL", host, what, `Free some space: df -h ${directory}`);
   }
-  if (member.node.prio > 0) findAbilities(cluster, member, fault, note);
+  if (member.node.prio > 0) findEligibility(cluster, member, fault, note);
 }
 
-/** What whoever leads must have. */
-function findAbilities({ config }: RunningCluster, { host, facts }: LookedAt, fault: Add, note: Add): void {
+/** Checks what a host needs in order to be master. */
+function findEligibility(
+  { config }: RunningCluster,
+  { host, facts }: InspectedHost,
+  fault: AddFinding,
+  note: AddFinding,
+): void {
   for (const device of new Set(config.clusterIps.map((ip) => ip.device))) {
     const found = facts.interfaces.find(({ name }) => name === device);
     const lack =

@@ -1,4 +1,7 @@
-/** Which cluster the hosts are to be: the one that they have begun to be, else one made from what the user asked for. */
+/**
+ * Determines the cluster that the hosts should form: the one that they have already started, or else a new one from the
+ * user's spec.
+ */
 import type { ClusterConfig } from "@quorate/contracts";
 import {
   formatDiagnostic,
@@ -18,22 +21,22 @@ const TOKEN_MS = 1000;
 const FILE = "cluster.conf";
 
 export interface Judgement {
-  /** Null while something fatal is found. */
+  /** Null if there is a fatal finding. */
   cluster: Cluster | null;
   findings: Finding[];
 }
 
-export function judge(wish: Wish, hosts: Hosts): Judgement {
-  const findings = findingsOf(wish, hosts);
+export function judge(spec: Wish, hosts: Hosts): Judgement {
+  const findings = findingsOf(spec, hosts);
   if (findings.some(({ isFatal }) => isFatal)) return { cluster: null, findings };
-  const used = wish.hosts.find(({ name }) => hosts.get(name)?.memory.kind === "used");
+  const used = spec.hosts.find(({ name }) => hosts.get(name)?.memory.kind === "used");
   if (used !== undefined) {
-    const begun = begunCluster(wish, hosts, used.name);
+    const begun = begunCluster(spec, hosts, used.name);
     return "cluster" in begun
       ? { cluster: begun.cluster, findings }
       : { cluster: null, findings: [...findings, begun] };
   }
-  const made = wish.file === null ? newCluster(wish, hosts) : adoptFile(wish.file, wish, hosts);
+  const made = spec.file === null ? newCluster(spec, hosts) : adoptFile(spec.file, spec, hosts);
   return Array.isArray(made)
     ? { cluster: null, findings: [...findings, ...made] }
     : { cluster: withOwnKeys(withVmManagement(made, hosts), hosts), findings };
@@ -45,7 +48,7 @@ function withVmManagement(cluster: Cluster, hosts: Hosts): Cluster {
   return { ...cluster, document, config: configOf(document) };
 }
 
-/** As far as the hosts have made them; who has none yet makes it before anything is written. */
+/** Adds the host keys that exist so far. A host without one generates it before any configuration is written. */
 function withOwnKeys(cluster: Cluster, hosts: Hosts): Cluster {
   const parsed = parseDocument(cluster.document, FILE);
   if (!parsed.ok) return cluster;
@@ -58,34 +61,41 @@ function withOwnKeys(cluster: Cluster, hosts: Hosts): Cluster {
   return { ...cluster, document, config: configOf(document) };
 }
 
-function newCluster(wish: Wish, hosts: Hosts): Cluster {
-  const members = wish.hosts.map(({ name, isVoter }, index) => {
+function newCluster(spec: Wish, hosts: Hosts): Cluster {
+  const members = spec.hosts.map(({ name, isVoter }, index) => {
     const facts = hosts.get(name);
-    const place = facts === undefined ? null : placeOf(facts, wish.address);
-    return { host: name, isVoter, facts, place, node: index + 1, address: place?.address ?? "" };
+    const attachment = facts === undefined ? null : placeOf(facts, spec.address);
+    return {
+      host: name,
+      isVoter,
+      facts,
+      place: attachment,
+      node: index + 1,
+      address: attachment?.address ?? "",
+    };
   });
   const leader = members.find(({ isVoter }) => !isVoter)?.place;
   const names = members.map(({ facts }) => facts?.hostName ?? "");
   const document = [
     section("totem", [
       ["version", 2],
-      ["cluster_name", wish.clusterName],
+      ["cluster_name", spec.clusterName],
       ["config_version", 1],
       ["transport", "udpu"],
-      ["token", wish.tokenMs ?? TOKEN_MS],
+      ["token", spec.tokenMs ?? TOKEN_MS],
     ]),
     section("cluster_ip", [
-      ["address", wish.address],
+      ["address", spec.address],
       ["CloudIpDev", leader?.device ?? ""],
-      ["CloudMask", wish.prefixLength ?? leader?.prefixLength ?? ""],
+      ["CloudMask", spec.prefixLength ?? leader?.prefixLength ?? ""],
     ]),
-    wish.ports.length === 0
+    spec.ports.length === 0
       ? ""
       : section("ihttpd", [
-          ["count", wish.ports.length],
-          ...wish.ports.map((port, index): [string, number] => [`port${index}`, port]),
+          ["count", spec.ports.length],
+          ...spec.ports.map((port, index): [string, number] => [`port${index}`, port]),
         ]),
-    wish.service === null ? "" : section("managed_service", [["unit", wish.service]]),
+    spec.service === null ? "" : section("managed_service", [["unit", spec.service]]),
     "nodelist {\n",
     ...members.map(({ node, address, isVoter }, index) =>
       section(
@@ -120,8 +130,11 @@ function configOf(document: string): ClusterConfig {
   throw new Error(`an own document is refused: ${read.diagnostics.map(formatDiagnostic).join("; ")}`);
 }
 
-/** What a host of it runs on says who belongs to it. A finding: the hosts, or the wish, do not fit it. */
-function begunCluster(wish: Wish, hosts: Hosts, first: string): { cluster: Cluster } | Finding {
+/**
+ * Reads the cluster from the running configuration of the host `first`. Returns a finding if the hosts or the spec do
+ * not match it.
+ */
+function begunCluster(spec: Wish, hosts: Hosts, first: string): { cluster: Cluster } | Finding {
   const known = hosts.get(first);
   const document = known?.memory.document ?? null;
   const read = document === null ? null : readClusterConfig(document, FILE);
@@ -137,7 +150,7 @@ function begunCluster(wish: Wish, hosts: Hosts, first: string): { cluster: Clust
   }
   const { config } = read;
   const members = [];
-  for (const { name } of wish.hosts) {
+  for (const { name } of spec.hosts) {
     const facts = hosts.get(name);
     const node = config.nodes.find(({ id }) => id === facts?.memory.node);
     if (facts === undefined || node === undefined || facts.clusterMark !== known?.clusterMark)
@@ -145,7 +158,7 @@ function begunCluster(wish: Wish, hosts: Hosts, first: string): { cluster: Clust
     members.push({ host: name, node: node.id, address: node.addresses[0] ?? "" });
   }
   const addresses = config.clusterIps.map(({ address }) => address);
-  if (!addresses.includes(wish.address)) {
+  if (!addresses.includes(spec.address)) {
     return unsafe(
       first,
       `is in the cluster ${config.clusterName} already, whose address is ${addresses.join(", ") || "none"}`,

@@ -5,9 +5,9 @@ import { LOCK } from "./step-scripts.ts";
 const TABLE = "inet quorate_drill";
 
 /**
- * Lets nothing of the cluster pass between this host and others, and nobody reach the cluster's addresses here. The kernel
- * itself ends that: ports and addresses are in sets whose elements expire, whatever becomes of us, of the connection and of
- * the host's processes.
+ * Blocks all cluster traffic between this host and the others, and all traffic of the cluster addresses on it. The
+ * ports and addresses are in nftables sets whose elements expire, so the kernel ends the cut even if this command, its
+ * connection or the host's processes die.
  */
 export function cutScript({ rings, routePort, clusterIps }: ClusterConfig, seconds: number): string {
   const set = (name: string, type: string, elements: readonly (string | number)[]) => {
@@ -45,5 +45,5 @@ END
 `;
 }
 
-/** What is left when it has ended: rules that match nothing. */
+/** Removes the table. After the cut has expired, it only holds rules that match nothing. */
 export const UNCUT_SCRIPT = `${SHELL_START}nft delete table ${TABLE}\n`;

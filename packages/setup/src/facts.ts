@@ -1,14 +1,14 @@
-/** What is known of a host by having looked. Everything else in this package is decided from it. */
+/** The facts that are gathered by inspecting a host. Everything else in this package is decided from them. */
 import type { ConfigRef, FeatureInUse, FencingNote, NodeId } from "@quorate/contracts";
 
 export interface HostInterface {
   name: string;
   mtu: number;
   isUp: boolean;
-  /** A cable, or a port of a bridge, that carries frames. */
+  /** Whether the cable, or a port of the bridge, has a link. */
   hasCarrier: boolean;
   mac: string;
-  /** Without those of the link and of the host alone. */
+  /** Only addresses of global scope, not link-local or host-local ones. */
   addresses: { address: string; prefixLength: number }[];
 }
 
@@ -25,13 +25,16 @@ export interface Unit {
   isEnabled: boolean;
 }
 
-/** The state folder: nothing; what `quorate init` leaves; or that of a node that has run, and may have voted. */
-export interface NodeMemory {
+/**
+ * The contents of the state directory. "none" is empty, "fresh" is what `quorate init` leaves, and "used" belongs to a
+ * node that has run and may have voted.
+ */
+export interface NodeState {
   kind: "none" | "fresh" | "used";
   node: number | null;
-  /** What the node runs on, or will begin with. */
+  /** The configuration that the node runs on, or will start with. */
   document: string | null;
-  /** Of that document. */
+  /** The revision of that configuration. */
   ref: ConfigRef | null;
 }
 
@@ -43,7 +46,7 @@ export interface ClusterStatus {
   members: number[];
   holdsAddress: boolean;
   service: string;
-  /** Of the documents that the other nodes had when they were last heard. */
+  /** The config revisions that the other nodes had when they were last heard. */
   heard: ConfigRef[];
   degraded: { code: string; message: string; remedy: string | null; node?: number }[];
   featuresInUse?: FeatureInUse[];
@@ -53,56 +56,56 @@ export interface ClusterStatus {
 
 export interface HostFacts {
   hostName: string;
-  /** Of the running kernel: two names with one boot are one host. */
+  /** The running kernel's boot id. Two names with the same boot id are the same host. */
   bootId: string;
   system: { id: string; version: string; name: string };
   architecture: string;
-  /** Of the clock of the machine that looks. */
+  /** How far the host's clock is ahead of the inspecting computer's. */
   clockAheadMs: number;
   interfaces: HostInterface[];
   listeners: Listener[];
-  /** By name, without `.service`. */
+  /** The systemd units, by name without `.service`. */
   units: Record<string, Unit>;
-  /** Free kilobytes below a folder. */
-  roomKb: Record<string, number>;
-  /** Of Quorate; null: it is not installed. */
+  /** The free space in kilobytes, by directory. */
+  freeKb: Record<string, number>;
+  /** The installed Quorate version, or null if there is none. */
   version: string | null;
-  /** By its Debian package, and not by a folder that was copied there. */
+  /** Whether Quorate was installed from its Debian package rather than copied as a directory. */
   isPackaged: boolean;
   /**
-   * Versions that an upgrade has laid there: the package before, and the next; and the folder that the host ran from before
-   * it had a package.
+   * The versions of the previous and the next package that an upgrade has stored on the host, and of the directory that
+   * the host ran from before it had a package.
    */
   packages: Record<"before" | "next" | "folder", string | null>;
-  /** With the version before it could go on with a key of its own. */
+  /** Whether the previous package supports per-host keys. */
   couldGoBackWithKeys: boolean;
   /** The features of the saved package; a version that ran from a directory has none. */
   featuresBefore: string[];
-  /** Processes of the node that run other files than those that are installed. */
+  /** The node's processes that still run a binary other than the installed one. */
   oldPrograms: string[];
-  /** Virtual machines that run here, by name. */
+  /** The names of the VMs that run on this host. */
   machines: string[];
-  /** Tells one set of keys from another, and nothing of them. */
+  /** A digest that identifies the set of keys without revealing them. */
   keys: string | null;
-  /** The same on all hosts of one cluster, whatever becomes of its keys, and on no other. */
+  /** A digest that identifies the cluster. It is the same on all its hosts, and survives key rotation. */
   clusterMark: string | null;
-  /** The certificate that all hosts have, and its authority, as PEM. */
+  /** The certificate that all hosts share, and its CA certificate, as PEM. */
   certificates: string;
-  /** The operator's own for the console, as PEM; empty where there is none. */
+  /** The operator's certificate for the console as PEM, or an empty string. */
   consoleCertificate: string;
-  /** Public halves of all own keys that this host has made as some node, oldest first. */
+  /** The public halves of all host keys that this host has generated, under any node id, oldest first. */
   hostKeys: { node: NodeId; key: string }[];
   nodeEnv: number | null;
-  memory: NodeMemory;
-  /** Of all nodes that were ever in a document that it still has. */
+  memory: NodeState;
+  /** The ids of all nodes in any config revision that the host still has. */
   nodeIds: number[];
-  /** /etc/quorate/cluster.conf */
+  /** The content of /etc/quorate/cluster.conf. */
   file: string | null;
-  /** /etc/hosts: a node list may have names, and the hosts look them up there alone. */
+  /** The content of /etc/hosts, which is the only place where the hosts resolve names in the node list. */
   hostsFile: string;
   /** The names by which ssh reached the nodes when they were set up, by address. */
   sshNames: Record<string, string>;
-  /** The MAC of who answers for the cluster address, the host itself aside. */
+  /** The MAC address of any other computer that answers for the cluster address. */
   claim: string | null;
   status: ClusterStatus | null;
 }

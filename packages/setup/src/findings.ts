@@ -1,4 +1,4 @@
-/** What can be known to be wrong before anything is touched. */
+/** The preflight checks, which find problems before anything on the hosts is changed. */
 import type { ErrorCode } from "@quorate/contracts";
 import type { HostFacts } from "./facts.ts";
 import { interfaceWith, placeOf } from "./network.ts";
@@ -16,30 +16,32 @@ interface Member {
   facts: HostFacts;
 }
 
-type Add = (code: ErrorCode, host: string | null, what: string, remedy: string) => void;
+type AddFinding = (code: ErrorCode, host: string | null, what: string, remedy: string) => void;
 
-export function findingsOf(wish: Wish, hosts: Hosts): Finding[] {
+export function findingsOf(spec: Wish, hosts: Hosts): Finding[] {
   const findings: Finding[] = [];
-  const fatal: Add = (code, host, what, remedy) => findings.push({ code, host, what, remedy, isFatal: true });
-  const note: Add = (code, host, what, remedy) => findings.push({ code, host, what, remedy, isFatal: false });
-  const members = wish.hosts.flatMap(({ name, isVoter }): Member[] => {
+  const fatal: AddFinding = (code, host, what, remedy) =>
+    findings.push({ code, host, what, remedy, isFatal: true });
+  const note: AddFinding = (code, host, what, remedy) =>
+    findings.push({ code, host, what, remedy, isFatal: false });
+  const members = spec.hosts.flatMap(({ name, isVoter }): Member[] => {
     const facts = hosts.get(name);
     return facts === undefined ? [] : [{ name, isVoter, facts }];
   });
   for (const member of members) {
     findSystem(member, fatal);
-    if (member.facts.memory.kind !== "used") findTaken(wish, member, fatal, note);
+    if (member.facts.memory.kind !== "used") findTaken(spec, member, fatal, note);
   }
   findTwice(members, fatal, note);
-  findNetwork(wish, members, fatal, note);
-  if (!members.some(({ facts }) => facts.memory.kind === "used")) findClaim(wish, members, fatal);
+  findNetwork(spec, members, fatal, note);
+  if (!members.some(({ facts }) => facts.memory.kind === "used")) findClaim(spec, members, fatal);
   findVotes(members, note);
   findClocks(members, note);
   return findings;
 }
 
-function findSystem({ name, facts }: Member, fatal: Add): void {
-  const { system, architecture, roomKb, version } = facts;
+function findSystem({ name, facts }: Member, fatal: AddFinding): void {
+  const { system, architecture, freeKb, version } = facts;
   if (system.id !== "debian" || Number.parseInt(system.version, 10) < DEBIAN_MINIMUM) {
     fatal("USAGE", name, `runs ${system.name || "an unknown system"}`, "Quorate needs Debian 12 or 13.");
   }
@@ -54,9 +56,9 @@ function findSystem({ name, facts }: Member, fatal: Add): void {
     "/var/tmp": isBare ? PACKAGE_KB : 0,
   };
   for (const [directory, needed] of Object.entries(needs)) {
-    const room = roomKb[directory] ?? Number.POSITIVE_INFINITY;
-    if (room >= needed) continue;
-    const missing = `has ${megabytes(room)} free in ${directory}; ${megabytes(needed)} are needed`;
+    const availableKb = freeKb[directory] ?? Number.POSITIVE_INFINITY;
+    if (availableKb >= needed) continue;
+    const missing = `has ${megabytes(availableKb)} free in ${directory}; ${megabytes(needed)} are needed`;
     fatal("DISK_FULL", name, missing, `Free some space: df -h ${directory}`);
   }
 }
@@ -65,8 +67,8 @@ function megabytes(kb: number): string {
   return `${Math.floor(kb / 1024)} MB`;
 }
 
-/** Ports, and programs that would want the same as we. */
-function findTaken(wish: Wish, { name, facts }: Member, fatal: Add, note: Add): void {
+/** Finds ports that are in use, and programs that would conflict with Quorate. */
+function findTaken(spec: Wish, { name, facts }: Member, fatal: AddFinding, note: AddFinding): void {
   const isRunning = (unit: string) => facts.units[unit]?.isActive === true;
   if (isRunning("corosync")) {
     const remedy =
@@ -75,23 +77,23 @@ function findTaken(wish: Wish, { name, facts }: Member, fatal: Add, note: Add): 
     fatal("PORT_TAKEN", name, "runs corosync", remedy);
   }
   if (isRunning("keepalived"))
-    note("ADDRESS_IN_USE", name, "runs keepalived", `Make sure that it does not manage ${wish.address}.`);
+    note("ADDRESS_IN_USE", name, "runs keepalived", `Make sure that it does not manage ${spec.address}.`);
   const taken = facts.listeners.filter(
     ({ protocol, port, program }) =>
       program !== "corosync" &&
-      port === (protocol === "udp" ? wish.clusterPorts.heartbeats : wish.clusterPorts.routes),
+      port === (protocol === "udp" ? spec.clusterPorts.heartbeats : spec.clusterPorts.routes),
   );
   for (const { protocol, port, program } of taken) {
     const remedy = `Find it and stop it: ss -lnp 'sport = :${port}'`;
     fatal("PORT_TAKEN", name, `has ${program ?? "a program"} on ${protocol} port ${port}`, remedy);
   }
-  const { service } = wish;
+  const { service } = spec;
   if (service !== null && facts.units[service.replace(/\.service$/, "")]?.isThere !== true) {
     fatal("USAGE", name, `has no unit ${service}`, `Install the service there, or correct --service.`);
   }
 }
 
-function findTwice(members: readonly Member[], fatal: Add, note: Add): void {
+function findTwice(members: readonly Member[], fatal: AddFinding, note: AddFinding): void {
   for (const [index, { name, facts }] of members.entries()) {
     const before = members.slice(0, index);
     const same = before.find((other) => other.facts.bootId === facts.bootId);
@@ -103,53 +105,56 @@ function findTwice(members: readonly Member[], fatal: Add, note: Add): void {
   }
 }
 
-function findNetwork(wish: Wish, members: readonly Member[], fatal: Add, note: Add): void {
-  const places = members.flatMap(({ name, isVoter, facts }) => {
-    const place = placeOf(facts, wish.address);
-    if (place !== null) return [{ name, isVoter, ...place }];
+function findNetwork(spec: Wish, members: readonly Member[], fatal: AddFinding, note: AddFinding): void {
+  const attachments = members.flatMap(({ name, isVoter, facts }) => {
+    const attachment = placeOf(facts, spec.address);
+    if (attachment !== null) return [{ name, isVoter, ...attachment }];
     const own = facts.interfaces.flatMap((each) =>
       each.addresses.map(({ address, prefixLength }) => `${address}/${prefixLength} on ${each.name}`),
     );
     const has = own.length === 0 ? "It has no address" : `It has ${own.join(", ")}`;
-    fatal("INTERFACE_MISSING", name, `has no address in the network of ${wish.address}`, `${has}.`);
+    fatal("INTERFACE_MISSING", name, `has no address in the network of ${spec.address}`, `${has}.`);
     return [];
   });
-  const leading = places.filter(({ isVoter }) => !isVoter);
+  const leading = attachments.filter(({ isVoter }) => !isVoter);
   const [first] = leading;
   const other = leading.find(({ device }) => device !== first?.device);
   if (first !== undefined && other !== undefined) {
     const remedy =
       "The interface of the cluster address must have the same name on all hosts. A bridge does that, for example vmbr0.";
-    const what = `has ${wish.address}'s network on ${other.device}, and ${first.name} on ${first.device}`;
+    const what = `has ${spec.address}'s network on ${other.device}, and ${first.name} on ${first.device}`;
     fatal("INTERFACE_MISSING", other.name, what, remedy);
   }
-  const odd = places.find(({ mtu }) => mtu !== first?.mtu);
+  const odd = attachments.find(({ mtu }) => mtu !== first?.mtu);
   if (first !== undefined && odd !== undefined) {
     const remedy = "Give all hosts of a network the same MTU, or large frames get lost.";
     note("USAGE", odd.name, `has an MTU of ${odd.mtu}, and ${first.name} of ${first.mtu}`, remedy);
   }
 }
 
-/** Only before the cluster has begun: later it is the cluster itself that has the address. */
-function findClaim(wish: Wish, members: readonly Member[], fatal: Add): void {
+/**
+ * Checks that the cluster address is free. This only applies before the first start, after which the cluster itself
+ * holds it.
+ */
+function findClaim(spec: Wish, members: readonly Member[], fatal: AddFinding): void {
   for (const { name, facts } of members) {
-    const own = interfaceWith(facts, wish.address);
+    const own = interfaceWith(facts, spec.address);
     if (own === undefined) continue;
     const remedy =
       "Only Quorate may set it. Remove it from /etc/network/interfaces (and from keepalived), then: " +
-      `ip address del ${wish.address}/${own.addresses.find(({ address }) => address === wish.address)?.prefixLength} dev ${own.name}`;
-    fatal("ADDRESS_IN_USE", name, `has ${wish.address} on ${own.name}`, remedy);
+      `ip address del ${spec.address}/${own.addresses.find(({ address }) => address === spec.address)?.prefixLength} dev ${own.name}`;
+    fatal("ADDRESS_IN_USE", name, `has ${spec.address} on ${own.name}`, remedy);
     return;
   }
   const macs = new Set(members.flatMap(({ facts }) => facts.interfaces.map(({ mac }) => mac)));
   const asking = members.find(({ facts }) => facts.claim !== null && !macs.has(facts.claim));
   if (asking === undefined) return;
   const remedy = "Choose another address, or remove it from that machine.";
-  const what = `finds that a machine with the MAC address ${asking.facts.claim} answers for ${wish.address}`;
+  const what = `finds that a machine with the MAC address ${asking.facts.claim} answers for ${spec.address}`;
   fatal("ADDRESS_IN_USE", asking.name, what, remedy);
 }
 
-function findVotes(members: readonly Member[], note: Add): void {
+function findVotes(members: readonly Member[], note: AddFinding): void {
   if (members.length >= 3) return;
   const what =
     members.length === 1
@@ -160,7 +165,7 @@ function findVotes(members: readonly Member[], note: Add): void {
   note("NOT_QUORATE", null, what, remedy);
 }
 
-function findClocks(members: readonly Member[], note: Add): void {
+function findClocks(members: readonly Member[], note: AddFinding): void {
   const ahead = members.map(({ facts }) => facts.clockAheadMs);
   const apart = Math.max(...ahead) - Math.min(...ahead);
   if (!(apart > CLOCKS_APART_MS)) return;

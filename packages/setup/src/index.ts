@@ -57,4 +57,4 @@ export {
   worseThan,
 } from "./upgrade.ts";
 export { featuresBefore, lackingFeatures } from "./lacking-features.ts";
-export type { Cluster, Finding, GivenFile, Hosts, Wish, WishedHost } from "./wish.ts";
+export type { Cluster, Finding, GivenFile, Hosts, Wish, HostSpec } from "./wish.ts";

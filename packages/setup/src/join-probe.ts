@@ -1,13 +1,17 @@
 /**
- * Whether a host that is to join, and the nodes that run, reach each other. The host has the ports to itself and listens
- * there; the nodes call it from others. Of what it sends them their membership drops every datagram, and counts it.
+ * Probes whether a joining host and the running nodes can reach each other. The cluster's ports are still free on the
+ * new host, so it listens on them, and the nodes send from other ports. The nodes' membership service drops the new
+ * host's datagrams but counts them, which proves that they arrived.
  */
 import { PERL_START } from "./perl.ts";
 import type { Probed } from "./links.ts";
 import type { ClusterPorts } from "./ports.ts";
 import { SHELL_START, shellWord } from "./shell-words.ts";
 
-/** Who has reached all others goes on for as long as they may need. A node asks for its counters first, which takes a while. */
+/**
+ * A host that has reached all others keeps running for as long as they may need. A node reads its counters first, which
+ * takes a while.
+ */
 const LINGER_MS = 1500;
 const NEWCOMER_MS = 20_000;
 const NODE_MS = 8000;
@@ -91,7 +95,7 @@ function probeOf(
   return `perl - ${values.map((value) => shellWord(String(value))).join(" ")} <<'END'\n${PROBE}\nEND\n`;
 }
 
-/** `mark`: nobody can guess it; a login shell may print what it likes. */
+/** `mark` is an unguessable delimiter, because a login shell may print anything before the script's output. */
 export function newcomerScript(
   mark: string,
   own: Caller,
@@ -121,7 +125,7 @@ echo "after $(dropped)"
 
 type Peers = Probed["probe"]["peers"];
 
-/** Null: the probe did not come to its end. */
+/** Parses the probe's output. Returns null if the probe did not finish. */
 export function readNewcomer(output: string, mark: string): Peers | null {
   const text = output.split(`\n${mark}\n`)[1] ?? "";
   const peers = [...text.matchAll(/^peer (\S+) (\d) (\d) (\d)$/gm)].map(
@@ -136,7 +140,10 @@ export function readNewcomer(output: string, mark: string): Peers | null {
   return peers.length === 0 ? null : peers;
 }
 
-/** What a node found of the newcomer. Where its version does not count what it drops, that counts as heard. */
+/**
+ * Parses a node's result for the new host. If the node's version does not count dropped datagrams, the host is assumed
+ * to be heard.
+ */
 export function readNode(output: string, mark: string): Peers | null {
   const [peer] = readNewcomer(output, mark) ?? [];
   if (peer === undefined) return null;

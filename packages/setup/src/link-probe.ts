@@ -1,12 +1,12 @@
 /**
- * Whether the hosts reach each other on the ports that the nodes will use, and how late datagrams and processes are there:
- * tried by all hosts at the same time, with frames of both sizes and connections in both directions.
+ * Probes whether the hosts reach each other on the ports that the nodes will use, and measures network and scheduling
+ * delays. All hosts run it at the same time, with small and full-sized frames and with connections in both directions.
  */
 import { PERL_START } from "./perl.ts";
 import type { ClusterPorts } from "./ports.ts";
 import { SHELL_START, shellWord } from "./shell-words.ts";
 
-/** Who has heard all others goes on for as long as they may need to hear it. */
+/** A host that has heard all others keeps running for as long as they may need to hear it. */
 const LIMITS = { leastMs: 2500, lingerMs: 700, mostMs: 10_000 };
 
 const PROBE = String.raw`${PERL_START}
@@ -89,18 +89,18 @@ export function probeScript(
 ): string {
   const { heartbeats, routes } = own.ports;
   const values = [own.address, own.mtu, heartbeats, routes, leastMs, lingerMs, mostMs, ...peers];
-  const words = values.map((value) => shellWord(String(value))).join(" ");
-  return `${SHELL_START}printf '\\n${mark}\\n'\nperl - ${words} <<'END'\n${PROBE}\nEND\n`;
+  const args = values.map((value) => shellWord(String(value))).join(" ");
+  return `${SHELL_START}printf '\\n${mark}\\n'\nperl - ${args} <<'END'\n${PROBE}\nEND\n`;
 }
 
-/** What one host found. Milliseconds, the worst of all that was sent. */
+/** One host's results. Times are the worst of all samples, in milliseconds. */
 export interface Probe {
-  /** By how much its own process ran late. */
+  /** The scheduling delay of the probe process itself. */
   lateMs: number;
   peers: { address: string; isHeard: boolean; isHeardFull: boolean; connects: boolean; worstMs: number }[];
 }
 
-/** Null: the probe did not come to its end. */
+/** Parses the probe's output. Returns null if the probe did not finish. */
 export function readProbe(output: string, mark: string): Probe | null {
   const text = output.split(`\n${mark}\n`)[1] ?? "";
   const late = /^late ([\d.]+)$/m.exec(text)?.[1];

@@ -1,4 +1,7 @@
-/** What the hosts' probes of each other mean: where a firewall stands, and which token the network and the hosts bear. */
+/**
+ * Interprets the hosts' probes of each other: where a firewall blocks traffic, and which token suits the measured
+ * delays.
+ */
 import { timingOf } from "@quorate/corosync-conf";
 import type { Probe } from "./link-probe.ts";
 import type { ClusterPorts } from "./ports.ts";
@@ -10,7 +13,7 @@ export interface Probed {
   probe: Probe;
 }
 
-/** Each direction by itself: a firewall may let one through. */
+/** Checks each direction separately, because a firewall may block only one. */
 export function linkFindings(probed: readonly Probed[], ports: ClusterPorts): Finding[] {
   return probed.flatMap(({ host, probe }) =>
     probe.peers.flatMap((peer): Finding[] => {
@@ -35,24 +38,26 @@ export function linkFindings(probed: readonly Probed[], ports: ClusterPorts): Fi
 }
 
 const TOKENS_MS = [300, 1000, 3000];
-/** Hosts at rest were looked at for seconds; they will be busy for years. */
+/** The safety factor is large, because the probe measured idle hosts for seconds and they will be busy for years. */
 const MARGIN = 10;
 
 interface Lateness {
   probe: { lateMs: number; peers: readonly { worstMs: number }[] };
 }
 
-/** The shortest that leaves ten times what was seen, over what a lease must outlive anyway. */
+/**
+ * Returns the shortest token whose slack is at least ten times the worst measured delay, or else the longest on offer.
+ */
 export function bearableToken(probed: readonly Lateness[]): { tokenMs: number; worstMs: number } {
   const worstMs = Math.max(
     0,
     ...probed.flatMap(({ probe }) => [probe.lateMs, ...probe.peers.map((peer) => peer.worstMs)]),
   );
-  const isBearable = (tokenMs: number) => slackMs(tokenMs) >= MARGIN * worstMs;
-  return { tokenMs: TOKENS_MS.find(isBearable) ?? Math.max(...TOKENS_MS), worstMs };
+  const hasEnoughSlack = (tokenMs: number) => slackMs(tokenMs) >= MARGIN * worstMs;
+  return { tokenMs: TOKENS_MS.find(hasEnoughSlack) ?? Math.max(...TOKENS_MS), worstMs };
 }
 
-/** How late anything may be before a lease is lost. */
+/** Returns the largest delay that does not cost a lease. */
 export function slackMs(tokenMs: number): number {
   const { leaseMs, leaseNeedMs } = timingOf(tokenMs);
   return leaseMs - leaseNeedMs;

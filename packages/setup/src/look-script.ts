@@ -1,10 +1,10 @@
 /**
- * What a host is like, asked by a shell script that a stock Debian runs without anything of ours. The script changes nothing.
- * Its parts stand behind marks that nobody can guess: a login shell may print what it likes.
+ * The shell script that gathers a host's facts. It runs on a stock Debian without Quorate, and changes nothing. Each
+ * part of its output follows an unguessable delimiter, because a login shell may print anything.
  */
 import {
-  DIRECTORY_OF_BEFORE,
-  KEPT_PACKAGES,
+  DIRECTORY_INSTALL_FUNCTIONS,
+  PACKAGE_CACHE_DIR,
   KEYS_DIGEST,
   OLD_PROGRAMS,
   SHELL_START,
@@ -13,10 +13,10 @@ import {
 import { SSH_NAMES_FILE } from "./ssh-names.ts";
 import { LIBVIRT_UNITS } from "./vm-management.ts";
 
-/** Units that take an address or a port of ours, and our own. */
+/** Quorate's own units, and those that could compete for its addresses or ports. */
 const UNITS = ["quorate", "quorate-gates", "corosync", "pacemaker", "corolistener", "keepalived"] as const;
 
-const SCRIPT = `${OLD_PROGRAMS}${DIRECTORY_OF_BEFORE}
+const SCRIPT = `${OLD_PROGRAMS}${DIRECTORY_INSTALL_FUNCTIONS}
 part() { printf '\\n%s %s\\n' "$mark" "$1"; }
 # Whoever has the address answers the kernel's question for it.
 ask() { bash -c 'echo > "/dev/udp/$1/9"' - "$address" 2>/dev/null; }
@@ -40,10 +40,10 @@ case $installed in
     folder_version ;;
 esac
 part is-packaged; [ "\${installed#installed }" = "$installed" ] || echo yes
-part package-before; dpkg-deb --field ${KEPT_PACKAGES}/before.deb Version
-part package-next; dpkg-deb --field ${KEPT_PACKAGES}/next.deb Version
-part keys-before; dpkg-deb --field ${KEPT_PACKAGES}/before.deb Host-Keys
-part features-before; dpkg-deb --field ${KEPT_PACKAGES}/before.deb Features
+part package-before; dpkg-deb --field ${PACKAGE_CACHE_DIR}/before.deb Version
+part package-next; dpkg-deb --field ${PACKAGE_CACHE_DIR}/next.deb Version
+part keys-before; dpkg-deb --field ${PACKAGE_CACHE_DIR}/before.deb Host-Keys
+part features-before; dpkg-deb --field ${PACKAGE_CACHE_DIR}/before.deb Features
 part folder-before
 case $installed in
   "" | "not-installed "* | "config-files "*) ;;
@@ -83,11 +83,11 @@ part end
 `;
 
 export interface LookOptions {
-  /** The cluster address; null: nobody asks who has it. */
+  /** The cluster address, or null to skip the check of who holds it. */
   address: string | null;
   /** The unit that the master is to run. */
   service: string | null;
-  /** The node is not asked, which takes longest: there is no status then. */
+  /** Skips the query of the node's status, which is the slowest part. */
   isQuick?: boolean;
 }
 
@@ -95,6 +95,6 @@ export function lookScript(mark: string, { address, service, isQuick }: LookOpti
   const units = [...UNITS, ...LIBVIRT_UNITS, ...(service === null ? [] : [service])].join(" ");
   const asks = isQuick === true ? "" : "yes";
   const variables = shellVariables({ mark, address: address ?? "", units, asks });
-  // Much may be missing on a host without Quorate, and says so on stderr.
+  // stderr is discarded, because many of the commands fail on a host without Quorate.
   return `${SHELL_START}${variables}exec 2>/dev/null${SCRIPT}`;
 }

@@ -1,4 +1,4 @@
-/** What a host said of itself (look-script.ts), read. */
+/** Parses the output of `inspectionScript` into a host's facts. */
 import {
   ConfigRefSchema,
   EvaluatorStateSchema,
@@ -7,7 +7,7 @@ import {
 } from "@quorate/contracts";
 import { decodeText } from "@quorate/corosync-conf";
 import { z } from "zod";
-import type { ClusterStatus, HostFacts, Listener, NodeMemory, Unit } from "./facts.ts";
+import type { ClusterStatus, HostFacts, Listener, NodeState, Unit } from "./facts.ts";
 import { readSshNames } from "./ssh-names.ts";
 
 const InterfacesSchema = z.array(
@@ -44,7 +44,10 @@ const StatusSchema = z.object({
   ),
 });
 
-/** `nowMs`: by the clock here, as the output came. Null: the output ends before its end, or is none of the script's. */
+/**
+ * `nowMs` is the local time at which the output arrived. Returns null if the output is truncated or not from the
+ * script.
+ */
 export function readLook(output: string, mark: string, nowMs: number): HostFacts | null {
   const parts = new Map<string, string>();
   for (const piece of output.split(`\n${mark} `).slice(1)) {
@@ -56,13 +59,13 @@ export function readLook(output: string, mark: string, nowMs: number): HostFacts
   const system = keyValues(part("system"));
   const document = decoded(part("document"));
   const nodeEnv = Number(/^QUORATE_NODE_ID=(\d+)$/m.exec(part("node-env"))?.[1] ?? Number.NaN) || null;
-  const kind = memoryKind(part("state"), part("evaluator"));
-  const memory: NodeMemory = {
+  const kind = stateKind(part("state"), part("evaluator"));
+  const memory: NodeState = {
     kind,
-    // One that runs writes its file in another layout; the id that its unit is given is the same.
+    // A node that has run writes its state file in another layout, so its id is taken from its unit's environment.
     node: kind === "used" ? nodeEnv : (evaluatorOf(part("evaluator"))?.node ?? null),
     document,
-    ref: readJson(ConfigRefSchema, behindDigest(part("ref"))),
+    ref: readJson(ConfigRefSchema, withoutDigestLine(part("ref"))),
   };
   return {
     hostName: part("host-name"),
@@ -86,7 +89,7 @@ export function readLook(output: string, mark: string, nowMs: number): HostFacts
     })),
     listeners: part("sockets").split("\n").flatMap(readSocket),
     units: readUnits(part("units")),
-    roomKb: Object.fromEntries(
+    freeKb: Object.fromEntries(
       part("room")
         .split("\n")
         .slice(1)
@@ -102,8 +105,8 @@ export function readLook(output: string, mark: string, nowMs: number): HostFacts
     },
     couldGoBackWithKeys: part("keys-before") === "yes",
     featuresBefore: part("features-before").match(/\S+/g) ?? [],
-    oldPrograms: words(part("old-programs")),
-    machines: words(part("machines")),
+    oldPrograms: nonEmptyLines(part("old-programs")),
+    machines: nonEmptyLines(part("machines")),
     keys: part("keys") || null,
     clusterMark: part("cluster-mark") || null,
     certificates: part("certificates"),
@@ -123,13 +126,13 @@ export function readLook(output: string, mark: string, nowMs: number): HostFacts
 }
 
 /**
- * Whether the node has ever run. Only `quorate init` leaves a state without a boot; what is not known to be that counts
- * as used, for a node must not forget whom it has voted for.
+ * Determines whether the node has ever run. Only `quorate init` leaves a state without a boot id. Anything else counts
+ * as used, because a node must never forget its votes.
  */
-function memoryKind(listing: string, evaluator: string): NodeMemory["kind"] {
+function stateKind(listing: string, evaluator: string): NodeState["kind"] {
   const files = listing.split("\n").filter((name) => name !== "");
   if (files.length === 0) return "none";
-  // An `init` that was interrupted leaves the document alone, or a file that is not renamed yet.
+  // An interrupted `init` may leave only the configuration, or a temporary file that was not renamed yet.
   if (files.some((name) => !/^(config|evaluator\.json|\.evaluator\.json\..*\.tmp)$/.test(name)))
     return "used";
   if (!files.includes("evaluator.json")) return "fresh";
@@ -138,11 +141,11 @@ function memoryKind(listing: string, evaluator: string): NodeMemory["kind"] {
 }
 
 function evaluatorOf(text: string) {
-  return readJson(EvaluatorStateSchema, behindDigest(text));
+  return readJson(EvaluatorStateSchema, withoutDigestLine(text));
 }
 
-/** A state file has the digest of all else in its first line. */
-function behindDigest(text: string): string {
+/** Strips the first line of a state file, which holds the digest of the rest. */
+function withoutDigestLine(text: string): string {
   return text.slice(text.indexOf("\n") + 1);
 }
 
@@ -167,7 +170,7 @@ function readStatus(text: string): ClusterStatus | null {
   };
 }
 
-function words(text: string): string[] {
+function nonEmptyLines(text: string): string[] {
   return text.split("\n").filter((line) => line !== "");
 }
 

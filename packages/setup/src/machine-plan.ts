@@ -1,4 +1,4 @@
-/** What would become of a host's machines without it, as `quorate plan --json` there says. */
+/** Parses `quorate plan --json`, which says what would happen to a host's VMs if the host failed. */
 import { z } from "zod";
 
 const AnswerSchema = z.object({
@@ -9,7 +9,7 @@ export interface VmPlan extends z.infer<typeof AnswerSchema> {
   host: string;
 }
 
-/** Null: there is no plan, for want of a master for example. */
+/** Returns null if there is no plan, for example because there is no master. */
 export function readVmPlan(host: string, text: string): VmPlan | null {
   try {
     const answer = AnswerSchema.safeParse(JSON.parse(text)).data;

@@ -1,4 +1,4 @@
-/** A cluster that runs, as its hosts show it. */
+/** A running cluster, as derived from the facts of its hosts. */
 import { type ClusterConfig, COMMON_KEY, compareConfigRefs, type NodeConfig } from "@quorate/contracts";
 import {
   type ConfDocument,
@@ -11,23 +11,26 @@ import { placeOf } from "./network.ts";
 import type { Finding, Hosts } from "./wish.ts";
 
 export interface RunningCluster {
-  /** That of a host that follows a master, if there is one; else the newest. */
+  /** The configuration of a host that has a master, or else the newest one. */
   document: ConfDocument;
   config: ClusterConfig;
-  /** As that host resolves the names of a node list. */
+  /** Resolves the names in the node list as that host does. */
   resolveName: (name: string) => string | undefined;
-  /** Who has another one is in another cluster. */
+  /** The cluster's identifying digest. A host with a different one belongs to another cluster. */
   mark: string | null;
-  /** The set of keys that it has at present. */
+  /** The digest of the cluster's current keys. */
   keys: string | null;
 }
 
-/** The cluster of these hosts: of one that runs, if there is one. A finding: none of them is a node that can be read. */
+/**
+ * Returns the cluster of these hosts, preferring the state of a host that has a master. Returns a finding if none of
+ * them is a node with a readable configuration.
+ */
 export function clusterOf(hosts: Hosts): RunningCluster | Finding {
   const used = [...hosts].filter(([, { memory }]) => memory.kind === "used" && memory.document !== null);
   const follows = ({ status }: HostFacts) => Number((status?.leader ?? null) !== null);
   const [best] = used.toSorted(
-    ([, left], [, right]) => follows(right) - follows(left) || compareDocuments(right, left),
+    ([, left], [, right]) => follows(right) - follows(left) || compareRevisions(right, left),
   );
   const names = [...hosts.keys()].join(" and ");
   if (best === undefined) {
@@ -60,34 +63,37 @@ export function clusterOf(hosts: Hosts): RunningCluster | Finding {
   };
 }
 
-function compareDocuments({ memory: one }: HostFacts, { memory: other }: HostFacts): number {
+function compareRevisions({ memory: one }: HostFacts, { memory: other }: HostFacts): number {
   if (one.ref === null || other.ref === null) return Number(one.ref !== null) - Number(other.ref !== null);
   return compareConfigRefs(one.ref, other.ref);
 }
 
-/** A node of the list, and its host as it was found. */
+/** A node from the node list, and the facts of its host. */
 export interface Member {
   node: NodeConfig;
-  /** As people know it. */
+  /** The host's name for the user. */
   host: string;
-  /** Null: it could not be looked at. */
+  /** Null if the host could not be inspected. */
   facts: HostFacts | null;
   /** Why there are no facts. */
   problem: string | null;
 }
 
-/** The newest that the host has made as this node. */
+/** Returns the newest key that the host has generated for this node id. */
 export function newestKey({ id }: Pick<NodeConfig, "id">, facts: HostFacts | undefined): string | undefined {
   return facts?.hostKeys.findLast(({ node }) => node === id)?.key;
 }
 
-/** The others know it by a key that is not on it: nobody believes what it says. */
+/**
+ * Returns true if the host has none of the keys that the node list names for it, so that the other nodes reject its
+ * messages.
+ */
 export function hasLostKey({ id, keys = [COMMON_KEY] }: NodeConfig, facts: HostFacts | undefined): boolean {
   const held = facts?.hostKeys.flatMap(({ node, key }) => (node === id ? [key] : [])) ?? [];
   return !keys.some((key) => key === COMMON_KEY || held.includes(key));
 }
 
-/** Which of the hosts is this node; by its cluster and its id, for an address may have moved. */
+/** Finds the node's host by cluster and node id, because an address may have moved to another host. */
 export function hostOf(cluster: RunningCluster, node: NodeConfig, hosts: Hosts): string | null {
   const own = [...hosts].find(([, facts]) => facts.clusterMark === cluster.mark && facts.nodeEnv === node.id);
   const [host] = own ?? [];
@@ -100,13 +106,13 @@ export function nodeAt({ config }: RunningCluster, facts: HostFacts): NodeConfig
   return config.nodes.find(({ addresses }) => addresses.some((address) => own.includes(address)));
 }
 
-/** On each ring the address in the network where the others are. */
+/** Returns the host's address on each ring: the one in the same network as the other nodes. */
 export function addressesFor({ config }: RunningCluster, facts: HostFacts): string[] {
   const [first] = config.nodes;
   return (first?.addresses ?? []).flatMap((address) => placeOf(facts, address)?.address ?? []);
 }
 
-/** Where a node is, also when it has forgotten that it is one; null: on none of these hosts. */
+/** Like `hostOf`, but falls back to the address, which also finds a host that has lost its state. */
 export function hostAt(cluster: RunningCluster, node: NodeConfig, hosts: Hosts): string | null {
   const [host] = [...hosts].find(([, facts]) => nodeAt(cluster, facts) === node) ?? [];
   return hostOf(cluster, node, hosts) ?? host ?? null;

@@ -1,16 +1,16 @@
 import { isInNetwork } from "@quorate/contracts/addresses";
 import type { HostFacts, HostInterface } from "./facts.ts";
 
-/** Where a host stands in the network of the cluster address. */
-export interface Place {
+/** A host's interface and address in the network of the cluster address. */
+export interface NetworkAttachment {
   device: string;
   mtu: number;
   address: string;
   prefixLength: number;
 }
 
-/** Of several interfaces there the first; the cluster address itself is nobody's own. */
-export function placeOf(host: HostFacts, clusterAddress: string): Place | null {
+/** Returns the host's first interface in that network. The cluster address itself does not count as the host's own. */
+export function placeOf(host: HostFacts, clusterAddress: string): NetworkAttachment | null {
   for (const { name, mtu, addresses } of host.interfaces) {
     const own = addresses.find(
       ({ address, prefixLength }) =>

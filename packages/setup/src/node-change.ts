@@ -1,9 +1,10 @@
 /**
- * How a node joins a running cluster, leaves it, or takes the place of another one. What is left to do is reckoned anew from
- * what was seen, after each step and each interruption; nothing is remembered between two looks.
+ * Plans how a node joins a running cluster, leaves it, or replaces another node. The remaining steps are recomputed
+ * from the hosts' facts after each step and each interruption, and no state is carried between inspections.
  *
- * A host is prepared before it is in the list, and in the list before it starts: the cluster waits for nobody who is not
- * ready. Who leaves is stopped and forgets its keys before it goes out of the list: until then it can be found again.
+ * A host is prepared before it is added to the node list, and listed before it starts, so the cluster never waits for a
+ * host that is not ready. A leaving host is stopped and loses its keys before it is removed from the list, because
+ * until then it can be found again.
  */
 import { haveOwnKeys, type NodeConfig, type NodeId, speakersOf } from "@quorate/contracts";
 import { documentDigest, readClusterConfig } from "@quorate/corosync-conf";
@@ -18,52 +19,57 @@ import {
   nodeAt,
   type RunningCluster,
 } from "./members.ts";
-import { bearsAnotherVote, clusterWith, withNode, withoutNode, withVote } from "./node-list.ts";
+import { toleratesAnotherVote, clusterWith, withNode, withoutNode, withVote } from "./node-list.ts";
 import type { HostFacts } from "./facts.ts";
 import type { Finding, Hosts } from "./wish.ts";
 
 export interface NodeChange {
-  /** Null: nobody. */
+  /** The host to add, or null if none joins. */
   join: JoiningHost | null;
   leave: NodeId | null;
 }
 
 export type ChangeStep =
   | { kind: "install"; host: string }
-  /** It makes its own key. */
+  /** The host generates its own key. */
   | { kind: "key"; host: string; node: NodeId }
-  /** Typed on a host of the cluster: the node has lost the key by which it was known. */
+  /** A host of the cluster accepts the new key of a node that has lost its old one. */
   | { kind: "accept"; host: string; node: NodeId; key: string }
-  /** Keys, configuration and a first state. */
+  /** Installs the keys, the configuration and an initial state. */
   | { kind: "equip"; host: string; node: NodeId; document: string }
-  /** The same for a node that has lost its state: it may have voted, so it gets none and is given a vote again. */
+  /**
+   * Like "equip", for a node that has lost its state. It may have voted, so it gets no initial state and starts
+   * amnesic.
+   */
   | { kind: "revive"; host: string; node: NodeId; document: string }
-  /** The common keys alone, for a node that has others. */
+  /** Installs only the cluster's common keys, on a node that has different ones. */
   | { kind: "rekey"; host: string; node: NodeId }
-  /** Typed on a host of the cluster, as long as that runs `base`. */
+  /**
+   * Adds the node to the node list. It runs on a host of the cluster, provided that its configuration is still `base`.
+   */
   | { kind: "list"; host: string; node: NodeId; base: string; document: string }
-  /** For one that has none yet, or none since the cluster was recovered without it. */
+  /** Gives a vote to a node that has none yet, or lost it when the cluster was recovered without it. */
   | { kind: "vote"; host: string; node: NodeId; base: string; document: string }
   | { kind: "start"; host: string; node: NodeId }
-  /** Until the host named sees the node in the view. */
+  /** Waits until `host` sees the node in its view. */
   | { kind: "await"; host: string; node: NodeId }
   | { kind: "stop"; host: string; node: NodeId }
   | { kind: "clear"; host: string; node: NodeId }
   | { kind: "unlist"; host: string; node: NodeId; base: string; document: string };
 
 export interface ChangePlan {
-  /** Null while something fatal is found. */
+  /** Null if there is a fatal finding. */
   steps: ChangeStep[] | null;
   findings: Finding[];
   cluster: RunningCluster | null;
-  /** Where changes are typed, and who is in the view there. */
+  /** The host that runs the configuration changes, and its view. */
   actor: Actor | null;
 }
 
 export function planChange(change: NodeChange, hosts: Hosts): ChangePlan {
   const { join, leave } = change;
   const newcomer = join === null ? undefined : hosts.get(join.name);
-  // A host that comes back may be known by its address too.
+  // The joining host is excluded by boot id, because a returning host may also be listed under its address.
   const members = new Map([...hosts].filter(([, { bootId }]) => bootId !== newcomer?.bootId));
   const cluster = clusterOf(members);
   if ("isFatal" in cluster) return { steps: null, findings: [cluster], cluster: null, actor: null };
@@ -72,7 +78,7 @@ export function planChange(change: NodeChange, hosts: Hosts): ChangePlan {
   const joining = join === null || newcomer === undefined ? null : { ...join, facts: newcomer };
   const listed = joining === null ? undefined : nodeAt(cluster, joining.facts);
   const found = cluster.config.nodes.find(({ id }) => id === leave);
-  // The same host again gets its place back, and nobody leaves.
+  // A host that replaces itself gets its old entry back, and no node leaves.
   const leaving = found === listed ? undefined : found;
   const isAway = leaving !== undefined && !actor.view.includes(leaving.id);
   const findings = [
@@ -84,15 +90,17 @@ export function planChange(change: NodeChange, hosts: Hosts): ChangePlan {
   if (findings.some(({ isFatal }) => isFatal)) return { steps: null, findings, cluster, actor };
   const joinSteps = joining === null ? [] : stepsToJoin(cluster, actor, joining, { listed, members });
   const leaveSteps = leaving === undefined ? [] : stepsToLeave(cluster, actor, leaving, members);
-  // Who is dead leaves before the list gets one more: the rest might be no quorum of that. Not before the newcomer has the
-  // cluster's keys: by them the same command, typed again, is known to have begun.
+  // A dead node is removed before the new one is added, because the remaining nodes might not be a quorum of the longer
+  // list. It is removed only after the new host has the cluster's keys, because those show a repeated command that the
+  // change has already begun.
   const prepared = joinSteps.findIndex(({ kind }) => kind === "list");
   const steps =
     isAway && listed === undefined
       ? [...joinSteps.slice(0, prepared), ...leaveSteps, ...joinSteps.slice(prepared)]
       : [...joinSteps, ...leaveSteps];
-  // Who is in the list already may be the very one that the quorum lacks: he can be started all the same.
-  const isStuck = !actor.isLed && steps.some(({ kind }) => kind === "list" || kind === "unlist");
+  // Only changes to the list need a master. A listed node can be started without one, and may be the vote that the
+  // quorum lacks.
+  const isStuck = !actor.hasMaster && steps.some(({ kind }) => kind === "list" || kind === "unlist");
   if (isStuck) return { steps: null, findings: [...findings, noMaster(cluster)], cluster, actor };
   return { steps, findings, cluster, actor };
 }
@@ -112,7 +120,7 @@ function stepsToJoin(
     hasKeys && memory.kind === "fresh" && memory.node === node && nodeEnv === node;
   if (listed === undefined) {
     const { nodes } = cluster.config;
-    // Never that of a node that was there before: its disk may turn up again.
+    // The id of a former node is never reused, because its disk may turn up again.
     const known = [...members.values()].flatMap(({ nodeIds }) => nodeIds);
     const node = Math.max(...speakersOf(cluster.config).map(({ id }) => id), ...known) + 1;
     const key = haveOwnKeys(nodes) ? (newestKey({ id: node }, facts) ?? null) : null;
@@ -123,8 +131,8 @@ function stepsToJoin(
       prio: joining.prio ?? preparedPrio(cluster, node, facts) ?? lowestPrio(nodes),
       key,
     };
-    // One node, and two of four, would be no quorum any more until the newcomer runs.
-    const hasVote = bearsAnotherVote(cluster, actor.view);
+    // With one node, or two of four, an extra vote would cost the quorum until the new node runs.
+    const hasVote = toleratesAnotherVote(cluster, actor.view);
     const document = withNode(cluster, newNode, hasVote);
     return [
       ...install,
@@ -163,7 +171,7 @@ function voteFor(cluster: RunningCluster, host: string, node: NodeId): ChangeSte
   return { kind: "vote", host, node, base, document: withVote(cluster, node) };
 }
 
-/** Who has lost his key with his disk is known by another one before he speaks again. */
+/** A node that lost its key with its disk must have a new one accepted before it starts. */
 function keySteps(listed: NodeConfig, joining: Joining, actor: Actor): ChangeStep[] {
   const { name: host, facts } = joining;
   const node = listed.id;
@@ -180,7 +188,10 @@ function nameFor(nodes: readonly NodeConfig[], hostName: string): string | null 
   return /^[\w.-]+$/.test(hostName) && !isTaken ? hostName : null;
 }
 
-/** An earlier try may have taken it over from a node that is in no list any more. */
+/**
+ * Returns the priority that an earlier attempt gave the host. It may have been inherited from a node that is no longer
+ * listed.
+ */
 function preparedPrio(
   { resolveName }: RunningCluster,
   id: NodeId,

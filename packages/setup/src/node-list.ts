@@ -1,4 +1,4 @@
-/** The configuration with a node more, or less. Votes are reckoned here and nowhere else. */
+/** Edits the configuration to add or remove a node. All of this package's changes to votes are made here. */
 import { type ClusterConfig, type NodeId, quorumOf, votersOf } from "@quorate/contracts";
 import {
   addNode,
@@ -20,17 +20,17 @@ function votesOf(config: ClusterConfig): number {
   return votersOf(config).nodes.reduce((sum, { votes }) => sum + votes, 0);
 }
 
-/** Throws QuorateError CONFIG_INVALID when the cluster could not work so. */
+/** Validates the edited configuration and returns its text. Throws QuorateError CONFIG_INVALID if it is invalid. */
 function checked({ resolveName, config }: RunningCluster, document: ConfDocument): string {
-  // As it will be committed: a node that begins with it has nothing to fetch.
+  // The version is raised as the commit will raise it, so that a node that starts with this text has nothing to fetch.
   const text = printDocument(setConfigVersion(document, config.configVersion + 1));
   const read = readClusterConfig(text, "the changed configuration", { resolveName });
   if (read.ok) return text;
   throw refusalError(read);
 }
 
-/** Whether those that are there stay a quorum when a node gets a vote that does not run yet. */
-export function bearsAnotherVote({ config }: RunningCluster, view: readonly NodeId[]): boolean {
+/** Returns whether the nodes in the view remain a quorum when a node that is not running yet gets a vote. */
+export function toleratesAnotherVote({ config }: RunningCluster, view: readonly NodeId[]): boolean {
   const voters = votersOf(config).nodes;
   const present = voters.reduce((sum, { id, votes }) => sum + (view.includes(id) ? votes : 0), 0);
   return present >= quorumOf(Math.max(config.totalVotes, votesOf(config) + 1));
@@ -40,7 +40,7 @@ export function withNode(cluster: RunningCluster, node: NewNode, hasVote: boolea
   const added = addNode(cluster.document, node);
   if (!hasVote) return checked(cluster, setNodeVotes(added, node.id, 0));
   const votes = votesOf(cluster.config) + 1;
-  // Places that were kept free for nodes to come are filled first.
+  // `expected_votes` only grows if it has no spare votes reserved for future nodes.
   return checked(
     cluster,
     changeExpectedVotes(added, (expected) => Math.max(expected, votes)),
@@ -56,7 +56,7 @@ export function withoutNode(cluster: RunningCluster, id: NodeId): string {
   );
 }
 
-/** They stay in the list, and count for nothing. */
+/** Sets the votes of these nodes to zero. They stay in the node list. */
 export function withoutVotes(cluster: RunningCluster, ids: readonly NodeId[]): string {
   const { document, config } = cluster;
   const voting = config.nodes.filter(({ id, votes }) => ids.includes(id) && votes > 0);
@@ -69,20 +69,20 @@ export function withoutVotes(cluster: RunningCluster, ids: readonly NodeId[]): s
   );
 }
 
-/** A document in which the node is known by this key; null: by that which all have. */
+/** Sets the node's host key in a configuration text. Null selects the common key. */
 export function withHostKey(text: string, id: NodeId, key: string | null): string {
   const parsed = parseDocument(text, "the changed configuration");
   return parsed.ok ? printDocument(setHostKeys(parsed.document, id, key === null ? null : [key])) : text;
 }
 
-/** The cluster as it is when it has committed this text. */
+/** Returns the cluster as it will be once this text is committed. */
 export function clusterWith(cluster: RunningCluster, text: string): RunningCluster {
   const read = readClusterConfig(text, "the changed configuration", { resolveName: cluster.resolveName });
   if (!read.ok) throw refusalError(read);
   return { ...cluster, document: read.document, config: read.config };
 }
 
-/** A vote for a node of the list that has none. */
+/** Gives one vote to a listed node that has none. */
 export function withVote(cluster: RunningCluster, id: NodeId): string {
   const votes = votesOf(cluster.config) + 1;
   return checked(

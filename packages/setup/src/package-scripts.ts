@@ -1,18 +1,21 @@
-/** How Quorate's Debian package comes onto a host, by the host's own apt, and how the one before is kept there. */
+/** The scripts that install Quorate's Debian package with the host's own apt, and save the previous package there. */
 import { CHANGED_MEANWHILE } from "./change-scripts.ts";
 import {
-  DIRECTORY_OF_BEFORE,
-  KEPT_PACKAGES,
+  DIRECTORY_INSTALL_FUNCTIONS,
+  PACKAGE_CACHE_DIR,
   OLD_PROGRAMS,
   SHELL_START,
   shellVariables,
 } from "./shell-words.ts";
 import { FAILURE_MARK, LOCK } from "./step-scripts.ts";
 
-/** The supervisor's, from its start until all that was outdated is renewed. */
-const RENEWING_MARK = "/run/quorate/renewing";
+/** The supervisor holds this file from its start until the rolling restart has replaced all outdated processes. */
+const ROLLING_RESTART_MARK = "/run/quorate/renewing";
 
-/** What an earlier try left half done is finished first; a host that never asked its mirror asks it then. */
+/**
+ * Defines `install_package`. It first finishes any interrupted dpkg run, and runs `apt update` if the installation
+ * fails.
+ */
 const APT = `
 export DEBIAN_FRONTEND=noninteractive
 log=$(mktemp) || fail "cannot write below /tmp"
@@ -32,7 +35,7 @@ install_package() {
 }
 `;
 
-/** Reads the package from standard input. */
+/** Installs the package that it reads from standard input. */
 export const INSTALL_SCRIPT = `${SHELL_START}
 fail() { printf '${FAILURE_MARK}%s\\n' "$1" >&2; exit 1; }
 ${APT}
@@ -43,10 +46,10 @@ dpkg-deb --info "$folder/quorate.deb" > /dev/null || fail "the package arrived d
 install_package "$folder/quorate.deb"
 `;
 
-const DIRECTORY = `mkdir -p ${KEPT_PACKAGES} && cd ${KEPT_PACKAGES} || fail "cannot write below /var/cache"
+const DIRECTORY = `mkdir -p ${PACKAGE_CACHE_DIR} && cd ${PACKAGE_CACHE_DIR} || fail "cannot write below /var/cache"
 `;
 
-/** Reads the package from standard input, and lays it beside what runs. */
+/** Reads the package from standard input and stores it on the host without installing it. */
 export const BRING_SCRIPT = `${SHELL_START}${LOCK}${DIRECTORY}
 cat > next.new || fail "cannot write below /var/cache"
 dpkg-deb --info next.new > /dev/null || fail "the package arrived damaged; the connection may have broken"
@@ -56,8 +59,8 @@ mv -f next.new next.deb
 `;
 
 /**
- * Packs again what is installed, so that it does not matter where its package went. Documentation may have been left out
- * when it was installed.
+ * Rebuilds a package from the installed files, so that a rollback does not need the original one. Missing files are
+ * skipped, because documentation may have been excluded at installation.
  */
 export const KEEP_SCRIPT = `${SHELL_START}${LOCK}${DIRECTORY}
 rm -rf tree && mkdir -p tree/DEBIAN || fail "cannot write below /var/cache"
@@ -84,7 +87,7 @@ sync before.new
 mv -f before.new before.deb
 `;
 
-/** The connection may break meanwhile: it goes on, and who types the same again waits for it. */
+/** Installs a stored package. The script survives a broken connection, and a repeated command waits for its lock. */
 export function installKeptScript(from: "before" | "next", version: string): string {
   return `${SHELL_START}${LOCK}${DIRECTORY}${shellVariables({ from, version })}${APT}
 trap '' HUP PIPE
@@ -96,12 +99,12 @@ rm -f next.deb
 }
 
 /**
- * Back to the folder from before there was a package. What it has takes a restart for a stop, and cannot read the votes of
- * the package's version: the node is stopped in good order, and votes again when the others have let it. The package goes last,
- * for it is by that that the host counts as done.
+ * Rolls back to the directory installation that preceded the package. That version treats a restart as a stop and
+ * cannot read the newer version's votes, so the node is stopped cleanly and only votes again once the others readmit
+ * it. The package is removed last, because its absence marks the host as done.
  */
 export function toDirectoryScript(version: string): string {
-  return `${SHELL_START}${LOCK}${shellVariables({ version })}${DIRECTORY_OF_BEFORE}
+  return `${SHELL_START}${LOCK}${shellVariables({ version })}${DIRECTORY_INSTALL_FUNCTIONS}
 trap '' HUP PIPE
 { ran_from_folder && [ "$(folder_version)" = "$version" ]; } || exit ${CHANGED_MEANWHILE}
 cd /etc/systemd/system || fail "there is no /etc/systemd/system"
@@ -122,13 +125,13 @@ for name in corolistener corosync-quorumtool; do ln -sfn quorate "/usr/local/bin
 }
 
 /**
- * Waits on the host until its processes are renewed and have been well since, or that has failed; or for a minute. A version
- * that does not say when it is over has begun its last process a moment ago.
+ * Waits on the host until the rolling restart has finished or failed, for at most a minute. A version that does not
+ * signal the end gets one extra second, because it has only just started its last process.
  */
 export const UNTIL_RENEWED_SCRIPT = `${SHELL_START}${OLD_PROGRAMS}
 tries=0 says=
 while [ "$tries" -lt 300 ] && [ ! -e /run/quorate/renewal.json ]; do
-  if [ -e ${RENEWING_MARK} ]; then says=yes
+  if [ -e ${ROLLING_RESTART_MARK} ]; then says=yes
   elif [ -z "$(old_programs 2> /dev/null)" ]; then
     [ -n "$says" ] || sleep 1
     break

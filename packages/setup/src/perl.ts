@@ -1,6 +1,9 @@
-/** What our Perl scripts have in common. Perl, because perl-base is on every Debian; they read nothing but their arguments. */
+/**
+ * The code that the Perl probes share. They use Perl because perl-base is on every Debian, and read nothing but their
+ * arguments.
+ */
 
-/** Lines in front of a script, whose first argument is the own address. */
+/** The preamble of a probe. The script's first argument must be the host's own address. */
 export const PERL_START = String.raw`
 use strict;
 use warnings;

@@ -1,4 +1,4 @@
-/** On which ports the nodes of a cluster reach each other. */
+/** The ports on which the nodes of a cluster reach each other. */
 import type { ClusterConfig } from "@quorate/contracts";
 
 export interface ClusterPorts {
@@ -8,7 +8,7 @@ export interface ClusterPorts {
 
 export const USUAL_PORTS: ClusterPorts = { heartbeats: 5405, routes: 5407 };
 
-/** Of the first ring; the others tell of themselves when the node runs. */
+/** Returns the ports of the first ring. A running node reports problems on the other rings itself. */
 export function portsOf({ rings, routePort }: ClusterConfig): ClusterPorts {
   return { heartbeats: rings[0]?.mcastport ?? USUAL_PORTS.heartbeats, routes: routePort };
 }

@@ -1,9 +1,10 @@
 /**
- * A working cluster of the hosts that are left when more than half is gone for good. Nobody is left who could decide, so a
- * person does.
+ * Plans the recovery of a cluster that has permanently lost more than half of its hosts. No quorum is left to decide
+ * this, so an operator does.
  *
- * The nodes that are gone stay in the list without a vote, and the keys stay. Should they come back, all at once even, they
- * hear a master of a term that outranks theirs before they may speak, and follow him: they are no quorum of their own.
+ * The lost nodes stay in the node list without a vote, and the keys do not change. If they come back, even all at once,
+ * they hear a master with a higher term before they may vote. They follow that master instead of forming a quorum of
+ * their own.
  */
 import { compareConfigRefs, type ConfigRef, type NodeConfig, type NodeId } from "@quorate/contracts";
 import { clusterOf, hasLostKey, hostAt, newestKey, type RunningCluster } from "./members.ts";
@@ -12,21 +13,21 @@ import type { Finding, Hosts } from "./wish.ts";
 
 export type RecoveryStep =
   | { kind: "stop"; host: string }
-  /** It forgets what it has promised to the old cluster. */
+  /** The host discards its promises to the old cluster. */
   | { kind: "prepare"; host: string; node: NodeId; document: string }
   | { kind: "start"; host: string };
 
 export interface Recovery {
   cluster: RunningCluster;
-  /** Of the document that is gone on with. */
+  /** The config revision that the cluster continues with. */
   ref: ConfigRef | null;
-  /** A newer one that only hosts had that are gone. */
+  /** A newer revision that only the lost hosts had, if one is known. */
   lost: ConfigRef | null;
   left: { host: string; node: NodeConfig }[];
   gone: NodeConfig[];
-  /** Of these, those whose hosts nobody has seen: they may be on. */
+  /** The lost nodes whose hosts could not be inspected, and so may still be powered on. */
   unseen: NodeConfig[];
-  /** Those of one part at the same time; each part waits for the one before. */
+  /** The steps in batches. The steps of a batch run in parallel, and the batches run in order. */
   steps: RecoveryStep[][];
 }
 
@@ -35,7 +36,7 @@ export function planRecovery(hosts: Hosts): Recovery | Finding {
   if ("isFatal" in cluster) return cluster;
   const { nodes, clusterName } = cluster.config;
   const placed = nodes.map((node) => ({ node, host: hostAt(cluster, node, hosts) }));
-  // A host that has lost its disk is there, and its node is gone.
+  // A host that has lost its disk is reachable, but its node counts as lost.
   const isLeft = (host: string | null) => host !== null && hosts.get(host)?.memory.document !== null;
   const left = placed.flatMap(({ node, host }) => (host !== null && isLeft(host) ? [{ node, host }] : []));
   const gone = placed.flatMap(({ node, host }) => (isLeft(host) ? [] : [node]));
@@ -71,7 +72,7 @@ function stepsLeft(
 ): RecoveryStep[][] {
   const keyless = left.filter(({ host, node }) => hasLostKey(node, hosts.get(host)));
   const document = keyless.reduce(
-    // Without a key of its own it speaks with that which all have.
+    // A host without its own key falls back to the common key.
     (text, { host, node }) => withHostKey(text, node.id, newestKey(node, hosts.get(host)) ?? null),
     withoutVotes(
       cluster,
@@ -79,7 +80,7 @@ function stepsLeft(
     ),
   );
   const isActive = (host: string) => hosts.get(host)?.units["quorate"]?.isActive === true;
-  // Where nobody who is gone has a vote, the new cluster has begun: nobody forgets anything any more.
+  // Once no lost node has a vote, the new cluster has started, and no host may discard its promises again.
   const hasBegun = keyless.length === 0 && gone.every(({ votes }) => votes === 0);
   const old = hasBegun ? [] : left.filter(({ host }) => hosts.get(host)?.memory.document !== document);
   const stop = old.length === 0 ? [] : left.filter(({ host }) => isActive(host));

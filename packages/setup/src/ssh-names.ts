@@ -7,7 +7,7 @@ export const SSH_NAMES_FILE = "/etc/quorate/ssh-names";
 /** These names end up in ssh's arguments and in its ProxyCommand, so they have nothing that a shell would interpret. */
 const SSH_NAME = /^\w[\w.@:+-]*$/;
 
-/** By address. */
+/** Parses the file into ssh names by address. */
 export function readSshNames(text: string): Record<string, string> {
   const pairs = text.split("\n").map((line) => line.trim().split(/\s+/));
   return Object.fromEntries(
@@ -15,7 +15,7 @@ export function readSshNames(text: string): Record<string, string> {
   );
 }
 
-/** What any of the hosts has stored, with the names that were just typed on top. */
+/** Merges the names that the hosts have stored. The names from the command line take precedence. */
 export function sshNamesOf(
   hosts: Hosts,
   typed: readonly { host: string; address: string }[] = [],

@@ -1,12 +1,12 @@
 /**
- * What a step types on its host. Each holds the host's lock and looks again at what it relies on: an earlier try whose
- * connection broke may still be at work, and so may somebody else.
+ * The shell script of each setup step. Each script takes the host's lock and checks its preconditions again, because an
+ * earlier attempt with a broken connection, or another operator, may still be working on the host.
  */
 import type { NodeId } from "@quorate/contracts";
 import { encodeText } from "@quorate/corosync-conf";
 import { KEYS_DIGEST, SHELL_START, shellVariables, shellWord } from "./shell-words.ts";
 
-/** What went wrong, for people, on a line of its own; the first such line counts. */
+/** The prefix of an error line for the user. Only the first such line is reported. */
 export const FAILURE_MARK = "quorate-setup-failed: ";
 
 export const LOCK = `fail() { printf '${FAILURE_MARK}%s\\n' "$1" >&2; exit 1; }
@@ -14,7 +14,7 @@ exec 9> /run/lock/quorate-setup.lock || fail "cannot write below /run/lock"
 flock -w 120 9 || fail "another set-up has been at work on this host for two minutes"
 `;
 
-/** Once it has run, a node may have voted: nothing here may make it forget that. */
+/** Fails if the node has ever run. It may have voted then, and its votes must never be erased. */
 const NEVER_RAN = `for file in membership.state journal.sqlite log; do
   [ ! -e "/var/lib/quorate/$file" ] || fail "this node has been started meanwhile"
 done
@@ -34,14 +34,17 @@ interface Preparation {
   service: string | null;
 }
 
-/** The host makes its own key, unless it has one as this node. The private half stays there. */
+/** Generates the host's own key, unless it already has one for this node id. The private half never leaves the host. */
 export function ownKeyScript(node: NodeId): string {
   return `${SHELL_START}${LOCK}${shellVariables({ node })}
 said=$(quorate keys make --node-id "$node" 2>&1) || fail "$(echo "$said" | tr '\\n' ' ')"
 `;
 }
 
-/** Keys are in the script, which travels over standard input: never in an argument, or in a file that others read. */
+/**
+ * The keys are embedded in the script, which is sent over standard input, so they never appear in an argument or in a
+ * file that others can read.
+ */
 export function prepareScript(preparation: Preparation): string {
   return `${preparationStart(preparation)}
 said=$(quorate init --node-id "$node" 2>&1) || fail "quorate init: $said"
@@ -49,8 +52,8 @@ said=$(quorate init --node-id "$node" 2>&1) || fail "quorate init: $said"
 }
 
 /**
- * For a node that has lost its state. It may have voted: with the document alone it has no vote, until a master that was
- * elected without it gives it one.
+ * Prepares a node that has lost its state. It may have voted, so it gets only the configuration. It then has no vote
+ * until a master that was elected without it readmits it.
  */
 export function reviveScript(preparation: Preparation): string {
   return `${preparationStart(preparation)}
@@ -59,7 +62,7 @@ mkdir -p /var/lib/quorate/config && cd /var/lib/quorate/config && cp /etc/quorat
 `;
 }
 
-/** Each whole or not at all, in the folder where the script is. A power cut may else leave a name with nothing in it. */
+/** Writes each file atomically into the script's working directory. Otherwise a power cut could leave an empty file. */
 export function savedFiles(files: readonly SecretFile[]): string {
   const saved = files.map(
     ({ name, content, mode }) =>
@@ -89,7 +92,7 @@ rm -rf /var/lib/quorate || fail "cannot empty /var/lib/quorate"
 `;
 }
 
-/** `keys`: those that the others have; another set-up may have changed them. */
+/** `keys` is the digest of the other hosts' keys. It is checked because a concurrent setup may have changed them. */
 export function startScript(keys: string): string {
   return `${SHELL_START}${LOCK}${shellVariables({ keys })}
 cd /etc/quorate || fail "/etc/quorate is gone"

@@ -1,6 +1,6 @@
 /**
- * What is left to do until the hosts are the cluster that is wanted: reckoned anew from what was seen, after each step and
- * after each interruption. Nothing is remembered between two looks.
+ * Computes the steps that remain until the hosts form the desired cluster. They are recomputed from the hosts' facts
+ * after each step and each interruption, and no state is carried between inspections.
  */
 import type { NodeId } from "@quorate/contracts";
 import type { HostFacts } from "./facts.ts";
@@ -8,15 +8,15 @@ import type { Cluster, Hosts } from "./wish.ts";
 
 export type Step =
   | { kind: "install"; host: string }
-  /** It makes its own key, which is in the configuration of all. */
+  /** The host generates its own key, whose public half goes into every host's configuration. */
   | { kind: "key"; host: string; node: NodeId }
-  /** Configuration, common keys and first state. All hosts get those of one moment. */
+  /** Installs the configuration, the common keys and an initial state. All hosts get the same versions of them. */
   | { kind: "prepare"; host: string; node: NodeId }
   | { kind: "start"; host: string };
 
 /**
- * In this order, those of one part at the same time. No host starts before all are prepared alike: from then on a host
- * without a state is one that lost it, and not a new one.
+ * Returns the steps in batches. The steps of a batch run in parallel, and the batches run in order. No host starts
+ * before all are prepared identically, so from then on a host without state must have lost it and is not a new one.
  */
 export function stepsLeft(cluster: Cluster, hosts: Hosts): Step[][] {
   const members = cluster.members.flatMap(({ host, node }) => {
@@ -36,8 +36,8 @@ export function stepsLeft(cluster: Cluster, hosts: Hosts): Step[][] {
 }
 
 /**
- * A host has the cluster address and none has run: they were looked at while an earlier try, or somebody else, started
- * them. What was seen is of two moments then.
+ * Returns true if one host holds the cluster address although none appears to have run. An earlier attempt or another
+ * operator started them during the inspection, so the facts are inconsistent.
  */
 export function isBeingStarted(hosts: Hosts): boolean {
   const all = [...hosts.values()];

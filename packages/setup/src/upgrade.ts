@@ -1,9 +1,10 @@
 /**
- * How all hosts of a running cluster get another version, one after the other and the master last. What is left to do is
- * reckoned anew from what was seen, after each step and each interruption; nothing is remembered between two looks.
+ * Plans a rolling upgrade: all hosts of a running cluster change version one at a time, the master last. The remaining
+ * steps are recomputed from the hosts' facts after each step and each interruption, and no state is carried between
+ * inspections.
  *
- * No host is touched while another one that has the new version is not well. Before the first is, each keeps the package that
- * it has: to go back needs nothing from outside.
+ * No host is touched while an already upgraded host is unhealthy. Before the first one is touched, every host saves its
+ * installed package, so that a rollback needs nothing from outside.
  */
 import type { NodeId } from "@quorate/contracts";
 import { chooseActor } from "./actor.ts";
@@ -13,45 +14,48 @@ import { unprotectedFindings } from "./unprotected.ts";
 import type { Finding, Hosts } from "./wish.ts";
 
 export type UpgradeStep =
-  /** Lays what is installed aside, as a package. */
+  /** Saves the installed version as a package. */
   | { kind: "keep"; host: string }
   | { kind: "bring"; host: string }
   | { kind: "install"; host: string; version: string; from: Upgrade["from"] }
-  /** Waits until the host is well, and all others as before. */
+  /** Waits until the host is healthy and the others are no worse than before. */
   | { kind: "prove"; host: string };
 
 export interface UpgradePlan {
-  /** Those of one part at the same time, each part after the one before. */
+  /** The steps in batches. The steps of a batch run in parallel, and the batches run in order. */
   steps: UpgradeStep[][];
-  /** What stands against beginning. */
+  /** The obstacles to starting the upgrade. */
   findings: Finding[];
 }
 
 export interface Upgrade {
-  /** What all hosts are to have. */
+  /** The target version. */
   version: string;
-  /** Which of the packages that lie on each host it is; or the folder that it ran from before it had any. */
+  /**
+   * Which of the packages stored on each host to install, or "folder" for the directory installation that preceded
+   * them.
+   */
   from: "next" | "before" | "folder";
 }
 
-interface Holder {
+interface UpgradeHost {
   host: string;
   node: NodeId;
   facts: HostFacts;
 }
 
 /**
- * `members`: who is to have it. `proved`: those that were seen well with it; a host that just looks so may still be about to
- * fail.
+ * `members` are the nodes to upgrade. `verified` are the hosts that were confirmed healthy with the target version; a
+ * host that merely appears healthy may still be about to fail.
  */
 export function planUpgrade(
   members: readonly Member[],
   { version, from }: Upgrade,
-  proved: ReadonlySet<string> = new Set(),
+  verified: ReadonlySet<string> = new Set(),
 ): UpgradePlan {
-  const holders = holdersOf(members);
-  const isLed = chooseActor(hostsOf(holders), null)?.isLed === true;
-  const findings = [...members.flatMap(findAway), ...(isLed ? [] : [NOBODY_LEADS])];
+  const upgradeHosts = upgradeHostsOf(members);
+  const hasMaster = chooseActor(hostsOf(upgradeHosts), null)?.hasMaster === true;
+  const findings = [...members.flatMap(findUnreachable), ...(hasMaster ? [] : [NO_MASTER])];
   const danger = "A version that does not know that would start them a second time.";
   findings.push(
     ...unprotectedFindings(
@@ -60,13 +64,17 @@ export function planUpgrade(
       danger,
     ),
   );
-  const late = holders.filter(({ facts }) => facts.version !== version);
-  const unproved = holders.filter((holder) => !late.includes(holder) && !proved.has(holder.host));
-  const [doubtful = isLed ? undefined : holders[0]] = unproved;
+  const outdated = upgradeHosts.filter(({ facts }) => facts.version !== version);
+  const unverified = upgradeHosts.filter(
+    (upgradeHost) => !outdated.includes(upgradeHost) && !verified.has(upgradeHost.host),
+  );
+  const [doubtful = hasMaster ? undefined : upgradeHosts[0]] = unverified;
   const steps: UpgradeStep[][] = [
     doubtful === undefined ? [] : [{ kind: "prove", host: doubtful.host }],
-    ...(from === "next" ? [toKeep(late, fallback(holders, version)), toBring(late, version)] : []),
-    ...inOrder(late, holders).flatMap(({ host }): UpgradeStep[][] => [
+    ...(from === "next"
+      ? [saveSteps(outdated, fallback(upgradeHosts, version)), uploadSteps(outdated, version)]
+      : []),
+    ...inOrder(outdated, upgradeHosts).flatMap(({ host }): UpgradeStep[][] => [
       [{ kind: "install", host, version, from }],
       [{ kind: "prove", host }],
     ]),
@@ -74,68 +82,71 @@ export function planUpgrade(
   return { steps: steps.filter((part) => part.length > 0), findings };
 }
 
-function toKeep(late: readonly Holder[], before: string | undefined): UpgradeStep[] {
-  return late
+function saveSteps(outdated: readonly UpgradeHost[], before: string | undefined): UpgradeStep[] {
+  return outdated
     .filter(
       ({ facts: { isPackaged, packages, version } }) => isPackaged && packages.before !== (before ?? version),
     )
     .map(({ host }) => ({ kind: "keep", host }));
 }
 
-function toBring(late: readonly Holder[], version: string): UpgradeStep[] {
-  return late
+function uploadSteps(outdated: readonly UpgradeHost[], version: string): UpgradeStep[] {
+  return outdated
     .filter(({ facts }) => facts.packages.next !== version)
     .map(({ host }) => ({ kind: "bring", host }));
 }
 
-/** Who is ill already first, for it has least to lose; the master last. */
-function inOrder(late: readonly Holder[], all: readonly Holder[]): Holder[] {
-  const rank = (holder: Holder) => {
-    const { status } = holder.facts;
-    return ailmentOf(holder, all) !== null ? 0 : status?.leader === status?.node ? 2 : 1;
+/** Hosts that already have a problem go first, because they have the least to lose. The master goes last. */
+function inOrder(outdated: readonly UpgradeHost[], all: readonly UpgradeHost[]): UpgradeHost[] {
+  const rank = (upgradeHost: UpgradeHost) => {
+    const { status } = upgradeHost.facts;
+    return healthProblemOf(upgradeHost, all) !== null ? 0 : status?.leader === status?.node ? 2 : 1;
   };
-  return late.toSorted((left, right) => rank(left) - rank(right));
+  return outdated.toSorted((left, right) => rank(left) - rank(right));
 }
 
-/** The folder counts until an upgrade has kept a package. */
-function keptOn({ packages }: HostFacts): string | null {
+/** Returns the version that the host can roll back to: its saved package, or else the old directory installation. */
+function savedVersionOn({ packages }: HostFacts): string | null {
   return packages.before ?? packages.folder;
 }
 
-/** What each host has installed, or has kept. */
-function commonVersions(holders: readonly Holder[]): string[] {
-  const has = ({ facts }: Holder) => [facts.version, keptOn(facts)];
-  const [first] = holders;
+/** Returns the versions that every host has, either installed or saved. */
+function commonVersions(upgradeHosts: readonly UpgradeHost[]): string[] {
+  const has = ({ facts }: UpgradeHost) => [facts.version, savedVersionOn(facts)];
+  const [first] = upgradeHosts;
   return (first === undefined ? [] : has(first)).flatMap((version) =>
-    version !== null && holders.every((holder) => has(holder).includes(version)) ? [version] : [],
+    version !== null && upgradeHosts.every((upgradeHost) => has(upgradeHost).includes(version))
+      ? [version]
+      : [],
   );
 }
 
-function isEverywhere(version: string, holders: readonly Holder[]): boolean {
-  return holders.every(({ facts }) => facts.version === version);
+function isEverywhere(version: string, upgradeHosts: readonly UpgradeHost[]): boolean {
+  return upgradeHosts.every(({ facts }) => facts.version === version);
 }
 
-/** From which version this upgrade has begun, or begins now. */
-function fallback(holders: readonly Holder[], next: string): string | undefined {
-  const common = commonVersions(holders).filter((version) => version !== next);
-  return common.find((version) => isEverywhere(version, holders)) ?? common[0];
+/** Returns the version from which this upgrade started, or is about to start. */
+function fallback(upgradeHosts: readonly UpgradeHost[], next: string): string | undefined {
+  const common = commonVersions(upgradeHosts).filter((version) => version !== next);
+  return common.find((version) => isEverywhere(version, upgradeHosts)) ?? common[0];
 }
 
 /**
- * To which version all hosts can go back, and from where. While an upgrade, or the way back, is half done it is the one from which that began;
- * when all have what all have kept they are there. A finding: there is none.
+ * Returns the version that all hosts can roll back to, and its source, or a finding if there is none. During a
+ * half-finished upgrade or rollback, it is the version from which that started. If all hosts already run their saved
+ * version, the rollback is complete and that version is returned.
  */
 export function versionBefore(members: readonly Member[]): Upgrade | Finding {
-  const holders = holdersOf(members);
-  const common = commonVersions(holders);
+  const upgradeHosts = upgradeHostsOf(members);
+  const common = commonVersions(upgradeHosts);
   const version =
-    common.find((each) => !isEverywhere(each, holders)) ??
-    common.find((each) => holders.every(({ facts }) => keptOn(facts) === each));
+    common.find((each) => !isEverywhere(each, upgradeHosts)) ??
+    common.find((each) => upgradeHosts.every(({ facts }) => savedVersionOn(facts) === each));
   if (version !== undefined) {
-    const isPackage = holders.some(({ facts }) => facts.packages.before === version);
+    const isPackage = upgradeHosts.some(({ facts }) => facts.packages.before === version);
     return { version, from: isPackage ? "before" : "folder" };
   }
-  const without = holders.find(({ facts }) => keptOn(facts) === null);
+  const without = upgradeHosts.find(({ facts }) => savedVersionOn(facts) === null);
   return {
     code: "USAGE",
     host: without?.host ?? null,
@@ -145,14 +156,16 @@ export function versionBefore(members: readonly Member[]): Upgrade | Finding {
   };
 }
 
-/** What keeps a host from counting as upgraded, as the end of a sentence; null: nothing. */
-function ailmentOf({ node, facts }: Holder, all: readonly Holder[]): string | null {
+/**
+ * Returns why the host does not count as upgraded, as a phrase that follows its name. Returns null if it is healthy.
+ */
+function healthProblemOf({ node, facts }: UpgradeHost, all: readonly UpgradeHost[]): string | null {
   const { version, status, oldPrograms, isPackaged } = facts;
   if (version === null) return "has a half-installed package";
   if (facts.units["quorate"]?.isActive !== true) return "does not run Quorate";
   if (status === null) return "runs Quorate, which does not answer";
-  const renewal = status.degraded.find(({ code }) => code === "renewal_ended");
-  if (renewal !== undefined) return saying(renewal);
+  const failedRestart = status.degraded.find(({ code }) => code === "renewal_ended");
+  if (failedRestart !== undefined) return reportedText(failedRestart);
   if (isPackaged && oldPrograms.length > 0)
     return `still runs processes of the old version: ${oldPrograms.join(", ")}`;
   if (status.leader === null) return "has no master";
@@ -160,35 +173,39 @@ function ailmentOf({ node, facts }: Holder, all: readonly Holder[]): string | nu
   return view.includes(node) ? null : "is not joined";
 }
 
-function saying({ message }: { message: string }): string {
+function reportedText({ message }: { message: string }): string {
   return `says: ${message.replace(/\.$/, "")}`;
 }
 
-/** How the cluster was when the command began; an upgrade must not make it worse. */
+/** The cluster's state when the command started. An upgrade must not make it worse. */
 export interface WellBefore {
-  /** Where each virtual machine ran, by name. */
+  /** The host of each running VM, by VM name. */
   machines: ReadonlyMap<string, string>;
-  /** Codes, by host. */
+  /** The codes of the existing problems, by host. */
   degraded: ReadonlyMap<string, ReadonlySet<string>>;
   ill: ReadonlySet<string>;
   holdsAddress: boolean;
 }
 
 export function wellBefore(members: readonly Member[]): WellBefore {
-  const holders = holdersOf(members);
+  const upgradeHosts = upgradeHostsOf(members);
   return {
     machines: new Map(
-      holders.flatMap(({ host, facts }) => facts.machines.map((name) => [name, host] as const)),
+      upgradeHosts.flatMap(({ host, facts }) => facts.machines.map((name) => [name, host] as const)),
     ),
     degraded: new Map(
-      holders.map(({ host, facts }) => [host, new Set(facts.status?.degraded.map(({ code }) => code))]),
+      upgradeHosts.map(({ host, facts }) => [host, new Set(facts.status?.degraded.map(({ code }) => code))]),
     ),
-    ill: new Set(holders.filter((holder) => ailmentOf(holder, holders) !== null).map(({ host }) => host)),
-    holdsAddress: holdsAddress(holders),
+    ill: new Set(
+      upgradeHosts
+        .filter((upgradeHost) => healthProblemOf(upgradeHost, upgradeHosts) !== null)
+        .map(({ host }) => host),
+    ),
+    holdsAddress: holdsAddress(upgradeHosts),
   };
 }
 
-/** The first thing that is worse than before, or wrong with a host that has the new version. */
+/** Returns the first thing that is worse than in the baseline, or wrong with a host that has the new version. */
 export function worseThan(
   before: WellBefore,
   members: readonly Member[],
@@ -196,43 +213,43 @@ export function worseThan(
 ): { host: string; what: string } | null {
   const away = members.find(({ facts }) => facts === null);
   if (away !== undefined) return { host: away.host, what: `cannot be reached: ${away.problem}` };
-  const holders = holdersOf(members);
-  for (const holder of holders) {
-    const { host, facts } = holder;
-    const what = ailmentOf(holder, holders);
+  const upgradeHosts = upgradeHostsOf(members);
+  for (const upgradeHost of upgradeHosts) {
+    const { host, facts } = upgradeHost;
+    const what = healthProblemOf(upgradeHost, upgradeHosts);
     if (what !== null && (facts.version === version || !before.ill.has(host))) return { host, what };
     const fresh = facts.status?.degraded.find(({ code }) => before.degraded.get(host)?.has(code) !== true);
-    if (fresh !== undefined) return { host, what: saying(fresh) };
+    if (fresh !== undefined) return { host, what: reportedText(fresh) };
   }
-  if (before.holdsAddress && !holdsAddress(holders)) {
-    const leader = holders.find(({ facts: { status } }) => status?.leader === status?.node);
-    return { host: leader?.host ?? holders[0]?.host ?? "", what: "does not hold the cluster address" };
+  if (before.holdsAddress && !holdsAddress(upgradeHosts)) {
+    const leader = upgradeHosts.find(({ facts: { status } }) => status?.leader === status?.node);
+    return { host: leader?.host ?? upgradeHosts[0]?.host ?? "", what: "does not hold the cluster address" };
   }
-  const running = new Set(holders.flatMap(({ facts }) => facts.machines));
+  const running = new Set(upgradeHosts.flatMap(({ facts }) => facts.machines));
   const lost = [...before.machines].find(([name]) => !running.has(name));
   return lost === undefined ? null : { host: lost[1], what: `ran ${lost[0]}, which runs on no host now` };
 }
 
-function holdsAddress(holders: readonly Holder[]): boolean {
-  return holders.some(({ facts }) => facts.status?.holdsAddress === true);
+function holdsAddress(upgradeHosts: readonly UpgradeHost[]): boolean {
+  return upgradeHosts.some(({ facts }) => facts.status?.holdsAddress === true);
 }
 
-function holdersOf(members: readonly Member[]): Holder[] {
+function upgradeHostsOf(members: readonly Member[]): UpgradeHost[] {
   return members.flatMap(({ node, host, facts }) => (facts === null ? [] : [{ host, node: node.id, facts }]));
 }
 
-function hostsOf(holders: readonly Holder[]): Hosts {
-  return new Map(holders.map(({ host, facts }) => [host, facts]));
+function hostsOf(upgradeHosts: readonly UpgradeHost[]): Hosts {
+  return new Map(upgradeHosts.map(({ host, facts }) => [host, facts]));
 }
 
-function findAway({ node, host, facts, problem }: Member): Finding[] {
+function findUnreachable({ node, host, facts, problem }: Member): Finding[] {
   if (facts !== null) return [];
   const what = `(node ${node.id}) cannot be reached: ${problem}`;
   const remedy = `Bring it back, or go on without it: --without ${node.id}. Run this command again later to upgrade that host.`;
   return [{ code: "HOST_UNREACHABLE", host, what, remedy, isFatal: true }];
 }
 
-const NOBODY_LEADS: Finding = {
+const NO_MASTER: Finding = {
   code: "NOT_QUORATE",
   host: null,
   what: "This cluster has no master, so it could not be checked whether a host is healthy after its upgrade.",

@@ -7,7 +7,9 @@ export function hasLibvirt({ units }: HostFacts): boolean {
   return LIBVIRT_UNITS.some((name) => units[name]?.isThere === true);
 }
 
-/** Appends an empty section `machines`. It lets Quorate manage VMs, and changes none until it is defined or adopted. */
+/**
+ * Appends an empty `machines` section. It turns VM management on, but no VM is affected until it is defined or adopted.
+ */
 export function withVmsSection(document: string): string {
   const ending = document.includes("\r\n") ? "\r\n" : "\n";
   return `${document}${document.endsWith("\n") ? "" : ending}machines {${ending}}${ending}`;

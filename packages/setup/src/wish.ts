@@ -3,43 +3,43 @@ import type { ConfDocument } from "@quorate/corosync-conf";
 import type { HostFacts } from "./facts.ts";
 import type { ClusterPorts } from "./ports.ts";
 
-/** What the user asked for. */
+/** The cluster that the user asked for. */
 export interface Wish {
-  /** As they were typed; ids follow this order. */
-  hosts: readonly WishedHost[];
+  /** The hosts in command-line order, which determines their node ids. */
+  hosts: readonly HostSpec[];
   address: string;
-  /** Null: that of the network in which the hosts are. */
+  /** Null selects the prefix length of the hosts' network. */
   prefixLength: number | null;
   service: string | null;
-  /** On which the service answers. */
+  /** The ports of the managed service. */
   ports: readonly number[];
-  /** On which the nodes reach each other. */
+  /** The ports on which the nodes reach each other. */
   clusterPorts: ClusterPorts;
   clusterName: string;
   tokenMs: number | null;
-  /** A configuration that exists, instead of a new one. */
+  /** An existing configuration to use instead of a generated one. */
   file: GivenFile | null;
 }
 
-export interface WishedHost {
+export interface HostSpec {
   name: string;
-  /** Votes and never leads. */
+  /** Whether the host only votes and never becomes master. */
   isVoter: boolean;
 }
 
-/** What stands against it, or is worth knowing. */
+/** An obstacle or a warning. */
 export interface Finding {
   code: ErrorCode;
   host: string | null;
   what: string;
   remedy: string;
-  /** Nothing is done while one of these is there. */
+  /** A fatal finding stops the command before it changes anything. */
   isFatal: boolean;
 }
 
 export type Hosts = ReadonlyMap<string, HostFacts>;
 
-/** As it was read and checked where the command was typed. */
+/** A configuration file that was read and validated on the computer where the command runs. */
 export interface GivenFile {
   name: string;
   document: ConfDocument;
@@ -51,6 +51,6 @@ export interface Cluster {
   document: string;
   config: ClusterConfig;
   members: readonly { host: string; node: NodeId; address: string }[];
-  /** A host of it has run: the cluster's own document counts, and its keys. */
+  /** Whether any host has already run. The cluster's existing configuration and keys then apply. */
   hasBegun: boolean;
 }

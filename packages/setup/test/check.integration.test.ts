@@ -16,7 +16,7 @@ import { runningHosts } from "./hosts.ts";
 
 type Checked = Parameters<typeof checkCluster>[0];
 
-/** With the first day of 2020. */
+/** A certificate that expired on the first day of 2020. */
 const ENDED = `-----BEGIN CERTIFICATE-----
 MIIBUjCCAQSgAwIBAgIQc4WmMdZONi4pbv7K+Wk5VDAFBgMrZXAwEjEQMA4GA1UE
 AwwHYyBob3N0czAeFw03MDAxMDEwMDAwMDBaFw0yMDAxMDEwMDAwMDBaMAwxCjAI
@@ -29,7 +29,7 @@ kyLjZ9gJ
 -----END CERTIFICATE-----
 `;
 
-/** The cluster of three, checked after `change`. */
+/** Returns the input of the check for a three-host cluster after `change`. */
 function checkedAfter(change: (hosts: Map<string, HostFacts>) => void = () => undefined): Checked {
   const hosts = runningHosts();
   change(hosts);
@@ -51,7 +51,7 @@ function edited(name: string, change: (facts: HostFacts) => Partial<HostFacts>) 
 }
 
 describe("the check of a running cluster", () => {
-  it("finds nothing where nothing is", () => {
+  it("finds nothing in a healthy cluster", () => {
     expect(checkCluster(checkedAfter())).toEqual([]);
   });
 
@@ -63,7 +63,7 @@ describe("the check of a running cluster", () => {
       })),
     ],
     ["b has no interface vmbr0", edited("b", () => ({ interfaces: [] }))],
-    ["c has 100 MB free in /var/lib", edited("c", () => ({ roomKb: { "/var/lib": 100 * 1024 } }))],
+    ["c has 100 MB free in /var/lib", edited("c", () => ({ freeKb: { "/var/lib": 100 * 1024 } }))],
     [
       "a would not start Quorate after a reboot",
       edited("a", ({ units }) => ({
@@ -100,7 +100,7 @@ describe("the check of a running cluster", () => {
     expect(more).toEqual([]);
   });
 
-  it("notes on which host the console's own certificate has ended, and where it lacks", () => {
+  it("notes on which hosts the console certificate has expired or is missing", () => {
     const checked = checkedAfter((hosts) => {
       edited("a", () => ({ consoleCertificate: ENDED }))(hosts);
       edited("b", () => ({ consoleCertificate: ENDED }))(hosts);
@@ -112,7 +112,7 @@ describe("the check of a running cluster", () => {
     ]);
   });
 
-  it("says that the next death stops all when a host is away", () => {
+  it("reports that one more failure would stop the cluster when a host is down", () => {
     const checked = checkedAfter((hosts) => {
       hosts.delete("c");
       for (const [name, facts] of hosts) {
@@ -150,7 +150,7 @@ describe("the check of a running cluster", () => {
     expect(checkCluster({ ...checkedAfter(), unanswered })).toMatchObject([{ host: "b", isFatal: true }]);
   });
 
-  it("tells a closed port by its direction, and a token that is too short", () => {
+  it("reports a closed port with its direction, and a token that is too short", () => {
     const peers = [{ address: "10.0.0.1", connects: false, worstMs: 700 }];
     const calls = new Map([["b", { lateMs: 1, peers }]]);
     expect(checkCluster({ ...checkedAfter(), calls }).map(({ what }) => what)).toEqual([
@@ -159,7 +159,7 @@ describe("the check of a running cluster", () => {
     ]);
   });
 
-  it("names a machine once that could not run elsewhere", () => {
+  it("names a VM that could not run elsewhere only once", () => {
     const text = JSON.stringify({
       down: [1],
       left: [{ vm: "web", reason: { code: "VM_LOCAL_STORAGE", message: "Its disk lies there." } }],
@@ -171,8 +171,8 @@ describe("the check of a running cluster", () => {
   });
 });
 
-describe("calls between running hosts", () => {
-  it("tell an open port from a closed one, by real connections", async () => {
+describe("the connection probe between running hosts", () => {
+  it("distinguishes an open port from a closed one, with real connections", async () => {
     const server = createServer((socket) => socket.destroy());
     const port = await new Promise<number>((resolve) => {
       server.listen(0, "127.0.83.1", () => {

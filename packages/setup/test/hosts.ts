@@ -3,7 +3,7 @@ import { judge, USUAL_PORTS, type Wish } from "../src/index.ts";
 
 export const ADDRESS = "10.0.0.50";
 
-export const WISH: Wish = {
+export const SPEC: Wish = {
   hosts: ["a", "b", "c"].map((name) => ({ name, isVoter: false })),
   address: ADDRESS,
   prefixLength: null,
@@ -17,7 +17,7 @@ export const WISH: Wish = {
 
 const UNIT = { isThere: true, isActive: false, isEnabled: false };
 
-/** As Debian's installer leaves it; `number` is the last part of its address. */
+/** A freshly installed Debian host. `number` is the last octet of its address. */
 export function stockHost(number: number): HostFacts {
   return {
     hostName: `host-${number}`,
@@ -37,7 +37,7 @@ export function stockHost(number: number): HostFacts {
     ],
     listeners: [],
     units: { quorate: { ...UNIT, isThere: false }, vmmgr: UNIT },
-    roomKb: { "/usr": 10_000_000, "/var/tmp": 10_000_000, "/etc": 10_000_000, "/var/lib": 10_000_000 },
+    freeKb: { "/usr": 10_000_000, "/var/tmp": 10_000_000, "/etc": 10_000_000, "/var/lib": 10_000_000 },
     version: null,
     isPackaged: false,
     packages: { before: null, next: null, folder: null },
@@ -65,18 +65,18 @@ export function stockHosts(names: readonly string[] = ["a", "b", "c"]): Map<stri
   return new Map(names.map((name, index) => [name, stockHost(index + 1)]));
 }
 
-/** Any key: what stands for one here is never reckoned with. */
+/** Returns a placeholder key. It is never used for cryptography. */
 export function keyOf(text: string): string {
   return `Ag${text.padEnd(42, "_")}`;
 }
 
-/** The wished cluster some time later: all joined, the first one leads. */
+/** Returns the hosts of the running test cluster. All have joined, and the first is master. */
 export function runningHosts(names: readonly string[] = ["a", "b", "c"]): Map<string, HostFacts> {
-  const wish = { ...WISH, hosts: names.map((name) => ({ name, isVoter: false })) };
+  const spec = { ...SPEC, hosts: names.map((name) => ({ name, isVoter: false })) };
   const hosts = [...stockHosts(names)].map(([name, facts], index): [string, HostFacts] => {
     return [name, { ...facts, hostKeys: [{ node: index + 1, key: keyOf(name) }] }];
   });
-  const { cluster } = judge(wish, new Map(hosts));
+  const { cluster } = judge(spec, new Map(hosts));
   if (cluster === null) throw new Error("nothing stands against it");
   const members = cluster.members.map(({ node }) => node);
   return new Map(
@@ -116,7 +116,7 @@ export function runningHosts(names: readonly string[] = ["a", "b", "c"]): Map<st
   );
 }
 
-/** Its status says that a VM of that node is unprotected. */
+/** Makes the host's status report an unprotected VM on that node. */
 export function withUnprotected(facts: HostFacts, node: number): HostFacts {
   const degraded = [{ code: "unprotected", message: "Unprotected: web.", remedy: null, node }];
   return { ...facts, status: facts.status && { ...facts.status, degraded } };

@@ -44,36 +44,37 @@ describe("the hosts' probes of each other", () => {
 
   it("hear each other, by real datagrams and connections", async () => {
     const others = (own: string) => HOSTS.filter((peer) => peer !== own);
-    const said = await Promise.all(HOSTS.map((own) => probe(own, others(own), 30_000)));
-    expect(said).toEqual(HOSTS.map((own) => others(own).map((peer) => seen(peer, true))));
+    const result = await Promise.all(HOSTS.map((own) => probe(own, others(own), 30_000)));
+    expect(result).toEqual(HOSTS.map((own) => others(own).map((peer) => seen(peer, true))));
   });
 
   it("let a newcomer and the nodes that run find each other's ports", async () => {
-    // A node's own ports are taken by what runs there; here nobody takes the newcomer's datagrams and calls.
+    // On a real node, the running services hold the cluster ports. Here nothing listens on them for the new host's
+    // traffic.
     const [newcomer = "", ...nodes] = HOSTS;
     const ports = { heartbeats: 5405, routes: 5417 };
     const run = async (script: string) => (await promisify(execFile)("sh", ["-c", script])).stdout;
     const servers = nodes.map((address) => createServer().listen(ports.routes, address));
-    const said = await Promise.all([
+    const result = await Promise.all([
       run(newcomerScript("mark", { address: newcomer, mtu: 1500 }, ports, nodes)),
       ...nodes.map((address) => run(nodeScript("mark", { address, mtu: 1500 }, ports, newcomer))),
     ]);
     for (const server of servers) server.close();
-    expect(readNewcomer(said[0] ?? "", "mark")).toEqual(nodes.map((address) => seen(address, true)));
-    for (const text of said.slice(1)) expect(readNode(text, "mark")).toEqual([seen(newcomer, true)]);
+    expect(readNewcomer(result[0] ?? "", "mark")).toEqual(nodes.map((address) => seen(address, true)));
+    for (const text of result.slice(1)) expect(readNode(text, "mark")).toEqual([seen(newcomer, true)]);
   });
 
-  it("tell a node that drops what a newcomer sends from one that never gets it", () => {
-    const said = (before: string, after: string) =>
+  it("distinguish a node that drops a newcomer's datagrams from one that never gets them", () => {
+    const result = (before: string, after: string) =>
       readNode(`\nmark\npeer 10.0.0.4 0 0 1\nbefore ${before}\nafter ${after}\n`, "mark")?.[0]?.isHeard;
     const counters = (count: number) => `"refused":{"refused_version":9,"refused_truncated":${count}}`;
-    expect(said(counters(3), counters(8))).toBe(true);
-    expect(said('"refused":{}', counters(1))).toBe(true);
-    expect(said(counters(3), counters(3))).toBe(false);
-    expect(said("", "")).toBe(true);
+    expect(result(counters(3), counters(8))).toBe(true);
+    expect(result('"refused":{}', counters(1))).toBe(true);
+    expect(result(counters(3), counters(3))).toBe(false);
+    expect(result("", "")).toBe(true);
   });
 
-  it("hear nobody where nobody is", async () => {
+  it("hear nothing from an absent host", async () => {
     expect(await probe("127.0.82.1", ["127.0.82.2"], 300)).toEqual([seen("127.0.82.2", false)]);
   });
 
@@ -81,7 +82,7 @@ describe("the hosts' probes of each other", () => {
     ["receives nothing from h1 on UDP 5405", (peer) => (peer.isHeard = false)],
     ["cannot connect to h1 on TCP 5407", (peer) => (peer.connects = false)],
     ["receives only small frames from h1, no full-sized ones", (peer) => (peer.isHeardFull = false)],
-  ])("are told by direction: h2 %s", (what, change) => {
+  ])("are reported by direction: h2 %s", (what, change) => {
     expect(linkFindings(probed(change), USUAL_PORTS)).toMatchObject([{ host: "h2", what, isFatal: true }]);
   });
 

@@ -22,7 +22,10 @@ function must(holds: boolean, what: string): void {
   if (!holds) throw new Error(`it does not hold that ${what}`);
 }
 
-/** Hosts and what the cluster has committed: views and leaders follow from who runs, as they do in life. */
+/**
+ * A model of the hosts and the committed configuration. Views and masters follow from which hosts run, as in a real
+ * cluster.
+ */
 class World {
   readonly hosts: Map<string, HostFacts>;
   #document: string;
@@ -42,7 +45,7 @@ class World {
     this.settle();
   }
 
-  /** One change of the list at a time, and nobody leaves it who is in the view. */
+  /** Only one node may be added or removed at a time, and a node in the view may not be removed. */
   commit(document: string): void {
     const before = this.config.nodes.map(({ id }) => id);
     this.#document = document;
@@ -54,7 +57,7 @@ class World {
     this.settle();
   }
 
-  /** Any other document. */
+  /** Replaces the configuration without those restrictions. */
   recover(document: string): void {
     this.#document = document;
     this.config = configOf(document);
@@ -66,7 +69,7 @@ class World {
       ({ units, keys, memory }) =>
         units["quorate"]?.isActive === true && keys === "keys" && memory.kind === "used",
     );
-    // Who speaks with another key than the list has is not believed.
+    // A node whose key differs from the one in the node list is rejected.
     return this.config.nodes.flatMap(({ id, keys = [] }) => {
       const host = running.find(({ nodeEnv }) => nodeEnv === id);
       return host?.hostKeys.some(({ node, key }) => node === id && keys.includes(key)) === true ? [id] : [];
@@ -77,7 +80,7 @@ class World {
     const view = this.view();
     const present = this.config.nodes.filter(({ id }) => view.includes(id));
     const votes = present.reduce((sum, node) => sum + node.votes, 0);
-    // At no time may the address go because of us.
+    // The change must never cost the cluster its address.
     must(votes >= this.config.quorumVotes, "there is a quorum throughout");
     for (const [host, facts] of this.hosts) {
       const node = facts.nodeEnv ?? 0;
@@ -92,7 +95,7 @@ class World {
     }
   }
 
-  /** What a step does, act by act: it may be cut off between any two. */
+  /** Splits a step into its atomic actions. It may be interrupted between any two. */
   actsOf(step: ChangeStep): (() => void)[] {
     const { host } = step;
     const set = (facts: Partial<HostFacts>) => () => this.change(host, facts);
@@ -158,7 +161,10 @@ function die(world: World, host: string): void {
   world.hosts.delete(host);
 }
 
-/** Who types it names a node of the list, or has begun; what that node was is in no list any more. */
+/**
+ * Returns the change as a repeated command would request it. If the leaving node is no longer listed, its details are
+ * unknown.
+ */
 function typedAgain(change: NodeChange, world: World): NodeChange {
   if (change.join === null || change.leave === null) return change;
   if (world.config.nodes.some(({ id }) => id === change.leave)) return change;
@@ -201,7 +207,7 @@ describe("the steps of a change of nodes", () => {
     );
   });
 
-  it("give the second node of all its vote when it is there, however often they are interrupted", () => {
+  it("give a cluster's second node its vote once it has joined, however often they are interrupted", () => {
     fc.assert(
       fc.property(fc.array(fc.nat({ max: 5 }), { maxLength: 12 }), (rounds) => {
         const world = new World(["a"]);
@@ -217,7 +223,7 @@ describe("the steps of a change of nodes", () => {
     );
   });
 
-  it("give a node that has lost its disk its place again, without a vote of its own making", () => {
+  it("readmit a node that has lost its disk, without an initial state that could vote", () => {
     const world = new World();
     const { units } = world.hosts.get("b") ?? stockHost(0);
     world.change("b", {
@@ -240,7 +246,7 @@ describe("the steps of a change of nodes", () => {
     expect(world.config.nodes[1]?.keys).toEqual([keyOf("b-new")]);
   });
 
-  it("go by the newest list where some hosts were last looked at before it changed", () => {
+  it("follow the newest node list if some hosts were inspected before it changed", () => {
     const world = new World();
     const before = new Map(world.hosts);
     for (let step = 0; step < 4; step += 1) {
@@ -264,7 +270,7 @@ describe("the steps of a change of nodes", () => {
     expect(planChange(change, world.hosts).steps).toEqual([]);
   });
 
-  it("start whom the quorum lacks, and change nothing else without one", () => {
+  it("start the node that the quorum lacks, and change nothing else without a quorum", () => {
     const hosts = runningHosts();
     for (const [name, facts] of hosts) {
       const status = facts.status === null ? null : { ...facts.status, leader: null, members: [1] };
@@ -307,7 +313,7 @@ describe("the steps of a change of nodes", () => {
       { join: null, leave: 2 },
       (world) => world.hosts.delete("b"),
     ],
-  ])("are none where something stands against it: %s", (what, change, happen) => {
+  ])("are none if there is an obstacle: %s", (what, change, happen) => {
     const world = new World();
     happen(world);
     const { steps, findings } = planChange(change, world.hosts);

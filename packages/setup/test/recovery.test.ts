@@ -8,7 +8,7 @@ import { keyOf, runningHosts } from "./hosts.ts";
 const OFF = { isThere: true, isActive: false, isEnabled: false };
 const ON = { isThere: true, isActive: true, isEnabled: true };
 
-/** Two of five: three are gone, and nobody leads. The second one has the newest document. */
+/** The two survivors of five hosts, without a master. The second has the newest configuration. */
 function left(): Map<string, HostFacts> {
   const hosts = runningHosts(["a", "b", "c", "d", "e"]);
   return new Map(
@@ -38,7 +38,7 @@ function actsOf(step: RecoveryStep, facts: HostFacts): Partial<HostFacts>[] {
       return [{ file: step.document }, { memory: { ...memory, document: step.document, ref } }];
     }
     case "start": {
-      // Whoever becomes master writes a new version at once.
+      // A new master immediately writes a new config revision.
       const document = `${memory.document}# of the new master\n`;
       const ref = { term: 1008, version: 6, digest: "e".repeat(64) };
       return [{ units: { ...units, quorate: ON }, memory: { ...memory, document, ref } }];
@@ -47,7 +47,7 @@ function actsOf(step: RecoveryStep, facts: HostFacts): Partial<HostFacts>[] {
 }
 
 describe("the recovery of a cluster", () => {
-  it("goes on with the newest configuration, in which those that are gone have no vote", () => {
+  it("continues with the newest configuration, in which the lost nodes have no vote", () => {
     const { ref, lost, gone, steps } = planOf(left());
     expect({ ref: ref?.version, lost, gone: gone.map(({ id }) => id) }).toEqual({
       ref: 4,
@@ -61,7 +61,7 @@ describe("the recovery of a cluster", () => {
     expect(read.ok && read.config.quorumVotes).toBe(2);
   });
 
-  it("lets a host that has lost its own key speak with that which all have", () => {
+  it("lets a host that has lost its own key use the common key", () => {
     const hosts = left();
     hosts.set("b", { ...(hosts.get("b") as HostFacts), hostKeys: [] });
     const prepared = planOf(hosts).steps[1]?.[0];
@@ -72,7 +72,7 @@ describe("the recovery of a cluster", () => {
     ]);
   });
 
-  it("comes to its end however often it is interrupted, and never forgets what the new cluster has promised", () => {
+  it("finishes however often it is interrupted, and never discards the new cluster's promises", () => {
     const round = fc.array(fc.nat({ max: 2 }), { minLength: 2, maxLength: 2 });
     fc.assert(
       fc.property(fc.array(round, { maxLength: 8 }), (rounds) => {

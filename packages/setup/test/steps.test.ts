@@ -2,9 +2,9 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { HostFacts } from "../src/facts.ts";
 import { type Cluster, judge, type Step, stepsLeft } from "../src/index.ts";
-import { keyOf, stockHosts, WISH } from "./hosts.ts";
+import { keyOf, stockHosts, SPEC } from "./hosts.ts";
 
-/** What a step does to a host, act by act: it may be cut off between any two. */
+/** Splits a step into its atomic actions on a host. It may be interrupted between any two. */
 function actsOf(step: Step, cluster: Cluster, keys: string): ((facts: HostFacts) => HostFacts)[] {
   const { document } = cluster;
   switch (step.kind) {
@@ -33,17 +33,17 @@ function actsOf(step: Step, cluster: Cluster, keys: string): ((facts: HostFacts)
   }
 }
 
-/** How far each host comes in a round before all are interrupted; longer than any step: to its end. */
+/** How many actions each host completes before a round is interrupted. A number beyond a step's length completes it. */
 const round = fc.array(fc.integer({ min: 0, max: 8 }), { minLength: 3, maxLength: 3 });
 
 describe("the steps to a cluster", () => {
-  it("lead there whenever and however often they are interrupted, and never back", () => {
+  it("converge whenever and however often they are interrupted, and never regress", () => {
     fc.assert(
       fc.property(fc.array(round, { maxLength: 6 }), (rounds) => {
         const hosts = stockHosts();
         const whole = [8, 8, 8];
         for (const [index, reach] of [...rounds, whole, whole, whole, whole, whole].entries()) {
-          const { cluster, findings } = judge(WISH, hosts);
+          const { cluster, findings } = judge(SPEC, hosts);
           if (cluster === null) throw new Error(JSON.stringify(findings));
           const [steps = []] = stepsLeft(cluster, hosts);
           for (const [at, step] of steps.entries()) {
@@ -52,7 +52,7 @@ describe("the steps to a cluster", () => {
             // A node that has run may have voted.
             if (step.kind === "prepare" && before.memory.kind === "used")
               throw new Error(`${step.host} is made to forget`);
-            // Nobody starts while a host has not what the others have.
+            // No host starts until all hosts are prepared identically.
             if (step.kind === "start")
               expect(new Set([...hosts.values()].map(({ keys }) => keys)).size).toBe(1);
             const acts = actsOf(step, cluster, `keys ${index}`).slice(0, reach[at]);
@@ -62,7 +62,7 @@ describe("the steps to a cluster", () => {
             );
           }
         }
-        const { cluster } = judge(WISH, hosts);
+        const { cluster } = judge(SPEC, hosts);
         expect(cluster?.hasBegun).toBe(true);
         expect(cluster === null ? null : stepsLeft(cluster, hosts)).toEqual([]);
         expect(cluster?.config.nodes.map(({ keys }) => keys)).toEqual(
@@ -74,10 +74,10 @@ describe("the steps to a cluster", () => {
     );
   });
 
-  it("are none for a host that has lost its state: it is no new one", () => {
+  it("are none for a host that has lost its state, because it is not a new host", () => {
     const hosts = stockHosts();
     for (let part = 0; part < 4; part += 1) {
-      const { cluster } = judge(WISH, hosts);
+      const { cluster } = judge(SPEC, hosts);
       if (cluster === null) throw new Error("nothing stands against it");
       for (const step of stepsLeft(cluster, hosts)[0] ?? []) {
         const facts = actsOf(step, cluster, "keys").reduce(
@@ -89,7 +89,7 @@ describe("the steps to a cluster", () => {
     }
     const lost = stockHosts().get("b") as HostFacts;
     hosts.set("b", { ...lost, version: "0.1.0" });
-    const { cluster, findings } = judge(WISH, hosts);
+    const { cluster, findings } = judge(SPEC, hosts);
     expect(cluster).toBeNull();
     expect(findings.find(({ isFatal }) => isFatal)).toMatchObject({
       host: "b",

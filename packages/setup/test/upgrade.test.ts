@@ -29,9 +29,9 @@ function membersOf(change: (host: string, facts: HostFacts) => Partial<HostFacts
   });
 }
 
-/** What lies on a host, and which version its processes run. */
+/** A model of the packages stored on a host, and of the version that its processes run. */
 class Host {
-  /** Version 1 is a folder, and no package. */
+  /** Whether version 1 is a directory installation instead of a package. */
   readonly isFromDirectory: boolean;
   version: string | null = "1";
   runs = "1";
@@ -50,7 +50,7 @@ class Host {
     return this.isFromDirectory && this.version !== "1" ? "1" : null;
   }
 
-  /** Act by act, as the scripts have them; a package that is half installed has no version. */
+  /** Splits a step into the atomic actions of its script. A half-installed package has no version. */
   actsOf(step: UpgradeStep, version: string): (() => void)[] {
     switch (step.kind) {
       case "keep":
@@ -60,7 +60,7 @@ class Host {
         return [() => (this.next = version)];
       case "install":
         if (this[step.from] !== step.version) throw new Error(`${step.host} has no ${step.version}`);
-        // The package is removed when the folder's programs run.
+        // The package is only removed once the directory's programs are running.
         if (step.from === "folder")
           return [() => (this.runs = step.version), () => (this.version = step.version)];
         return [
@@ -82,38 +82,41 @@ describe("an upgrade of all hosts", () => {
     expect(findings).toMatchObject([{ code: "UNSAFE", isFatal: true }]);
   });
 
-  it("touches one host at a time, the master last, and finds its way forth and back, wherever it is interrupted", () => {
+  it("touches one host at a time, the master last, and can finish or roll back wherever it is interrupted", () => {
     const command = fc.record({ isBack: fc.boolean(), acts: fc.nat({ max: 30 }) });
     fc.assert(
       fc.property(
         fc.array(command, { maxLength: 8 }),
         fc.boolean(),
         fc.boolean(),
-        (commands, endsBack, isFolder) => {
-          const world = new Map(["a", "b", "c"].map((name) => [name, new Host(isFolder)]));
+        (commands, endsBack, isDirectory) => {
+          const world = new Map(["a", "b", "c"].map((name) => [name, new Host(isDirectory)]));
           const members = () =>
             membersOf((name) => {
-              const host = world.get(name) ?? new Host(isFolder);
+              const host = world.get(name) ?? new Host(isDirectory);
               const { version, runs, before, next, folder: directory, isPackaged } = host;
               const oldPrograms = runs === version ? [] : ["journal"];
               return { version, isPackaged, packages: { before, next, folder: directory }, oldPrograms };
             });
           const changing = () => [...world.values()].filter(({ version, runs }) => version !== runs).length;
           const type = (isBack: boolean, acts: number) => {
-            const wish: ReturnType<typeof versionBefore> = isBack
+            const spec: ReturnType<typeof versionBefore> = isBack
               ? versionBefore(members())
               : { version: "2", from: "next" };
-            // Nobody has begun yet.
-            if ("isFatal" in wish)
+            // No host has started the upgrade yet.
+            if ("isFatal" in spec)
               return expect([...world.values()].every(({ runs }) => runs === "1")).toBe(true);
             const back = isBack ? "1" : "2";
-            expect(wish).toEqual({ version: back, from: isBack ? (isFolder ? "folder" : "before") : "next" });
+            expect(spec).toEqual({
+              version: back,
+              from: isBack ? (isDirectory ? "folder" : "before") : "next",
+            });
             const proved = new Set<string>();
             for (let left = acts; left > 0; ) {
-              const [part] = planUpgrade(members(), wish, proved).steps;
+              const [part] = planUpgrade(members(), spec, proved).steps;
               if (part === undefined) return;
               for (const step of part) {
-                // A master that was interrupted itself has nothing more to lose.
+                // A master whose own upgrade was interrupted has nothing more to lose.
                 const master = world.get("a");
                 if (step.kind === "install" && step.host === "a" && master?.runs === master?.version)
                   expect([world.get("b")?.runs, world.get("c")?.runs]).toEqual([back, back]);
@@ -138,20 +141,20 @@ describe("an upgrade of all hosts", () => {
     );
   });
 
-  it("does not begin while a host is away or nobody leads, and goes on without one that is named", () => {
-    const wish: Upgrade = { version: "2", from: "next" };
+  it("does not start while a host is unreachable or there is no master, and skips a host that is excluded", () => {
+    const spec: Upgrade = { version: "2", from: "next" };
     const away = membersOf((host) => (host === "b" ? null : {}));
-    expect(planUpgrade(away, wish).findings).toMatchObject([{ host: "b", code: "HOST_UNREACHABLE" }]);
+    expect(planUpgrade(away, spec).findings).toMatchObject([{ host: "b", code: "HOST_UNREACHABLE" }]);
     expect(
       planUpgrade(
         away.filter(({ host }) => host !== "b"),
-        wish,
+        spec,
       ).findings,
     ).toEqual([]);
     const mute = membersOf((_, { status }) => ({
       status: status === null ? null : { ...status, leader: null },
     }));
-    expect(planUpgrade(mute, wish).findings).toMatchObject([{ code: "NOT_QUORATE" }]);
+    expect(planUpgrade(mute, spec).findings).toMatchObject([{ code: "NOT_QUORATE" }]);
   });
 
   it("names the host that is worse than before", () => {
@@ -168,11 +171,11 @@ describe("an upgrade of all hosts", () => {
       what: "ran web, which runs on no host now",
     });
     expect(after((host) => (host === "c" ? { oldPrograms: ["journal"] } : {}))).toMatchObject({ host: "c" });
-    const said = (code: string) =>
+    const worseWith = (code: string) =>
       after((host, { status }) => {
         if (host !== "b" || status === null) return {};
         return { status: { ...status, degraded: [{ code, message: "Something is wrong.", remedy: null }] } };
       });
-    expect(said("link_down")).toEqual({ host: "b", what: "says: Something is wrong" });
+    expect(worseWith("link_down")).toEqual({ host: "b", what: "says: Something is wrong" });
   });
 });

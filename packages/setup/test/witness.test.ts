@@ -6,7 +6,7 @@ import { keyOf, runningHosts, stockHost } from "./hosts.ts";
 
 const WITNESS = { id: 3, address: "192.0.2.9", port: 5409, key: keyOf("w") };
 
-/** Two hosts and a witness, of whom these are in the view. */
+/** Two hosts and a witness. `members` are the ones in the view. */
 function hostsWith(members: number[]): Map<string, HostFacts> {
   return new Map(
     [...runningHosts(["a", "b"])].map(([name, facts]) => {
@@ -30,12 +30,12 @@ function found(hosts: Map<string, HostFacts>): string[] {
 }
 
 describe("two hosts and a witness", () => {
-  it("bear the loss of one, as long as the witness votes", () => {
+  it("tolerate the loss of one, as long as the witness votes", () => {
     expect(found(hostsWith([1, 2, 3]))).toEqual([]);
     expect(found(hostsWith([1, 2]))).toEqual(["The witness does not vote; `quorate status` says why."]);
   });
 
-  it("take a further host in under a number that the witness has not", () => {
+  it("give a new host a node id that differs from the witness's", () => {
     const hosts = hostsWith([1, 2, 3]).set("d", stockHost(4));
     const { steps } = planChange({ join: { name: "d", prio: null }, leave: null }, hosts);
     expect(steps?.find(({ kind }) => kind === "equip")).toMatchObject({ host: "d", node: 4 });
