@@ -1,4 +1,4 @@
-/** A made-up cluster of any size, in the words of a real one's console. */
+/** A synthetic cluster of any size, in the format of the console's API. */
 import type { VmLine, VmList, NodeLine, Status } from "@quorate/answers";
 import type { JournalRow } from "@quorate/journal-file";
 
@@ -26,7 +26,7 @@ export class MadeUpCluster {
     return { machines: this.#vms, hosts, masterKnown: true };
   }
 
-  /** Some machines get another size: what changed, as the stream tells it. */
+  /** Resizes some VMs, and returns the change as the stream would send it. */
   change(count: number, memoryMib: number): VmList & { gone: string[] } {
     const changed = Array.from({ length: count }, (_, index) => {
       const at = (index * 97 + this.#seq * 31) % this.#size.vms;
@@ -37,7 +37,7 @@ export class MadeUpCluster {
     return { ...this.machines, machines: changed, gone: [] };
   }
 
-  /** What hosts decided: most of it everyday life. */
+  /** Generates decisions, most of them routine. */
   decide(count: number, wallMs: number): JournalRow[] {
     return Array.from({ length: count }, () => {
       this.#seq += 1;

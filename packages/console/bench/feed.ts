@@ -1,4 +1,4 @@
-/** Serves the page as a node does, and tells it whatever it is given. */
+/** Serves the page as a node does, and streams the events that the benchmark provides. */
 import { existsSync, readFileSync } from "node:fs";
 import { createServer, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -9,7 +9,7 @@ const TYPES: Record<string, string> = { ".html": "text/html", ".js": "text/javas
 
 export class Feed {
   readonly #server: Server;
-  /** By the question; what is not here nobody answers. */
+  /** The canned API responses, by request. Other requests get no data. */
   readonly #answers: Readonly<Record<string, unknown>>;
   readonly #greeting: () => readonly (readonly [event: string, data: unknown])[];
   #stream: ServerResponse | null = null;
@@ -28,8 +28,8 @@ export class Feed {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}/`;
   }
 
-  /** Resolves when the page has room for more. */
-  async say(event: string, data: unknown): Promise<void> {
+  /** Resolves when the stream can take more data. */
+  async send(event: string, data: unknown): Promise<void> {
     const stream = this.#stream;
     if (stream === null || stream.destroyed) throw new Error("no page listens");
     if (stream.write(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`)) return;
@@ -51,7 +51,7 @@ export class Feed {
     const path = url.replace(/\?.*$/s, "");
     if (path === "/api/v1/stream") {
       this.#stream = response.writeHead(200, { "content-type": "text/event-stream" });
-      for (const [event, data] of this.#greeting()) void this.say(event, data);
+      for (const [event, data] of this.#greeting()) void this.send(event, data);
       return;
     }
     const question = path.replace("/api/v1/", "");

@@ -1,6 +1,6 @@
 /**
- * `npm run bench:console [-- --hosts 500 --vms 20000]`: what the page costs a browser when a large cluster tells it
- * everything, in Debian's Chromium.
+ * `npm run bench:console [-- --hosts 500 --vms 20000]` measures, in Debian's Chromium, what the page costs a browser
+ * when a large cluster streams all its updates.
  */
 import { availableParallelism, loadavg } from "node:os";
 import { parseArgs } from "node:util";
@@ -9,7 +9,7 @@ import { MadeUpCluster } from "./cluster.ts";
 import { Feed } from "./feed.ts";
 import { Renderers } from "./renderers.ts";
 
-/** Each a second of a cluster in which something happens all the time. */
+/** The number of updates in an hour, at one per second from a constantly busy cluster. */
 const HOUR = 3600;
 const MINUTE = 60;
 const OPENED = 5;
@@ -33,8 +33,8 @@ const feed = new Feed({ session: { session: null, isNeeded: false }, drills: [],
   ["status", status],
 ]);
 const url = await feed.listen();
-// As a node does: a page that hears nothing asks anew.
-const pulse = setInterval(() => void feed.say("status", status).catch(() => undefined), 1000);
+// A real node sends a status every second too. Without it the page would reopen its stream.
+const pulse = setInterval(() => void feed.send("status", status).catch(() => undefined), 1000);
 const browser = await chromium.launch({
   executablePath: "/usr/bin/chromium",
   args: ["--disable-background-networking", "--disable-component-update", "--disable-sync"],
@@ -49,17 +49,17 @@ try {
     opened.push(await openingOf(page));
     await page.close();
   }
-  say(
+  send(
     "first paint",
     opened.map(({ paintMs }) => paintMs),
     "ms",
   );
-  say(
+  send(
     "all hosts and VMs shown",
     opened.map(({ allMs }) => allMs),
     "ms",
   );
-  say(
+  send(
     "processor time of the page for that",
     opened.map((each) => each.workMs),
     "ms",
@@ -71,12 +71,12 @@ try {
   const worked = await workMs(session);
   const renderers = await Renderers.of(browser);
   const changes = await updates(page, renderers);
-  say(
+  send(
     "a change until it is on the screen",
     changes.map(({ ms }) => ms),
     "ms",
   );
-  say(
+  send(
     "the same without waiting for a processor",
     changes.map(({ ms, waitedMs }) => ms - waitedMs),
     "ms",
@@ -102,7 +102,7 @@ try {
   feed.close();
 }
 
-function say(what: string, samples: readonly number[], unit: string): void {
+function send(what: string, samples: readonly number[], unit: string): void {
   const sorted = samples.toSorted((left, right) => left - right);
   const at = (share: number) => Math.round(sorted[Math.ceil(share * sorted.length) - 1] ?? Number.NaN);
   process.stdout.write(
@@ -131,7 +131,7 @@ async function openingOf(page: Page): Promise<Opening> {
   return { ...seen, workMs: await workMs(session) };
 }
 
-/** By the processor's time of the page's thread: whatever else the machine does. */
+/** Measures the CPU time of the page's thread, which is independent of other load on the computer. */
 async function workMeter(page: Page): Promise<CDPSession> {
   const session = await page.context().newCDPSession(page);
   await session.send("Performance.enable", { timeDomain: "threadTicks" });
@@ -145,21 +145,21 @@ async function workMs(session: CDPSession): Promise<number> {
 
 interface Change {
   ms: number;
-  /** Of these, because other threads had all processors. */
+  /** The part of that time in which other threads occupied all CPUs. */
   waitedMs: number;
 }
 
-/** From the feed's write until the frame that shows it, by the clock that both processes read. */
+/** Measures from the feed's write to the frame that shows it, by a clock that both processes share. */
 async function updates(page: Page, renderers: Renderers): Promise<Change[]> {
   const samples: Change[] = [];
   for (let number = 0; number < UPDATES; number += 1) {
     const seen = shown(page, 2, number);
     await new Promise((resolve) => setTimeout(resolve, 50));
     const waited = renderers.waits();
-    const saidMs = performance.timeOrigin + performance.now();
-    await feed.say("machines-changed", cluster.change(CHANGED_EACH, (100 + number) * 1024));
-    await tell(`Change 2.${number}.`);
-    samples.push({ ms: (await seen) - saidMs, waitedMs: waited() });
+    const sentMs = performance.timeOrigin + performance.now();
+    await feed.send("machines-changed", cluster.change(CHANGED_EACH, (100 + number) * 1024));
+    await sendSummary(`Change 2.${number}.`);
+    samples.push({ ms: (await seen) - sentMs, waitedMs: waited() });
   }
   return samples;
 }
@@ -173,14 +173,14 @@ function shown(page: Page, round: number, number: number): Promise<number> {
 }
 
 async function live(second: number): Promise<void> {
-  await feed.say("machines-changed", cluster.change(CHANGED_EACH, 1024 * (1 + (second % 64))));
-  await feed.say("decisions", cluster.decide(DECIDED_EACH, Date.now()));
-  await tell(`Change 1.${second}.`);
+  await feed.send("machines-changed", cluster.change(CHANGED_EACH, 1024 * (1 + (second % 64))));
+  await feed.send("decisions", cluster.decide(DECIDED_EACH, Date.now()));
+  await sendSummary(`Change 1.${second}.`);
 }
 
-async function tell(summary: string): Promise<void> {
+async function sendSummary(summary: string): Promise<void> {
   status = { ...cluster.status, summary };
-  await feed.say("status", status);
+  await feed.send("status", status);
 }
 
 async function heapMib(session: CDPSession): Promise<number> {

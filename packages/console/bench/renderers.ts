@@ -1,8 +1,10 @@
-/** What the kernel knows of the processes that draw a browser's pages. */
+/** Reads the kernel's statistics on the browser's renderer processes. */
 import { readdirSync, readFileSync } from "node:fs";
 import type { Browser } from "playwright-core";
 
-/** One after the other they bring a picture to the screen: the page's own thread is named after the program. */
+/**
+ * The threads that a frame passes through on its way to the screen. The page's main thread is named after the program.
+ */
 const DRAWING = /^(?:chromium|Compositor|Chrome_ChildIOT)$/;
 
 export class Renderers {
@@ -18,7 +20,7 @@ export class Renderers {
     return new Renderers(processInfo.filter(({ type }) => type === "renderer").map(({ id }) => id));
   }
 
-  /** What the largest alone has in memory: with all of Chromium that any page has. */
+  /** The memory of the largest renderer, including the part of Chromium that every page needs. */
   get mib(): number {
     const rollups = this.#pids.map((pid) => readFileSync(`/proc/${pid}/smaps_rollup`, "utf8"));
     return Math.max(
@@ -26,7 +28,10 @@ export class Renderers {
     );
   }
 
-  /** Answers for how long a thread that draws has been ready since now, and had no processor: at the least. */
+  /**
+   * Starts a measurement. The returned function gives a lower bound on how long a drawing thread has waited for a CPU
+   * since then.
+   */
   waits(): () => number {
     const before = this.#waitedMs();
     return () => Math.max(...[...this.#waitedMs()].map(([thread, ms]) => ms - (before.get(thread) ?? 0)));

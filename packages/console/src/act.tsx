@@ -8,18 +8,21 @@ import { machines } from "./feed.ts";
 import { useLostFocus } from "./focus.ts";
 import { LoginForm } from "./login.tsx";
 import { Mark } from "./mark.tsx";
-import { carryOut, order } from "./order.ts";
+import { carryOut, runningAction } from "./order.ts";
 import { at, go } from "./route.ts";
 import { session } from "./session.ts";
 
-/** As the node's own, which would refuse it too. */
+/** This matches the node's own limit, which would reject a larger definition too. */
 const DEFINITION_LIMIT_BYTES = 256 * 1024;
 
-/** What can be done with what the address names: what it would do, the same as a command, and the button for it. */
+/**
+ * The dialog of actions on the subject named in the URL. It shows an action's effects, the equivalent command and a
+ * button.
+ */
 export function ActDialog({ status }: { status: Status }) {
   const subject = at("do");
   useEffect(() => {
-    order.value = null;
+    runningAction.value = null;
   }, [subject]);
   const close = () => {
     if (at("do") !== "") go({ do: "" });
@@ -33,10 +36,10 @@ export function ActDialog({ status }: { status: Status }) {
 }
 
 function Choices({ title: of, choices }: { title: string; choices: readonly Choice[] }) {
-  // By its name: the list changes with what is done.
+  // The selection is stored by title, because the list changes as actions are carried out.
   const chosen = useSignal(choices[0]?.title);
   const choice = choices.find(({ title }) => title === chosen.value);
-  const isBusy = order.value !== null;
+  const isBusy = runningAction.value !== null;
   return (
     <>
       {choices.length > 1 && !isBusy && (
@@ -56,7 +59,7 @@ function Choices({ title: of, choices }: { title: string; choices: readonly Choi
           ))}
         </div>
       )}
-      {/* Kept meanwhile: what was refused can be corrected. */}
+      {/* The form is hidden rather than removed, so that rejected input can be corrected. */}
       <div hidden={isBusy}>
         {choice !== undefined && <Proposal key={choice.title} choice={choice} />}
         {session.value === null && <LoginForm />}
@@ -71,30 +74,31 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
     Object.fromEntries(fields.map(({ name, first }) => [name, first])),
   );
   const typed = useSignal("");
-  const wish = { ...action, ...values.value };
+  const request = { ...action, ...values.value };
   const { xml } = values.value;
-  // A definition is too long for a question, which it does not change.
-  const asked = xml === undefined ? wish : { ...wish, xml: "" };
+  // The definition is left out of the preview request. It is too long for a query string, and does not affect the
+  // preview.
+  const previewRequest = xml === undefined ? request : { ...request, xml: "" };
   const isFilled = fields.every(({ name }) => values.value[name] !== "");
   const isTooLarge = new Blob([xml ?? ""]).size > DEFINITION_LIMIT_BYTES;
   const { answer, failure } = useAnswer<ActionPreview>(
-    isFilled || xml !== undefined ? `actions?${queryOf(asked)}` : null,
+    isFilled || xml !== undefined ? `actions?${queryOf(previewRequest)}` : null,
   );
-  // Enter in a field gives the order as well as the button does, which not everybody has.
-  const isSure =
+  // The check cannot be left to the button: Enter in a field also submits the form, even for users who see no button.
+  const canSubmit =
     session.value?.role === "operator" &&
     answer !== null &&
     isFilled &&
     !isTooLarge &&
     (answer.typed === null || answer.typed === typed.value.trim());
-  const form = useLostFocus<HTMLFormElement>(`${session.value?.by} ${order.value === null}`);
+  const form = useLostFocus<HTMLFormElement>(`${session.value?.by} ${runningAction.value === null}`);
   return (
     <form
       ref={form}
       class="proposal"
       onSubmit={(event) => {
         event.preventDefault();
-        if (isSure) void carryOut(wish);
+        if (canSubmit) void carryOut(request);
       }}
     >
       {fields.map((field) => (
@@ -109,7 +113,7 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
       ))}
       {isTooLarge && (
         <p class="obstacle" role="alert">
-          <Mark mood="bad" label="" /> That is longer than {DEFINITION_LIMIT_BYTES / 1024} KiB, which no
+          <Mark tone="bad" label="" /> That is longer than {DEFINITION_LIMIT_BYTES / 1024} KiB, which no
           definition may be.
         </p>
       )}
@@ -133,7 +137,7 @@ function Proposal({ choice: { title, action, fields } }: { choice: Choice }) {
               />
             </label>
           )}
-          <button type="submit" class="primary" disabled={!isSure}>
+          <button type="submit" class="primary" disabled={!canSubmit}>
             {title}
           </button>
         </>
@@ -150,7 +154,7 @@ function Preview({ preview: { effects, obstacles, command } }: { preview: Action
       ))}
       {obstacles.map((text) => (
         <p key={text} class="obstacle">
-          <Mark mood="warn" label="Warning:" /> {text}
+          <Mark tone="warn" label="Warning:" /> {text}
         </p>
       ))}
       <Command text={command} />
@@ -194,22 +198,22 @@ function Input({
 }
 
 function Progress() {
-  const outcome = useLostFocus<HTMLParagraphElement>(order.value === null);
-  if (order.value === null) return null;
-  const { said, isDone } = order.value;
-  const mood = isDone === null ? "busy" : isDone ? "good" : "bad";
+  const outcome = useLostFocus<HTMLParagraphElement>(runningAction.value === null);
+  if (runningAction.value === null) return null;
+  const { output, hasSucceeded } = runningAction.value;
+  const tone = hasSucceeded === null ? "busy" : hasSucceeded ? "good" : "bad";
   return (
     <>
-      <pre aria-live="polite">{said === "" ? "…" : said}</pre>
+      <pre aria-live="polite">{output === "" ? "…" : output}</pre>
       <p class="outcome" role="status" tabIndex={-1} ref={outcome}>
-        <Mark mood={mood} label="" />{" "}
-        {isDone === null ? "Working …" : isDone ? "It succeeded." : "It failed."}
+        <Mark tone={tone} label="" />{" "}
+        {hasSucceeded === null ? "Working …" : hasSucceeded ? "It succeeded." : "It failed."}
       </p>
-      {isDone === false && (
+      {hasSucceeded === false && (
         <button
           type="button"
           onClick={() => {
-            order.value = null;
+            runningAction.value = null;
           }}
         >
           Change it

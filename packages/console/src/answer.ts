@@ -1,4 +1,4 @@
-/** One answer of the node, asked for anew as long as it is shown. */
+/** Fetches data from the node's API, and keeps it fresh while it is displayed. */
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
@@ -8,22 +8,24 @@ export interface Failure {
   hint: string;
 }
 
-export interface Asked<Answer> {
+export interface FetchResult<Answer> {
   answer: Answer | null;
   failure: Failure | null;
 }
 
-/** Throws a Failure, in the server's words where it answered. `given`: sent, where the question is none. */
-export async function ask<Answer>(question: string, given?: object): Promise<Answer> {
+/**
+ * Sends a GET request, or a POST if there is a `payload`. Throws a Failure, which is the server's own if it sent one.
+ */
+export async function ask<Answer>(path: string, payload?: object): Promise<Answer> {
   let body: unknown = null;
   try {
     const headers = { "content-type": "application/json" };
-    const sent = given === undefined ? {} : { method: "POST", headers, body: JSON.stringify(given) };
-    const response = await fetch(`/api/v1/${question}`, sent);
+    const sent = payload === undefined ? {} : { method: "POST", headers, body: JSON.stringify(payload) };
+    const response = await fetch(`/api/v1/${path}`, sent);
     body = await response.json();
     if (response.ok) return body as Answer;
   } catch {
-    // Said below.
+    // The failure is thrown below.
   }
   // eslint-disable-next-line typescript/only-throw-error -- it is shown, never logged
   throw failureOf(body);
@@ -38,36 +40,43 @@ export function failureOf(body: unknown): Failure {
   return (body as { error?: Failure } | null)?.error ?? silent;
 }
 
-/** `when`: asked anew as it changes; `everyMs` 0: not by itself. A null question is none. */
-export function useAnswer<Answer>(question: string | null, when: unknown = null, everyMs = 0): Asked<Answer> {
-  const asked = useSignal<Asked<Answer> & { question: string | null }>({
-    question: null,
+/**
+ * Fetches `path`, and again whenever `when` changes and every `everyMs` (0 turns polling off). A null path fetches
+ * nothing.
+ */
+export function useAnswer<Answer>(
+  path: string | null,
+  when: unknown = null,
+  everyMs = 0,
+): FetchResult<Answer> {
+  const result = useSignal<FetchResult<Answer> & { path: string | null }>({
+    path: null,
     answer: null,
     failure: null,
   });
   useEffect(() => {
-    if (question === null) return undefined;
+    if (path === null) return undefined;
     let isOver = false;
     let timer: ReturnType<typeof setTimeout> | undefined;
-    const look = async () => {
-      let now: Asked<Answer>;
+    const poll = async () => {
+      let now: FetchResult<Answer>;
       try {
-        now = { answer: await ask<Answer>(question), failure: null };
+        now = { answer: await ask<Answer>(path), failure: null };
       } catch (error) {
         now = { answer: null, failure: error as Failure };
       }
       if (isOver) return;
-      asked.value = { question, ...now };
-      if (everyMs > 0) timer = setTimeout(() => void look(), everyMs);
+      result.value = { path, ...now };
+      if (everyMs > 0) timer = setTimeout(() => void poll(), everyMs);
     };
-    void look();
+    void poll();
     return () => {
       isOver = true;
       clearTimeout(timer);
     };
-  }, [question, when, everyMs]);
-  // What belongs to another question is not shown under this one.
-  return asked.value.question === question ? asked.value : { answer: null, failure: null };
+  }, [path, when, everyMs]);
+  // The answer to an earlier request must not be shown for the current one.
+  return result.value.path === path ? result.value : { answer: null, failure: null };
 }
 
 export function queryOf(parameters: Record<string, string>): string {

@@ -4,7 +4,7 @@ import { Board } from "./board.tsx";
 import { Changes } from "./changes.tsx";
 import { Configuration } from "./configuration.tsx";
 import { ageMs, freshness, heardAt, lastStatus } from "./feed.ts";
-import { Headline, moodOf } from "./headline.tsx";
+import { Headline, toneOf } from "./headline.tsx";
 import { Links } from "./links.tsx";
 import { LoginForm } from "./login.tsx";
 import { at, linkTo } from "./route.ts";
@@ -24,7 +24,7 @@ const SIGNS = { good: "", busy: "", off: "", warn: "! ", bad: "✕ ", unknown: "
 export function App() {
   const status = lastStatus.value;
   useEffect(() => {
-    document.title = status === null ? "Quorate" : `${SIGNS[moodOf(status)]}${status.cluster}`;
+    document.title = status === null ? "Quorate" : `${SIGNS[toneOf(status)]}${status.cluster}`;
   });
   useEffect(() => {
     const search = (event: KeyboardEvent) => {
@@ -49,7 +49,7 @@ export function App() {
             </a>
           ))}
         </nav>
-        <Pulse />
+        <FreshnessIndicator />
         {session.value !== null && (
           <button type="button" onClick={() => void logout()}>
             Log out {session.value.by}
@@ -77,8 +77,8 @@ export function App() {
   );
 }
 
-/** Whether what is shown is how it is now. */
-function Pulse() {
+/** Shows whether the displayed data is up to date. */
+function FreshnessIndicator() {
   const since = heardAt.value === null ? undefined : clock(heardAt.value);
   const node = lastStatus.value === null ? "" : ` from node ${lastStatus.value.node.id}`;
   const text = {

@@ -1,24 +1,24 @@
 import type { HostVersion, VmLine, NodeLine, Status } from "@quorate/answers";
 import { useAnswer } from "./answer.ts";
 import { freshness, linesByHost, machines } from "./feed.ts";
-import { Mark, type Mood } from "./mark.tsx";
+import { Mark, type Tone } from "./mark.tsx";
 import { memo } from "./memo.ts";
 import { linkTo, whyBase, whyLink } from "./route.ts";
-import { ASKED_AT_ONCE, type Prospect, WhatIf } from "./what-if.tsx";
-import { fenceText, gib, moment, moodOfMachine, moodOfNode, plural } from "./words.ts";
+import { EAGER_PLAN_MAX_HOSTS, type WhatIfProps, WhatIf } from "./what-if.tsx";
+import { fenceText, gib, moment, toneOfVm, toneOfNode, plural } from "./words.ts";
 
-/** Of a long list of reasons. */
+/** How many reasons are shown before the rest of the list is collapsed. */
 const SHOWN = 10;
-const LOOK_EVERY_MS = 60_000;
+const POLL_INTERVAL_MS = 60_000;
 
-/** Hosts as columns, with what runs there; beside them what runs nowhere, and what is not covered. */
+/** Shows each host as a column with its VMs, plus the VMs that have no host and those that cannot fail over. */
 export function Board({ status }: { status: Status }) {
   const base = whyBase();
   const isKnown = freshness.value !== "unknown";
-  // Who should run is among those that wait.
-  const homeless = (linesByHost.value.get(null) ?? []).filter(({ wanted }) => wanted !== "running");
-  const there = status.nodes.filter(({ isMember }) => isMember).map(({ id }) => id);
-  const versions = useAnswer<HostVersion[]>("versions", there.join(" "), LOOK_EVERY_MS).answer;
+  // A VM that should run but has no host is listed as waiting instead.
+  const unplaced = (linesByHost.value.get(null) ?? []).filter(({ wanted }) => wanted !== "running");
+  const memberIds = status.nodes.filter(({ isMember }) => isMember).map(({ id }) => id);
+  const versions = useAnswer<HostVersion[]>("versions", memberIds.join(" "), POLL_INTERVAL_MS).answer;
   return (
     <section class="hosts" aria-label="Hosts and VMs">
       <Waiting status={status} />
@@ -28,25 +28,25 @@ export function Board({ status }: { status: Status }) {
             key={node.id}
             node={node}
             isKnown={isKnown}
-            trouble={status.peers.find(({ id }) => id === node.id)?.reason ?? null}
+            problem={status.peers.find(({ id }) => id === node.id)?.reason ?? null}
             fence={status.fences.find((each) => each.node === node.id)?.verdict ?? null}
             version={versions?.find((each) => each.node === node.id)?.version ?? null}
             fencedBy={fencedBy(status, node)}
             loss={status.losses.find((each) => each.node === node.id) ?? null}
             needed={status.votes?.quorum ?? 0}
             total={status.votes?.total ?? 0}
-            isLed={status.quorate === "yes" && status.leader !== null}
-            isFew={status.nodes.length <= ASKED_AT_ONCE}
+            hasMaster={status.quorate === "yes" && status.leader !== null}
+            isSmallCluster={status.nodes.length <= EAGER_PLAN_MAX_HOSTS}
             lines={linesByHost.value.get(node.id) ?? NONE}
             base={base}
           />
         ))}
-        {homeless.length > 0 && (
+        {unplaced.length > 0 && (
           <article class="host">
             <h2>
-              <Mark mood="off" label="" /> On no host
+              <Mark tone="off" label="" /> On no host
             </h2>
-            <Machines lines={homeless} here={null} isKnown={isKnown} base={base} />
+            <VmItems lines={unplaced} here={null} isKnown={isKnown} base={base} />
           </article>
         )}
       </div>
@@ -57,34 +57,34 @@ export function Board({ status }: { status: Status }) {
 
 const NONE: readonly VmLine[] = [];
 
-/** Those whom a lease is not enough for are listed below the hosts. */
+/** Describes how the host is fenced. The VMs for which a lease is not enough are listed below the hosts. */
 function fencedBy({ machines }: Status, { id }: NodeLine): string {
   if (machines === null) return "";
   return machines.powerDevices.includes(id) ? "its lease, and a power device" : "its lease";
 }
 
-interface HostGiven extends Prospect {
+interface HostProps extends WhatIfProps {
   node: NodeLine;
   isKnown: boolean;
-  /** Why it is not joined. */
-  trouble: string | null;
+  /** Why the node is not joined. */
+  problem: string | null;
   fence: "yes" | "pending" | null;
-  /** Of Quorate. */
+  /** The host's Quorate version. */
   version: string | null;
-  /** What would keep it from doing harm. */
+  /** How the host would be fenced. */
   fencedBy: string;
   lines: readonly VmLine[];
   base: string;
 }
 
 const Host = memo(
-  ({ node, isKnown, trouble, fence, version, fencedBy, lines, base, ...prospect }: HostGiven) => {
+  ({ node, isKnown, problem, fence, version, fencedBy, lines, base, ...whatIf }: HostProps) => {
     const role = node.letter === "M" ? "master" : node.prio === 0 ? "only votes" : "";
     const state = isKnown ? node.state : "unknown";
     return (
-      <article class={`host ${isKnown ? moodOfNode(node) : "unknown"}`}>
+      <article class={`host ${isKnown ? toneOfNode(node) : "unknown"}`}>
         <h2>
-          <Mark mood={isKnown ? moodOfNode(node) : "unknown"} label={state} />
+          <Mark tone={isKnown ? toneOfNode(node) : "unknown"} label={state} />
           <span>{node.name ?? `Node ${node.id}`}</span>
           {isKnown && role !== "" && <em>{role}</em>}
         </h2>
@@ -97,11 +97,11 @@ const Host = memo(
         {isKnown && node.drainedUntil !== null && (
           <p>In maintenance until {moment(Date.parse(node.drainedUntil))}: it gets no VMs.</p>
         )}
-        {isKnown && node.state !== "joined" && trouble !== null && <p>{trouble}</p>}
+        {isKnown && node.state !== "joined" && problem !== null && <p>{problem}</p>}
         {isKnown && fence !== null && <p>{fenceText(fence, lines)}</p>}
-        {node.isMember && <Room node={node} lines={lines} />}
-        <Machines lines={lines} here={node.id} isKnown={isKnown} base={base} />
-        {isKnown && node.isMember && <WhatIf node={node.id} {...prospect} />}
+        {node.isMember && <Capacity node={node} lines={lines} />}
+        <VmItems lines={lines} here={node.id} isKnown={isKnown} base={base} />
+        {isKnown && node.isMember && <WhatIf node={node.id} {...whatIf} />}
         {isKnown && node.isMember && fencedBy !== "" && <p class="faint">Fenced by {fencedBy}</p>}
         <p class="links">
           <a href={whyLink(base, `node:${node.id}`)}>What happened here?</a>
@@ -118,8 +118,8 @@ const Host = memo(
   },
 );
 
-/** What the machines were given, of what the host has. */
-function Room({ node, lines }: { node: NodeLine; lines: readonly VmLine[] }) {
+/** Shows how much of the host's memory and CPUs is allocated to VMs. */
+function Capacity({ node, lines }: { node: NodeLine; lines: readonly VmLine[] }) {
   const host = machines.value?.hosts.find((each) => each.node === node.id);
   if (host === undefined || host.memoryMib === 0) return null;
   const here = lines.filter((line) => line.node === node.id && line.state !== "stopped");
@@ -141,27 +141,27 @@ function Room({ node, lines }: { node: NodeLine; lines: readonly VmLine[] }) {
   );
 }
 
-interface Given {
+interface VmProps {
   here: number | null;
-  /** The page is up to date. */
+  /** Whether the page's data is recent enough to be shown. */
   isKnown: boolean;
   base: string;
 }
 
-const Machines = memo(({ lines, ...given }: Given & { lines: readonly VmLine[] }) =>
+const VmItems = memo(({ lines, ...props }: VmProps & { lines: readonly VmLine[] }) =>
   lines.length === 0 ? null : (
     <ul class="machines">
       {lines.map((line) => (
-        <Machine key={line.vm} line={line} {...given} />
+        <VmItem key={line.vm} line={line} {...props} />
       ))}
     </ul>
   ),
 );
 
-const Machine = memo(({ line, here, isKnown, base }: Given & { line: VmLine }) => (
+const VmItem = memo(({ line, here, isKnown, base }: VmProps & { line: VmLine }) => (
   <li>
     <a class="machine" href={whyLink(base, `vm:${line.vm}`)}>
-      <Mark mood={isKnown ? moodOfMachine(line) : "unknown"} label={isKnown ? line.state : "unknown"} />
+      <Mark tone={isKnown ? toneOfVm(line) : "unknown"} label={isKnown ? line.state : "unknown"} />
       <span class="name">{line.vm}</span>
       <span class="faint">{isKnown ? noteOf(line, here) : "unknown"}</span>
     </a>
@@ -175,7 +175,7 @@ function noteOf(line: VmLine, here: number | null): string {
   return `${gib(line.memoryMib)} GiB`;
 }
 
-/** Should run and don't. */
+/** Lists the VMs that should run but do not. */
 function Waiting({ status }: { status: Status }) {
   if (status.machines === null || freshness.value === "unknown") return null;
   const { waiting, masterKnown } = status.machines;
@@ -184,37 +184,43 @@ function Waiting({ status }: { status: Status }) {
       {!masterKnown && (
         <p class="card">No master is known, so the VMs are shown as the nodes last reported them.</p>
       )}
-      <Reasons title="VMs that wait" mood="bad" lines={waiting} />
+      <Reasons title="VMs that wait" tone="bad" lines={waiting} />
     </>
   );
 }
 
-/** Nobody starts them elsewhere when their host dies, or not by the lease alone. */
+/**
+ * Lists the VMs that would not be restarted elsewhere if their host failed, or for which the lease alone is not enough.
+ */
 function NotCovered({ status }: { status: Status }) {
   if (status.machines === null || freshness.value === "unknown") return null;
   return (
-    <Reasons title="If their host fails" mood="warn" lines={status.machines.notRelocatable.map(fateOf)} />
+    <Reasons
+      title="If their host fails"
+      tone="warn"
+      lines={status.machines.notRelocatable.map(capitalized)}
+    />
   );
 }
 
-function fateOf({ vm, why }: { vm: string; why: string }): { vm: string; why: string } {
+function capitalized({ vm, why }: { vm: string; why: string }): { vm: string; why: string } {
   return { vm, why: why.slice(0, 1).toUpperCase() + why.slice(1) };
 }
 
 function Reasons({
   title,
-  mood,
+  tone,
   lines,
 }: {
   title: string;
-  mood: Mood;
+  tone: Tone;
   lines: readonly { vm: string; why: string }[];
 }) {
   if (lines.length === 0) return null;
   return (
     <section class="card reasons">
       <h2>
-        <Mark mood={mood} label="" /> {title} <span class="count">{lines.length}</span>
+        <Mark tone={tone} label="" /> {title} <span class="count">{lines.length}</span>
       </h2>
       <ReasonList lines={lines.slice(0, SHOWN)} />
       {lines.length > SHOWN && (

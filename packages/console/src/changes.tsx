@@ -10,7 +10,7 @@ const SHOWN = 3;
 const DRILLS_SHOWN = 3;
 const NONE: readonly Drill[] = [];
 
-/** How long the last changes of the master took, step by step, and what was measured by exercises. */
+/** Shows how long each step of the latest changes of master took, and the results of drills. */
 export function Changes({ status }: { status: Status }) {
   const drills = useAnswer<Drill[]>("drills", status.leader).answer ?? NONE;
   return <Bars rows={decisions.value} drills={drills} />;
@@ -42,7 +42,7 @@ const Bars = memo(({ rows, drills }: { rows: typeof decisions.value; drills: rea
           {handOvers.map((handOver) => (
             <article key={`${handOver.at} ${handOver.from} ${handOver.to}`}>
               <h3>
-                {!handOver.isBack && <Mark mood="bad" label="Not served in time:" />} Node {handOver.from}{" "}
+                {!handOver.isBack && <Mark tone="bad" label="Not served in time:" />} Node {handOver.from}{" "}
                 {handOver.isLoss === true ? "cut off, node" : "to node"} {handOver.to}
                 <span class="faint"> {moment(Date.parse(handOver.at))}</span>
               </h3>
@@ -67,7 +67,7 @@ function titleOf({ from, to, isLoss, atMs }: Failover) {
   );
 }
 
-/** The cluster's addresses were silent side by side: the longest counts. */
+/** The cluster addresses were down at the same time, so the longest outage counts. */
 function stepsOf({ tookMs, away }: HandOver): Step[] {
   const longest = (name: string, all: readonly (number | null)[]) => {
     const known = all.filter((ms) => ms !== null);
@@ -86,7 +86,7 @@ function stepsOf({ tookMs, away }: HandOver): Step[] {
   ].toSorted((left, right) => left.atMs - right.atMs);
 }
 
-/** One bar for each step, all on one scale. In a chain each begins where the one before it ended. */
+/** Draws one bar per step on a common scale. In a chain, each bar begins where the previous one ends. */
 function Steps({ steps, isChain }: { steps: readonly Step[]; isChain: boolean }) {
   const wholeMs = Math.max(1, ...steps.map(({ atMs }) => atMs));
   return (

@@ -1,17 +1,17 @@
-/** What can be done with a host, a VM or the cluster, and what has to be said for it. */
+/** The actions on offer for a host, a VM or the cluster, and the input that each one needs. */
 import type { VmLine, Status } from "@quorate/answers";
 
 export interface Field {
   name: string;
   label: string;
-  /** What is typed, or those to choose from. */
+  /** The type of the input, or the options to choose from. */
   form: "number" | "line" | "text" | readonly { value: string; text: string }[];
   first: string;
 }
 
 export interface Choice {
   title: string;
-  /** What is sent, beside the fields. */
+  /** The fixed parameters that are sent along with the fields. */
   action: Record<string, string>;
   fields: readonly Field[];
 }
@@ -43,7 +43,7 @@ const DEFINE: readonly Choice[] = [
   },
 ];
 
-/** `subject`: `node:4`, `vm:web`, `version:DIGEST`, `cluster`, `define`. */
+/** `subject` is `node:4`, `vm:web`, `version:DIGEST`, `cluster` or `define`. Returns null if it does not exist. */
 export function choicesFor(
   subject: string,
   status: Status,

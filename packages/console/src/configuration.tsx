@@ -4,7 +4,7 @@ import { differenceOf } from "./difference.ts";
 import { at, linkTo } from "./route.ts";
 import { moment } from "./words.ts";
 
-/** The versions that this node has had, who has which, and what each changed. */
+/** Shows this node's config revisions, which nodes have each one, and what each one changed. */
 export function Configuration({ status }: { status: Status }) {
   const { answer, failure } = useAnswer<VersionLine[]>("config/log", status.configuration.digest);
   if (failure !== null) return <section class="card">{`${failure.message} ${failure.hint}`}</section>;
@@ -91,7 +91,7 @@ function Difference({ now, before }: { now: VersionLine | undefined; before: Ver
 }
 
 function useText(version: VersionLine | undefined): string | null {
-  const question = version === undefined ? null : `config/version?${queryOf({ digest: version.ref.digest })}`;
-  const { answer, failure } = useAnswer<{ text: string }>(question);
+  const path = version === undefined ? null : `config/version?${queryOf({ digest: version.ref.digest })}`;
+  const { answer, failure } = useAnswer<{ text: string }>(path);
   return answer?.text ?? failure?.message ?? null;
 }

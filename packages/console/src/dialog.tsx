@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 
-/** The browser's own dialog, open as long as the address says so: Escape and the back button end it. */
+/** A native dialog. It is open as long as the URL says so, which lets both Escape and the back button close it. */
 export function Dialog({
   title,
   isOpen,
@@ -24,7 +24,7 @@ export function Dialog({
       {isOpen && (
         <>
           <header>
-            {/* Not the button that ends it: who types Enter wants to go on. */}
+            {/* The title takes the focus, so that pressing Enter does not trigger the Close button. */}
             <h2 tabIndex={-1} autofocus>
               {title}
             </h2>
@@ -39,7 +39,7 @@ export function Dialog({
   );
 }
 
-/** What to type for the same. */
+/** Shows the equivalent shell command, with a button that copies it. */
 export function Command({ text }: { text: string }) {
   const copied = useSignal("");
   const copy = async () => {

@@ -1,17 +1,19 @@
-/** Line by line, for people: what was taken out, what came in, and where in the document that is. */
+/** Computes a line diff of two configurations, with the section in which each change lies. */
 export interface Line {
   kind: "same" | "out" | "in";
   text: string;
 }
 
 export interface Part {
-  /** The sections around it, the outermost first. */
+  /** The enclosing sections, outermost first. */
   where: string;
   lines: Line[];
 }
 
 const AROUND = 2;
-/** A table of more cells than this would keep a browser busy: then all between the ends has changed. */
+/**
+ * A larger table would stall the browser. Beyond it, everything between the common head and tail is shown as changed.
+ */
 const CELLS_LIMIT = 4_000_000;
 
 export function differenceOf(before: string, after: string): Part[] {
@@ -54,7 +56,7 @@ function linesOf(before: readonly string[], after: readonly string[]): Line[] {
   ];
 }
 
-/** By the longest common subsequence. */
+/** Diffs the lines by their longest common subsequence. */
 function middle(before: readonly string[], after: readonly string[]): Line[] {
   const [rows, columns] = [before.length + 1, after.length + 1];
   const out = (text: string): Line => ({ kind: "out", text });

@@ -1,30 +1,30 @@
-/** Changes of the master, by what the hosts decided: how long each step took. */
+/** Reconstructs each change of master from the hosts' decisions, with the time that each step took. */
 import type { JournalRow } from "@quorate/journal-file";
 
 export interface Step {
   name: string;
-  /** Since the first sign, in milliseconds. */
+  /** Milliseconds since the first sign of the failover. */
   atMs: number;
 }
 
 export interface Failover {
-  /** Of the new master's own decision; unique. */
+  /** A unique id, taken from the new master's own decision. */
   id: string;
   atMs: number;
   from: number | null;
   to: number;
-  /** The old master fell silent; else it handed over. */
+  /** True if the old master fell silent, and false if it handed over. */
   isLoss: boolean;
   /** In the order in which they were reached. */
   steps: readonly Step[];
 }
 
-/** What leads to an election comes before it by no more than this … */
+/** The cause of an election lies at most this long before it. */
 const BEFORE_MS = 15_000;
-/** … and what follows from it after it: a VM that starts later has other reasons. */
+/** The effects of an election lie at most this long after it. A VM that starts later does so for other reasons. */
 const AFTER_MS = 60_000;
 
-/** The newest first. Of the first master that a cluster ever has there is nothing to measure. */
+/** Returns the failovers, newest first. A cluster's first election is left out, because there is nothing to measure. */
 export function failoversOf(decisions: readonly JournalRow[]): Failover[] {
   const rows = decisions.toSorted((left, right) => left.wallMs - right.wallMs);
   const begins = beginsByTerm(rows);
@@ -35,7 +35,7 @@ export function failoversOf(decisions: readonly JournalRow[]): Failover[] {
         [...begins].filter(([term]) => isOther(term)).map(([, wallMs]) => wallMs);
       const own = row.term ?? 0;
       const untilMs = Math.min(row.wallMs + AFTER_MS, ...begun((term) => term > own));
-      // What led to the one before has nothing to do with this one, however soon it came.
+      // The events that led to the previous election do not belong to this one, however soon it followed.
       const fromMs = Math.max(row.wallMs - BEFORE_MS, ...begun((term) => term < own));
       const near = rows.filter(({ wallMs }) => wallMs > fromMs && wallMs < untilMs);
       return failoverOf(row, near) ?? [];
@@ -43,7 +43,7 @@ export function failoversOf(decisions: readonly JournalRow[]): Failover[] {
     .toReversed();
 }
 
-/** When each mastership was first seen, by anybody: a host that has died since does not tell of its own. */
+/** Returns when any host first saw each term's master. The master's own journal is unavailable if it has died since. */
 function beginsByTerm(rows: readonly JournalRow[]): Map<number, number> {
   const begins = new Map<number, number>();
   for (const { event, new: now, term, wallMs } of rows) {
@@ -60,13 +60,13 @@ function failoverOf(elected: JournalRow, near: readonly JournalRow[]): Failover 
   const released = near.findLast(
     ({ event, wallMs }) => event === "quorum.handover_finished" && wallMs <= electedMs,
   );
-  const order = near.findLast(
+  const steppedDown = near.findLast(
     (row) => row.node === released?.node && row.event === "quorum.role_changed" && row.old === "master",
   );
   const removal = near.find(
     ({ event, node, wallMs }) => event === "quorum.node_removed" && node === to && wallMs >= electedMs,
   );
-  const from = order?.node ?? numberOf(removal, "peer");
+  const from = steppedDown?.node ?? numberOf(removal, "peer");
   const silence = near.find(
     (row) =>
       row.node === to &&
@@ -76,7 +76,7 @@ function failoverOf(elected: JournalRow, near: readonly JournalRow[]): Failover 
   );
   const silentMs = numberOf(silence, "silentMs");
   const beganMs =
-    order?.wallMs ?? (silence === undefined || silentMs === null ? null : silence.wallMs - silentMs);
+    steppedDown?.wallMs ?? (silence === undefined || silentMs === null ? null : silence.wallMs - silentMs);
   if (beganMs === null) return null;
   const after = near.filter(({ wallMs }) => wallMs >= electedMs);
   const placed = after.filter(({ code, node }) => code === "VM_PLACED" && node === to);
@@ -84,7 +84,7 @@ function failoverOf(elected: JournalRow, near: readonly JournalRow[]): Failover 
   const last = (code: string) =>
     after.findLast((row) => row.code === code && vms.has(row.facts["vm"]))?.wallMs;
   const reached: readonly (readonly [string, number | undefined])[] = [
-    ["silence noticed", order === undefined ? silence?.wallMs : undefined],
+    ["silence noticed", steppedDown === undefined ? silence?.wallMs : undefined],
     ["elected", electedMs],
     ["fenced", after.find(({ event, node }) => event === "quorum.node_fenced" && node === to)?.wallMs],
     [
@@ -98,7 +98,14 @@ function failoverOf(elected: JournalRow, near: readonly JournalRow[]): Failover 
   const steps = reached
     .flatMap(([name, wallMs]) => (wallMs === undefined ? [] : { name, atMs: Math.max(0, wallMs - beganMs) }))
     .toSorted((left, right) => left.atMs - right.atMs);
-  return { id: `${elected.run} ${elected.seq}`, atMs: beganMs, from, to, isLoss: order === undefined, steps };
+  return {
+    id: `${elected.run} ${elected.seq}`,
+    atMs: beganMs,
+    from,
+    to,
+    isLoss: steppedDown === undefined,
+    steps,
+  };
 }
 
 function numberOf(row: JournalRow | undefined, fact: string): number | null {

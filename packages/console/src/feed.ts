@@ -1,25 +1,25 @@
-/** What the page knows, and since when: one stream of server-sent events, nothing else is asked on its own. */
+/** The page's live data and its age. It all comes from one stream of server-sent events. */
 import type { VmLine, VmList, Status } from "@quorate/answers";
 import type { JournalRow } from "@quorate/journal-file";
 import { computed, signal } from "@preact/signals";
 
-/** The stream says something each second: after this it is said how old things are, … */
-const OLD_MS = 3500;
-/** … and after this nobody knows how they are. */
+/** The stream sends an event every second. After this much silence, the page shows the age of its data. */
+const STALE_MS = 3500;
+/** After this much silence, the page shows the state as unknown. */
 const UNKNOWN_MS = 15_000;
-/** A stream that says nothing for so long is dead. */
-const DEAF_MS = 5000;
-/** A page that nobody sees lets go of the stream after this. */
-const ASLEEP_MS = 60_000;
+/** A stream that is silent for this long is reopened. */
+const RECONNECT_MS = 5000;
+/** A page that has been hidden for this long closes its stream. */
+const HIDDEN_LIMIT_MS = 60_000;
 const ROWS_LIMIT = 1000;
 
 export const lastStatus = signal<Status | null>(null);
 export const machines = signal<VmList | null>(null);
-/** Of each host, and of none; what has not changed since the last time is the same object. */
+/** The VMs by host, with null for those that have none. An unchanged list stays the same object. */
 export const linesByHost = signal<ReadonlyMap<number | null, readonly VmLine[]>>(new Map());
 export const decisions = signal<readonly JournalRow[]>([]);
 
-/** By the browser's own steady clock. */
+/** When the last status arrived, by the browser's monotonic clock. */
 const heardMs = signal(0);
 const nowMs = signal(0);
 
@@ -28,12 +28,15 @@ export type Freshness = "live" | "old" | "unknown";
 export const freshness = computed<Freshness>(() => {
   const age = ageMs.value;
   if (age === null || age >= UNKNOWN_MS) return "unknown";
-  return age >= OLD_MS ? "old" : "live";
+  return age >= STALE_MS ? "old" : "live";
 });
-/** Wall clock of the last that was heard. */
+/** When the last status arrived, by the wall clock. */
 export const heardAt = signal<Date | null>(null);
 
-/** `onRefused`: the node answers with no stream, as it does to who is not logged in any more. */
+/**
+ * Keeps the stream open. `onRefused` is called when the node answers without a stream, as it does once a login has
+ * expired.
+ */
 export function follow(onRefused: () => void): void {
   let stream = open();
   let hiddenMs: number | null = null;
@@ -41,14 +44,14 @@ export function follow(onRefused: () => void): void {
     nowMs.value = performance.now();
     if (!document.hidden) hiddenMs = null;
     else hiddenMs ??= nowMs.value;
-    const isWatched = hiddenMs === null || nowMs.value - hiddenMs < ASLEEP_MS;
+    const isWatched = hiddenMs === null || nowMs.value - hiddenMs < HIDDEN_LIMIT_MS;
     if (isWatched && stream.readyState === EventSource.CLOSED) onRefused();
     if (!isWatched) stream.close();
-    // Also after an answer that was no stream, and when the address has gone to another host: a browser does not try again
-    // by itself then.
+    // The stream is reopened by hand, because a browser does not retry after an answer that is not a stream, or after
+    // the cluster address has moved to another host.
     else if (
       stream.readyState === EventSource.CLOSED ||
-      nowMs.value - Math.max(heardMs.value, openedMs) > DEAF_MS
+      nowMs.value - Math.max(heardMs.value, openedMs) > RECONNECT_MS
     ) {
       stream.close();
       stream = open();
@@ -66,14 +69,18 @@ function open(): EventSource {
     stream.addEventListener(name, (event) => take(JSON.parse((event as MessageEvent<string>).data)));
   on("hello", (data) => {
     const { version: now } = data as { version: string };
-    // The node was upgraded: its new page understands what it says.
+    // The node was upgraded, so the page is reloaded to match its API.
     if (version !== null && version !== now) location.reload();
     version = now;
   });
   on("status", (data) => {
     const now = data as Status;
     const { nodes, losses } = lastStatus.value ?? { nodes: [], losses: [] };
-    lastStatus.value = { ...now, nodes: kept(nodes, now.nodes), losses: kept(losses, now.losses) };
+    lastStatus.value = {
+      ...now,
+      nodes: reuseUnchanged(nodes, now.nodes),
+      losses: reuseUnchanged(losses, now.losses),
+    };
     heardMs.value = performance.now();
     nowMs.value = heardMs.value;
     heardAt.value = new Date();
@@ -82,23 +89,25 @@ function open(): EventSource {
   on("machines-changed", (data) => {
     const { gone, machines: changed, ...rest } = data as VmList & { gone: string[] };
     const isOld = new Set([...gone, ...changed.map(({ vm }) => vm)]);
-    const kept = (machines.value?.machines ?? []).filter(({ vm }) => !isOld.has(vm));
-    takeVms({ ...rest, machines: changed }, kept);
+    const unchanged = (machines.value?.machines ?? []).filter(({ vm }) => !isOld.has(vm));
+    takeVms({ ...rest, machines: changed }, unchanged);
   });
   on("decisions", (data) => addDecisions(data as JournalRow[]));
   return stream;
 }
 
-/** What has not changed is the same object: of many hosts only those are drawn anew of which there is news. */
-function kept<Of>(before: readonly Of[], now: readonly Of[]): Of[] {
+/** Reuses the old object for each unchanged item, so that only the hosts that changed are rendered again. */
+function reuseUnchanged<Of>(before: readonly Of[], now: readonly Of[]): Of[] {
   return now.map((each, index) => {
     const old = before[index];
     return old !== undefined && JSON.stringify(old) === JSON.stringify(each) ? old : each;
   });
 }
 
-function takeVms(list: VmList | null, kept: readonly VmLine[]): void {
-  const lines = [...kept, ...(list?.machines ?? [])].toSorted((left, right) => (left.vm < right.vm ? -1 : 1));
+function takeVms(list: VmList | null, unchanged: readonly VmLine[]): void {
+  const lines = [...unchanged, ...(list?.machines ?? [])].toSorted((left, right) =>
+    left.vm < right.vm ? -1 : 1,
+  );
   machines.value = list === null ? null : { ...list, machines: lines };
   linesByHost.value = grouped(lines);
 }
@@ -106,7 +115,7 @@ function takeVms(list: VmList | null, kept: readonly VmLine[]): void {
 function grouped(lines: readonly VmLine[]): ReadonlyMap<number | null, readonly VmLine[]> {
   const groups = new Map<number | null, VmLine[]>();
   for (const line of lines) {
-    // One that moves is shown on both.
+    // A VM that is moving is shown on both hosts.
     for (const host of new Set([line.node, line.movingTo ?? line.node])) {
       const group = groups.get(host);
       if (group === undefined) groups.set(host, [line]);

@@ -1,4 +1,4 @@
-/** Which decisions somebody wants to see. */
+/** Filters the decisions that the timeline shows. */
 import type { JournalRow } from "@quorate/journal-file";
 
 export const KINDS = [
@@ -11,7 +11,7 @@ export const KINDS = [
 ] as const;
 
 export interface Wish {
-  /** A VM's name finds what is about that one alone; all else what has the text in it. */
+  /** A VM's name matches only the rows about that VM. Any other text matches the rows that contain it. */
   search: string;
   isVm: boolean;
   host: string;
@@ -33,7 +33,7 @@ function kindOf({ service, facts }: JournalRow): string {
   return KINDS.some(({ kind }) => kind === service) ? service : "others";
 }
 
-/** An order has the name as a word of its command, in quotes if it has blanks. */
+/** An operator's command mentions the VM only as a word in its message, which is quoted if the name has spaces. */
 function isAbout({ facts, message }: JournalRow, vm: string): boolean {
   return facts["vm"] === vm || ` ${message} `.includes(vm.includes(" ") ? ` '${vm}' ` : ` ${vm} `);
 }

@@ -4,14 +4,14 @@ import { useEffect, useRef } from "preact/hooks";
 const FIELDS = ":is(input, select, textarea, .primary):enabled";
 
 /**
- * When what had the focus is gone, as the field of a login that worked, the element takes it, or the first field in it: who
- * has no mouse goes on where he was. Looked at whenever `when` changes.
+ * Moves the focus to the element, or to its first field, if the focused element has disappeared, as the login field
+ * does after a login. Keyboard users can then continue where they were. The check runs whenever `when` changes.
  */
 export function useLostFocus<Of extends HTMLElement>(when: unknown): RefObject<Of | null> {
-  const place = useRef<Of>(null);
+  const element = useRef<Of>(null);
   useEffect(() => {
     if (document.activeElement !== document.body) return;
-    (place.current?.querySelector<HTMLElement>(FIELDS) ?? place.current)?.focus();
+    (element.current?.querySelector<HTMLElement>(FIELDS) ?? element.current)?.focus();
   }, [when]);
-  return place;
+  return element;
 }

@@ -1,28 +1,28 @@
 import type { Status, Tolerance as Answer } from "@quorate/answers";
 import { useAnswer } from "./answer.ts";
 import { freshness, heardAt } from "./feed.ts";
-import { Mark, type Mood } from "./mark.tsx";
+import { Mark, type Tone } from "./mark.tsx";
 import { linkTo } from "./route.ts";
-import { ASKED_AT_ONCE } from "./what-if.tsx";
+import { EAGER_PLAN_MAX_HOSTS } from "./what-if.tsx";
 import { LAST } from "./why.tsx";
 import { clock } from "./words.ts";
 
-const LOOK_EVERY_MS = 60_000;
+const POLL_INTERVAL_MS = 60_000;
 
-export function moodOf(status: Status): Mood {
+export function toneOf(status: Status): Tone {
   if (freshness.value === "unknown") return "unknown";
   if (status.quorate !== "yes" || status.leader === null) return "bad";
   return status.degraded.length > 0 ? "warn" : "good";
 }
 
-/** All in one sentence, and what the votes are good for. */
+/** Shows the one-sentence summary, and how many failures the quorum tolerates. */
 export function Headline({ status }: { status: Status }) {
   const isKnown = freshness.value !== "unknown";
-  const mood = moodOf(status);
+  const tone = toneOf(status);
   const since = heardAt.value === null ? undefined : clock(heardAt.value);
   return (
-    <section class={`headline ${mood}`} aria-label="Summary">
-      <Mark mood={mood} />
+    <section class={`headline ${tone}`} aria-label="Summary">
+      <Mark tone={tone} />
       <div>
         <h1 aria-live="polite">
           {isKnown
@@ -87,18 +87,19 @@ function Votes({ status }: { status: Status }) {
   );
 }
 
-/** How many hosts may die before a machine stays down: `quorate plan`. */
+/** Shows how many hosts may fail before a VM stays down, as `quorate plan` does. */
 function Tolerance({ status: { machines, quorate, leader, nodes } }: { status: Status }) {
   const members = nodes.filter(({ isMember }) => isMember).map(({ id }) => id);
-  const isAsked = machines !== null && quorate === "yes" && leader !== null && nodes.length <= ASKED_AT_ONCE;
+  const isAsked =
+    machines !== null && quorate === "yes" && leader !== null && nodes.length <= EAGER_PLAN_MAX_HOSTS;
   const when = `${leader} ${members.join(" ")}`;
-  const { answer } = useAnswer<Answer>(isAsked ? "tolerance" : null, when, LOOK_EVERY_MS);
-  // That the votes bear no loss is said above.
-  const isSaid = answer?.hosts === 0 && answer.end === "votes";
-  return answer === null || isSaid ? null : <p>{answer.sentence}</p>;
+  const { answer } = useAnswer<Answer>(isAsked ? "tolerance" : null, when, POLL_INTERVAL_MS);
+  // `Votes` already says that the quorum tolerates no failure.
+  const isShownAbove = answer?.hosts === 0 && answer.end === "votes";
+  return answer === null || isShownAbove ? null : <p>{answer.sentence}</p>;
 }
 
-/** Seen on every page for as long as it lasts. */
+/** A countdown that appears on every page while automatic failover is off. */
 function Disarmed({ until }: { until: string }) {
   const leftMs = Math.max(0, Date.parse(until) - (heardAt.value?.getTime() ?? 0));
   const pad = (value: number) => String(Math.floor(value)).padStart(2, "0");

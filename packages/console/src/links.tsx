@@ -1,16 +1,16 @@
 import type { Direction, Links as AllLinks, NodeLine, Status } from "@quorate/answers";
 import { useAnswer } from "./answer.ts";
 import { freshness } from "./feed.ts";
-import { Mark, type Mood } from "./mark.tsx";
+import { Mark, type Tone } from "./mark.tsx";
 import { seconds } from "./words.ts";
 
-const LOOK_EVERY_MS = 2000;
-/** Below this nobody has to care. */
+const POLL_INTERVAL_MS = 2000;
+/** Packet loss below this is not worth a warning. */
 const SLIGHT_PERCENT = 0.5;
 
-/** Links between the hosts, by direction and ring, in the words of all nodes that answer. */
+/** Shows the links between the hosts by direction and ring, as reported by all nodes that answer. */
 export function Links({ status }: { status: Status }) {
-  const { answer, failure } = useAnswer<AllLinks>("links", null, LOOK_EVERY_MS);
+  const { answer, failure } = useAnswer<AllLinks>("links", null, POLL_INTERVAL_MS);
   const { nodes } = status;
   return (
     <section class="card" aria-label="Links between the hosts">
@@ -72,7 +72,7 @@ function Cell({ direction }: { direction: Direction | undefined }) {
   if (rings === null) {
     return (
       <span class="ring">
-        <Mark mood="unknown" label="" /> unknown
+        <Mark tone="unknown" label="" /> unknown
       </span>
     );
   }
@@ -80,11 +80,11 @@ function Cell({ direction }: { direction: Direction | undefined }) {
     <>
       {rings.map(({ ring, arrives, lossPercent }) => {
         const loss = lossPercent ?? 0;
-        const mood: Mood = !arrives ? "bad" : loss >= SLIGHT_PERCENT ? "warn" : "good";
-        const word = !arrives ? "cut" : loss >= SLIGHT_PERCENT ? `${Math.round(loss)} % lost` : "heard";
+        const tone: Tone = !arrives ? "bad" : loss >= SLIGHT_PERCENT ? "warn" : "good";
+        const text = !arrives ? "cut" : loss >= SLIGHT_PERCENT ? `${Math.round(loss)} % lost` : "heard";
         return (
           <span key={ring} class="ring">
-            <Mark mood={mood} label="" /> {rings.length > 1 ? `ring ${ring}: ${word}` : word}
+            <Mark tone={tone} label="" /> {rings.length > 1 ? `ring ${ring}: ${text}` : text}
           </span>
         );
       })}

@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import { isLoginNeeded, login } from "./session.ts";
 
-/** For who may look only. */
+/** The form for users who are not logged in. */
 export function LoginForm() {
   const secret = useSignal("");
   const problem = useSignal("");

@@ -3,7 +3,10 @@ import { App } from "./app.tsx";
 import { follow } from "./feed.ts";
 import { begin, renew } from "./session.ts";
 
-/** Nobody sees more than one picture a frame, however much a stream that was behind tells at once; a hidden page has no frames. */
+/**
+ * Renders at most once per frame, even when a delayed stream delivers many events at once. A hidden page gets no
+ * frames, so it uses a timer.
+ */
 options.debounceRendering = (draw) => {
   if (document.hidden) setTimeout(draw);
   else requestAnimationFrame(draw);

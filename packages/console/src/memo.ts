@@ -2,13 +2,13 @@ import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 
 /**
- * A part of the page that is made anew only when what it is given changes: there may be thousands, and something is told
- * each second. It must not read a signal itself.
+ * Wraps a component so that it only renders again when its props change. There may be thousands of them, and an update
+ * arrives every second. The component must not read a signal itself.
  */
-export function memo<Given extends object>(
-  view: (given: Given) => JSX.Element | null,
-): (given: Given) => JSX.Element | null {
-  return function Memo(given) {
-    return useMemo(() => view(given), Object.values(given));
+export function memo<Props extends object>(
+  view: (props: Props) => JSX.Element | null,
+): (props: Props) => JSX.Element | null {
+  return function Memo(props) {
+    return useMemo(() => view(props), Object.values(props));
   };
 }

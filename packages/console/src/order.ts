@@ -1,25 +1,25 @@
-/** An order that is being carried out: the command's own words as they come, and how it ended. */
+/** Runs an action on the node, and tracks the command's streamed output and its result. */
 import { effect, signal } from "@preact/signals";
 import { type Failure, failureOf } from "./answer.ts";
 import { lastStatus } from "./feed.ts";
 import { session } from "./session.ts";
 
 export interface Order {
-  said: string;
-  /** Null while it runs. */
-  isDone: boolean | null;
+  output: string;
+  /** Whether the command succeeded, or null while it is running. */
+  hasSucceeded: boolean | null;
 }
 
-export const order = signal<Order | null>(null);
+export const runningAction = signal<Order | null>(null);
 
 export async function carryOut(action: Record<string, string>): Promise<void> {
-  order.value = { said: "", isDone: null };
-  const say = (text: string, isDone: boolean | null) => {
-    order.value = { said: (order.value?.said ?? "") + text, isDone };
+  runningAction.value = { output: "", hasSucceeded: null };
+  const append = (text: string, hasSucceeded: boolean | null) => {
+    runningAction.value = { output: (runningAction.value?.output ?? "") + text, hasSucceeded };
   };
   const moved = new AbortController();
   const from = lastStatus.value?.node.id;
-  // Who orders by the cluster address that it goes elsewhere cuts off the answer.
+  // A command that is sent through the cluster address and moves that address cuts off its own response.
   const unfollow = effect(() => {
     if (lastStatus.value?.node.id !== from) moved.abort();
   });
@@ -31,7 +31,7 @@ export async function carryOut(action: Record<string, string>): Promise<void> {
       body: JSON.stringify(action),
     });
     if (response.status === 403) session.value = null;
-    if (!response.ok) return say(wordsOf(failureOf(await response.json())), false);
+    if (!response.ok) return append(failureText(failureOf(await response.json())), false);
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
     let rest = "";
     for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {
@@ -39,23 +39,23 @@ export async function carryOut(action: Record<string, string>): Promise<void> {
       rest = lines.pop() ?? "";
       for (const line of lines) {
         const { text = "", exitCode } = JSON.parse(line) as { text?: string; exitCode?: number };
-        say(text, exitCode === undefined ? null : exitCode === 0);
+        append(text, exitCode === undefined ? null : exitCode === 0);
       }
     }
   } catch {
-    // Said below.
+    // The failure is reported below.
   }
   unfollow();
-  if (order.value?.isDone !== null) return;
+  if (runningAction.value?.hasSucceeded !== null) return;
   if (moved.signal.aborted)
-    say("The cluster address has moved; the command was carried on there. See: What happened.\n", true);
+    append("The cluster address has moved; the command was carried on there. See: What happened.\n", true);
   else
-    say(
+    append(
       "This node no longer answers. It is not known whether the command was carried out. See: What happened.\n",
       false,
     );
 }
 
-function wordsOf({ message, hint }: Failure): string {
+function failureText({ message, hint }: Failure): string {
   return `${message}\n${hint}\n`;
 }

@@ -1,4 +1,4 @@
-/** What is looked at stands behind the `#` of the address: to send on, to come back to, and for the back button. */
+/** The page's navigation state lives in the URL fragment, so that links can be shared and the back button works. */
 import { signal } from "@preact/signals";
 
 export type Key = "page" | "why" | "row" | "host" | "kind" | "search" | "weight" | "version" | "do" | "login";
@@ -17,7 +17,7 @@ export function at(key: Key): string {
   return parameters.value.get(key) ?? "";
 }
 
-/** The address with these changed; empty ones are left out. */
+/** Returns the current URL fragment with these parameters changed. Empty ones are removed. */
 export function linkTo(changes: Partial<Record<Key, string>>): string {
   const next = new URLSearchParams(parameters.value);
   for (const [key, value] of Object.entries(changes)) {
@@ -27,7 +27,7 @@ export function linkTo(changes: Partial<Record<Key, string>>): string {
   return `#${next.toString()}`;
 }
 
-/** `replace`: nothing that somebody would go back to, as a letter that was typed. */
+/** Navigates. Use `replace` for changes that should not get a history entry, such as a typed letter. */
 export function go(changes: Partial<Record<Key, string>>, how: "push" | "replace" = "push"): void {
   const link = linkTo(changes);
   if (how === "push") location.hash = link;
@@ -37,7 +37,7 @@ export function go(changes: Partial<Record<Key, string>>, how: "push" | "replace
   }
 }
 
-/** The start of many addresses that differ in `why` and `row` alone; they go on with `whyLink`. */
+/** Returns the common prefix of the many links that differ only in `why` and `row`. `whyLink` completes it. */
 export function whyBase(): string {
   return linkTo({ why: "", row: "" });
 }

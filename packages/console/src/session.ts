@@ -1,14 +1,17 @@
-/** Who is logged in here. Looking needs no login on the host itself; changing something does. */
+/** The login session. On the host itself, viewing needs no login, but changing anything does. */
 import type { Session } from "@quorate/answers";
 import { signal } from "@preact/signals";
 import { ask, type Failure } from "./answer.ts";
 import { at, go } from "./route.ts";
 
 export const session = signal<Session | null>(null);
-/** Over the network nothing is shown before. */
+/** True for access over the network, where nothing is shown before login. */
 export const isLoginNeeded = signal(false);
 
-/** With the login that the address brings, which is then taken out of it: it must not be sent on, nor found in the history. */
+/**
+ * Logs in with the secret in the URL, if there is one. The secret is removed so that it is neither shared nor stored in
+ * the history.
+ */
 export async function begin(): Promise<void> {
   const secret = at("login");
   if (secret !== "") {
@@ -18,16 +21,16 @@ export async function begin(): Promise<void> {
   await renew();
 }
 
-/** A login ends after a time, and with its token. */
+/** Fetches the session again, because it ends after a time or when its token is revoked. */
 export async function renew(): Promise<void> {
   const known = await ask<{ session: Session | null; isNeeded: boolean }>("session").catch(() => null);
-  // A node that does not answer has not logged anybody out.
+  // The session is kept if the node does not answer.
   if (known === null) return;
   session.value = known.session;
   isLoginNeeded.value = known.isNeeded;
 }
 
-/** Answers why not; null: it worked. */
+/** Returns the failure, or null on success. */
 export async function login(secret: string): Promise<Failure | null> {
   try {
     session.value = await ask<Session>("session", { secret });

@@ -13,14 +13,14 @@ const SHOWN = 60;
 const SAME_MS = 5000;
 export const SEARCH_ID = "search";
 
-/** What the hosts decided, newest first, with the reason of each. */
+/** Shows the hosts' decisions with their reasons, newest first. */
 export function Timeline({ status }: { status: Status }) {
   const [search, host, kind, weight] = [at("search"), at("host"), at("kind"), at("weight")];
   const isVm = search !== "" && machines.value?.machines.some(({ vm }) => vm === search) === true;
   const all = decisions.value;
   const groups = useMemo(() => {
-    const wish = { search, isVm, host, kind, weight };
-    return grouped(all.filter((row) => isWanted(row, wish)));
+    const filter = { search, isVm, host, kind, weight };
+    return grouped(all.filter((row) => isWanted(row, filter)));
   }, [all, search, isVm, host, kind, weight]);
   const base = whyBase();
   const shown = useSignal(SHOWN);
@@ -105,7 +105,7 @@ interface Group {
   nodes: number[];
 }
 
-/** What several hosts say, or one over and over, is one line: the newest. */
+/** Collapses a message that several hosts report, or that one host repeats, into its newest row. */
 function grouped(rows: readonly JournalRow[]): Group[] {
   const groups: Group[] = [];
   const open = new Map<string, Group>();

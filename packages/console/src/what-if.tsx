@@ -2,31 +2,39 @@ import type { Loss, VmPlan } from "@quorate/answers";
 import { useSignal } from "@preact/signals";
 import { queryOf, useAnswer } from "./answer.ts";
 import { machines } from "./feed.ts";
-import { Mark, type Mood } from "./mark.tsx";
+import { Mark, type Tone } from "./mark.tsx";
 import { plural } from "./words.ts";
 
-/** Of more hosts each is asked about when somebody opens it. */
-export const ASKED_AT_ONCE = 12;
+/** In a cluster with more hosts, a host's plan is only fetched when the user expands it. */
+export const EAGER_PLAN_MAX_HOSTS = 12;
 
-export interface Prospect {
+export interface WhatIfProps {
   loss: Loss | null;
-  /** Votes. */
+  /** The number of votes that a quorum needs. */
   needed: number;
   total: number;
-  /** There is a master, who can be asked. */
-  isLed: boolean;
-  isFew: boolean;
+  /** Whether there is a master that can compute a plan. */
+  hasMaster: boolean;
+  isSmallCluster: boolean;
 }
 
-/** What the master would do if this host died now: `quorate plan --if "node 4 down"`. */
-export function WhatIf({ node, loss, needed, total, isLed, isFew }: Prospect & { node: number }) {
+/** Shows what the master would do if this host failed now, as `quorate plan --if "node 4 down"` does. */
+export function WhatIf({
+  node,
+  loss,
+  needed,
+  total,
+  hasMaster,
+  isSmallCluster,
+}: WhatIfProps & { node: number }) {
   const isOpen = useSignal(false);
-  const isAsked = loss?.quorate === true && isLed && machines.value !== null && (isOpen.value || isFew);
-  const question = isAsked ? `plan?${queryOf({ if: `node ${node} down` })}` : null;
-  const { answer, failure } = useAnswer<VmPlan>(question, machines.value);
-  if (loss === null || !isLed) return null;
+  const isAsked =
+    loss?.quorate === true && hasMaster && machines.value !== null && (isOpen.value || isSmallCluster);
+  const path = isAsked ? `plan?${queryOf({ if: `node ${node} down` })}` : null;
+  const { answer, failure } = useAnswer<VmPlan>(path, machines.value);
+  if (loss === null || !hasMaster) return null;
   const { quorate, votesLeft, nextMaster } = loss;
-  const mood: Mood =
+  const tone: Tone =
     !quorate || nextMaster === null ? "bad" : (answer?.left.length ?? 0) > 0 ? "warn" : "good";
   const leads =
     nextMaster === null ? "no other node could become master" : `node ${nextMaster} becomes master`;
@@ -40,7 +48,7 @@ export function WhatIf({ node, loss, needed, total, isLed, isFew }: Prospect & {
       <summary>
         <b>If this host fails now</b>
         <span>
-          <Mark mood={mood} label="" /> {quorate ? inShort(answer) : "everything stops"}
+          <Mark tone={tone} label="" /> {quorate ? inShort(answer) : "everything stops"}
         </span>
       </summary>
       <p>

@@ -6,17 +6,17 @@ import { decisions } from "./feed.ts";
 import { at, go, linkTo } from "./route.ts";
 import { clock } from "./words.ts";
 
-const TOLD_IN_MS = 60_000;
+const RELATIVE_TIME_LIMIT_MS = 60_000;
 
-/** As `why` in the address: the last thing of importance. */
+/** The value of the URL's `why` parameter that selects the latest incident. */
 export const LAST = "last";
 
-/** Why something is as it is: what `quorate why` says of what the address names. */
+/** Shows the answer of `quorate why` for the subject named in the URL. */
 export function WhyDialog() {
   const about = at("why");
   const isOpen = about !== "";
-  const question = isOpen ? `why?${queryOf(about === LAST ? {} : { about })}` : null;
-  const { answer, failure } = useAnswer<WhyJson>(question);
+  const path = isOpen ? `why?${queryOf(about === LAST ? {} : { about })}` : null;
+  const { answer, failure } = useAnswer<WhyJson>(path);
   const row = decisions.value.find((each) => rowName(each) === at("row"));
   const close = () => {
     if (at("why") !== "") go({ why: "", row: "" });
@@ -44,7 +44,7 @@ export function WhyDialog() {
   );
 }
 
-/** Of the timeline. */
+/** Returns the timeline filter that selects a VM or a node. */
 function filterFor(kind: string, name: string) {
   const none = { search: "", host: "", kind: "", weight: "" };
   return kind === "vm" ? { ...none, search: name } : { ...none, host: name };
@@ -54,7 +54,7 @@ export function rowName({ run, seq }: JournalRow): string {
   return `${run} ${seq}`;
 }
 
-/** The decision that was clicked on: the story around it follows. */
+/** Shows the decision that the user clicked on. The incident around it is shown below. */
 function Decision({ row }: { row: JournalRow }) {
   const { causeId, facts } = row;
   const cause = causeId === null ? undefined : decisions.value.find(({ eventId }) => eventId === causeId);
@@ -79,10 +79,10 @@ function Answer({ answer }: { answer: WhyJson }) {
   const { others, advice, rule, otherwise, before, decision, after, since, notes } = answer;
   return (
     <>
-      {others.map(({ node, sentence: said, problem }) => (
+      {others.map(({ node, sentence: account, problem }) => (
         <p key={node}>
           {problem === null
-            ? `Node ${node} itself reports: ${said ?? "nothing special at that time."}`
+            ? `Node ${node} itself reports: ${account ?? "nothing special at that time."}`
             : `Node ${node} may know more, but does not answer now: ${problem}`}
         </p>
       ))}
@@ -106,14 +106,17 @@ function Answer({ answer }: { answer: WhyJson }) {
   );
 }
 
-/** A failover is told in milliseconds from its first sign on. */
+/**
+ * Formats a row's time as milliseconds since the incident's first row, or as a time of day if it is not close to that
+ * row.
+ */
 function timeIn(row: JournalRow, first: JournalRow | undefined): string {
   const sinceMs =
     first === undefined || first.bootId !== row.bootId ? -1 : (row.monoUs - first.monoUs) / 1000;
-  return sinceMs < 0 || sinceMs > TOLD_IN_MS ? clock(row.wallMs) : `+${Math.round(sinceMs)} ms`;
+  return sinceMs < 0 || sinceMs > RELATIVE_TIME_LIMIT_MS ? clock(row.wallMs) : `+${Math.round(sinceMs)} ms`;
 }
 
-/** For a shell. */
+/** Quotes the text for a shell if necessary. */
 function quoted(text: string): string {
   return /^[\w:.@%+,/-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }

@@ -1,7 +1,7 @@
 import type { VmLine, NodeLine } from "@quorate/answers";
-import type { Mood } from "./mark.tsx";
+import type { Tone } from "./mark.tsx";
 
-export function moodOfNode({ state }: NodeLine): Mood {
+export function toneOfNode({ state }: NodeLine): Tone {
   switch (state) {
     case "joined":
       return "good";
@@ -17,7 +17,7 @@ export function moodOfNode({ state }: NodeLine): Mood {
   }
 }
 
-/** A fence closes the host's gates. It does not end a VM that no gate holds, or one that is unprotected. */
+/** Fencing closes the host's gates. It does not stop a VM that no gate covers, or one that is unprotected. */
 export function fenceText(fence: "yes" | "pending", lines: readonly Pick<VmLine, "vm" | "state">[]): string {
   if (fence === "pending") return "Not fenced yet: it may still run VMs.";
   const unknown = lines.filter(({ state }) => state === "unknown").map(({ vm }) => vm);
@@ -26,7 +26,7 @@ export function fenceText(fence: "yes" | "pending", lines: readonly Pick<VmLine,
   return `${fenced} ${unknown.length > 3 ? `${unknown.length} VMs` : unknown.join(", ")} may still run there.`;
 }
 
-export function moodOfMachine({ state, wanted, movingTo, blocked, troubles }: VmLine): Mood {
+export function toneOfVm({ state, wanted, movingTo, blocked, troubles }: VmLine): Tone {
   if (state === "unknown") return "unknown";
   if (movingTo !== null || state === "migrating" || state === "starting") return "busy";
   if (wanted !== "running") return troubles.length === 0 ? "off" : "warn";
@@ -42,7 +42,7 @@ export function plural(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
 }
 
-/** Made once: a formatter costs far more than what it writes. */
+/** The formatters are created once, because creating one costs far more than using it. */
 const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const DAY = new Intl.DateTimeFormat("en-GB", { weekday: "short", day: "numeric", month: "short" });
 

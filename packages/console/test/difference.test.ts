@@ -10,7 +10,7 @@ const file = (prios: readonly number[]) =>
 const shown = ({ kind, text }: Line) => `${{ same: " ", out: "-", in: "+" }[kind]}${text.trim()}`;
 
 describe("the difference of two configurations", () => {
-  it("says what changed, with a little around it and the sections where it is", () => {
+  it("shows the changed lines with some context and their enclosing sections", () => {
     const parts = differenceOf(
       file([3, 4, 5]),
       file([3, 4, 9]).replace("config_version: 1", "config_version: 2"),
@@ -37,7 +37,7 @@ describe("the difference of two configurations", () => {
     expect(changed("", "a\nb\n")).toEqual(["-", "+a", "+b"]);
   });
 
-  it("gives up on the finer points of what is huge, not on the page", () => {
+  it("falls back to a coarse diff for huge inputs instead of stalling the page", () => {
     const many = (word: string) => Array.from({ length: 5000 }, (_, index) => `${word} ${index}`).join("\n");
     expect(differenceOf(many("a"), many("b"))[0]?.lines).toHaveLength(10_000);
   });

@@ -7,7 +7,7 @@ let seq = 0;
 
 function row(wallMs: number, node: number, code: string, more: Partial<JournalRow> = {}): JournalRow {
   seq += 1;
-  const said = decisionOf({
+  const decision = decisionOf({
     run: `0123456789abcdef/x/7-${node}`,
     seq,
     service: "quorum-evaluator",
@@ -16,7 +16,7 @@ function row(wallMs: number, node: number, code: string, more: Partial<JournalRo
     code,
     message: code,
   });
-  return { ...said, id: seq, weight: "important", ...more };
+  return { ...decision, id: seq, weight: "important", ...more };
 }
 
 const became = (term: number) => ({ event: "quorum.role_changed", old: "slave", new: "master", term });
@@ -25,7 +25,7 @@ describe("the changes of the master", () => {
   it("are measured from the first silence on, in the order in which the steps were reached", () => {
     const failed = { event: "membership.peer_state_changed", new: "failed" };
     const rows = [
-      // Another one was silent as well, and led nothing.
+      // Another node fell silent too, but it was not the master.
       row(9000, 4, "silent", { ...failed, facts: { peer: 8, silentMs: 1000 } }),
       row(10_000, 4, "silent", { ...failed, facts: { peer: 2, silentMs: 1040 } }),
       row(10_060, 4, "MASTER", became(2)),
@@ -35,7 +35,7 @@ describe("the changes of the master", () => {
       row(10_195, 4, "VM_PLACED", { facts: { vm: "b" } }),
       row(10_350, 4, "LEASE", { event: "failover.gate_opened" }),
       row(10_850, 8, "VM_STARTED", { facts: { vm: "b" } }),
-      // Somebody else's wish.
+      // This VM was started by an operator, not by the failover.
       row(20_000, 8, "VM_STARTED", { facts: { vm: "c" } }),
     ];
     expect(failoversOf(rows.toReversed())).toMatchObject([
@@ -55,7 +55,7 @@ describe("the changes of the master", () => {
     ]);
   });
 
-  it("are told apart: a hand-over begins with its order, and a cluster's first master followed nobody", () => {
+  it("include a handover from its request on, but not a cluster's first election", () => {
     const rows = [
       row(1000, 2, "MASTER", became(1)),
       row(50_000, 2, "MOVE_ORDERED", { event: "quorum.role_changed", old: "master", new: "slave" }),
@@ -68,7 +68,7 @@ describe("the changes of the master", () => {
     ]);
   });
 
-  it("are told apart also when one comes seconds after the other", () => {
+  it("are kept separate even if one comes seconds after the other", () => {
     const rows = [
       row(50_000, 2, "MOVE_ORDERED", { event: "quorum.role_changed", old: "master", new: "slave" }),
       row(50_020, 2, "RELEASED", { event: "quorum.handover_finished", old: 2, new: 4 }),
@@ -85,7 +85,7 @@ describe("the changes of the master", () => {
       { from: 4, to: 8, isLoss: true },
       { from: 2, to: 4, isLoss: false },
     ]);
-    // The dead host's own journal is out of reach: what others saw of its mastership remains.
+    // The dead host's journal is unavailable, so only the other hosts' records of its mastership remain.
     const seen = row(50_040, 8, "MASTER_KNOWN", { event: "quorum.master_changed", new: "4", term: 2 });
     const left = [...rows.filter(({ node }) => node !== 4), seen];
     expect(failoversOf(left)).toMatchObject([{ from: 4, to: 8, isLoss: true }]);

@@ -25,7 +25,7 @@ it.each<[string, Partial<Wish>, number[]]>([
   ["the address, without the VMs of the same process", { kind: "failover-actuator" }, [2]],
   ["what no other kind has", { kind: "others" }, [4]],
   ["all of it at once", { host: "2", kind: "vms", weight: "important" }, [1]],
-])("finds %s", (_what, wish, found) => {
-  const wanted = rows.filter((row) => isWanted(row, { ...ALL, ...wish }));
+])("finds %s", (_what, filter, found) => {
+  const wanted = rows.filter((row) => isWanted(row, { ...ALL, ...filter }));
   expect(wanted.map(({ id }) => id)).toEqual(found);
 });
