@@ -30,8 +30,8 @@ import {
   tellHealth,
   writeConsolePlace,
 } from "@quorate/runtime";
-import { createDocumentTools } from "./document-tools.ts";
-import { DocumentStore } from "./document-store.ts";
+import { createRevisionTools } from "./document-tools.ts";
+import { RevisionStore } from "./document-store.ts";
 import { Inventory } from "./inventory.ts";
 import { OperatorFile } from "./operator-file.ts";
 import { OperatorFileLoop } from "./operator-file-loop.ts";
@@ -39,7 +39,7 @@ import { ConfigStoreEvents } from "./publish-events.ts";
 import { commitBarrier, RecordsAndConfig } from "./records-and-config.ts";
 import { RecordsFile } from "./records-file.ts";
 import { Records } from "./records.ts";
-import { configStoreWorld } from "./register-world.ts";
+import { createConfigStoreDeps } from "./register-world.ts";
 import { serveDecisions } from "./serve-decisions.ts";
 import { serveRecords } from "./serve-records.ts";
 
@@ -54,9 +54,9 @@ const REPAIR_EVERY = 5;
 /** Connects the config store to the disk, the bus, the operator's file and the local nats-server. */
 export async function startDistributor(context: ServiceContext, lifecycle: Lifecycle): Promise<void> {
   const { logger, nodeId } = context;
-  const tools = createDocumentTools();
-  const { store, document } = await DocumentStore.open(context, tools, logger);
-  const verdict = tools.read(document.text, context.runningConfFile);
+  const tools = createRevisionTools();
+  const { store, revision } = await RevisionStore.open(context, tools, logger);
+  const verdict = tools.read(revision.text, context.runningConfFile);
   if (!verdict.ok) {
     throw new QuorateError(
       "CONFIG_INVALID",
@@ -103,7 +103,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   const records = new Records(bus, recordsFile, () => commitBarrier(loop));
   lifecycle.onStop("records", () => records.close());
   const withRecords = new RecordsAndConfig(bus, records);
-  const world = configStoreWorld({
+  const deps = createConfigStoreDeps({
     bus,
     store,
     withRecords,
@@ -115,7 +115,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     tell: (event, reason, stored) => events.publish(event, reason, stored),
     stepped: () => afterStep(),
   });
-  const loop: ConfigStoreLoop = new ConfigStoreLoop(nodeId, document, verdict.config, world);
+  const loop: ConfigStoreLoop = new ConfigStoreLoop(nodeId, revision, verdict.config, deps);
   const operatorFile = new OperatorFileLoop({
     file,
     store,
@@ -132,7 +132,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
 
   let rings: RouteRings = new Map();
   /** The keys that peers announce in their heartbeats while their node list differs from this node's. */
-  let told: ReadonlyMap<NodeId, string> = new Map();
+  let peerKeys: ReadonlyMap<NodeId, string> = new Map();
   /**
    * Routes the bus over the same ring as the heartbeats. The old connection is broken first, because a nats-server that
    * still holds it would refuse the new one.
@@ -140,15 +140,15 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   async function followHeartbeats({ peers }: PeersMessage): Promise<void> {
     const before = rings;
     rings = chooseRings(before, peers, monotonicUs());
-    const known = told;
-    told = new Map(peers.flatMap(({ node, key }) => (key === undefined ? [] : [[node, key] as const])));
-    const isTold = [...told].some(([node, key]) => known.get(node) !== key);
+    const known = peerKeys;
+    peerKeys = new Map(peers.flatMap(({ node, key }) => (key === undefined ? [] : [[node, key] as const])));
+    const hasNewKeys = [...peerKeys].some(([node, key]) => known.get(node) !== key);
     const { nodes, routePort } = loop.state.config;
     const left = nodes.flatMap(({ id, addresses }) => {
       const [old, now] = [before.get(id)?.ring ?? 0, rings.get(id)?.ring ?? 0];
       return old === now ? [] : (addresses[old] ?? []);
     });
-    if (left.length === 0 && !isTold) return;
+    if (left.length === 0 && !hasNewKeys) return;
     for (const address of left) await breakRoute(address, routePort).catch(noteNatsProblem);
     await compareRoutes();
   }
@@ -161,7 +161,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     try {
       const ringTo = (node: NodeId) => rings.get(node)?.ring ?? 0;
       writeConsolePlace(context.runDir, loop.state.config);
-      const changed = await applyNatsServerConf(context, loop.state.config, ringTo, told);
+      const changed = await applyNatsServerConf(context, loop.state.config, ringTo, peerKeys);
       if (changed) logger.info("the routes of the local nats-server changed and were loaded");
       natsProblem = null;
     } catch (error) {
@@ -177,7 +177,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
     natsProblem = { code: error.code, message: `${error.message} ${error.hint}` };
   }
 
-  async function repairDocument(): Promise<void> {
+  async function repairRevision(): Promise<void> {
     try {
       await store.repair(loop.state.stored);
     } catch (error) {
@@ -222,7 +222,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
   let comparisons = 0;
   const compare = setInterval(() => {
     comparisons += 1;
-    if (comparisons % REPAIR_EVERY === 0 && loop.state.persisting === null) void repairDocument();
+    if (comparisons % REPAIR_EVERY === 0 && loop.state.persisting === null) void repairRevision();
     file.watch(() => operatorFile.check());
     operatorFile.check();
     void compareRoutes();
@@ -250,7 +250,7 @@ export async function startDistributor(context: ServiceContext, lifecycle: Lifec
 function serveRequests(
   bus: Bus,
   loop: ConfigStoreLoop,
-  { store, records }: { store: DocumentStore; records: Records },
+  { store, records }: { store: RevisionStore; records: Records },
   operatorFile: OperatorFileLoop,
   problems: () => Reason[],
   onOutcome: (what: "proposal", outcome: string) => void,

@@ -45,7 +45,7 @@ export interface HistoryEntry {
 
 export type StoreResult = { ok: true } | { ok: false; surelyAbsent: boolean; error: QuorateError };
 
-interface Place {
+interface StorePaths {
   readonly runningConf: string;
   readonly runningJson: string;
   readonly history: string;
@@ -56,9 +56,9 @@ interface Place {
  * in one file, so a crash never leaves one without the other. `running.conf` and `running.json` are derived from the
  * newest entry, and are repaired when the store is opened.
  */
-export class DocumentStore {
+export class RevisionStore {
   readonly #where: Omit<DocumentPaths, "encodeText">;
-  readonly #place: Place;
+  readonly #paths: StorePaths;
   readonly #logger: Logger;
   #isWriting = false;
   /** The history, oldest first. */
@@ -67,12 +67,12 @@ export class DocumentStore {
 
   private constructor(
     where: Omit<DocumentPaths, "encodeText">,
-    place: Place,
+    paths: StorePaths,
     entries: HistoryEntry[],
     logger: Logger,
   ) {
     this.#where = where;
-    this.#place = place;
+    this.#paths = paths;
     this.#entries = entries;
     this.#logger = logger;
     for (const entry of entries) this.#digests.add(entry.ref.digest);
@@ -87,29 +87,29 @@ export class DocumentStore {
     where: Omit<DocumentPaths, "encodeText">,
     tools: Pick<DocumentTools, "read">,
     logger: Logger,
-  ): Promise<{ store: DocumentStore; document: StoredDocument }> {
+  ): Promise<{ store: RevisionStore; revision: StoredDocument }> {
     const directory = join(where.stateDir, "config");
-    const place: Place = {
+    const paths: StorePaths = {
       runningConf: join(directory, "running.conf"),
       runningJson: join(directory, "running.json"),
       history: join(directory, "history"),
     };
-    for (const one of [directory, place.history]) sweepTemporaries(one);
+    for (const one of [directory, paths.history]) sweepTemporaries(one);
     const running = readRunningDocument({ ...where, encodeText });
-    if (running.refused !== null) keepRefused(place, running, logger);
-    mkdirSync(place.history, { recursive: true, mode: 0o700 });
+    if (running.refused !== null) setRefusedAside(paths, running, logger);
+    mkdirSync(paths.history, { recursive: true, mode: 0o700 });
     const { entries, newest } = readHistory(where.stateDir, logger);
-    const store = new DocumentStore(where, place, entries, logger);
-    const document = newerOf(newest, asDocument(running, place, tools));
+    const store = new RevisionStore(where, paths, entries, logger);
+    const revision = newerOf(newest, asRevision(running, paths, tools));
     if (running.witness === "running.json" && newest !== null && running.ref !== null) {
-      if (sameRef(newest.ref, running.ref)) return { store, document: newest };
+      if (sameRef(newest.ref, running.ref)) return { store, revision: newest };
     }
     logger.info(
-      { ref: document.ref, witness: running.witness },
+      { ref: revision.ref, witness: running.witness },
       "running.conf and its history are written anew",
     );
-    await store.#write(document);
-    return { store, document };
+    await store.#write(revision);
+    return { store, revision };
   }
 
   /** Returns up to `limit` entries, newest first. */
@@ -126,21 +126,21 @@ export class DocumentStore {
    * Rewrites the running revision if its files were changed or damaged, because starting services read them. Returns
    * whether it had to. Throws QuorateError DISK_FULL.
    */
-  async repair(document: StoredDocument): Promise<boolean> {
-    if (this.#isWriting || this.#isWhole(document)) return false;
+  async repair(revision: StoredDocument): Promise<boolean> {
+    if (this.#isWriting || this.#isIntact(revision)) return false;
     this.#logger.error(
-      { ref: document.ref },
+      { ref: revision.ref },
       "running.conf is not what was written there; it is written anew",
     );
-    await this.#write(document);
+    await this.#write(revision);
     return true;
   }
 
-  #isWhole(document: StoredDocument): boolean {
+  #isIntact(revision: StoredDocument): boolean {
     try {
       const { witness, ref, bytes } = readRunningDocument({ ...this.#where, encodeText });
       if (witness !== "running.json" || ref === null) return false;
-      return sameRef(ref, document.ref) && decodeText(bytes) === document.text;
+      return sameRef(ref, revision.ref) && decodeText(bytes) === revision.text;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       return false;
@@ -151,27 +151,27 @@ export class DocumentStore {
    * Stores a revision durably, and returns a failure instead of throwing it. `surelyAbsent` guarantees that no restart
    * will find the revision.
    */
-  async write(document: StoredDocument): Promise<StoreResult> {
+  async write(revision: StoredDocument): Promise<StoreResult> {
     this.#isWriting = true;
     try {
-      await this.#write(document);
+      await this.#write(revision);
       return { ok: true };
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      const path = join(this.#place.history, documentEntryName(document.ref));
+      const path = join(this.#paths.history, documentEntryName(revision.ref));
       return { ok: false, surelyAbsent: isSurelyAbsent(path), error };
     } finally {
       this.#isWriting = false;
     }
   }
 
-  async #write(document: StoredDocument): Promise<void> {
-    const { ref, from, reason, stickinessDue, text } = document;
+  async #write(revision: StoredDocument): Promise<void> {
+    const { ref, from, reason, stickinessDue, text } = revision;
     const storedAt = new Date().toISOString();
-    const path = join(this.#place.history, documentEntryName(ref));
+    const path = join(this.#paths.history, documentEntryName(ref));
     await writeStateFile(path, { ref, storedAt, from, reason, stickinessDue, text });
-    await writeFileDurably(this.#place.runningConf, encodeText(text), { mode: 0o600 });
-    await writeStateFile(this.#place.runningJson, { ...ref, from, storedAt, reason, stickinessDue });
+    await writeFileDurably(this.#paths.runningConf, encodeText(text), { mode: 0o600 });
+    await writeStateFile(this.#paths.runningJson, { ...ref, from, storedAt, reason, stickinessDue });
     this.#entries = this.#entries.filter((entry) => compareConfigRefs(entry.ref, ref) !== 0);
     this.#entries.push({ ref, storedAt, from, reason });
     this.#entries.sort((left, right) => compareConfigRefs(left.ref, right.ref));
@@ -184,7 +184,7 @@ export class DocumentStore {
    * limit.
    */
   #prune(): void {
-    const kept: HistoryEntry[] = [];
+    const retained: HistoryEntry[] = [];
     const dropped: HistoryEntry[] = [];
     for (const [index, entry] of this.#entries.entries()) {
       const before = this.#entries[index - 1];
@@ -194,22 +194,22 @@ export class DocumentStore {
         after !== undefined &&
         sameContent(before.ref, entry.ref) &&
         sameContent(after.ref, entry.ref);
-      (isMiddle ? dropped : kept).push(entry);
+      (isMiddle ? dropped : retained).push(entry);
     }
-    while (kept.length > HISTORY_LIMIT) {
-      const oldest = kept.shift();
+    while (retained.length > HISTORY_LIMIT) {
+      const oldest = retained.shift();
       if (oldest !== undefined) dropped.push(oldest);
     }
-    this.#entries = kept;
+    this.#entries = retained;
     for (const entry of dropped) {
       try {
-        unlinkSync(join(this.#place.history, documentEntryName(entry.ref)));
+        unlinkSync(join(this.#paths.history, documentEntryName(entry.ref)));
       } catch (error) {
         this.#logger.warn({ error: String(error) }, "an old document could not be removed");
       }
     }
     this.#digests.clear();
-    for (const entry of kept) this.#digests.add(entry.ref.digest);
+    for (const entry of retained) this.#digests.add(entry.ref.digest);
   }
 }
 
@@ -223,30 +223,30 @@ function isSurelyAbsent(path: string): boolean {
 }
 
 /** Sets a rejected file aside for diagnosis, because it is about to be overwritten. */
-function keepRefused(place: Place, running: RunningDocument, logger: Logger): void {
+function setRefusedAside(paths: StorePaths, running: RunningDocument, logger: Logger): void {
   const { refused, witness } = running;
   if (refused === null) return;
   logger.error({ code: refused.code, hint: refused.hint, witness }, refused.message);
   if (witness === "running.json") return;
   try {
-    if (readStateFile(place.runningJson, RunningSchema) !== null) setAside(place.runningConf, refused);
+    if (readStateFile(paths.runningJson, RunningSchema) !== null) setAside(paths.runningConf, refused);
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    setAside(place.runningJson, error);
+    setAside(paths.runningJson, error);
   }
 }
 
 /** Builds the stored revision, with as much metadata as the source that vouches for it provides. */
-function asDocument(
+function asRevision(
   running: RunningDocument,
-  place: Place,
+  paths: StorePaths,
   tools: Pick<DocumentTools, "read">,
 ): StoredDocument {
   const text = decodeText(running.bytes);
   const known = { text, from: null, stickinessDue: false };
   switch (running.witness) {
     case "running.json": {
-      const json = readStateFile(place.runningJson, RunningSchema);
+      const json = readStateFile(paths.runningJson, RunningSchema);
       if (json !== null && json.digest === documentDigest(text)) {
         const { term, version, digest, from, reason, stickinessDue } = json;
         return { ref: { term, version, digest }, text, from, reason, stickinessDue };
@@ -268,7 +268,7 @@ function asDocument(
   if (running.ref !== null) return { ...known, ref: running.ref, reason };
   // `running.conf` has no ref after an earlier version's `quorate init`, or after an operator replaced a lost disk.
   // Term 0 is older than anything the evaluator has promised, so the config store catches up before it is relied on.
-  const verdict = tools.read(text, place.runningConf);
+  const verdict = tools.read(text, paths.runningConf);
   if (!verdict.ok) {
     throw new QuorateError(
       verdict.reason.code === "CONFIG_SYNTAX" ? "CONFIG_SYNTAX" : "CONFIG_INVALID",

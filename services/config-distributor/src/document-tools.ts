@@ -13,7 +13,7 @@ import {
 } from "@quorate/corosync-conf";
 
 /** The size of the verdict cache. The stored revision and the operator's file are validated again and again. */
-const REMEMBERED_VERDICTS = 8;
+const VERDICT_CACHE_SIZE = 8;
 
 function edited(text: string, edit: (document: ConfDocument) => ConfDocument): EditedText {
   const parsed = parseDocument(text, "document");
@@ -30,7 +30,7 @@ function edited(text: string, edit: (document: ConfDocument) => ConfDocument): E
 }
 
 /** Gives the core its parser and editor. Names in `ring0_addr` are resolved through `hostsFile`, never through DNS. */
-export function createDocumentTools(hostsFile = HOSTS_FILE): DocumentTools {
+export function createRevisionTools(hostsFile = HOSTS_FILE): DocumentTools {
   const verdicts = new Map<string, DocumentVerdict>();
 
   function read(text: string, fileName: string): DocumentVerdict {
@@ -50,7 +50,7 @@ export function createDocumentTools(hostsFile = HOSTS_FILE): DocumentTools {
       // A rejection is not cached, because it may be due to a name that /etc/hosts does not have yet.
       if (verdict.ok) verdicts.set(key, verdict);
       for (const oldest of verdicts.keys()) {
-        if (verdicts.size <= REMEMBERED_VERDICTS) break;
+        if (verdicts.size <= VERDICT_CACHE_SIZE) break;
         verdicts.delete(oldest);
       }
       return verdict;

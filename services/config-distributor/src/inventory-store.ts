@@ -64,7 +64,7 @@ export class InventoryStore {
    * Stores the records of a node's report, and returns whether they changed. Reports that arrive out of order are
    * ignored.
    */
-  take(report: VmReport): boolean {
+  applyReport(report: VmReport): boolean {
     const { node, incarnation, sequence } = report;
     const known = this.#seen.get(node);
     if (known !== undefined) {
@@ -75,12 +75,13 @@ export class InventoryStore {
     const records = JSON.stringify([report.records, report.recordsLost === true]);
     const changed = records !== known?.records;
     // When a host has lost its records, the replicas are the only remaining source, so earlier records are retained.
-    if (changed) this.#replace(node, report.recordsLost === true ? this.#kept(report) : report.records);
+    if (changed)
+      this.#replace(node, report.recordsLost === true ? this.#withEarlierRecords(report) : report.records);
     this.#seen.set(node, { incarnation, sequence, records });
     return changed;
   }
 
-  #kept({ node, records }: VmReport): VmRecord[] {
+  #withEarlierRecords({ node, records }: VmReport): VmRecord[] {
     const named = new Set(records.map(({ vm }) => vm));
     const earlier = this.records().filter((each) => each.node === node && !named.has(each.record.vm));
     return [...records, ...earlier.map(({ record }) => record)];

@@ -10,7 +10,7 @@ import {
 import type { Bus, BusSubscription, Logger } from "@quorate/runtime";
 import { InventoryStore } from "./inventory-store.ts";
 
-const ASK_LIMIT_MS = 2000;
+const REQUEST_TIMEOUT_MS = 2000;
 const SWEEP_MS = 3600_000;
 
 /**
@@ -22,7 +22,7 @@ export class Inventory {
   readonly #logger: Logger;
   #store: InventoryStore | null = null;
   #subscription: BusSubscription | null = null;
-  readonly #asking = new Set<string>();
+  readonly #fetching = new Set<string>();
   /** The record lists that are stored with all their definitions. A repeated report carries the same list object. */
   #complete = new WeakSet<VmReport["records"]>();
   readonly #sweeper: NodeJS.Timeout;
@@ -49,9 +49,9 @@ export class Inventory {
 
   /** Starts or stops replicating, as the configuration requires. Stopping leaves the file on disk. */
   configure({ machines, nodes, clusterName }: ClusterConfig): void {
-    const isKept =
+    const isReplicating =
       machines !== undefined && nodes.some(({ id, replication }) => id === this.#bus.nodeId && replication);
-    if (!isKept) return this.#end();
+    if (!isReplicating) return this.#end();
     if (this.#store !== null) return;
     const { store, setAside } = InventoryStore.open(join(this.#stateDir, "inventory", "inventory.db"));
     if (setAside !== null)
@@ -60,7 +60,7 @@ export class Inventory {
     this.#subscription = this.#bus.subscribeRepeated(
       vmSubject(clusterName, "*", "report"),
       VmReportSchema,
-      (report) => this.#take(report),
+      (report) => this.#applyReport(report),
     );
   }
 
@@ -85,11 +85,11 @@ export class Inventory {
     );
   }
 
-  #take(report: VmReport): void {
+  #applyReport(report: VmReport): void {
     const store = this.#store;
     if (store === null || this.#complete.has(report.records)) return;
     try {
-      store.take(report);
+      store.applyReport(report);
     } catch (error) {
       // The disk may be full, for example. The next report causes another attempt.
       this.#logger.error({ error: String(error), node: report.node }, "an inventory could not be copied");
@@ -101,22 +101,22 @@ export class Inventory {
   }
 
   async #fetch(digest: string, node: NodeId): Promise<void> {
-    if (this.#asking.has(digest)) return;
-    this.#asking.add(digest);
+    if (this.#fetching.has(digest)) return;
+    this.#fetching.add(digest);
     try {
       const answer = await this.#bus.request(
         "failover-actuator",
         "machine-definition",
         node,
         { digest },
-        ASK_LIMIT_MS,
+        REQUEST_TIMEOUT_MS,
       );
       if ("xml" in answer) this.#store?.addDefinition(digest, answer.xml);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       // The next report causes another attempt.
     } finally {
-      this.#asking.delete(digest);
+      this.#fetching.delete(digest);
     }
   }
 }

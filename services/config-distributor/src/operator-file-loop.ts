@@ -8,7 +8,7 @@ import {
 } from "@quorate/core-config";
 import { parseDocument, printDocument, withHostKeysOf } from "@quorate/corosync-conf";
 import { type Logger, monotonicUs } from "@quorate/runtime";
-import type { DocumentStore } from "./document-store.ts";
+import type { RevisionStore } from "./document-store.ts";
 import type { OperatorFile } from "./operator-file.ts";
 
 /** The delay before a failed write of the file is retried. */
@@ -16,7 +16,7 @@ const WRITE_RETRY_US = 10_000_000;
 
 export interface OperatorFileLoopOptions {
   file: OperatorFile;
-  store: DocumentStore;
+  store: RevisionStore;
   tools: DocumentTools;
   logger: Logger;
   state: () => ConfigStoreState;
@@ -47,7 +47,7 @@ export class OperatorFileLoop {
     const state = this.#options.state();
     const { ref, text } = state.stored;
     const committed = state.quorum?.committed ?? null;
-    const content = file.look();
+    const content = file.read();
     const verdict = evaluateOperatorFile(
       {
         fileName: file.path,

@@ -43,7 +43,7 @@ export class OperatorFile {
   }
 
   /** Returns the file's current content. This costs a single stat while the file is unchanged. */
-  look(): OperatorFileContent {
+  read(): OperatorFileContent {
     let identity: string;
     try {
       identity = identityOf(statSync(this.path, { bigint: true }));
@@ -72,19 +72,19 @@ export class OperatorFile {
    */
   async replace(expected: OperatorFileContent, text: string): Promise<boolean> {
     const target = expected.kind === "missing" ? this.path : realpathSync(this.path);
-    const kept = expected.kind === "missing" ? null : statSync(target);
+    const original = expected.kind === "missing" ? null : statSync(target);
     const temporary = join(dirname(target), `.${basename(target)}.${process.pid}.quorate`);
     try {
       const file = await open(temporary, "wx", 0o600);
       try {
         await file.writeFile(encodeText(text));
-        if (kept !== null) await file.chown(kept.uid, kept.gid);
-        await file.chmod(kept === null ? 0o644 : kept.mode & 0o7777);
+        if (original !== null) await file.chown(original.uid, original.gid);
+        await file.chmod(original === null ? 0o644 : original.mode & 0o7777);
         await file.sync();
       } finally {
         await file.close();
       }
-      if (!isSame(this.look(), expected)) {
+      if (!isSame(this.read(), expected)) {
         await unlink(temporary);
         return false;
       }

@@ -21,7 +21,7 @@ export class ConfigStoreEvents {
     this.#self = self;
   }
 
-  publish(event: ConfigStoreEvent, reason: Reason, document: StoredDocument): void {
+  publish(event: ConfigStoreEvent, reason: Reason, revision: StoredDocument): void {
     switch (event.type) {
       case "proposed":
         this.#publisher.publish("config", "config_proposed", {
@@ -60,12 +60,12 @@ export class ConfigStoreEvents {
           reason,
           facts: {},
         });
-        if (sameContent(document.ref, current)) this.#committed(document, causeId);
+        if (sameContent(revision.ref, current)) this.#committed(revision, causeId);
         return;
       }
       case "rejected":
         this.#publisher.publish("config", "config_rejected", {
-          old: document.ref,
+          old: revision.ref,
           new: event.ref,
           reason,
           facts: event.from === null ? {} : { from: event.from },
@@ -106,13 +106,13 @@ export class ConfigStoreEvents {
    * Publishes the consequences of a committed change. Only the master that made it does so, so they appear once per
    * cluster.
    */
-  #committed(document: StoredDocument, causeId: string): void {
-    const verdict = this.#tools.read(document.text, "running.conf");
+  #committed(revision: StoredDocument, causeId: string): void {
+    const verdict = this.#tools.read(revision.text, "running.conf");
     if (!verdict.ok) return;
     const before = this.#committedConfig;
     this.#committedConfig = verdict.config;
-    if (document.from !== this.#self) return;
-    const { reason } = document;
+    if (revision.from !== this.#self) return;
+    const { reason } = revision;
     const facts = reason.facts ?? {};
     if (reason.code === "MASTERSHIP_STICKS") {
       this.#publisher.publish("config", "priority_swapped", {

@@ -14,7 +14,7 @@ import {
 import type { Bus } from "@quorate/runtime";
 import type { Records } from "./records.ts";
 
-const ASK_LIMIT_MS = 1000;
+const REQUEST_TIMEOUT_MS = 1000;
 
 export class RecordsAndConfig {
   readonly #bus: Bus;
@@ -70,7 +70,7 @@ export class RecordsAndConfig {
     if (!this.#needsBarriers || this.#records.ref === null || reason.code !== "RESTAMPED") return;
     if (from === null || from === this.#bus.nodeId) return;
     if (this.#committed !== null && sameContent(this.#committed, ref)) return;
-    await this.fetch(from, { term: ref.term, ref }, ASK_LIMIT_MS);
+    await this.fetch(from, { term: ref.term, ref }, REQUEST_TIMEOUT_MS);
   }
 }
 

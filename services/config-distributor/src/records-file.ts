@@ -92,7 +92,7 @@ export class RecordsFile implements RecordsDisk {
   /**
    * Returns false if the texts were not stored. They become durable with the next `write`, which syncs the same log.
    */
-  addDocuments(texts: readonly string[]): boolean {
+  addTexts(texts: readonly string[]): boolean {
     if (texts.length === 0) return true;
     return this.#transact("NORMAL", (database) => {
       const put = database.prepare("INSERT OR REPLACE INTO document (digest, text) VALUES (?, ?)");
@@ -105,7 +105,7 @@ export class RecordsFile implements RecordsDisk {
   }
 
   /** Returns the text with this digest, or null if it is missing or damaged. */
-  document(digest: string): string | null {
+  readText(digest: string): string | null {
     let text: unknown;
     try {
       text = this.#database?.prepare("SELECT text FROM document WHERE digest = ?").get(digest)?.["text"];

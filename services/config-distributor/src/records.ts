@@ -26,7 +26,7 @@ import { type Bus, LoopClock, monotonicUs } from "@quorate/runtime";
 import type { RecordsFile } from "./records-file.ts";
 
 const SERVICE = "config-distributor";
-const ASK_LIMIT_MS = 2000;
+const REQUEST_TIMEOUT_MS = 2000;
 /** A host that missed the notice of a commit learns of it after this time. */
 const NOTICE_MS = 10_000;
 const SWEEP_MS = 3600_000;
@@ -130,7 +130,7 @@ export class Records {
     switch (effect.kind) {
       case "ask": {
         const { to: node, ask, sync } = effect;
-        const asked = orNull(this.#bus.request(SERVICE, "records-sync", node, sync, ASK_LIMIT_MS));
+        const asked = orNull(this.#bus.request(SERVICE, "records-sync", node, sync, REQUEST_TIMEOUT_MS));
         void asked.then((answer) =>
           this.#input({ kind: "status", node, ask, status: answer?.status ?? null }),
         );
@@ -170,24 +170,24 @@ export class Records {
       "records-get",
       from,
       { since: this.ref },
-      ASK_LIMIT_MS,
+      REQUEST_TIMEOUT_MS,
     );
     if (delta === null) return;
     let digests = [...new Set(delta.entries.flatMap(({ documents }) => documents))];
     for (;;) {
       if (this.#isClosed) return;
-      digests = digests.filter((digest) => this.#file.document(digest) === null);
+      digests = digests.filter((digest) => this.#file.readText(digest) === null);
       if (digests.length === 0) break;
       const { texts } = await this.#bus.request(
         SERVICE,
         "records-documents",
         from,
         { digests },
-        ASK_LIMIT_MS,
+        REQUEST_TIMEOUT_MS,
       );
       // A text that the source has lost must not keep this host from getting all other records, or the configuration.
       if (texts.length === 0) break;
-      if (this.#isClosed || !this.#file.addDocuments(texts)) return;
+      if (this.#isClosed || !this.#file.addTexts(texts)) return;
     }
     this.#input({ kind: "delta", delta });
   }

@@ -11,14 +11,14 @@ import type {
   WriteResult,
 } from "@quorate/core-config";
 import { type Bus, type InputRecorder, type Logger, type LoopClock, monotonicUs } from "@quorate/runtime";
-import type { DocumentStore } from "./document-store.ts";
+import type { RevisionStore } from "./document-store.ts";
 import type { RecordsAndConfig } from "./records-and-config.ts";
 
 const SERVICE = "config-distributor";
 
-export interface ConfigStoreWorldOptions {
+export interface ConfigStoreDepsOptions {
   bus: Bus;
-  store: DocumentStore;
+  store: RevisionStore;
   withRecords: RecordsAndConfig;
   tools: DocumentTools;
   logger: Logger;
@@ -31,17 +31,17 @@ export interface ConfigStoreWorldOptions {
 }
 
 /** Implements the dependencies of the config store's loop with this node's disk and bus. */
-export function configStoreWorld(options: ConfigStoreWorldOptions): ConfigStoreWorld {
+export function createConfigStoreDeps(options: ConfigStoreDepsOptions): ConfigStoreWorld {
   const { bus, store, withRecords, tools, logger, clock, recorder, tell, stepped, onOutcome } = options;
 
-  async function write(document: StoredDocument): Promise<WriteResult> {
+  async function write(revision: StoredDocument): Promise<WriteResult> {
     try {
-      await withRecords.beforeStoring(document);
+      await withRecords.beforeStoring(revision);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       return { ok: false, surelyAbsent: true, reason: { code: error.code, message: error.message } };
     }
-    const result = await store.write(document);
+    const result = await store.write(revision);
     onOutcome("store", result.ok ? "ok" : "failed");
     if (result.ok) return result;
     const { error, surelyAbsent } = result;
@@ -91,7 +91,7 @@ export function configStoreWorld(options: ConfigStoreWorldOptions): ConfigStoreW
     tools,
     nowUs: monotonicUs,
     wakeAfter: (delayUs, wake) => clock.wakeAfter(delayUs, wake),
-    write: (document, answer) => void write(document).then(answer),
+    write: (revision, answer) => void write(revision).then(answer),
     announce({ ref, text, from }) {
       const stampUs = monotonicUs();
       bus.publishLocal("stored", { stampUs, ref, from, text });

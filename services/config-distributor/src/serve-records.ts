@@ -8,7 +8,7 @@ const SERVICE = "config-distributor";
 /** How long a read waits for a new master to collect the records from the other hosts. */
 const READ_WAIT_MS = 1500;
 /** The size, in characters, at which a response is cut off. It is well below the limit of one message. */
-const DOCUMENTS_LIMIT = 1_000_000;
+const TEXTS_LIMIT = 1_000_000;
 
 /**
  * Serves the cluster's VM records to other hosts and to the failover-actuators. `leader` returns this host's master.
@@ -28,10 +28,10 @@ export function serveRecords(
     const texts: string[] = [];
     let size = 0;
     for (const digest of digests) {
-      const text = file.document(digest);
+      const text = file.readText(digest);
       if (text !== null) texts.push(text);
       size += text?.length ?? 0;
-      if (size > DOCUMENTS_LIMIT) break;
+      if (size > TEXTS_LIMIT) break;
     }
     return { texts };
   });
@@ -50,7 +50,7 @@ export function serveRecords(
     throw refusal(leading === null ? "not-master" : "no-quorum", bus.nodeId);
   });
   bus.serve(SERVICE, "records-commit", async ({ writes, texts, isOptional }) => {
-    if (!file.addDocuments(texts)) throw refusal("disk", bus.nodeId);
+    if (!file.addTexts(texts)) throw refusal("disk", bus.nodeId);
     const outcome = await records.propose(writes, isOptional);
     if (outcome === "committed" || outcome === "conflict") return { isConflict: outcome === "conflict" };
     throw refusal(outcome, bus.nodeId);

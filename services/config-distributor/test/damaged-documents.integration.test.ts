@@ -9,10 +9,10 @@ import { documentDigest, encodeText } from "@quorate/corosync-conf";
 import { createLogger, readRunningDocument, writeStateFileSync } from "@quorate/runtime";
 import { memoryDirectory } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { DocumentStore } from "../src/document-store.ts";
-import { createDocumentTools } from "../src/document-tools.ts";
+import { RevisionStore } from "../src/document-store.ts";
+import { createRevisionTools } from "../src/document-tools.ts";
 
-const tools = createDocumentTools();
+const tools = createRevisionTools();
 const logger = createLogger({ service: "test", node: 2, level: "silent" });
 /** The text is short, because the tests flip each of its bits. */
 const ORIGINAL = `totem {
@@ -57,7 +57,7 @@ function at(name: string): string {
 }
 
 function open() {
-  return DocumentStore.open({ stateDir, configFile }, tools, logger);
+  return RevisionStore.open({ stateDir, configFile }, tools, logger);
 }
 
 function read() {
@@ -95,9 +95,9 @@ describe("one damaged file", { timeout: 180_000 }, () => {
       const good = readFileSync(at(name));
       for (const bad of damages(good)) {
         writeFileSync(at(name), bad);
-        const document = read();
-        expect(Buffer.from(document.bytes).toString("utf8")).toBe(newText);
-        expect(document.ref).toMatchObject(newest.ref);
+        const revision = read();
+        expect(Buffer.from(revision.bytes).toString("utf8")).toBe(newText);
+        expect(revision.ref).toMatchObject(newest.ref);
       }
     },
   );
@@ -110,8 +110,8 @@ describe("one damaged file", { timeout: 180_000 }, () => {
       const all = [...damages(good)];
       for (let index = 0; index < all.length; index += 101) {
         writeFileSync(at(name), all[index] ?? good);
-        const { document, store } = await open();
-        expect(document).toEqual(newest);
+        const { revision, store } = await open();
+        expect(revision).toEqual(newest);
         expect(store.history(1)[0]?.ref).toEqual(newest.ref);
         expect(readFileSync(at("running.conf"), "utf8")).toBe(newText);
         expect(read()).toMatchObject({ witness: "running.json", refused: null });
@@ -131,17 +131,17 @@ describe("one damaged file", { timeout: 180_000 }, () => {
 
 it("files that are damaged while the service runs are rewritten from memory", async () => {
   await written();
-  const { store, document } = await open();
-  expect(await store.repair(document)).toBe(false);
+  const { store, revision } = await open();
+  expect(await store.repair(revision)).toBe(false);
   for (const name of ["running.conf", "running.json"]) {
     writeFileSync(at(name), "torn");
-    expect(await store.repair(document)).toBe(true);
+    expect(await store.repair(revision)).toBe(true);
     expect(read()).toMatchObject({ witness: "running.json", ref: newest.ref, refused: null });
   }
   rmSync(at("running.conf"));
-  expect(await store.repair(document)).toBe(true);
-  expect(await store.repair(document)).toBe(false);
-  expect((await open()).document).toEqual(newest);
+  expect(await store.repair(revision)).toBe(true);
+  expect(await store.repair(revision)).toBe(false);
+  expect((await open()).revision).toEqual(newest);
 });
 
 describe("when no stored file can verify the revision", { timeout: 180_000 }, () => {
@@ -161,8 +161,8 @@ describe("when no stored file can verify the revision", { timeout: 180_000 }, ()
     // Any other text gets term 0, which is older than the evaluator's ref, so the config store catches up before it is
     // relied on.
     writeFileSync(configFile, ORIGINAL);
-    const { document } = await open();
-    expect(document).toMatchObject({ ref: { term: 0, version: 1 }, text: ORIGINAL });
+    const { revision } = await open();
+    expect(revision).toMatchObject({ ref: { term: 0, version: 1 }, text: ORIGINAL });
     expect(read()).toMatchObject({ witness: "running.json", ref: { term: 0 } });
   });
 

@@ -67,7 +67,7 @@ nodelist {
 /** One test node, with its own nats-server, directories and distributor, and a scripted evaluator. */
 export class TestNode {
   readonly id: NodeId;
-  readonly folder: string;
+  readonly directory: string;
   readonly stateDir: string;
   readonly runDir: string;
   readonly keysDir: string;
@@ -85,11 +85,11 @@ export class TestNode {
   constructor(id: NodeId, clientPort: number) {
     this.id = id;
     this.clientPort = clientPort;
-    this.folder = mkdtempSync(join(tmpdir(), `quorate-distributor-${id}-`));
-    this.stateDir = join(this.folder, "state");
-    this.runDir = join(this.folder, "run");
-    this.keysDir = join(this.folder, "keys");
-    this.configFile = join(this.folder, "cluster.conf");
+    this.directory = mkdtempSync(join(tmpdir(), `quorate-distributor-${id}-`));
+    this.stateDir = join(this.directory, "state");
+    this.runDir = join(this.directory, "run");
+    this.keysDir = join(this.directory, "keys");
+    this.configFile = join(this.directory, "cluster.conf");
     for (const directory of [join(this.stateDir, "config"), join(this.runDir, "pids"), this.keysDir]) {
       mkdirSync(directory, { recursive: true });
     }
@@ -108,7 +108,7 @@ export class TestNode {
 
   async startNats(routePort: number, otherRoutePorts: readonly number[]): Promise<void> {
     const routes = otherRoutePorts.map((port) => `nats-route://127.0.0.1:${port}`).join(", ");
-    const file = join(this.folder, "test-nats.conf");
+    const file = join(this.directory, "test-nats.conf");
     // The user is given in a list, because otherwise nats-server 2.9 loses other servers' subscriptions on a reload.
     writeFileSync(
       file,
@@ -191,7 +191,7 @@ cluster { name: test, listen: "127.0.0.1:${routePort}", routes: [${routes}] }
       child.kill("SIGKILL");
       await once(child, "exit");
     }
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 
   running(): string {
@@ -253,7 +253,7 @@ export class TestCluster {
       prepare(node);
       await node.start();
     }
-    this.#timer = setInterval(() => this.speak(), 50);
+    this.#timer = setInterval(() => this.publishQuorum(), 50);
   }
 
   node(id: NodeId): TestNode {
@@ -267,7 +267,7 @@ export class TestCluster {
     this.term += 1;
     this.leader = leader;
     this.committed = null;
-    this.speak();
+    this.publishQuorum();
   }
 
   /** Waits until every running node has the same committed revision, with `version` if that is given. */
@@ -299,7 +299,7 @@ export class TestCluster {
     if (isFirst || (counts && compareConfigRefs(ref, node.accepted ?? ref) > 0)) {
       node.accepted = ref;
       this.#count();
-      this.speak();
+      this.publishQuorum();
     }
   }
 
@@ -312,7 +312,7 @@ export class TestCluster {
     if (having.length * 2 > this.nodes.length) this.committed = master;
   }
 
-  speak(): void {
+  publishQuorum(): void {
     for (const node of this.nodes) {
       if (this.away.has(node.id) || node.accepted === null) continue;
       node.bus.publishLocal("quorum", {

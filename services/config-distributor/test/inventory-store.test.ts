@@ -55,20 +55,20 @@ function names(store: InventoryStore): string[] {
 describe("the replica of the inventories", () => {
   it("retains the records of a host that has lost them, until a later incarnation reports a complete list", () => {
     const { store } = InventoryStore.open(path);
-    store.take(report(2, 1, [record("a"), record("b")]));
-    store.take({ ...report(2, 1, [record("b", { revision: 7 })], 2), recordsLost: true });
+    store.applyReport(report(2, 1, [record("a"), record("b")]));
+    store.applyReport({ ...report(2, 1, [record("b", { revision: 7 })], 2), recordsLost: true });
     expect(names(store)).toEqual(["2 a", "2 b"]);
     expect(store.records()[1]?.record.revision).toBe(7);
-    store.take(report(2, 1, [record("b", { revision: 7 })], 3));
+    store.applyReport(report(2, 1, [record("b", { revision: 7 })], 3));
     expect(names(store)).toEqual(["2 b"]);
   });
 
   it("stores each node's reported records, also across a restart", () => {
     const { store } = InventoryStore.open(path);
-    expect(store.take(report(2, 1, [record("b"), record("a")]))).toBe(true);
-    expect(store.take(report(3, 1, [record("c")]))).toBe(true);
-    expect(store.take(report(2, 2, [record("b"), record("a")]))).toBe(false);
-    expect(store.take(report(2, 3, [record("a", { wanted: "stopped", revision: 2 })]))).toBe(true);
+    expect(store.applyReport(report(2, 1, [record("b"), record("a")]))).toBe(true);
+    expect(store.applyReport(report(3, 1, [record("c")]))).toBe(true);
+    expect(store.applyReport(report(2, 2, [record("b"), record("a")]))).toBe(false);
+    expect(store.applyReport(report(2, 3, [record("a", { wanted: "stopped", revision: 2 })]))).toBe(true);
     store.close();
     const again = InventoryStore.open(path).store;
     expect(names(again)).toEqual(["2 a", "3 c"]);
@@ -78,11 +78,11 @@ describe("the replica of the inventories", () => {
 
   it("ignores an older report, but accepts one from a new incarnation", () => {
     const { store } = InventoryStore.open(path);
-    store.take(report(2, 9, [record("new")], 4));
-    store.take(report(2, 8, [record("old")], 4));
-    store.take(report(2, 99, [record("old")], 3));
+    store.applyReport(report(2, 9, [record("new")], 4));
+    store.applyReport(report(2, 8, [record("old")], 4));
+    store.applyReport(report(2, 99, [record("old")], 3));
     expect(names(store)).toEqual(["2 new"]);
-    store.take(report(2, 1, [record("newest")], 5));
+    store.applyReport(report(2, 1, [record("newest")], 5));
     expect(names(store)).toEqual(["2 newest"]);
     store.close();
   });
@@ -92,10 +92,10 @@ describe("the replica of the inventories", () => {
     const digest = createHash("sha256").update("<domain/>").digest("hex");
     expect(store.addDefinition(digest, "<other/>")).toBe(false);
     expect(store.addDefinition(digest, "<domain/>")).toBe(true);
-    store.take(report(2, 1, [record("a", { definition: digest })]));
+    store.applyReport(report(2, 1, [record("a", { definition: digest })]));
     store.sweep();
     expect(store.definition(digest)).toBe("<domain/>");
-    store.take(report(2, 2, []));
+    store.applyReport(report(2, 2, []));
     store.sweep();
     expect(store.definition(digest)).toBeNull();
     store.close();
@@ -103,7 +103,7 @@ describe("the replica of the inventories", () => {
 
   it("sets a damaged file aside and starts empty", () => {
     const { store } = InventoryStore.open(path);
-    store.take(report(2, 1, [record("a")]));
+    store.applyReport(report(2, 1, [record("a")]));
     store.close();
     writeFileSync(path, "no database at all, but longer than a header of SQLite would be".repeat(20));
     const { store: fresh, setAside } = InventoryStore.open(path);

@@ -39,7 +39,7 @@ function record(vm: string, change: Partial<VmRecord> = {}): VmRecord {
 }
 
 /** Stands in for a node's actuator: it publishes the given VM records repeatedly, and serves their definition. */
-async function hostOf(node: TestNode): Promise<{ say(records: VmRecord[]): void }> {
+async function hostOf(node: TestNode): Promise<{ report(records: VmRecord[]): void }> {
   const bus = node.connect("host");
   others.push(bus);
   await until("the bus", () => bus.connected);
@@ -51,7 +51,7 @@ async function hostOf(node: TestNode): Promise<{ say(records: VmRecord[]): void 
   let last: VmRecord[] = [];
   const report = () => {
     sequence += 1;
-    const said: VmReport = {
+    const message: VmReport = {
       node: node.id,
       incarnation: 1,
       sequence,
@@ -64,18 +64,18 @@ async function hostOf(node: TestNode): Promise<{ say(records: VmRecord[]): void 
       vcpus: 2,
       storageGone: [],
     };
-    bus.publish(vmSubject(CLUSTER, node.id, "report"), VmReportSchema, said);
+    bus.publish(vmSubject(CLUSTER, node.id, "report"), VmReportSchema, message);
   };
   timers.push(setInterval(report, 100));
   return {
-    say(records) {
+    report(records) {
       last = records;
       report();
     },
   };
 }
 
-async function keptBy(node: TestNode): Promise<string[]> {
+async function recordsOn(node: TestNode): Promise<string[]> {
   const answer = await node.bus.request("config-distributor", "inventory", node.id, {}, 1000);
   if (!("records" in answer)) return [];
   return answer.records.map((each) => `${each.node} ${each.record.vm} ${each.record.wanted}`);
@@ -85,7 +85,7 @@ async function waitFor(what: string, node: TestNode, wanted: readonly string[]):
   const began = performance.now();
   const isSo = async () => {
     try {
-      return (await keptBy(node)).join() === wanted.join();
+      return (await recordsOn(node)).join() === wanted.join();
     } catch (error) {
       // The distributor's request handlers are not registered on the bus yet.
       if (error instanceof QuorateError && error.code === "BUS_UNREACHABLE") return false;
@@ -115,13 +115,13 @@ it("reaches every replicating node within a second of a change, with the definit
   const { nodes } = await start(WITH_VMS);
   const [two, four] = nodes as [TestNode, TestNode];
   const hosts = [await hostOf(two), await hostOf(four)];
-  hosts[0]?.say([record("vm1")]);
-  hosts[1]?.say([record("vm2")]);
+  hosts[0]?.report([record("vm1")]);
+  hosts[1]?.report([record("vm2")]);
   for (const node of nodes) await waitFor("both", node, ["2 vm1 running", "4 vm2 running"]);
   const lags: number[] = [];
-  for (let turn = 0; turn < 20; turn++) {
-    const wanted = turn % 2 === 0 ? "stopped" : "running";
-    hosts[0]?.say([record("vm1", { wanted, revision: turn + 2 })]);
+  for (let round = 0; round < 20; round++) {
+    const wanted = round % 2 === 0 ? "stopped" : "running";
+    hosts[0]?.report([record("vm1", { wanted, revision: round + 2 })]);
     lags.push(await waitFor("the change", four, [`2 vm1 ${wanted}`, "4 vm2 running"]));
   }
   const sorted = lags.toSorted((left, right) => left - right);
@@ -141,7 +141,7 @@ it("is not stored with replication off, and a request for it says so", async () 
   const { nodes } = await start(text);
   const [two, four] = nodes as [TestNode, TestNode];
   const host = await hostOf(two);
-  host.say([record("vm1")]);
+  host.report([record("vm1")]);
   await waitFor("the record", four, ["2 vm1 running"]);
   await expect(waitFor("it", two, ["-"])).rejects.toMatchObject({
     code: "REPLICA_OFF",
@@ -167,6 +167,6 @@ it("is recreated when its file is damaged, and filled by the next reports", asyn
   expect(existsSync(`${path(four)}.corrupt`)).toBe(true);
   await waitFor("nothing", four, []);
   const host = await hostOf(two);
-  host.say([record("vm1")]);
+  host.report([record("vm1")]);
   await waitFor("the record", four, ["2 vm1 running"]);
 });

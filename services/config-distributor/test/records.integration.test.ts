@@ -72,7 +72,7 @@ it("restores a damaged file, with more texts than one message holds", async () =
 it("commits a config barrier when the hosts in the view are no quorum, and no host stores it without the records", async () => {
   await cluster.node(8).stop();
   cluster.part = { view: { term: cluster.term, number: 2, members: [{ node: 4, bootId: null }] } };
-  cluster.speak();
+  cluster.publishQuorum();
   await commit(4, "a");
   await cluster.converged(2);
   // Without a master only the fetch of the configuration can bring the records.

@@ -21,8 +21,8 @@ import {
 } from "@quorate/core-failover";
 import type { LinkEvent, PowerDevice } from "@quorate/host";
 import { Afterwards, InputRecorder, type Logger, LoopClock } from "@quorate/runtime";
-import { type Drivers, type Places, samePlaces, sameService } from "./drivers.ts";
-import { carryOut } from "./executor.ts";
+import { type Drivers, type ServiceDrivers, sameServiceDrivers, sameService } from "./drivers.ts";
+import { executeStep } from "./executor.ts";
 
 export interface ActuatorOptions {
   nodeId: NodeId;
@@ -48,25 +48,25 @@ export class Actuator {
   readonly loop: FailoverLoop;
   readonly #options: ActuatorOptions;
   #config: ClusterConfig;
-  #places: Places;
+  #serviceDrivers: ServiceDrivers;
   #stopService: () => void = () => {};
   readonly #listening: Array<() => void> = [];
   readonly #clock: LoopClock;
   /** The core's recent inputs and decisions, for `quorate record`. */
   readonly recorder: InputRecorder<FailoverState, Given<FailoverInput>>;
   readonly #afterwards = new Afterwards();
-  readonly #underWay = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
   readonly #stopping = new AbortController();
 
   constructor(options: ActuatorOptions) {
     this.#options = options;
     this.#config = options.config;
     this.recorder = new InputRecorder({ service: "failover-actuator", node: options.nodeId });
-    this.#places = options.drivers.placesOf(options.config);
+    this.#serviceDrivers = options.drivers.serviceDriversOf(options.config);
     const { drivers, logger } = options;
-    const doors = {
+    const deps = {
       drivers,
-      places: () => this.#places,
+      serviceDrivers: () => this.#serviceDrivers,
       persistClosed: options.persistClosed,
       powerDevice: (node: NodeId) => this.#powerDevice(node),
       stopping: this.#stopping.signal,
@@ -83,9 +83,9 @@ export class Actuator {
       wakeAfter: (delayUs, wake) => this.#clock.wakeAfter(delayUs, wake),
       suspendedUs: options.kernelPauseUs,
       begin: (step, answer) => {
-        const work = carryOut(step, doors).then(answer);
-        this.#underWay.add(work);
-        void work.finally(() => this.#underWay.delete(work));
+        const work = executeStep(step, deps).then(answer);
+        this.#inFlight.add(work);
+        void work.finally(() => this.#inFlight.delete(work));
       },
       publish: options.publishReport,
       tell: (reasons, events) =>
@@ -109,14 +109,14 @@ export class Actuator {
       ),
     );
     this.#listenToService();
-    const complain = (what: string) => (error: unknown) =>
+    const logFailure = (what: string) => (error: unknown) =>
       logger.warn({ error: String(error) }, `${what}; it is looked at by the clock instead`);
     drivers.linkMonitor
       .start()
       .then(() => this.loop.input({ kind: "changed", what: "everything" }))
-      .catch(complain("changes of addresses and links are not told by the kernel"));
+      .catch(logFailure("changes of addresses and links are not told by the kernel"));
     // The announcer is started in advance, because starting it during a failover would delay taking the address.
-    drivers.announcer.watch([]).catch(complain("the announcer did not start"));
+    drivers.announcer.watch([]).catch(logFailure("the announcer did not start"));
     this.loop.input({ kind: "tick" });
   }
 
@@ -145,23 +145,26 @@ export class Actuator {
     this.loop.stop();
     this.#clock.stop();
     this.#stopping.abort();
-    await Promise.allSettled([...this.#underWay]);
+    await Promise.allSettled([...this.#inFlight]);
     this.#afterwards.flush();
     const closing = [drivers.gate, drivers.address, drivers.announcer, drivers.linkMonitor];
-    await Promise.allSettled([...closing.map((driver) => driver.close()), this.#places.service?.close()]);
+    await Promise.allSettled([
+      ...closing.map((driver) => driver.close()),
+      this.#serviceDrivers.service?.close(),
+    ]);
   }
 
   /** Switches to a new config revision. */
   async configure(config: ClusterConfig): Promise<void> {
     const before = this.#config;
     this.#config = config;
-    if (!samePlaces(before, config)) await this.#replacePlaces(before);
+    if (!sameServiceDrivers(before, config)) await this.#replaceServiceDrivers(before);
     this.loop.input({ kind: "config", config: this.#coreConfig() });
   }
 
   #powerDevice(node: NodeId): PowerDevice {
     const device = this.#config.powerDevices?.find((each) => each.node === node);
-    if (device !== undefined) return this.#options.drivers.machines.powerDevice(device);
+    if (device !== undefined) return this.#options.drivers.vm.powerDevice(device);
     const message = `Node ${node} has no power device any more.`;
     throw new QuorateError("POWER_STILL_ON", message, "Add one to the section fencing.");
   }
@@ -176,22 +179,22 @@ export class Actuator {
    * Stops the service and removes the files that the new configuration replaces. The core then recreates them as
    * needed.
    */
-  async #replacePlaces(before: ClusterConfig): Promise<void> {
+  async #replaceServiceDrivers(before: ClusterConfig): Promise<void> {
     const { drivers, logger } = this.#options;
-    const old = this.#places;
-    const complain = (error: unknown) =>
+    const old = this.#serviceDrivers;
+    const logFailure = (error: unknown) =>
       logger.warn({ error: String(error) }, "what the old configuration left could not be removed");
-    this.#places = drivers.placesOf(this.#config);
+    this.#serviceDrivers = drivers.serviceDriversOf(this.#config);
     this.#listenToService();
     if (!sameService(before.managedService, this.#config.managedService) && old.service !== null) {
       const managed = before.managedService;
       const graceUs = managed.kind === "none" ? 0 : managed.stopTimeoutMs * 1000;
-      await old.service.stop(graceUs).catch(complain);
+      await old.service.stop(graceUs).catch(logFailure);
     }
     await old.service?.close();
     for (const file of [old.lock, old.marker]) {
-      if (file.path !== this.#places.lock.path && file.path !== this.#places.marker.path) {
-        await file.remove().catch(complain);
+      if (file.path !== this.#serviceDrivers.lock.path && file.path !== this.#serviceDrivers.marker.path) {
+        await file.remove().catch(logFailure);
       }
     }
     this.loop.input({ kind: "changed", what: "everything" });
@@ -199,7 +202,7 @@ export class Actuator {
 
   #listenToService(): void {
     this.#stopService();
-    const { service } = this.#places;
+    const { service } = this.#serviceDrivers;
     this.#stopService =
       service?.listen(() => this.loop.input({ kind: "changed", what: "service" })) ?? (() => {});
   }

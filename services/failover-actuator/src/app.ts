@@ -21,7 +21,7 @@ import { findClaimant, ownInterfaces } from "./claimant.ts";
 import { ClosedFile } from "./closed-file.ts";
 import { ConfigIntake } from "./config-intake.ts";
 import type { Drivers } from "./drivers.ts";
-import { VmsPart } from "./machines/machines-part.ts";
+import { VmSubsystemController } from "./machines/machines-part.ts";
 import { eventMeter, exportMetrics, exportStorages } from "./metrics.ts";
 import { createRealDrivers } from "./real-drivers.ts";
 
@@ -78,28 +78,28 @@ export async function startFailoverActuator(
     kernelPauseUs: () => boottime.check(),
     closed: closedFile.read(logger),
     persistClosed: (closed) => closedFile.write(closed),
-    relocate: (term) => machines.relocated(term),
+    relocate: (term) => vmController.relocated(term),
     onReason: (reason) => decisions?.record({ reason }),
     woke: (dueUs) => stalls.woke(dueUs),
-    publishReport: (report) => void bus.publishLocal("report", machines.withVms(report)),
+    publishReport: (report) => void bus.publishLocal("report", vmController.withVms(report)),
     publishEvent,
   });
   function publishEvent(event: FailoverEvent): void {
     meter(event);
-    events.publish("failover", event.name, formOf(event));
-    if (event.name === "foreign_claim_seen") void tellClaimant(event.reason.facts ?? {});
+    events.publish("failover", event.name, eventBody(event));
+    if (event.name === "foreign_claim_seen") void logClaimant(event.reason.facts ?? {});
   }
-  async function tellClaimant({ address, mac }: NonNullable<Reason["facts"]>): Promise<void> {
+  async function logClaimant({ address, mac }: NonNullable<Reason["facts"]>): Promise<void> {
     const claim = { address: String(address), mac: String(mac) };
     const reason = await findClaimant(claim, running, bus);
     logger.info({ code: reason.code, ...reason.facts }, reason.message);
     decisions?.record({ reason });
   }
-  const machines = new VmsPart(
+  const vmController = new VmSubsystemController(
     {
       context,
       bus,
-      drivers: drivers.machines,
+      drivers: drivers.vm,
       logger,
       publishEvent,
       reportChanged: () => actuator.loop.repeatReport(),
@@ -108,21 +108,21 @@ export async function startFailoverActuator(
     drivers.bridgeFilter,
   );
   // A successor must take over before the gates close, and it has the most time right after a renewal.
-  lifecycle.onSuccession(() => untilRenewed(actuator, machines));
+  lifecycle.onSuccession(() => untilRenewed(actuator, vmController));
   const unlisten = drivers.linkMonitor.listen((event) => {
-    machines.room?.parts.offers.own.linksChanged();
-    if (event.kind !== "address") machines.room?.parts.running.lookAtLinks();
+    vmController.subsystem?.components.offers.own.linksChanged();
+    if (event.kind !== "address") vmController.subsystem?.components.running.onLinksChanged();
   });
   lifecycle.onStop("machines", async () => {
     unlisten();
-    await machines.close();
+    await vmController.close();
   });
   lifecycle.onStop("actuator", async () => {
     await actuator.takeDown(TAKE_DOWN_LIMIT_MS);
     await actuator.close();
   });
-  exportMetrics(metrics, actuator.loop, drivers.gate, () => machines.room?.machines);
-  exportStorages(metrics, () => machines.room?.parts.storages.reached ?? []);
+  exportMetrics(metrics, actuator.loop, drivers.gate, () => vmController.subsystem?.vmLoop);
+  exportStorages(metrics, () => vmController.subsystem?.components.storages.reached ?? []);
 
   bus.subscribeLocal("grant", (grant) => actuator.loop.input({ kind: "grant", grant }));
   const intake = new ConfigIntake({
@@ -132,16 +132,16 @@ export async function startFailoverActuator(
     configure: async (next) => {
       running = next;
       await actuator.configure(next);
-      await machines.configure(next);
+      await vmController.configure(next);
     },
   });
-  bus.subscribeLocal("config", (message) => void intake.take(message));
+  bus.subscribeLocal("config", (message) => void intake.receive(message));
   bus.onConnection((connected) => {
     if (connected) actuator.loop.repeatReport();
   });
   bus.serve("failover-actuator", "status", () => {
     const { report } = actuator.loop;
-    if (report !== null) return { report: machines.withVms(report) };
+    if (report !== null) return { report: vmController.withVms(report) };
     throw new QuorateError(
       "REQUEST_TIMEOUT",
       "The failover-actuator has just started and cannot answer yet.",
@@ -149,14 +149,20 @@ export async function startFailoverActuator(
     );
   });
   bus.serve("failover-actuator", "interfaces", () => ({ interfaces: ownInterfaces() }));
-  bus.serve("failover-actuator", "machine-leave", (request) => machines.leave(request));
-  serveRecording(bus, "failover-actuator", () => [actuator.recorder, ...(machines.room?.recorders ?? [])]);
+  bus.serve("failover-actuator", "machine-leave", (request) => vmController.leave(request));
+  serveRecording(bus, "failover-actuator", () => [
+    actuator.recorder,
+    ...(vmController.subsystem?.recorders ?? []),
+  ]);
   actuator.start();
-  const opened = machines.configure(config);
-  await Promise.all([firstLook(actuator), opened.then(() => machines.room?.kept)]);
+  const opened = vmController.configure(config);
+  await Promise.all([
+    untilFirstGrantApplied(actuator),
+    opened.then(() => vmController.subsystem?.gatesRenewed),
+  ]);
   warmUpWhenSettled(
     lifecycle,
-    warmUpTakeOvers((event) => void events.warmUp("failover", event.name, formOf(event))),
+    warmUpTakeOvers((event) => void events.warmUp("failover", event.name, eventBody(event))),
   );
   // This spawns a process, so it must not run while a gate waits for its renewal. A failure is ignored here, because it
   // recurs and is reported when the address is needed.
@@ -169,11 +175,11 @@ export async function startFailoverActuator(
   return actuator;
 }
 
-const FIRST_LOOK_LIMIT_MS = 2000;
+const FIRST_GRANT_TIMEOUT_MS = 2000;
 
 /** Waits until the first grant has been acted on (on a master, until the gate is renewed), or until the timeout. */
-async function firstLook(actuator: Actuator): Promise<void> {
-  const endMs = performance.now() + FIRST_LOOK_LIMIT_MS;
+async function untilFirstGrantApplied(actuator: Actuator): Promise<void> {
+  const endMs = performance.now() + FIRST_GRANT_TIMEOUT_MS;
   const settled = () => {
     const { grant, holding, counters, operations } = actuator.loop.state;
     if (grant === null || Object.keys(operations).length > 0) return false;
@@ -183,16 +189,16 @@ async function firstLook(actuator: Actuator): Promise<void> {
 }
 
 /** Waits for the next renewal of the open gates, which the next grant triggers. Returns at once if none is open. */
-async function untilRenewed({ loop }: Actuator, { room }: VmsPart): Promise<void> {
-  const vms = Object.values(room?.machines.host.vms ?? {});
+async function untilRenewed({ loop }: Actuator, { subsystem }: VmSubsystemController): Promise<void> {
+  const vms = Object.values(subsystem?.vmLoop.host.vms ?? {});
   const isForVms = vms.some(({ open }) => open.storage || open.network);
   if (!isForVms && loop.state.holding === null) return;
   const renewals = () =>
-    (isForVms ? room?.machines.host.counters : loop.state.counters)?.["gate_renewals"] ?? 0;
-  const isUnderWay = () =>
-    room?.machines.host.operations["gates"] !== undefined || Object.keys(loop.state.operations).length > 0;
+    (isForVms ? subsystem?.vmLoop.host.counters : loop.state.counters)?.["gate_renewals"] ?? 0;
+  const isInFlight = () =>
+    subsystem?.vmLoop.host.operations["gates"] !== undefined || Object.keys(loop.state.operations).length > 0;
   const before = renewals();
-  while (renewals() === before || isUnderWay()) await new Promise((resolve) => setTimeout(resolve, 5));
+  while (renewals() === before || isInFlight()) await new Promise((resolve) => setTimeout(resolve, 5));
 }
 
 /**
@@ -215,6 +221,6 @@ function readiness(bus: Bus, actuator: Actuator): HealthAnswer {
 /**
  * The union type loses the link between `name`, `old` and `new`. The core's tests check each event against its schema.
  */
-function formOf({ old, new: now, reason }: FailoverEvent) {
+function eventBody({ old, new: now, reason }: FailoverEvent) {
   return { old, new: now, reason, facts: {} };
 }

@@ -21,7 +21,7 @@ export interface KnownMacs {
 }
 
 /** A host that does not answer within this time is looked up in the ARP table instead. */
-const ASK_LIMIT_MS = 800;
+const REQUEST_TIMEOUT_MS = 800;
 const INTERFACES_MAX = 256;
 
 export function ownInterfaces(): Interface[] {
@@ -35,7 +35,7 @@ export function ownInterfaces(): Interface[] {
  * Identifies the computer that claims the cluster address: a host of this cluster, on any interface, or a foreign one.
  */
 export function claimantOf({ address, mac }: Claim, nodes: ClusterConfig["nodes"], known: KnownMacs): Reason {
-  const told = (message: string, facts: Reason["facts"]): Reason => ({
+  const reasonOf = (message: string, facts: Reason["facts"]): Reason => ({
     code: "CLAIMANT_KNOWN",
     message,
     facts: { address, mac, ...facts },
@@ -44,19 +44,19 @@ export function claimantOf({ address, mac }: Claim, nodes: ClusterConfig["nodes"
     const names = (interfaces ?? []).filter((each) => each.mac === mac).map(({ name }) => name);
     if (names.length === 0) continue;
     const device = names.join(", ");
-    return told(`Node ${node} itself answers for ${address}, on ${device} (${mac}).`, { node, device });
+    return reasonOf(`Node ${node} itself answers for ${address}, on ${device} (${mac}).`, { node, device });
   }
   const at = known.neighbours.find(
     (each) => each.mac === mac && nodes.some((node) => node.addresses.includes(each.address)),
   );
   const node = nodes.find(({ addresses }) => at !== undefined && addresses.includes(at.address))?.id;
   if (node !== undefined)
-    return told(`Node ${node} itself answers for ${address}: ${mac} is where it has ${at?.address}.`, {
+    return reasonOf(`Node ${node} itself answers for ${address}: ${mac} is where it has ${at?.address}.`, {
       node,
     });
   const silent = [...known.hosts].flatMap(([id, interfaces]) => (interfaces === null ? [id] : []));
-  const but = silent.length === 0 ? "" : ` Not asked, for it does not answer: node ${silent.join(", ")}.`;
-  return told(`${mac}, which answers for ${address}, is no host of this cluster.${but}`, {
+  const caveat = silent.length === 0 ? "" : ` Not asked, for it does not answer: node ${silent.join(", ")}.`;
+  return reasonOf(`${mac}, which answers for ${address}, is no host of this cluster.${caveat}`, {
     node: null,
     unasked: silent.length === 0 ? null : silent.join(","),
   });
@@ -68,7 +68,7 @@ export async function findClaimant(claim: Claim, { nodes }: ClusterConfig, bus: 
     nodes.map(async ({ id }) => {
       if (id === bus.nodeId) return [id, ownInterfaces()] as const;
       try {
-        const answer = await bus.request("failover-actuator", "interfaces", id, {}, ASK_LIMIT_MS);
+        const answer = await bus.request("failover-actuator", "interfaces", id, {}, REQUEST_TIMEOUT_MS);
         return [id, answer.interfaces] as const;
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;

@@ -26,7 +26,7 @@ export class ConfigIntake {
   }
 
   /** Resolves when all revisions received so far have been applied. A revision that fails does not block later ones. */
-  take(message: ConfigMessage): Promise<void> {
+  receive(message: ConfigMessage): Promise<void> {
     if (message.ref.digest === this.#digest) return this.#last;
     const { fileName, hostsFile, logger, configure } = this.#options;
     const { version } = message.ref;

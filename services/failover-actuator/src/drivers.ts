@@ -34,7 +34,7 @@ export interface VmDrivers {
 }
 
 /** The drivers for the managed service and its files. They are replaced when the configuration changes. */
-export interface Places {
+export interface ServiceDrivers {
   lock: LockFile;
   marker: LockFile;
   /** Null if no managed service is configured. */
@@ -50,12 +50,12 @@ export interface Drivers {
   linkMonitor: LinkMonitor;
   bridgeFilter: BridgeFilter;
   readiness: ReadinessProbe;
-  machines: VmDrivers;
-  placesOf(config: ClusterConfig): Places;
+  vm: VmDrivers;
+  serviceDriversOf(config: ClusterConfig): ServiceDrivers;
 }
 
 /** Whether both configurations name the same managed service and files, so that the drivers can be reused. */
-export function samePlaces(left: ClusterConfig, right: ClusterConfig): boolean {
+export function sameServiceDrivers(left: ClusterConfig, right: ClusterConfig): boolean {
   return (
     left.lockFile === right.lockFile &&
     left.relocatedMarker === right.relocatedMarker &&

@@ -1,12 +1,12 @@
 import { assertNever, type ErrorCode, type NodeId, QuorateError } from "@quorate/contracts";
 import type { FileName, FileState, GrantName, Step, StepOutcome } from "@quorate/core-failover";
 import type { LockFile, LockFileState, PowerDevice } from "@quorate/host";
-import type { Drivers, Places } from "./drivers.ts";
+import type { Drivers, ServiceDrivers } from "./drivers.ts";
 
 export interface ExecutorDeps {
   drivers: Drivers;
   /** Returns the drivers for the current configuration. */
-  places(): Places;
+  serviceDrivers(): ServiceDrivers;
   persistClosed(closed: GrantName): void;
   /** Throws QuorateError if that node has no power device. */
   powerDevice(node: NodeId): PowerDevice;
@@ -23,11 +23,11 @@ export interface ExecutorDeps {
 const done: StepOutcome = { kind: "done" };
 
 /** Executes one step. It never throws: a failure is an outcome, and the core decides what follows. */
-export async function carryOut(step: Step, doors: ExecutorDeps): Promise<StepOutcome> {
+export async function executeStep(step: Step, deps: ExecutorDeps): Promise<StepOutcome> {
   try {
-    return await act(step, doors);
+    return await act(step, deps);
   } catch (error) {
-    if (!(error instanceof QuorateError) && !doors.stopping.aborted) doors.unexpected(step, error);
+    if (!(error instanceof QuorateError) && !deps.stopping.aborted) deps.unexpected(step, error);
     return failed(error);
   }
 }
@@ -42,8 +42,8 @@ function failed(error: unknown): StepOutcome {
   return { kind: "failed", error: { code, message, hint } };
 }
 
-async function act(step: Step, doors: ExecutorDeps): Promise<StepOutcome> {
-  const { gate, address, announcer, carrier, readiness } = doors.drivers;
+async function act(step: Step, deps: ExecutorDeps): Promise<StepOutcome> {
+  const { gate, address, announcer, carrier, readiness } = deps.drivers;
   switch (step.kind) {
     case "load-gate":
       await gate.load(step.ips);
@@ -68,7 +68,7 @@ async function act(step: Step, doors: ExecutorDeps): Promise<StepOutcome> {
       return { kind: "gate-seen", ...seen, differences: [...seen.differences], open: [...seen.open] };
     }
     case "persist-closed":
-      doors.persistClosed(step.closed);
+      deps.persistClosed(step.closed);
       return done;
     case "inspect-address": {
       const seen = await address.inspect(step.ip);
@@ -100,24 +100,24 @@ async function act(step: Step, doors: ExecutorDeps): Promise<StepOutcome> {
     case "inspect-carrier":
       return { kind: "carrier-seen", carrier: await carrier.inspect(step.device) };
     case "inspect-file":
-      return { kind: "file-seen", state: fileState(await fileOf(step.file, doors.places()).read()) };
+      return { kind: "file-seen", state: fileState(await fileOf(step.file, deps.serviceDrivers()).read()) };
     case "write-file":
-      await fileOf(step.file, doors.places()).write({ term: step.term, node: step.node });
+      await fileOf(step.file, deps.serviceDrivers()).write({ term: step.term, node: step.node });
       return done;
     case "remove-file":
-      await fileOf(step.file, doors.places()).remove();
+      await fileOf(step.file, deps.serviceDrivers()).remove();
       return done;
     case "relocate":
-      await doors.relocate(step.term);
+      await deps.relocate(step.term);
       return done;
     case "inspect-service":
     case "start-service":
     case "stop-service":
-      return serve(step, doors.places());
+      return serve(step, deps.serviceDrivers());
     case "ask-power":
-      return { kind: "power-seen", isOff: await doors.powerDevice(step.node).isOff(doors.stopping) };
+      return { kind: "power-seen", isOff: await deps.powerDevice(step.node).isOff(deps.stopping) };
     case "cut-power":
-      await doors.powerDevice(step.node).switchOff(doors.stopping);
+      await deps.powerDevice(step.node).switchOff(deps.stopping);
       return done;
     case "check-readiness": {
       const answer = await readiness.check(step.targets, step.timeoutUs);
@@ -132,7 +132,7 @@ async function act(step: Step, doors: ExecutorDeps): Promise<StepOutcome> {
 
 async function serve(
   step: Step & { kind: "inspect-service" | "start-service" | "stop-service" },
-  { service }: Places,
+  { service }: ServiceDrivers,
 ): Promise<StepOutcome> {
   if (service === null) return { kind: "service-seen", state: "stopped", message: "" };
   switch (step.kind) {
@@ -155,8 +155,8 @@ async function serve(
   }
 }
 
-function fileOf(file: FileName, places: Places): LockFile {
-  return file === "lock" ? places.lock : places.marker;
+function fileOf(file: FileName, serviceDrivers: ServiceDrivers): LockFile {
+  return file === "lock" ? serviceDrivers.lock : serviceDrivers.marker;
 }
 
 function fileState(state: LockFileState): FileState {

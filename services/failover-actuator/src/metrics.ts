@@ -13,14 +13,14 @@ export function exportMetrics(
   metrics: Metrics,
   loop: FailoverLoop,
   gate: Gate,
-  machines: () => VmsLoop | undefined,
+  vmLoop: () => VmsLoop | undefined,
 ): void {
   metrics.gauge(
     "quorate_machines_waiting",
     "VMs that should run and do not, at the master; 0 elsewhere",
     [],
     (gauge) => {
-      const relocator = machines()?.relocator;
+      const relocator = vmLoop()?.relocator;
       gauge.set(relocator === undefined ? 0 : vmsNotRunning(relocator, monotonicUs()).length);
     },
   );
@@ -28,7 +28,7 @@ export function exportMetrics(
     "quorate_machines_unprotected",
     "VMs that run on this host without failover, on an operator's order",
     [],
-    (gauge) => gauge.set(Object.values(machines()?.host.vms ?? {}).filter(runsUnprotected).length),
+    (gauge) => gauge.set(Object.values(vmLoop()?.host.vms ?? {}).filter(runsUnprotected).length),
   );
   metrics.gauge("quorate_gate_open", "1 while this host may answer for the cluster address", [], (gauge) =>
     gauge.set(loop.report?.gate === "open" ? 1 : 0),
@@ -58,11 +58,11 @@ export function exportMetrics(
     "quorate_actuator_total",
     "Counts since the start of the failover-actuator, by kind",
     ["what"],
-    (say) => {
-      for (const [what, value] of Object.entries(loop.state.counters)) say({ what }, value);
+    (emit) => {
+      for (const [what, value] of Object.entries(loop.state.counters)) emit({ what }, value);
       const stats = gate.stats();
-      say({ what: "gate_late_acknowledgements" }, stats.lateAcknowledgements);
-      say({ what: "gate_tool_starts" }, stats.toolStarts);
+      emit({ what: "gate_late_acknowledgements" }, stats.lateAcknowledgements);
+      emit({ what: "gate_tool_starts" }, stats.toolStarts);
     },
   );
 }

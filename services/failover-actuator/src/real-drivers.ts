@@ -46,7 +46,7 @@ export function createRealDrivers(options: RealDriversOptions, vmGate?: VmGate):
     linkMonitor: createRealLinkMonitor(context),
     bridgeFilter: createBridgeFilter(context),
     readiness: createReadinessProbe(),
-    machines: {
+    vm: {
       hypervisor: ({ hypervisor }) => createRealHypervisor(context, { uri: hypervisor }),
       gate: () => {
         const gate = ready ?? createRealVmGate(context);
@@ -58,7 +58,7 @@ export function createRealDrivers(options: RealDriversOptions, vmGate?: VmGate):
       storageProbe: () => createRealStorageProbe(context),
       watchdog: (config) => createRealWatchdog(context, config),
     },
-    placesOf: (config) => ({
+    serviceDriversOf: (config) => ({
       lock: createRealLockFile(config.lockFile ?? join(options.runDir, "service.lock")),
       marker: createRealLockFile(config.relocatedMarker ?? join(options.runDir, "relocated")),
       service: serviceOf(context, config, options),

@@ -11,7 +11,7 @@ import { createReadyDrivers } from "./real-drivers.ts";
 /** Parsing this many definitions is enough to run all of the parser's code. */
 const DEFINITIONS = 3;
 /** How long to wait for a grant. With the default token, grants arrive twice as often. */
-const HEARD_WITHIN_MS = 1000;
+const GRANT_WAIT_MS = 1000;
 
 /**
  * Warms up a successor: it reads what a start reads, and starts the tools. The gates of running VMs stay open for less
@@ -28,7 +28,7 @@ export async function warmUpStart(context: ServiceContext): Promise<Drivers> {
       // A broken definition is reported when it is needed.
     }
   }
-  await warmUpHearing(context, config);
+  await warmUpBus(context, config);
   for (const _ of warmUpTakeOvers());
   warmUpRestart();
   takePriority();
@@ -36,7 +36,7 @@ export async function warmUpStart(context: ServiceContext): Promise<Drivers> {
 }
 
 /** Warms up the bus client: it connects, receives one grant and disconnects. */
-async function warmUpHearing(
+async function warmUpBus(
   { credentials, nodeId, logger }: ServiceContext,
   { clusterName }: ClusterConfig,
 ): Promise<void> {
@@ -46,7 +46,7 @@ async function warmUpHearing(
   const bus = new Bus({ credentials, clusterName, nodeId, name, logger: quiet });
   await new Promise<void>((resolve) => {
     bus.subscribeLocal("grant", () => resolve());
-    setTimeout(resolve, HEARD_WITHIN_MS);
+    setTimeout(resolve, GRANT_WAIT_MS);
   });
   await bus.close();
 }

@@ -9,12 +9,12 @@ async function master(): Promise<FakeHost> {
   host = new FakeHost();
   host.grant({});
   await host.until("it is master", () => host.report?.service === "ready" && host.report.gate === "open");
-  await told("service_ready");
+  await untilPublished("service_ready");
   return host;
 }
 
 /** Waits for an event, because events are published shortly after the change that they describe. */
-function told(event: string): Promise<void> {
+function untilPublished(event: string): Promise<void> {
   return host.until(`${event} is told`, () => host.events.some(({ name }) => name === event));
 }
 
@@ -23,8 +23,14 @@ describe("the actuator on fakes", () => {
     await master();
     expect(host.answers(VIP)).toBe(true);
     const names = host.events.map(({ name }) => name);
-    const places = ["address_added", "gate_opened", "relocated", "service_started", "service_ready"] as const;
-    const at = places.map((name) => names.indexOf(name));
+    const expectedOrder = [
+      "address_added",
+      "gate_opened",
+      "relocated",
+      "service_started",
+      "service_ready",
+    ] as const;
+    const at = expectedOrder.map((name) => names.indexOf(name));
     expect(at).toEqual([...at].sort((left, right) => left - right));
     expect(at[0]).toBeGreaterThanOrEqual(0);
     expect(host.report?.able.ok).toBe(true);
@@ -36,7 +42,7 @@ describe("the actuator on fakes", () => {
     );
     expect(host.kernel.address(VIP)).toBeUndefined();
     await host.until("the lock is gone", () => host.files.get("/run/quorate/service.lock") === undefined);
-    await told("address_removed");
+    await untilPublished("address_removed");
     const down = host.events.map(({ name }) => name).slice(names.length);
     expect(down.indexOf("gate_shut")).toBeLessThan(down.indexOf("address_removed"));
   });

@@ -30,12 +30,12 @@ describe("a command that comes before the quorum-evaluator has published its sta
   it("goes to the master that the evaluator names when asked", async () => {
     const slave = await startSlave();
     slave.answerStatus({ term: 1, number: 1, leader: 4, members: [2, 4], fenced: [], out: false });
-    await expect(slave.room.records.prepare()).resolves.toBe(true);
-    expect(slave.room.records.leader).toBe(4);
+    await expect(slave.components.records.prepare()).resolves.toBe(true);
+    expect(slave.components.records.leader).toBe(4);
   });
 
   it("is refused if the evaluator does not answer", async () => {
     const slave = await startSlave();
-    await expect(slave.room.records.prepare()).rejects.toMatchObject({ code: "NOT_QUORATE" });
+    await expect(slave.components.records.prepare()).rejects.toMatchObject({ code: "NOT_QUORATE" });
   });
 });

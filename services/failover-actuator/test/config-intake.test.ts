@@ -14,7 +14,7 @@ function message(version: number, text: string, digest = documentDigest(text)) {
   return { stampUs: 0, ref: { term: 1, version, digest }, text };
 }
 
-function document(name: string): string {
+function corpusFile(name: string): string {
   return decodeText(readFileSync(join(CORPUS, name)));
 }
 
@@ -35,14 +35,14 @@ it("applies each revision once, with host names or a legacy code page, and conti
         taken.push(config);
       },
     });
-    const named = document("host-names.conf");
-    const oldPage = document("old-code-page.conf");
-    await intake.take(message(1, `${named}\n`));
+    const named = corpusFile("host-names.conf");
+    const oldPage = corpusFile("old-code-page.conf");
+    await intake.receive(message(1, `${named}\n`));
     failing = false;
-    await intake.take(message(2, named));
-    await intake.take(message(2, named));
-    await intake.take(message(3, oldPage, "0".repeat(64)));
-    await intake.take(message(3, oldPage));
+    await intake.receive(message(2, named));
+    await intake.receive(message(2, named));
+    await intake.receive(message(3, oldPage, "0".repeat(64)));
+    await intake.receive(message(3, oldPage));
     expect(taken.map(({ nodes }) => nodes[0]?.addresses[0])).toEqual(["10.40.0.1", expect.any(String)]);
   } finally {
     rmSync(directory, { recursive: true, force: true });

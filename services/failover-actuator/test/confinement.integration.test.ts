@@ -3,7 +3,7 @@ import { vmNumber, vmUser } from "@quorate/host";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { UpgradeWatch } from "../src/machines/upgrade-watch.ts";
-import { configFor, definitionOf, MACHINES, type VmHost, VmSite, uuidOf } from "./machine-site.ts";
+import { configFor, definitionOf, VMS_CONFIG, type VmHost, VmSite, uuidOf } from "./machine-site.ts";
 
 let site: VmSite;
 beforeEach(async () => {
@@ -19,7 +19,7 @@ const WITH_SLIRP = ON_ISCSI.replace("</devices>", "<interface type='user'/></dev
 
 async function running(xml: string): Promise<VmHost> {
   const host = await site.host(4, configFor([4]));
-  host.speak({});
+  host.publishQuorum({});
   await host.define("vm1", 1, xml);
   await until("vm1 is reachable", () => host.isOpen(1) && host.state("vm1") === "running");
   return host;
@@ -27,19 +27,19 @@ async function running(xml: string): Promise<VmHost> {
 
 /** Lets node 2 join with these features, and with this host's records unless others are given. */
 async function hearNode2(host: VmHost, features: string[], records?: VmRecord[]): Promise<void> {
-  await until("this host has reported", () => host.room.inventory.reports.length === 1);
-  const [own] = host.room.inventory.reports;
+  await until("this host has reported", () => host.components.inventory.reports.length === 1);
+  const [own] = host.components.inventory.reports;
   if (own === undefined) throw new Error("no report");
-  await host.part.configure(configFor([2, 4]));
-  host.speak({ members: [2, 4], leader: 2 });
-  await until("node 2 is a member", () => host.room.machines.relocator.judgement?.members.length === 2);
+  await host.controller.configure(configFor([2, 4]));
+  host.publishQuorum({ members: [2, 4], leader: 2 });
+  await until("node 2 is a member", () => host.components.vmLoop.relocator.judgement?.members.length === 2);
   const report = { ...own, node: 2, features, ...(records && { records, copies: [] }) };
   host.bus.publish(vmSubject("VMmanager", 2, "report"), VmReportSchema, report);
-  await until("node 2 is heard", () => host.room.inventory.reports.length === 2);
+  await until("node 2 is heard", () => host.components.inventory.reports.length === 2);
 }
 
 async function loseLease(host: VmHost): Promise<void> {
-  host.speak(null);
+  host.publishQuorum(null);
   await until("its lease has ended", () => !host.passes(1).storage);
 }
 
@@ -55,13 +55,13 @@ describe("a VM without a lease", () => {
 
   it("is not confined, and does not count as gated, until it is restarted without user-mode networking", async () => {
     const host = await running(WITH_SLIRP);
-    const record = () => host.room.machines.host.vms["vm1"]?.record;
+    const record = () => host.components.vmLoop.host.vms["vm1"]?.record;
     await host.define("vm1", 1, ON_ISCSI);
     await loseLease(host);
     expect([host.kernel.passesStorage(USER, PORTAL), record()?.started?.gated]).toEqual([true, false]);
-    host.speak({});
+    host.publishQuorum({});
     await until("it runs again", () => host.isOpen(1) && host.state("vm1") === "running");
-    host.machines.end("vm1");
+    host.libvirt.end("vm1");
     await until("it is started again", () => record()?.started?.gated === true && host.isOpen(1));
     await loseLease(host);
     expect(host.kernel.passesStorage(USER, PORTAL)).toBe(false);
@@ -72,7 +72,7 @@ describe("an iSCSI portal that nothing names", () => {
   it("is reported, degrades the cluster once an upgrade must be over, and disappears when it is configured", async () => {
     const serial = "<serial type='tcp'><source mode='connect' host='10.99.0.5' service='7000'/></serial>";
     const host = await running(ON_ISCSI.replace("</devices>", `${serial}</devices>`));
-    const { portals } = host.room;
+    const { portals } = host.components;
     for (const peer of [PORTAL, PORTAL, { address: "10.99.0.5", port: 7000 }])
       host.kernel.connect(USER, peer);
     await portals.poll();
@@ -81,7 +81,7 @@ describe("an iSCSI portal that nothing names", () => {
     expect(await host.ask()).toMatchObject({ fencingNotes: [{ vm: "vm1" }], problems: [] });
     expect(portals.problems(performance.now() + 60_000)).toMatchObject([{ code: "PORTAL_UNNAMED" }]);
 
-    await host.part.configure(configFor([4], { machines: { ...MACHINES, storage: [PORTAL] } }));
+    await host.controller.configure(configFor([4], { machines: { ...VMS_CONFIG, storage: [PORTAL] } }));
     await until("it is held", () => host.kernel.storage?.includes("10.99.0.2 . 3260") === true);
     await portals.poll();
     await until("it is not reported any more", () => portals.notes.length === 0);
@@ -90,11 +90,11 @@ describe("an iSCSI portal that nothing names", () => {
   it("causes a warning for each iSCSI VM whose host has an older version", async () => {
     const host = await running(ON_ISCSI);
     await host.define("vm2", 2);
-    await until("both are reported", () => host.room.inventory.reports[0]?.records.length === 2);
+    await until("both are reported", () => host.components.inventory.reports[0]?.records.length === 2);
     await until("both run", () => host.isOpen(2));
     await hearNode2(host, []);
-    await until("it is warned of", () => host.room.portals.notes.length > 0);
-    expect(host.room.portals.notes).toMatchObject([
+    await until("it is warned of", () => host.components.portals.notes.length > 0);
+    expect(host.components.portals.notes).toMatchObject([
       { vm: "vm1", message: expect.stringContaining("node 2"), isUnconfined: true },
     ]);
   });
@@ -103,12 +103,12 @@ describe("an iSCSI portal that nothing names", () => {
 describe("beside a host of an older version", () => {
   it("a host reports an upgrade, and keeps doing so for a while after the older host is upgraded", async () => {
     const host = await running(ON_ISCSI);
-    const { relocator } = host.room.machines;
+    const { relocator } = host.components.vmLoop;
     expect(relocator.reports[4]?.upgrading).toBeUndefined();
     await hearNode2(host, []);
-    await until("it is reported", () => host.room.machines.relocator.reports[4]?.upgrading === true);
+    await until("it is reported", () => host.components.vmLoop.relocator.reports[4]?.upgrading === true);
     const watch = new UpgradeWatch();
-    watch.reported(host.room.machines.relocator, 0);
+    watch.reported(host.components.vmLoop.relocator, 0);
     expect([100_000, 130_000].map((ms) => watch.reported(relocator, ms))).toEqual([{ upgrading: true }, {}]);
   });
 
@@ -118,7 +118,7 @@ describe("beside a host of an older version", () => {
     const xml = definitionOf("vm1", 1).replace("</devices>", `${cd}</devices>`);
     const host = await running(xml);
     const stored = () =>
-      host.room.definitions.peek(host.room.machines.host.vms["vm1"]?.record?.definition ?? "")?.xml;
+      host.components.definitions.peek(host.components.vmLoop.host.vms["vm1"]?.record?.definition ?? "")?.xml;
     expect(stored()).toContain("localhost");
     expect((await host.ask()).featuresInUse).toMatchObject([{ feature: "confinement" }]);
     await hearNode2(host, [], []);

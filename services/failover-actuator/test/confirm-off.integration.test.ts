@@ -2,7 +2,7 @@ import type { Peer } from "@quorate/contracts";
 import { monotonicUs } from "@quorate/runtime";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { bereft } from "./bereft.ts";
+import { failHostWithUngatedVm } from "./bereft.ts";
 import { configFor, type VmHost, VmSite, TOKEN_MS } from "./machine-site.ts";
 
 let site: VmSite;
@@ -54,7 +54,7 @@ async function answering(asker: VmHost, node: number): Promise<void> {
 
 describe("an operator's confirmation that a host is off", () => {
   it("is refused while the host answers, then starts the waiting VMs, and is void once the host is heard again", async () => {
-    const { two, four } = await bereft(site);
+    const { two, four } = await failHostWithUngatedVm(site);
     await expect(confirm(four, 4)).rejects.toMatchObject({ code: "NODE_MAY_BE_ON" });
     const answer = (peers: ReturnType<typeof peersMessage>) => ({ peers, counters: {}, problems: [] });
     const heard = monotonicUs();
@@ -80,8 +80,9 @@ describe("an operator's confirmation that a host is off", () => {
     const config = configFor([2, 4, 6]);
     const six = await site.host(6, config);
     const four = await site.host(4, config);
-    for (const host of [four, six]) host.speak({ number: 2, members: [4, 6], leader: 4, fenced: [2] });
-    await until("node 4 leads", () => four.room.machines.relocator.masterState !== null);
+    for (const host of [four, six])
+      host.publishQuorum({ number: 2, members: [4, 6], leader: 4, fenced: [2] });
+    await until("node 4 leads", () => four.components.vmLoop.relocator.masterState !== null);
     const peers = peersMessage(6, 2, "one-way", monotonicUs());
     six.bus.serve("membership", "status", () => ({ peers, counters: {}, problems: [] }));
     await answering(four, 6);

@@ -7,7 +7,7 @@ import {
   configFor,
   definitionOf,
   localDefinitionOf,
-  MACHINES,
+  VMS_CONFIG,
   type VmHost,
   VmSite,
   uuidOf,
@@ -60,8 +60,8 @@ describe("a definition without a UUID", () => {
     const host = await site.host(4, configFor([4]));
     const bare = definitionOf("vm1", 1).replace(/<uuid>.*<\/uuid>/, "");
     const uuid = () => {
-      const { definition = "" } = host.room.machines.host.vms["vm1"]?.record ?? {};
-      return host.room.definitions.peek(definition)?.meaning.uuid;
+      const { definition = "" } = host.components.vmLoop.host.vms["vm1"]?.record ?? {};
+      return host.components.definitions.peek(definition)?.parsed.uuid;
     };
     await host.define("vm1", 1, bare);
     const first = uuid();
@@ -77,12 +77,12 @@ describe("a definition without a UUID", () => {
       host.define("vm1", 1, bare),
       host.define("vm1", 1, bare.replace("<vcpu>1<", "<vcpu>2<")),
     ]);
-    const { definition = "" } = host.room.machines.host.vms["vm1"]?.record ?? {};
-    const last = host.room.definitions.peek(definition);
+    const { definition = "" } = host.components.vmLoop.host.vms["vm1"]?.record ?? {};
+    const last = host.components.definitions.peek(definition);
     const directory = join(host.stateDir, "machines", "definitions");
-    const kept = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
-    const first = kept.find((xml) => !xml.includes(`<vcpu>${last?.meaning.vcpus}<`));
-    expect(first).toContain(`<uuid>${last?.meaning.uuid}</uuid>`);
+    const stored = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
+    const first = stored.find((xml) => !xml.includes(`<vcpu>${last?.parsed.vcpus}<`));
+    expect(first).toContain(`<uuid>${last?.parsed.uuid}</uuid>`);
   });
 });
 
@@ -96,7 +96,7 @@ describe("a VM with another VM's MAC address", () => {
         `<source bridge='${bridge}'/><mac address='52:54:00:AA:00:01'/>`,
       );
     await two.define("vm1", 1, withMac(1));
-    await until("node 4 knows", () => four.room.inventory.all().length > 0);
+    await until("node 4 knows", () => four.components.inventory.all().length > 0);
     await expect(four.define("vm2", 2, withMac(2))).rejects.toMatchObject({
       code: "MACHINE_EXISTS",
       message: expect.stringContaining("vm1 of node 2 has the MAC address 52:54:00:aa:00:01 on vmbr0 too"),
@@ -123,12 +123,12 @@ describe("a VM with another VM's disk", () => {
     const four = await site.host(4, config);
     const xml = definitionOf("vm1", 1);
     await two.define("vm1", 1);
-    await until("node 4 knows", () => four.room.inventory.all().length > 0);
+    await until("node 4 knows", () => four.components.inventory.all().length > 0);
     await expect(four.define("vm2", 2, cloned(xml))).rejects.toMatchObject(ofVm1(2, "nbd:vm1"));
     await expect(two.define("vm2", 2, cloned(xml))).rejects.toMatchObject(ofVm1(2, "nbd:vm1"));
     const shared = cloned(xml).replace(DISK, `${DISK}<shareable/>`);
     await expect(four.define("vm2", 2, shared)).rejects.toMatchObject(ofVm1(2, "nbd:vm1"));
-    expect(Object.keys(four.room.machines.host.vms)).not.toContain("vm2");
+    expect(Object.keys(four.components.vmLoop.host.vms)).not.toContain("vm2");
     // A disk on another server, or a read-only one, is no conflict.
     await four.define("vm2", 2, cloned(xml).replace("10.99.0.1", "10.99.0.2"));
     await four.define("vm2", 2, cloned(xml).replace(DISK, `${DISK}<readonly/>`));
@@ -140,13 +140,13 @@ describe("a VM with another VM's disk", () => {
     const xml = definitionOf("vm1", 1);
     const both = await Promise.allSettled([host.define("vm1", 1), host.define("vm2", 2, cloned(xml))]);
     // Disk timing decides which definition is stored first, and therefore which one is refused.
-    const kept = Object.keys(host.room.machines.host.vms);
-    expect(kept).toHaveLength(1);
+    const stored = Object.keys(host.components.vmLoop.host.vms);
+    expect(stored).toHaveLength(1);
     expect(both.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
     expect(both.find(({ status }) => status === "rejected")).toMatchObject({
       reason: {
         code: "MACHINE_EXISTS",
-        message: expect.stringContaining(`${kept[0]} of node 4 has the disk nbd:vm1, which is `),
+        message: expect.stringContaining(`${stored[0]} of node 4 has the disk nbd:vm1, which is `),
       },
     });
   });
@@ -159,30 +159,32 @@ describe("a VM with another VM's disk", () => {
   });
 
   it("is refused for the same path on one host, and under a shared mount on any host", async () => {
-    const machines = { ...MACHINES, sharedMounts: ["/srv/machines"] };
+    const machines = { ...VMS_CONFIG, sharedMounts: ["/srv/machines"] };
     const config = configFor([2, 4], { machines });
     const two = await site.host(2, config);
     const four = await site.host(4, config);
     const own = localDefinitionOf("vm1", 1);
     const shared = own.replace("/var/lib/vm/", "/srv/machines/");
     await two.define("vm1", 1, own);
-    await until("node 4 knows", () => four.room.inventory.all().length > 0);
+    await until("node 4 knows", () => four.components.inventory.all().length > 0);
     const folded = "/var/lib/other/../vm/vm1";
     await expect(two.define("vm2", 2, cloned(own).replace("/var/lib/vm/vm1", folded))).rejects.toMatchObject(
       ofVm1(2, folded),
     );
     await four.define("vm2", 2, cloned(own));
     await two.define("vm1", 1, shared);
-    const digest = () => two.room.machines.host.vms["vm1"]?.record?.definition;
+    const digest = () => two.components.vmLoop.host.vms["vm1"]?.record?.definition;
     await until("node 4 knows that too", () =>
-      four.room.inventory.all().some(({ record }) => record.vm === "vm1" && record.definition === digest()),
+      four.components.inventory
+        .all()
+        .some(({ record }) => record.vm === "vm1" && record.definition === digest()),
     );
     await expect(four.define("vm2", 2, cloned(shared))).rejects.toMatchObject(ofVm1(2, "/srv/machines/vm1"));
   });
 
   it("is refused while the other VM still runs on the disk, although its next start would not use it", async () => {
     const host = await site.host(4, configFor([4]));
-    host.speak({});
+    host.publishQuorum({});
     const xml = definitionOf("vm1", 1);
     await host.define("vm1", 1);
     await until("it runs", () => host.isOpen(1));
@@ -198,7 +200,7 @@ describe("a VM with another VM's disk", () => {
       .replace("type='network'", "type='file'")
       .replace(/<source.*<.source>/s, "<source file='/b1'/><backingStore type='network'>$&</backingStore>");
     await two.define("vm1", 1, onTop);
-    await until("node 4 knows", () => four.room.inventory.all().length > 0);
+    await until("node 4 knows", () => four.components.inventory.all().length > 0);
     const refused = (message: string) => ({
       code: "MACHINE_EXISTS",
       message: expect.stringContaining(message),
@@ -216,24 +218,24 @@ describe("a VM with another VM's disk", () => {
       refused("vm3 of node 2 has the disk nbd:vm3, on which an image of vm4's vda is based: "),
     );
     // Once the overlay's host is lost, the base image may be reused.
-    four.speak({ members: [4], leader: 8 });
-    await until("node 2 is out", () => four.room.machines.relocator.judgement?.members.length === 1);
+    four.publishQuorum({ members: [4], leader: 8 });
+    await until("node 2 is out", () => four.components.vmLoop.relocator.judgement?.members.length === 1);
     await four.define("vm5", 5, definitionOf("vm5", 5).replace("name='vm5'", "name='vm1'"));
   });
 
   it("is refused until the forgotten VM has ended", async () => {
-    const host = await site.host(4, configFor([4], { machines: { ...MACHINES, shutdownGraceMs: 1000 } }));
-    host.speak({});
+    const host = await site.host(4, configFor([4], { machines: { ...VMS_CONFIG, shutdownGraceMs: 1000 } }));
+    host.publishQuorum({});
     const xml = definitionOf("deaf1", 1);
     const clone = xml.replace("<name>deaf1<", "<name>vm2<").replace(uuidOf(1), uuidOf(2));
     await host.define("deaf1", 1);
     await until("it runs", () => host.isOpen(1));
-    await host.wish("deaf1", "undefined");
+    await host.setDesired("deaf1", "undefined");
     await expect(host.define("vm2", 2, clone)).rejects.toMatchObject({
       code: "MACHINE_BUSY",
       message: expect.stringContaining("is being removed"),
     });
-    await until("it is over", () => host.room.machines.host.vms["deaf1"]?.saved?.released != null);
+    await until("it is over", () => host.components.vmLoop.host.vms["deaf1"]?.saved?.released != null);
     await host.define("vm2", 2, clone);
   });
 });
@@ -241,13 +243,14 @@ describe("a VM with another VM's disk", () => {
 describe("VMs of the same name that are defined on several nodes at once", () => {
   const NODES = [2, 4, 8];
 
-  async function definedAtOnce(speaking: boolean) {
+  async function definedAtOnce(hasMaster: boolean) {
     const hosts: VmHost[] = [];
     // A definition waits half a token for competing reports, which a busy computer does not deliver in 200 ms.
     const config = configFor(NODES, { tokenMs: 3000 });
     for (const id of NODES) hosts.push(await site.host(id, config));
-    if (speaking) for (const host of hosts) host.speak({ members: NODES, leader: 4 });
-    const everybodyHeard = () => hosts.every(({ room }) => room.inventory.reports.length === NODES.length);
+    if (hasMaster) for (const host of hosts) host.publishQuorum({ members: NODES, leader: 4 });
+    const everybodyHeard = () =>
+      hosts.every(({ components }) => components.inventory.reports.length === NODES.length);
     await until("everybody has heard of everybody", everybodyHeard);
     const xmls = hosts.map(({ id }) => definitionOf("vm1", id));
     const ends = await Promise.allSettled(
@@ -266,11 +269,11 @@ describe("VMs of the same name that are defined on several nodes at once", () =>
     for (const [index, host] of hosts.entries()) {
       await until(
         "all know one",
-        () => host.room.inventory.all()[0]?.record.definition === digests[counting],
+        () => host.components.inventory.all()[0]?.record.definition === digests[counting],
       );
       if (index === counting) continue;
       expect(ends[index]).toMatchObject({ reason: { code: "MACHINE_EXISTS" } });
-      await until("it is taken back", () => host.room.machines.host.vms["vm1"]?.saved == null);
+      await until("it is taken back", () => host.components.vmLoop.host.vms["vm1"]?.saved == null);
     }
   });
 
@@ -280,6 +283,9 @@ describe("VMs of the same name that are defined on several nodes at once", () =>
     expect(counting).toHaveLength(1);
     await until("it runs", () => hosts.some((host) => host.state("vm1") === "running"));
     const [two] = hosts;
-    await until("all know that one", () => two?.room.inventory.all()[0]?.record.definition === counting[0]);
+    await until(
+      "all know that one",
+      () => two?.components.inventory.all()[0]?.record.definition === counting[0],
+    );
   });
 });

@@ -27,10 +27,10 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-async function lookFor(minutes: number): Promise<void> {
+async function pollFor(minutes: number): Promise<void> {
   for (let count = 0; count < minutes * 2; count += 1) {
     nowMs += 30_000;
-    await watch.look(signal);
+    await watch.poll(signal);
   }
 }
 
@@ -38,9 +38,9 @@ const problems = () => devices.map((device) => watch.problemOf(device)?.message 
 
 describe("power devices", () => {
   it("are queried at the start, and then once in five minutes per querying host", async () => {
-    await lookFor(1);
+    await pollFor(1);
     expect(fixture.calls()).toHaveLength(2);
-    await lookFor(60);
+    await pollFor(60);
     expect(fixture.calls()).toHaveLength(2 + 12);
     expect(fixture.calls().every((call) => call.startsWith("status "))).toBe(true);
     expect(problems()).toEqual([null, null]);
@@ -51,7 +51,7 @@ describe("power devices", () => {
     const program = `#!/bin/sh\necho "ERROR: Ipmitool not found or not accessible" >&2\nexit 1\n`;
     const repaired = new AgentFixture(join(directory), "repaired");
     writeFileSync(fixture.agent, program);
-    await lookFor(1);
+    await pollFor(1);
     expect(problems()).toEqual([
       expect.stringContaining("Ipmitool not found"),
       expect.stringContaining("Ipmitool not found"),
@@ -59,7 +59,7 @@ describe("power devices", () => {
     devices = [repaired.config(2), fixture.config(8)];
     expect(problems()).toEqual([null, expect.stringContaining("Ipmitool not found")]);
     fixture = new AgentFixture(directory);
-    await lookFor(2);
+    await pollFor(2);
     expect(problems()).toEqual([null, null]);
   });
 });

@@ -52,8 +52,8 @@ export const CONFIG: ClusterConfig = {
 export class FakeHost {
   readonly kernel = new FakeKernel(monotonicUs);
   readonly tables = new FakeTables(monotonicUs);
-  readonly machines = new FakeVms();
-  readonly machineKernel = new FakeVmKernel(monotonicUs);
+  readonly libvirt = new FakeVms();
+  readonly vmKernel = new FakeVmKernel(monotonicUs);
   readonly files = new FakeFiles();
   readonly services = new Map<string, FakeServiceProcess>();
   readonly reports: ReportMessage[] = [];
@@ -77,16 +77,16 @@ export class FakeHost {
       announcer: createFakeAnnouncer(this.kernel, this.tables),
       linkMonitor: createFakeLinkMonitor(this.kernel),
       bridgeFilter: async () => [],
-      machines: {
-        hypervisor: () => createFakeHypervisor(this.machines),
-        gate: () => createFakeVmGate(context, { kernel: this.machineKernel }),
+      vm: {
+        hypervisor: () => createFakeHypervisor(this.libvirt),
+        gate: () => createFakeVmGate(context, { kernel: this.vmKernel }),
         powerDevice: (config) => createFenceAgent(context, config),
         watchdog: () => createFakeWatchdog(new FakeWatchdogDevice()),
         firmwareDisk: () => new FirmwareDisk({ nowUs: monotonicUs }, "/nonexistent"),
         storageProbe: () => createFakeStorageProbe(new FakeStorages()),
       },
       readiness: createFakeReadinessProbe(({ address }) => this.answers(address)),
-      placesOf: (config) => ({
+      serviceDriversOf: (config) => ({
         lock: createFakeLockFile(this.files, config.lockFile ?? "/run/quorate/service.lock"),
         marker: createFakeLockFile(this.files, "/run/quorate/relocated"),
         service:

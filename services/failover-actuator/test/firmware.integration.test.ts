@@ -37,12 +37,12 @@ function filesOf({ root }: VmHost): (string | null)[] {
 describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
   let site: VmSite;
   let [two, four, eight] = [] as unknown as [VmHost, VmHost, VmHost];
-  const versionOn = ({ room }: VmHost) => room.firmware.store.header(uuidOf(1))?.version;
+  const versionOn = ({ components }: VmHost) => components.firmware.store.header(uuidOf(1))?.version;
   const unchecked = async () => (await four.ask()).offers?.unchecked;
 
   async function stop(host: VmHost, wanted: "stopped" | "undefined"): Promise<void> {
-    await host.wish("vm1", wanted);
-    await until("it has ended", () => four.room.inventory.all()[0]?.record.released?.to === null);
+    await host.setDesired("vm1", wanted);
+    await until("it has ended", () => four.components.inventory.all()[0]?.record.released?.to === null);
   }
 
   beforeEach(async () => {
@@ -50,10 +50,11 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     await site.start();
     const config = configFor([2, 4, 8]);
     [two, four, eight] = [await site.host(2, config), await site.host(4, config), await site.host(8, config)];
-    for (const host of [two, four, eight]) host.speak({ leader: 4, members: [2, 4, 8] });
+    for (const host of [two, four, eight]) host.publishQuorum({ leader: 4, members: [2, 4, 8] });
     await until("all have reported", () =>
       [two, four, eight].every(
-        ({ room }) => room.inventory.reports.filter(({ memoryMib }) => memoryMib > 0).length === 3,
+        ({ components }) =>
+          components.inventory.reports.filter(({ memoryMib }) => memoryMib > 0).length === 3,
       ),
     );
     write(two, "secret-1");
@@ -69,32 +70,32 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     write(two, "secret-2");
     await until("the write is copied", () => [four, eight].every((host) => versionOn(host)?.sequence === 1));
     // This test has no config-distributor to replicate the definition, so the other hosts fetch it now.
-    for (const { room } of [four, eight])
-      await room.definitions.get(room.inventory.recordOf("vm1")?.definition ?? "", [2]);
-    two.speak(null);
-    await two.part.close();
+    for (const { components } of [four, eight])
+      await components.definitions.get(components.inventory.recordOf("vm1")?.definition ?? "", [2]);
+    two.publishQuorum(null);
+    await two.controller.close();
     write(two, "stale");
-    for (const host of [four, eight]) host.speak({ number: 2, members: [4, 8], fenced: [2] });
+    for (const host of [four, eight]) host.publishQuorum({ number: 2, members: [4, 8], fenced: [2] });
     await until("it runs elsewhere", () => [four, eight].some((host) => host.state("vm1") === "running"));
     const next = four.state("vm1") === "running" ? four : eight;
     expect(filesOf(next)).toEqual(["secret-2", "secret-2"]);
     await until("the new run is saved", () => versionOn(next)?.node === next.id);
-    two.machines.end("vm1");
+    two.libvirt.end("vm1");
     await two.open();
     for (const host of [two, four, eight])
-      host.speak({ leader: 4, number: 3, members: [2, 4, 8], fenced: [] });
+      host.publishQuorum({ leader: 4, number: 3, members: [2, 4, 8], fenced: [] });
     await until("the returned host has it", () => versionOn(two)?.node === next.id);
     expect(versionOn(next)?.node).toBe(next.id);
     const directory = join(two.stateDir, "machines/firmware");
     for (const name of readdirSync(directory).filter((each) => each.endsWith(".state")))
       expect(statSync(join(directory, name)).mode & 0o777).toBe(0o600);
-    const { gzip = "" } = two.room.firmware.store.read(uuidOf(1))?.files[0] ?? {};
+    const { gzip = "" } = two.components.firmware.store.read(uuidOf(1))?.files[0] ?? {};
     const shown = JSON.stringify([two.logged, four.logged, eight.logged, await next.ask()]);
     expect([shown.includes(gzip), shown.includes("secret-")]).toEqual([false, false]);
   });
 
   it("keep the last write before a VM is forgotten, for when it is defined on another host", async () => {
-    two.room.firmware.close();
+    two.components.firmware.close();
     write(two, "last");
     await stop(two, "undefined");
     await define(eight, 1);
@@ -105,24 +106,24 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
   it("make a stopping host wait while no other host has the last write", async () => {
     const body = { vm: "vm1", wanted: null, prio: null, move: "restart" as const };
     await two.bus.request("failover-actuator", "machine-wish", 2, body, 30_000);
-    for (const { room } of [four, eight]) room.firmware.close();
+    for (const { components } of [four, eight]) components.firmware.close();
     write(two, "last");
     const startMs = performance.now();
-    two.part.leave({ leftMs: 60_000 });
-    await until("it is released", () => two.room.machines.host.vms["vm1"]?.record?.released !== null);
+    two.controller.leave({ leftMs: 60_000 });
+    await until("it is released", () => two.components.vmLoop.host.vms["vm1"]?.record?.released !== null);
     expect(performance.now() - startMs).toBeGreaterThan(3000);
   });
 
   it("are saved while a file of another VM hangs", async (test) => {
     const otherNvram = join(two.root, NVRAM.replace("vm1", "vm2"));
-    const otherVersion = () => four.room.firmware.store.header(uuidOf(2))?.version;
+    const otherVersion = () => four.components.firmware.store.header(uuidOf(2))?.version;
     writeFileSync(otherNvram, "first");
     await two.define("vm2", 2, definitionOf("vm2", 2).replace("<devices>", "<os firmware='efi'/><devices>"));
     await until("the other VM is saved", () => (otherVersion()?.placement.term ?? 0) > 0);
     const stamps = two.firmwareDisk.stamps.bind(two.firmwareDisk);
     const mount = Promise.withResolvers<void>();
     test.onTestFinished(() => mount.resolve());
-    const isNoticed = () => two.room.firmware.index.failing.length > 0;
+    const isNoticed = () => two.components.firmware.index.failing.length > 0;
     vi.spyOn(two.firmwareDisk, "stamps").mockImplementation(async (files) => {
       if (!files.some(({ path }) => path === NVRAM)) return await stamps(files);
       if (isNoticed()) await mount.promise;
@@ -134,20 +135,20 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
       writeFileSync(otherNvram, content);
       await until("the other VM's write is copied", () => otherVersion()?.sequence !== before);
     }
-    expect(two.room.firmware.index.failing).toEqual([uuidOf(1)]);
+    expect(two.components.firmware.index.failing).toEqual([uuidOf(1)]);
   });
 
   it("are installed with a warning when a silent host is known to have newer ones", async () => {
-    for (const { room } of [two, four, eight]) room.firmware.close();
+    for (const { components } of [two, four, eight]) components.firmware.close();
     const { settledResults } = vi.spyOn(eight.bus, "request").mock;
     write(two, "newer");
-    await two.room.firmware.stateAfter(uuidOf(1), null);
-    const index = JSON.stringify(two.room.firmware.index.entries);
+    await two.components.firmware.stateAfter(uuidOf(1), null);
+    const index = JSON.stringify(two.components.firmware.index.entries);
     await until("node 8 has fetched the index with the write", () =>
       settledResults.some(({ value }) => JSON.stringify(value ?? null).includes(index)),
     );
-    await two.part.close();
-    await eight.room.firmware.install(withFirmware(1), { term: 1, number: 99 });
+    await two.controller.close();
+    await eight.components.firmware.install(withFirmware(1), { term: 1, number: 99 });
     expect(filesOf(eight)).toEqual(["secret-1", "secret-1"]);
     expect(eight.logged.join()).toContain("FIRMWARE_STATE_UNAVAILABLE");
   });
@@ -161,12 +162,12 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
   });
 
   it("are not taken from what a failed migration has left on its target", async () => {
-    await eight.room.firmware.expectArrival(withFirmware(1));
+    await eight.components.firmware.expectArrival(withFirmware(1));
     write(eight, "blank");
-    const noted = () => eight.room.firmware.store.claim(uuidOf(1))?.files ?? [];
+    const noted = () => eight.components.firmware.store.claim(uuidOf(1))?.files ?? [];
     await until("the leftovers are noted", () => noted().every(({ digest }) => digest !== null));
     await stop(two, "undefined");
-    await until("it is not managed", () => eight.room.offers.firmware.size === 0);
+    await until("it is not managed", () => eight.components.offers.firmware.size === 0);
     writeFileSync(join(eight.root, NVRAM), "edited");
     await define(eight, 1);
     await until("it runs again", () => eight.state("vm1") === "running");
@@ -177,8 +178,8 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
     await stop(two, "undefined");
     const xml = withFirmware(1).replace("<name>vm1<", "<name>web1<");
     write(eight, "adopted");
-    await eight.room.hypervisor.start("web1", xml, { paused: false });
-    await until("it is seen", () => eight.room.machines.host.vms["web1"]?.copy?.state === "running");
+    await eight.components.hypervisor.start("web1", xml, { paused: false });
+    await until("it is seen", () => eight.components.vmLoop.host.vms["web1"]?.copy?.state === "running");
     const body = { xml, prio: null, wanted: null, running: true };
     await eight.bus.request("failover-actuator", "machine-define", 8, body, 30_000);
     await until("another host has its state", () => versionOn(four)?.node === 8);
@@ -193,7 +194,7 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
 
   it("are saved after an upgrade for a VM that was stopped under the older version", async () => {
     await stop(two, "stopped");
-    for (const host of [two, four, eight]) await host.part.close();
+    for (const host of [two, four, eight]) await host.controller.close();
     for (const { stateDir } of [two, four, eight])
       for (const name of ["firmware", "life.state"])
         rmSync(join(stateDir, "machines", name), { recursive: true });
@@ -212,25 +213,25 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
   });
 
   it("make a host with an older version the last choice for a start", async () => {
-    await eight.part.close();
-    const { machines } = four.room;
-    const last = machines.relocator.reports[8];
+    await eight.controller.close();
+    const { vmLoop } = four.components;
+    const last = vmLoop.relocator.reports[8];
     if (last === undefined) throw new Error("node 8 has not reported");
-    machines.toMaster({
+    vmLoop.toMaster({
       kind: "report",
       report: { ...last, incarnation: last.incarnation + 1, features: [] },
     });
     await expect
-      .poll(() => machines.relocator.lacks, POLL)
+      .poll(() => vmLoop.relocator.lacks, POLL)
       .toMatchObject({ vm1: [{ nodes: [8], only: "start" }] });
   });
 
   it("make an older host the first choice for a start if the VM has run there last", async () => {
-    await eight.part.close();
-    const { machines, firmware, inventory } = four.room;
-    const [last, record] = [machines.relocator.reports[8], inventory.recordOf("vm1")];
+    await eight.controller.close();
+    const { vmLoop, firmware, inventory } = four.components;
+    const [last, record] = [vmLoop.relocator.reports[8], inventory.recordOf("vm1")];
     if (last === undefined || record == null) throw new Error("node 8 or vm1 is not known");
-    machines.toMaster({
+    vmLoop.toMaster({
       kind: "report",
       report: { ...last, incarnation: last.incarnation + 1, features: [] },
     });
@@ -239,8 +240,8 @@ describe("UEFI variables and TPM state", { timeout: 60_000 }, () => {
   });
 
   it("are not installed while most hosts, which may have newer ones, do not answer", async () => {
-    for (const host of [two, four]) await host.part.close();
-    const install = eight.room.firmware.install(withFirmware(1), { term: 1, number: 99 });
+    for (const host of [two, four]) await host.controller.close();
+    const install = eight.components.firmware.install(withFirmware(1), { term: 1, number: 99 });
     await expect(install).rejects.toMatchObject({ code: "FIRMWARE_STATE_UNAVAILABLE" });
     expect(filesOf(eight)).toEqual([null, null]);
   });

@@ -1,12 +1,12 @@
 import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
 import { VmsLoop } from "@quorate/core-failover";
-import { MACHINES } from "./machine-site.ts";
+import { VMS_CONFIG } from "./machine-site.ts";
 
 /** Returns node 2's VM loop with these records. Its dependencies are stubs, so no operation ever completes. */
 export function idleLoop(records: readonly VmRecord[]): VmsLoop {
   const run = <Result>(_state: unknown, _input: unknown, step: () => Result) => step();
   const settings = {
-    ...{ node: 2, nodes: [2, 4, 8], tokenUs: 1_000_000, machines: MACHINES, blocked: [] },
+    ...{ node: 2, nodes: [2, 4, 8], tokenUs: 1_000_000, machines: VMS_CONFIG, blocked: [] },
     ...{ devices: [], devicesKey: "", watchdog: null },
   };
   return new VmsLoop(

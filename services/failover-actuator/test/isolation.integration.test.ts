@@ -17,7 +17,7 @@ const BYSTANDER = 9;
 
 async function hostWithBystander(): Promise<VmHost> {
   const host = await site.host(4, configFor([4]));
-  host.speak({});
+  host.publishQuorum({});
   await host.define("bystander", BYSTANDER);
   await until("the bystander is reachable", () => host.isOpen(BYSTANDER));
   return host;
@@ -25,7 +25,7 @@ async function hostWithBystander(): Promise<VmHost> {
 
 /** Resolves once the gate has been renewed beyond any lease that was granted before the call. */
 async function expectRenewed(host: VmHost): Promise<void> {
-  const keptUntilUs = () => host.room.machines.host.vms["bystander"]?.keptUntilUs ?? 0;
+  const keptUntilUs = () => host.components.vmLoop.host.vms["bystander"]?.keptUntilUs ?? 0;
   await until("the gate is open", () => keptUntilUs() > 0);
   const laterUs = keptUntilUs() + 2 * TOKEN_MS * 1000;
   await until("the gate is renewed", () => keptUntilUs() > laterUs && host.isOpen(BYSTANDER));
@@ -35,8 +35,8 @@ const definitionsDirectory = (host: VmHost) => join(host.stateDir, "machines", "
 const withNics = (xml: string, count: number) => xml.replace(/<interface.*<\/interface>/, "$&".repeat(count));
 
 async function forget(host: VmHost, vm: string): Promise<void> {
-  await host.wish(vm, "undefined");
-  await until(`${vm} is forgotten`, () => host.room.machines.host.vms[vm]?.saved?.released !== null);
+  await host.setDesired(vm, "undefined");
+  await until(`${vm} is forgotten`, () => host.components.vmLoop.host.vms[vm]?.saved?.released !== null);
 }
 
 describe("the UUID of a forgotten VM", () => {
@@ -66,32 +66,34 @@ describe("a refused definition", () => {
     ["the UUID of another VM", elsewhere("10.99.0.7").replace(uuidOf(1), uuidOf(BYSTANDER))],
   ])("changes nothing: %s", async (_, xml) => {
     const host = await hostWithBystander();
-    host.machines.kept.set("vm1", { xml, autostart: true });
+    host.libvirt.kept.set("vm1", { xml, autostart: true });
     const snapshot = () => ({
       files: readdirSync(definitionsDirectory(host)),
       storage: host.kernel.storage,
-      autostart: host.machines.kept.get("vm1")?.autostart,
-      vms: host.room.inventory.all().map(({ record }) => record.vm),
+      autostart: host.libvirt.kept.get("vm1")?.autostart,
+      vms: host.components.inventory.all().map(({ record }) => record.vm),
     });
     const before = snapshot();
     await expect(host.define("vm1", 1, xml)).rejects.toBeInstanceOf(QuorateError);
     await expectRenewed(host);
     expect(snapshot()).toEqual(before);
     await host.define("vm1", 1);
-    expect(host.machines.kept.get("vm1")?.autostart).toBe(false);
+    expect(host.libvirt.kept.get("vm1")?.autostart).toBe(false);
   });
 
   it("leaves nothing on the host that lost against a simultaneous definition", async () => {
     const config = configFor([2, 4]);
     const hosts = [await site.host(2, config), await site.host(4, config)];
-    await until("both have reported", () => hosts.every(({ room }) => room.inventory.reports.length === 2));
+    await until("both have reported", () =>
+      hosts.every(({ components }) => components.inventory.reports.length === 2),
+    );
     const xmlOf = (id: number) => definitionOf("vm1", id).replace("10.99.0.1", `10.99.1.${id}`);
-    for (const { machines, id } of hosts) machines.kept.set("vm1", { xml: xmlOf(id), autostart: true });
+    for (const { libvirt, id } of hosts) libvirt.kept.set("vm1", { xml: xmlOf(id), autostart: true });
     const ends = await Promise.allSettled(hosts.map((host) => host.define("vm1", host.id, xmlOf(host.id))));
     const left = hosts.map((host) => ({
       files: readdirSync(definitionsDirectory(host)).length,
       isHeld: host.kernel.storage?.includes(`10.99.1.${host.id} . 10809`),
-      autostart: host.machines.kept.get("vm1")?.autostart,
+      autostart: host.libvirt.kept.get("vm1")?.autostart,
     }));
     expect(ends.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
     expect(left[ends.findIndex(({ status }) => status === "rejected")]).toEqual({
@@ -114,7 +116,7 @@ describe("the gate of a running VM is renewed", () => {
       { vms: ["vm1"], protected: false },
       2000,
     );
-    const saved = () => host.room.machines.host.vms["vm1"]?.saved;
+    const saved = () => host.components.vmLoop.host.vms["vm1"]?.saved;
     await until("it is unprotected", () => saved()?.unprotected?.stage === "open");
     rmSync(join(definitionsDirectory(host), `${saved()?.definition}.xml`));
     await host.restart();
@@ -133,7 +135,7 @@ describe("the gate of a running VM is renewed", () => {
 
   it("for all its NICs when its new definition has fewer, also over a restart", async () => {
     const host = await site.host(4, configFor([4]));
-    host.speak({});
+    host.publishQuorum({});
     await host.define("bystander", BYSTANDER, withNics(definitionOf("bystander", BYSTANDER), 2));
     await until("it is reachable", () => host.isOpen(BYSTANDER));
     await host.define("bystander", BYSTANDER);
@@ -146,14 +148,14 @@ describe("the gate of a running VM is renewed", () => {
 
 describe("an unmanaged domain", () => {
   const start = (host: VmHost, name: string) =>
-    createFakeHypervisor(host.machines).start(name, definitionOf(name, 1));
-  const stateOf = (host: VmHost) => host.room.machines.host.vms["plain"]?.copy?.state;
+    createFakeHypervisor(host.libvirt).start(name, definitionOf(name, 1));
+  const stateOf = (host: VmHost) => host.components.vmLoop.host.vms["plain"]?.copy?.state;
 
   it("degrades nothing when it ends, and can be defined at once", async () => {
     const host = await hostWithBystander();
     await start(host, "plain");
     await until("it is seen", () => stateOf(host) === "running");
-    host.machines.end("plain", "destroyed");
+    host.libvirt.end("plain", "destroyed");
     await until("its end is seen", () => stateOf(host) !== "running");
     await host.define("plain", 1);
     await until("it runs as a managed VM", () => host.isOpen(1));
@@ -167,10 +169,10 @@ describe("an unmanaged domain", () => {
       ...slow,
       machines: slow.machines && { ...slow.machines, storageSettleMs: 60_000 },
     });
-    host.speak({});
+    host.publishQuorum({});
     await start(host, "plain");
     await until("it is seen", () => stateOf(host) === "running");
-    host.machines.end("plain", "destroyed");
+    host.libvirt.end("plain", "destroyed");
     await until("its end is seen", () => stateOf(host) === "ended");
     await start(host, "plain");
     await until("it is seen again", () => stateOf(host) === "running");
@@ -179,14 +181,14 @@ describe("an unmanaged domain", () => {
 
   it("does not keep its host from reporting, whatever its name is", async () => {
     const host = await hostWithBystander();
-    host.machines.guests.set("Büro/2", {
+    host.libvirt.guests.set("Büro/2", {
       name: "Büro/2",
       uuid: uuidOf(2),
       xml: "",
       state: "running",
       answersShutdown: true,
     });
-    host.machines.changed();
+    host.libvirt.changed();
     await host.define("vm1", 1);
     await until("vm1 is reachable", () => host.isOpen(1));
     await expectRenewed(host);

@@ -20,8 +20,8 @@ export function bundleActuator(): string {
   return join(service, "dist", "main.js");
 }
 
-function ip(...words: string[]): void {
-  execFileSync("ip", words, { stdio: ["ignore", "ignore", "inherit"] });
+function ip(...args: string[]): void {
+  execFileSync("ip", args, { stdio: ["ignore", "ignore", "inherit"] });
 }
 
 export interface Line {
@@ -37,9 +37,9 @@ export function monotonicUs(): number {
 
 /** One host with a real nats-server and the real actuator, and a client on the same link. */
 export class LabHost {
-  readonly folder = mkdtempSync(join(tmpdir(), "quorate-actuator-"));
-  readonly runDir = join(this.folder, "run");
-  readonly stateDir = join(this.folder, "state");
+  readonly directory = mkdtempSync(join(tmpdir(), "quorate-actuator-"));
+  readonly runDir = join(this.directory, "run");
+  readonly stateDir = join(this.directory, "state");
   readonly host: string;
   readonly client: string;
   readonly lines: Line[] = [];
@@ -88,7 +88,7 @@ export class LabHost {
     });
     const user = 'authorization { user: "service", password: "secret" }';
     writeFileSync(
-      join(this.folder, "nats.conf"),
+      join(this.directory, "nats.conf"),
       `listen: "127.0.0.1:${BUS_PORT}"\nmax_payload: 8MB\n${user}\n`,
     );
   }
@@ -109,8 +109,8 @@ export class LabHost {
   }
 
   /** Spawns a process with the priority that `quorate node run` gives its processes. */
-  spawnIn(namespace: string, command: string, words: string[], environment: NodeJS.ProcessEnv = process.env) {
-    return spawn("nice", ["-n", "-10", "nsenter", `--net=/run/netns/${namespace}`, command, ...words], {
+  spawnIn(namespace: string, command: string, args: string[], environment: NodeJS.ProcessEnv = process.env) {
+    return spawn("nice", ["-n", "-10", "nsenter", `--net=/run/netns/${namespace}`, command, ...args], {
       stdio: ["pipe", "pipe", "inherit"],
       env: environment,
     });
@@ -120,7 +120,7 @@ export class LabHost {
     const script = join(import.meta.dirname, "stand-in.ts");
     const bus = this.spawnIn(this.host, "nats-server", [
       "-c",
-      join(this.folder, "nats.conf"),
+      join(this.directory, "nats.conf"),
       "-l",
       "/dev/null",
     ]);
@@ -133,8 +133,8 @@ export class LabHost {
 
   /** `prefix` is put in front of the command line. */
   startActuator(prefix: string[] = []): void {
-    const words = ["--node-id", String(NODE), "--state-dir", this.stateDir, "--run-dir", this.runDir];
-    const [command = "", ...rest] = [...prefix, process.execPath, this.#bundle, ...words];
+    const args = ["--node-id", String(NODE), "--state-dir", this.stateDir, "--run-dir", this.runDir];
+    const [command = "", ...rest] = [...prefix, process.execPath, this.#bundle, ...args];
     this.actuator = this.spawnIn(this.host, command, rest);
     readLines(this.actuator, (text) => void this.logs.push(text));
   }
@@ -212,10 +212,10 @@ export class LabHost {
 
   /** Whether any host answers ARP requests for the address. */
   answersArp(): boolean {
-    const words = ["--net", `/run/netns/${this.client}`];
+    const args = ["--net", `/run/netns/${this.client}`];
     const command = ["-c", "1", "-w", "1", "-I", "eth0", VIP];
     try {
-      execFileSync("nsenter", [`${words[0]}=${words[1]}`, "arping", ...command], { stdio: "ignore" });
+      execFileSync("nsenter", [`${args[0]}=${args[1]}`, "arping", ...command], { stdio: "ignore" });
       return true;
     } catch {
       return false;
@@ -258,7 +258,7 @@ export class LabHost {
       for (const pid of pids.split("\n").filter((text) => text !== "")) process.kill(Number(pid), "SIGKILL");
       ip("netns", "del", namespace);
     }
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }
 
@@ -277,6 +277,6 @@ function readLines(child: ChildProcess, take: (line: string) => void): void {
   child.stdout?.setEncoding("utf8").on("data", (text: string) => {
     const parts = (rest + text).split("\n");
     rest = parts.pop() ?? "";
-    for (const part of parts) if (part !== "") take(part);
+    for (const controller of parts) if (controller !== "") take(controller);
   });
 }

@@ -23,7 +23,7 @@ nodelist {
 	}
 }
 `;
-const MACHINES = `machines {
+const MACHINES_SECTION = `machines {
 	storage {
 		address: 10.99.0.9
 		port: 3260
@@ -42,7 +42,7 @@ beforeEach(async () => {
 });
 afterEach(() => site.remove());
 
-function load(kernel: FakeVmKernel, text = CONF + MACHINES) {
+function load(kernel: FakeVmKernel, text = CONF + MACHINES_SECTION) {
   const file = join(host.stateDir, "config", "running.conf");
   writeFileSync(file, text);
   const gate = createFakeVmGate({ nowUs: monotonicUs }, { kernel });
@@ -50,7 +50,7 @@ function load(kernel: FakeVmKernel, text = CONF + MACHINES) {
 }
 
 it("installs closed gates for this host's VMs and the configured storages on a freshly booted kernel", async () => {
-  host.speak({});
+  host.publishQuorum({});
   await host.define("vm1", 1);
   await until("it is written down", () => host.isOpen(1));
   const kernel = new FakeVmKernel(monotonicUs);
@@ -66,7 +66,7 @@ it("installs closed gates for this host's VMs and the configured storages on a f
 });
 
 it("leaves the open gates of a running node alone, and names their VMs", async () => {
-  host.speak({});
+  host.publishQuorum({});
   await host.define("vm1", 1);
   await until("it is open", () => host.isOpen(1));
   expect(await load(host.kernel)).toContain("vm1 is connected, because a node runs here.");

@@ -27,8 +27,8 @@ import { FirmwareDisk } from "@quorate/host/resources";
 import { Bus, createLogger, type Logger, monotonicUs } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { memoryDirectory, until } from "@quorate/testing";
-import type { VmParts } from "../src/machines/machine-parts.ts";
-import { VmsPart } from "../src/machines/machines-part.ts";
+import type { VmComponents } from "../src/machines/machine-parts.ts";
+import { VmSubsystemController } from "../src/machines/machines-part.ts";
 
 export const TOKEN_MS = 400;
 /** Ends a test whose request is never answered. It is no bound on speed, because these tests run in parallel. */
@@ -37,7 +37,7 @@ const STORAGE = { address: "10.99.0.1", port: 10_809 };
 const CLUSTER = "VMmanager";
 const BOOT_ID = "0123456789abcdef";
 
-export const MACHINES: VmsConfig = {
+export const VMS_CONFIG: VmsConfig = {
   hypervisor: "qemu:///system",
   migrationPort: 16_509,
   storageSettleMs: 50,
@@ -66,7 +66,7 @@ export function configFor(ids: readonly NodeId[], change: Partial<ClusterConfig>
     nodes: ids.map((id) => nodeOf(id)),
     clusterIps: [],
     managedService: { kind: "none" },
-    machines: MACHINES,
+    machines: VMS_CONFIG,
     routePort: 7423,
     notHonoured: [],
     ...change,
@@ -94,7 +94,7 @@ export function localDefinitionOf(name: string, index: number): string {
 }
 
 /** The quorum state that the scripted evaluator publishes. */
-export interface Word {
+export interface QuorumState {
   term: number;
   number: number;
   leader: NodeId;
@@ -106,7 +106,7 @@ export interface Word {
 /** A test cluster whose nodes share one nats-server. */
 export class VmSite {
   /** The directory is in memory, because a slow fsync would outlast the short leases of these hosts. */
-  readonly folder = memoryDirectory("quorate-machines-");
+  readonly directory = memoryDirectory("quorate-machines-");
   readonly #hosts: VmHost[] = [];
   #url = "";
   #nats: ChildProcess | undefined;
@@ -114,7 +114,7 @@ export class VmSite {
   async start(): Promise<void> {
     const port = await freePort();
     this.#url = `nats://127.0.0.1:${port}`;
-    const file = join(this.folder, "nats.conf");
+    const file = join(this.directory, "nats.conf");
     writeFileSync(
       file,
       `listen: "127.0.0.1:${port}"\nauthorization { user: "service", password: "secret" }\n`,
@@ -128,7 +128,7 @@ export class VmSite {
   }
 
   async host(id: NodeId, config: ClusterConfig): Promise<VmHost> {
-    const host = new VmHost(id, config, join(this.folder, String(id)), this.#url);
+    const host = new VmHost(id, config, join(this.directory, String(id)), this.#url);
     this.#hosts.push(host);
     await host.open();
     return host;
@@ -141,13 +141,13 @@ export class VmSite {
       nats.kill("SIGKILL");
       await once(nats, "exit");
     }
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }
 
 /** Runs the actuator's VM subsystem with fake drivers, a real bus and a scripted evaluator. */
 export class VmHost {
-  readonly machines = new FakeVms();
+  readonly libvirt = new FakeVms();
   readonly kernel = new FakeVmKernel(monotonicUs);
   readonly storages = new FakeStorages();
   readonly watchdog = new FakeWatchdogDevice();
@@ -161,10 +161,10 @@ export class VmHost {
   config: ClusterConfig;
   /** A kernel pause to report. It is reported once, as the real detector does. */
   pausedUs = 0;
-  part!: VmsPart;
-  #word: Word | null = null;
+  controller!: VmSubsystemController;
+  #quorumState: QuorumState | null = null;
   #fencedAtUs = 0;
-  #speaking: NodeJS.Timeout | undefined;
+  #publisher: NodeJS.Timeout | undefined;
 
   constructor(id: NodeId, config: ClusterConfig, directory: string, url: string) {
     this.id = id;
@@ -186,7 +186,7 @@ export class VmHost {
   async open(): Promise<void> {
     await until("the bus is there", () => this.bus.connected);
     const drivers = {
-      hypervisor: () => createFakeHypervisor(this.machines),
+      hypervisor: () => createFakeHypervisor(this.libvirt),
       gate: () => createFakeVmGate({ nowUs: monotonicUs }, { kernel: this.kernel }),
       powerDevice: (config: PowerDeviceConfig) => createFenceAgent({ nowUs: monotonicUs }, config),
       firmwareDisk: () => this.firmwareDisk,
@@ -215,12 +215,12 @@ export class VmHost {
       return pausedUs;
     };
     const options = { context, bus, drivers, logger: context.logger, reportChanged, kernelPauseUs };
-    this.part = new VmsPart(
+    this.controller = new VmSubsystemController(
       { ...options, publishEvent: ({ name, reason }) => void this.logged.push(`${name} ${reason.code}`) },
       this.config,
       async () => [],
     );
-    await this.part.configure(this.config);
+    await this.controller.configure(this.config);
   }
 
   #logger(): Logger {
@@ -232,19 +232,19 @@ export class VmHost {
 
   /** Restarts the subsystem as after SIGKILL, without releasing anything. */
   async restart(): Promise<void> {
-    await this.part.close();
+    await this.controller.close();
     await this.open();
   }
 
-  get room(): VmParts {
-    const { room } = this.part;
-    if (room === null) throw new Error("there is no room for machines");
-    return room.parts;
+  get components(): VmComponents {
+    const { subsystem } = this.controller;
+    if (subsystem === null) throw new Error("there is no room for machines");
+    return subsystem.components;
   }
 
   /** Returns the actuator's report for this term, with the VMs' state added. */
   reportUnder(term: number): ReportMessage {
-    return this.part.withVms({
+    return this.controller.withVms({
       stampUs: monotonicUs(),
       term,
       generation: 1,
@@ -260,7 +260,7 @@ export class VmHost {
   }
 
   state(name: string): string {
-    return this.machines.guests.get(name)?.state ?? "none";
+    return this.libvirt.guests.get(name)?.state ?? "none";
   }
 
   passes(index: number): { network: boolean; storage: boolean } {
@@ -286,7 +286,7 @@ export class VmHost {
     );
   }
 
-  wish(vm: string, wanted: "running" | "stopped" | "undefined") {
+  setDesired(vm: string, wanted: "running" | "stopped" | "undefined") {
     return this.bus.request(
       "failover-actuator",
       "machine-wish",
@@ -301,10 +301,10 @@ export class VmHost {
   }
 
   /** Publishes grants and quorum state every T/10 until the next call. Null stops them, like a frozen evaluator. */
-  speak(change: Partial<Word> | null): void {
-    clearInterval(this.#speaking);
+  publishQuorum(change: Partial<QuorumState> | null): void {
+    clearInterval(this.#publisher);
     if (change === null) return;
-    const before = this.#word ?? {
+    const before = this.#quorumState ?? {
       term: 1,
       number: 1,
       leader: this.id,
@@ -312,27 +312,27 @@ export class VmHost {
       fenced: [],
       out: false,
     };
-    this.#word = { ...before, ...change };
-    if (this.#word.fenced.length > 0 && before.fenced.length === 0) this.#fencedAtUs = monotonicUs();
+    this.#quorumState = { ...before, ...change };
+    if (this.#quorumState.fenced.length > 0 && before.fenced.length === 0) this.#fencedAtUs = monotonicUs();
     const send = () => {
-      if (this.#word !== null) this.#send(this.#word);
+      if (this.#quorumState !== null) this.#send(this.#quorumState);
     };
     send();
-    this.#speaking = setInterval(send, TOKEN_MS / 10);
+    this.#publisher = setInterval(send, TOKEN_MS / 10);
   }
 
   /** Makes the evaluator answer status requests without publishing its state. */
-  answerStatus(word: Word): void {
-    this.bus.serve("quorum-evaluator", "status", () => ({ quorum: this.#messagesOf(word).quorum }));
+  answerStatus(state: QuorumState): void {
+    this.bus.serve("quorum-evaluator", "status", () => ({ quorum: this.#messagesOf(state).quorum }));
   }
 
-  #send(word: Word): void {
-    const { quorum, grant } = this.#messagesOf(word);
+  #send(state: QuorumState): void {
+    const { quorum, grant } = this.#messagesOf(state);
     this.bus.publishLocal("quorum", quorum);
     this.bus.publishLocal("grant", grant);
   }
 
-  #messagesOf({ term, number, leader, members, fenced, out }: Word) {
+  #messagesOf({ term, number, leader, members, fenced, out }: QuorumState) {
     const stampUs = monotonicUs();
     const role = leader === this.id ? ("master" as const) : ("slave" as const);
     const leaseEndUs = out ? 0 : stampUs + TOKEN_MS * 950;
@@ -378,8 +378,8 @@ export class VmHost {
   }
 
   async remove(): Promise<void> {
-    clearInterval(this.#speaking);
-    await this.part.close();
+    clearInterval(this.#publisher);
+    await this.controller.close();
     await this.bus.close();
   }
 }

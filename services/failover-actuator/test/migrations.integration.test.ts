@@ -26,7 +26,7 @@ async function hostWith(xml: string, peer: Peer) {
     bus: { nodeId: 4, request },
     hypervisor,
     definitions: { peek: () => known, find: async () => known },
-    tunnels: { open: async () => null, callOff: () => {} },
+    tunnels: { open: async () => null, cancel: () => {} },
     targetOf: () => ({ address: "there", port: 1 }),
     reportOf: () =>
       peer !== "silent" && "reports" in peer ? ({ processor: peer.reports } as VmReport) : undefined,

@@ -4,7 +4,7 @@ import { connect, createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { MoveTunnels } from "../src/machines/move-tunnel.ts";
+import { MigrationTunnels } from "../src/machines/move-tunnel.ts";
 import { configFor, VmSite } from "./machine-site.ts";
 
 let site: VmSite;
@@ -34,27 +34,27 @@ describe("the tunnel to another host's libvirt", () => {
   it("carries all bytes in order, only for the expected VM, and closes on both sides", async () => {
     const config = configFor([2, 4]);
     const [two, four] = [await site.host(2, config), await site.host(4, config)];
-    two.room.tunnels.close();
-    const there = new MoveTunnels(two.bus, directory, (vm, from) => vm === "vm1" && from === 4, [
+    two.components.tunnels.close();
+    const there = new MigrationTunnels(two.bus, directory, (vm, from) => vm === "vm1" && from === 4, [
       join(directory, "there"),
     ]);
     await two.bus.barrier();
-    await expect(four.room.tunnels.open("vm2", 2)).rejects.toMatchObject({
+    await expect(four.components.tunnels.open("vm2", 2)).rejects.toMatchObject({
       code: "MACHINE_BUSY",
       message: "Node 2 does not expect vm2 from node 4.",
     });
-    const tunnel = await four.room.tunnels.open("vm1", 2);
-    const said = Buffer.alloc(300_000, "quorate ");
+    const tunnel = await four.components.tunnels.open("vm1", 2);
+    const sent = Buffer.alloc(300_000, "quorate ");
     const heard = await new Promise<Buffer>((resolve) => {
       const socket = connect(tunnel?.path ?? "");
       const parts: Buffer[] = [];
-      socket.on("data", (part: Buffer) => {
-        parts.push(part);
-        if (Buffer.concat(parts).length === said.length) resolve(Buffer.concat(parts));
+      socket.on("data", (controller: Buffer) => {
+        parts.push(controller);
+        if (Buffer.concat(parts).length === sent.length) resolve(Buffer.concat(parts));
       });
-      socket.write(said);
+      socket.write(sent);
     });
-    expect(heard.equals(said)).toBe(true);
+    expect(heard.equals(sent)).toBe(true);
     await tunnel?.close();
     await ended;
     there.close();
@@ -65,16 +65,16 @@ describe("the tunnel to another host's libvirt", () => {
     async (what) => {
       const config = configFor([2, 4]);
       const [two, four] = [await site.host(2, config), await site.host(4, config)];
-      two.room.tunnels.close();
+      two.components.tunnels.close();
       // This handler accepts the source but creates no channel, so a later `MigrationTunnels` does not know the tunnel.
-      const door = two.bus.serve("failover-actuator", "machine-receive", () => ({}));
+      const handler = two.bus.serve("failover-actuator", "machine-receive", () => ({}));
       await two.bus.barrier();
-      const tunnel = await four.room.tunnels.open("vm1", 2);
-      door.unsubscribe();
+      const tunnel = await four.components.tunnels.open("vm1", 2);
+      handler.unsubscribe();
       const socket = connect(tunnel?.path ?? "").resume();
       socket.write("open");
-      const there = what.includes("forgotten") ? new MoveTunnels(two.bus, directory, () => true) : null;
-      if (there === null) four.room.tunnels.callOff("vm1");
+      const there = what.includes("forgotten") ? new MigrationTunnels(two.bus, directory, () => true) : null;
+      if (there === null) four.components.tunnels.cancel("vm1");
       await once(socket, "close");
       await tunnel?.close();
       there?.close();
@@ -85,8 +85,8 @@ describe("the tunnel to another host's libvirt", () => {
   it("is null for a node whose version does not support tunnels", async () => {
     const config = configFor([2, 4]);
     const [two, four] = [await site.host(2, config), await site.host(4, config)];
-    two.room.tunnels.close();
+    two.components.tunnels.close();
     await two.bus.barrier();
-    expect(await four.room.tunnels.open("vm1", 2)).toBeNull();
+    expect(await four.components.tunnels.open("vm1", 2)).toBeNull();
   });
 });

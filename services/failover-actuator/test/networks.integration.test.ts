@@ -19,15 +19,15 @@ const network = (sides: number[][]): Network => ({
 });
 
 function networks(watched: string[][] = []) {
-  const machines = idleLoop([recordOf("vm1")]);
+  const vmLoop = idleLoop([recordOf("vm1")]);
   const xml = definitionOf("vm1", 1);
-  const known = { digest: "", xml, meaning: readDefinition(xml, "vm1", []) };
+  const known = { digest: "", xml, parsed: readDefinition(xml, "vm1", []) };
   const nodes = [nodeOf(2), nodeOf(4, { addresses: ["10.0.0.4", "10.1.0.4"] })];
   const config = configFor([], { nodes });
   return {
-    machines,
+    vmLoop,
     networks: new Networks({
-      machines,
+      vmLoop,
       definitions: { peek: () => known },
       config: () => config,
       watch: (devices) => watched.push([...devices]),
@@ -37,11 +37,11 @@ function networks(watched: string[][] = []) {
 
 describe("a host's networks", () => {
   it("count as lost, with their VMs, while only the other hosts reach each other on them", () => {
-    const { machines, networks: seen } = networks();
-    seen.take(peersWith([network([[4, 8], [2]])]));
-    expect(machines.host.network).toEqual({ gone: ["vmbr0"], cutOff: { vm1: ["vmbr0"] }, used: ["vmbr0"] });
-    seen.take(peersWith([network([[2, 4, 8]])]));
-    expect(machines.host.network).toEqual({ gone: [], cutOff: {}, used: ["vmbr0"] });
+    const { vmLoop, networks: seen } = networks();
+    seen.onPeers(peersWith([network([[4, 8], [2]])]));
+    expect(vmLoop.host.network).toEqual({ gone: ["vmbr0"], cutOff: { vm1: ["vmbr0"] }, used: ["vmbr0"] });
+    seen.onPeers(peersWith([network([[2, 4, 8]])]));
+    expect(vmLoop.host.network).toEqual({ gone: [], cutOff: {}, used: ["vmbr0"] });
   });
 
   it.each([
@@ -49,25 +49,25 @@ describe("a host's networks", () => {
     ["another bridge", "vmbr1", {}],
     ["an unknown bridge", undefined, {}],
   ])("are compared for a VM on a libvirt network that the others map to %s", (_name, theirs, cutOff) => {
-    const machines = idleLoop([recordOf("vm1")]);
+    const vmLoop = idleLoop([recordOf("vm1")]);
     const xml = definitionOf("vm1", 1);
-    const meaning = readDefinition(xml, "vm1", []);
-    const nics = meaning.nics.map((nic) => ({ ...nic, network: "lan" }));
+    const parsed = readDefinition(xml, "vm1", []);
+    const nics = parsed.nics.map((nic) => ({ ...nic, network: "lan" }));
     new Networks({
-      machines,
-      definitions: { peek: () => ({ digest: "", xml, meaning: { ...meaning, nics } }) },
+      vmLoop,
+      definitions: { peek: () => ({ digest: "", xml, parsed: { ...parsed, nics } }) },
       config: () => configFor([2, 4, 8]),
       bridgeOf: (_network, node) => ([4, 8].includes(node) ? theirs : "vmbr0"),
       watch: () => {},
-    }).take(peersWith([network([[4, 8], [2]])]));
-    expect(machines.host.network.cutOff).toEqual(cutOff);
+    }).onPeers(peersWith([network([[4, 8], [2]])]));
+    expect(vmLoop.host.network.cutOff).toEqual(cutOff);
   });
 
   it("are named as each host maps a VM's libvirt network, whatever its definition says", () => {
     const bridges: Record<number, string> = { 2: "br2", 4: "br2", 6: "br2", 8: "br8" };
     const { nics } = readDefinition(definitionOf("vm1", 1), "vm1", []);
     const loss = new Networks({
-      machines: idleLoop([]),
+      vmLoop: idleLoop([]),
       definitions: { peek: () => undefined },
       config: () => configFor([2, 4, 6, 8]),
       bridgeOf: (_network, node) => bridges[node],
@@ -82,16 +82,16 @@ describe("a host's networks", () => {
 
   it("are watched if any host has a VM on them and they carry no cluster address, until membership complies", () => {
     const watched: string[][] = [];
-    const { machines, networks: seen } = networks(watched);
-    seen.take(peersWith([]));
+    const { vmLoop, networks: seen } = networks(watched);
+    seen.onPeers(peersWith([]));
     expect(watched).toEqual([["vmbr0"]]);
-    seen.take(peersWith([network([[2, 4]])]));
+    seen.onPeers(peersWith([network([[2, 4]])]));
     expect(watched).toHaveLength(1);
-    seen.take(peersWith([{ ...network([[2, 4]]), addresses: ["10.0.0.100"] }]));
+    seen.onPeers(peersWith([{ ...network([[2, 4]]), addresses: ["10.0.0.100"] }]));
     expect(watched).toHaveLength(1);
     const report = { ...reportOf(4, []), bridges: ["vmbr3"] };
-    machines.toMaster({ kind: "report", report });
-    seen.take(peersWith([network([[2, 4]])]));
+    vmLoop.toMaster({ kind: "report", report });
+    seen.onPeers(peersWith([network([[2, 4]])]));
     expect(watched[1]).toEqual(["vmbr0", "vmbr3"]);
   });
 
@@ -99,7 +99,7 @@ describe("a host's networks", () => {
     const { networks: seen } = networks();
     expect(seen.migrationTarget(4)?.address).toBe("10.0.0.4");
     const link = (ring: number, heard: boolean) => ({ ring, hears: true, heard, lossPercent: 0 });
-    seen.take(peersWith([], [link(0, false), link(1, true)]));
+    seen.onPeers(peersWith([], [link(0, false), link(1, true)]));
     expect(seen.migrationTarget(4)?.address).toBe("10.1.0.4");
     expect(seen.migrationTarget(9)).toBeNull();
   });

@@ -4,7 +4,14 @@ import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { indexOffer, summariseOffers } from "../src/machines/offer-summary.ts";
 import { OwnOffer } from "../src/machines/own-offer.ts";
-import { configFor, definitionOf, localDefinitionOf, MACHINES, type VmHost, VmSite } from "./machine-site.ts";
+import {
+  configFor,
+  definitionOf,
+  localDefinitionOf,
+  VMS_CONFIG,
+  type VmHost,
+  VmSite,
+} from "./machine-site.ts";
 
 describe("three hosts", () => {
   let site: VmSite;
@@ -14,20 +21,25 @@ describe("three hosts", () => {
     await site.start();
     const config = configFor([2, 4, 8]);
     hosts = [await site.host(2, config), await site.host(4, config), await site.host(8, config)];
-    for (const host of hosts) host.speak({ leader: 4, members: [2, 4, 8] });
+    for (const host of hosts) host.publishQuorum({ leader: 4, members: [2, 4, 8] });
     await until("all have reported", () =>
-      hosts.every(({ room }) => room.inventory.reports.filter(({ memoryMib }) => memoryMib > 0).length === 3),
+      hosts.every(
+        ({ components }) =>
+          components.inventory.reports.filter(({ memoryMib }) => memoryMib > 0).length === 3,
+      ),
     );
   });
   afterEach(() => site.remove());
 
   it("keep reporting what they lack for another host's VM, and every host's core knows it", async () => {
     const [two, four, eight] = hosts;
-    two.machines.resources.missing.add("vmbr0");
-    eight.machines.resources.unknown.add("vmbr0");
+    two.libvirt.resources.missing.add("vmbr0");
+    eight.libvirt.resources.unknown.add("vmbr0");
     await four.define("vm1", 1);
-    await until("node 8 knows it", () => eight.room.machines.relocator.lacks?.["vm1"] !== undefined);
-    expect(eight.room.machines.relocator.lacks).toEqual({ vm1: [{ what: "the bridge vmbr0", nodes: [2] }] });
+    await until("node 8 knows it", () => eight.components.vmLoop.relocator.lacks?.["vm1"] !== undefined);
+    expect(eight.components.vmLoop.relocator.lacks).toEqual({
+      vm1: [{ what: "the bridge vmbr0", nodes: [2] }],
+    });
     await expect
       .poll(async () => (await four.ask()).offers, { timeout: 10_000 })
       .toMatchObject({
@@ -35,9 +47,9 @@ describe("three hosts", () => {
         lacking: [{ kind: "bridge", nodes: [2], vms: ["vm1"] }],
         unchecked: [{ nodes: [8], vms: ["vm1"] }],
       });
-    two.machines.resources.missing.clear();
-    two.room.offers.own.linksChanged();
-    await until("the master knows it", () => four.room.machines.relocator.lacks?.["vm1"] === undefined);
+    two.libvirt.resources.missing.clear();
+    two.components.offers.own.linksChanged();
+    await until("the master knows it", () => four.components.vmLoop.relocator.lacks?.["vm1"] === undefined);
   });
 
   it("all report the failover obstacles of a third host's VM, under the current configuration", async () => {
@@ -46,18 +58,18 @@ describe("three hosts", () => {
     const { obstacles } = await two.define("vm1", 1, localDefinitionOf("vm1", 1));
     expect(obstacles).toHaveLength(1);
     await expect.poll(named, { timeout: 20_000 }).toEqual([{ vm: "vm1", obstacles }]);
-    const digest = eight.room.inventory.recordOf("vm1")?.definition ?? "";
-    expect(eight.room.definitions.peek(digest)).toBeUndefined();
-    await eight.part.configure(
-      configFor([2, 4, 8], { machines: { ...MACHINES, sharedMounts: ["/var/lib/vm"] } }),
+    const digest = eight.components.inventory.recordOf("vm1")?.definition ?? "";
+    expect(eight.components.definitions.peek(digest)).toBeUndefined();
+    await eight.controller.configure(
+      configFor([2, 4, 8], { machines: { ...VMS_CONFIG, sharedMounts: ["/var/lib/vm"] } }),
     );
-    await until("it is read again", () => eight.room.offers.notesOf(digest) !== undefined);
-    expect(eight.room.offers.notesOf(digest)?.obstacles).not.toEqual(obstacles);
+    await until("it is read again", () => eight.components.offers.notesOf(digest) !== undefined);
+    expect(eight.components.offers.notesOf(digest)?.obstacles).not.toEqual(obstacles);
   });
 
   it("report at once what they lack for a VM that is not managed yet", async () => {
     const [two, four] = hosts;
-    two.machines.resources.missing.add("vmbr0");
+    two.libvirt.resources.missing.add("vmbr0");
     const body = { xml: definitionOf("vm1", 1) };
     const { offers } = await four.bus.request("failover-actuator", "machine-needs", 4, body, 5000);
     expect(offers).toMatchObject({ lacking: [{ nodes: [2], vms: ["vm1"] }], unchecked: [] });

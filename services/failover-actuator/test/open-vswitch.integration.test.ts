@@ -19,20 +19,20 @@ const TAP = tapName(vmNumber(uuidOf(1)), 0);
 
 async function hostWith(bridges: string[], nodes = [4]): Promise<VmHost> {
   const host = await site.host(4, configFor(nodes));
-  for (const bridge of bridges) host.machines.openVswitchBridges.add(bridge);
-  host.speak({});
+  for (const bridge of bridges) host.libvirt.openVswitchBridges.add(bridge);
+  host.publishQuorum({});
   return host;
 }
 
 describe("a VM on Open vSwitch", () => {
   it("counts as gated on the kernel datapath, and stays paused until its tap is hooked", async () => {
     const host = await hostWith(["ovs0"]);
-    const { gate } = host.room;
+    const { gate } = host.components;
     const hookPorts = gate.hookPorts.bind(gate);
     const statesAtLoad: string[] = [];
-    vi.spyOn(gate, "hookPorts").mockImplementation((machines) => {
-      if (machines[0]?.hookedNics?.[0] === 0) statesAtLoad.push(host.state("vm1"));
-      return hookPorts(machines);
+    vi.spyOn(gate, "hookPorts").mockImplementation((vms) => {
+      if (vms[0]?.hookedNics?.[0] === 0) statesAtLoad.push(host.state("vm1"));
+      return hookPorts(vms);
     });
     expect((await host.define("vm1", 1, ON_OVS)).obstacles).toEqual([]);
     await until("it runs", () => host.isOpen(1) && host.state("vm1") === "running");
@@ -44,14 +44,14 @@ describe("a VM on Open vSwitch", () => {
     const host = await hostWith([]);
     expect((await host.define("vm1", 1, ON_OVS)).obstacles).toHaveLength(1);
     await until("it runs all the same", () => host.state("vm1") === "running");
-    host.machines.openVswitchBridges.add("ovs0");
-    await host.part.configure(configFor([4, 8]));
+    host.libvirt.openVswitchBridges.add("ovs0");
+    await host.controller.configure(configFor([4, 8]));
     expect((await host.define("vm1", 1, ON_OVS)).obstacles).toHaveLength(1);
   });
 
   it("keeps running but does not count as gated while its port cannot be hooked, and delays no other VM", async () => {
     const host = await hostWith(["ovs0"]);
-    const isHeld = () => host.room.machines.host.vms["vm1"]?.saved?.started?.gated !== false;
+    const isHeld = () => host.components.vmLoop.host.vms["vm1"]?.saved?.started?.gated !== false;
     await host.define("vm1", 1, ON_OVS);
     await until("it runs", () => host.isOpen(1) && host.state("vm1") === "running");
     host.kernel.unhookable.add(TAP);
@@ -62,7 +62,7 @@ describe("a VM on Open vSwitch", () => {
     await until("it does not count as held", () => !isHeld() && host.state("vm1") === "running");
     expect((await host.ask()).problems).toMatchObject([{ facts: { subject: "ports/vm1" } }]);
     host.kernel.unhookable.clear();
-    host.room.running.look();
+    host.components.running.poll();
     await until("it counts as held again", () => isHeld() && host.isOpen(1));
     expect((await host.ask()).problems).toEqual([]);
   });
@@ -71,12 +71,12 @@ describe("a VM on Open vSwitch", () => {
     const host = await hostWith(["ovs0"]);
     await host.define("vm1", 1, ON_OVS);
     await until("it runs", () => host.isOpen(1) && host.state("vm1") === "running");
-    await host.room.running.close();
-    await host.room.holder.unhookedPorts();
-    const hookPorts = vi.spyOn(host.room.gate, "hookPorts");
-    host.room.holder.configure([{ address: "10.99.0.2", port: 10_809 }]);
-    await host.room.holder.load();
-    await host.room.holder.unhookedPorts();
+    await host.components.running.close();
+    await host.components.ruleset.unhookedPorts();
+    const hookPorts = vi.spyOn(host.components.gate, "hookPorts");
+    host.components.ruleset.configure([{ address: "10.99.0.2", port: 10_809 }]);
+    await host.components.ruleset.load();
+    await host.components.ruleset.unhookedPorts();
     expect(hookPorts).toHaveBeenCalledWith([expect.objectContaining({ vm: "vm1", hookedNics: [0] })]);
   });
 
@@ -92,8 +92,8 @@ describe("a VM on Open vSwitch", () => {
     const host = await hostWith(["ovs0"]);
     await host.define("vm1", 1, ON_OVS);
     await until("it runs", () => host.state("vm1") === "running");
-    host.machines.openVswitchBridges.clear();
-    host.machines.end("vm1");
+    host.libvirt.openVswitchBridges.clear();
+    host.libvirt.end("vm1");
     await until("its start is refused", () =>
       host.logged.some((line) => line.includes("could not be cut off on this host")),
     );

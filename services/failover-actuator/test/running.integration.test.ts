@@ -2,7 +2,14 @@ import { mkdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { configFor, definitionOf, localDefinitionOf, MACHINES, type VmHost, VmSite } from "./machine-site.ts";
+import {
+  configFor,
+  definitionOf,
+  localDefinitionOf,
+  VMS_CONFIG,
+  type VmHost,
+  VmSite,
+} from "./machine-site.ts";
 
 let site: VmSite;
 beforeEach(async () => {
@@ -15,7 +22,7 @@ const OVERLAY = "/var/lib/libvirt/snap/o.qcow2";
 
 async function running(config = configFor([2]), xml = definitionOf("vm1", 1)): Promise<VmHost> {
   const host = await site.host(2, config);
-  host.speak({ leader: 2 });
+  host.publishQuorum({ leader: 2 });
   await host.define("vm1", 1, xml);
   await until("vm1 is reachable", () => host.isOpen(1) && host.state("vm1") === "running");
   return host;
@@ -34,22 +41,22 @@ function snapshot(host: VmHost, vm = "vm1"): void {
 }
 
 function change(host: VmHost, edit: (xml: string) => string, vm = "vm1"): void {
-  const guest = host.machines.guests.get(vm);
+  const guest = host.libvirt.guests.get(vm);
   if (guest === undefined) throw new Error(`${vm} does not run`);
   const xml = edit(guest.xml);
   expect(xml).not.toBe(guest.xml);
   guest.xml = xml;
-  host.machines.changed();
+  host.libvirt.changed();
 }
 
-const recordOf = (host: VmHost, vm = "vm1") => host.room.machines.host.vms[vm]?.saved ?? null;
+const recordOf = (host: VmHost, vm = "vm1") => host.components.vmLoop.host.vms[vm]?.saved ?? null;
 
 describe("a running VM that was switched to a disk which cannot be gated", () => {
   const led = async () => {
     const host = await running();
     await host.define("vm2", 2);
     await until("vm2 is reachable", () => host.isOpen(2) && host.state("vm2") === "running");
-    const plain = host.machines.guests.get("vm1")?.xml ?? "";
+    const plain = host.libvirt.guests.get("vm1")?.xml ?? "";
     const socket = `<source protocol='nbd' name='x'><host transport='unix' socket='/run/x.sock'/></source>`;
     change(host, (xml) => xml.replace(/<source protocol[^]*?<.source>/, socket));
     await until("it is bound to its host", () => recordOf(host)?.storage === "local");
@@ -62,13 +69,16 @@ describe("a running VM that was switched to a disk which cannot be gated", () =>
     snapshot(host, "vm2");
     await until("vm2's snapshot is on disk", () => recordOf(host, "vm2")?.snapshot === OVERLAY);
     await host.restart();
-    await until("the gates were renewed", () => host.room.machines.host.vms["vm1"]?.open.storage === true);
+    await until(
+      "the gates were renewed",
+      () => host.components.vmLoop.host.vms["vm1"]?.open.storage === true,
+    );
     // The gates are closed first, so that the check does not rely on the previous incarnation's lease.
-    host.speak({ out: true });
+    host.publishQuorum({ out: true });
     await until("it is shut", () => !host.isOpen(1));
-    host.speak({ out: false });
+    host.publishQuorum({ out: false });
     await until("it is reachable again", () => host.isOpen(1) && host.state("vm1") === "running");
-    await until("it is told", () => host.room.running.problem?.message.startsWith("vm1: ") === true);
+    await until("it is told", () => host.components.running.problem?.message.startsWith("vm1: ") === true);
     expect((await host.ask()).problems).toMatchObject([{ code: "DEFINITION_BROKEN" }]);
   });
 
@@ -77,15 +87,15 @@ describe("a running VM that was switched to a disk which cannot be gated", () =>
     change(host, () => plain);
     await until("it is free", () => recordOf(host)?.storage === "shared");
     expect(recordOf(host)).toMatchObject({ gated: true, started: { gated: true } });
-    expect(host.room.running.problem).toBeNull();
+    expect(host.components.running.problem).toBeNull();
   });
 
   it("is not started from an older definition unless it is defined again", async () => {
     const { host } = await led();
-    await host.wish("vm1", "stopped");
+    await host.setDesired("vm1", "stopped");
     await until("it is down", () => host.state("vm1") === "none" && recordOf(host)?.released != null);
-    await host.wish("vm1", "running");
-    const troubles = () => Object.values(host.room.machines.host.troubles);
+    await host.setDesired("vm1", "running");
+    const troubles = () => Object.values(host.components.vmLoop.host.troubles);
     await until("it is refused", () => troubles().some(({ error }) => error.code === "DEFINITION_BROKEN"));
     expect(host.state("vm1")).toBe("none");
     await host.define("vm1", 1);
@@ -97,19 +107,19 @@ describe("a running VM that was switched to a disk which cannot be gated", () =>
 describe("a VM whose bridge was recreated", () => {
   it("is reconnected, even if libvirt does not answer at first, and that is logged", async () => {
     const host = await running();
-    host.machines.isDown = true;
-    host.machines.unplugged.add("vm1");
-    host.room.running.lookAtLinks();
-    await until("libvirt was asked", () => host.room.running.problem !== null);
-    host.machines.isDown = false;
-    host.machines.changed();
+    host.libvirt.isDown = true;
+    host.libvirt.unplugged.add("vm1");
+    host.components.running.onLinksChanged();
+    await until("libvirt was asked", () => host.components.running.problem !== null);
+    host.libvirt.isDown = false;
+    host.libvirt.changed();
     await until("it is told", () => host.logged.join("\n").includes("VM_REPLUGGED"));
-    expect(host.machines.unplugged.size).toBe(0);
+    expect(host.libvirt.unplugged.size).toBe(0);
   });
 
   it("is also reconnected if that happened while Quorate was not running", async () => {
     const host = await running();
-    host.machines.unplugged.add("vm1");
+    host.libvirt.unplugged.add("vm1");
     await host.restart();
     await until("it is told", () => host.logged.join("\n").includes("VM_REPLUGGED"));
   });
@@ -152,11 +162,11 @@ describe("a VM with a backup's snapshot", () => {
     const config = configFor([2, 4]);
     const two = await site.host(2, config);
     const four = await site.host(4, config);
-    for (const host of [two, four]) host.speak({ members: [2, 4], leader: 4 });
+    for (const host of [two, four]) host.publishQuorum({ members: [2, 4], leader: 4 });
     await two.define("vm1", 1);
     await until("it runs", () => two.isOpen(1));
-    const plain = two.machines.guests.get("vm1")?.xml ?? "";
-    const heard = () => four.room.machines.relocator.reports[2]?.records[0];
+    const plain = two.libvirt.guests.get("vm1")?.xml ?? "";
+    const heard = () => four.components.vmLoop.relocator.reports[2]?.records[0];
     snapshot(two);
     await until("the master knows", () => heard()?.snapshot === OVERLAY);
     expect(heard()).toMatchObject({ storage: "local", gated: false, started: { gated: false } });
@@ -176,13 +186,13 @@ describe("a VM with a backup's snapshot", () => {
     const host = await running();
     snapshot(host);
     await until("that is on disk", () => recordOf(host)?.snapshot === OVERLAY);
-    await host.wish("vm1", "stopped");
+    await host.setDesired("vm1", "stopped");
     await until("it is down", () => host.state("vm1") === "none" && recordOf(host)?.released != null);
     const { obstacles } = await host.define("vm1", 1, definitionOf("vm1", 1).replace("'>96<", "'>128<"));
     expect(obstacles).toEqual([expect.stringContaining(OVERLAY)]);
-    await host.wish("vm1", "running");
+    await host.setDesired("vm1", "running");
     await until("it runs again", () => host.isOpen(1));
-    expect(host.machines.guests.get("vm1")?.xml).toContain(OVERLAY);
+    expect(host.libvirt.guests.get("vm1")?.xml).toContain(OVERLAY);
     expect(recordOf(host)).toMatchObject({ memoryMib: 128, snapshot: OVERLAY });
   });
 
@@ -191,7 +201,7 @@ describe("a VM with a backup's snapshot", () => {
     ["on a mount that all hosts have", ["/var/lib/vm"], ""],
     ["on a mount, over a disk of its host", ["/mnt/snap"], "/mnt/snap"],
   ])("%s too", async (_where, sharedMounts, directory) => {
-    const config = configFor([2], { machines: { ...MACHINES, sharedMounts } });
+    const config = configFor([2], { machines: { ...VMS_CONFIG, sharedMounts } });
     const host = await running(config, localDefinitionOf("vm1", 1));
     const file = `${directory === "" ? "/var/lib/vm" : directory}/vm1.b1`;
     const old = recordOf(host)?.definition;
@@ -203,27 +213,27 @@ describe("a VM with a backup's snapshot", () => {
     );
     await until("that is on disk", () => recordOf(host)?.definition !== old);
     expect(recordOf(host)?.storage).toBe(sharedMounts[0] === "/var/lib/vm" ? "shared" : "local");
-    await host.wish("vm1", "stopped");
+    await host.setDesired("vm1", "stopped");
     await until("it is down", () => host.state("vm1") === "none" && recordOf(host)?.released != null);
     await host.define("vm1", 1, localDefinitionOf("vm1", 1).replace("'>96<", "'>128<"));
-    await host.wish("vm1", "running");
+    await host.setDesired("vm1", "running");
     await until("it runs again", () => host.isOpen(1) && host.state("vm1") === "running");
-    expect(host.machines.guests.get("vm1")?.xml).toContain(file);
+    expect(host.libvirt.guests.get("vm1")?.xml).toContain(file);
     expect(recordOf(host)).toMatchObject({ memoryMib: 128 });
   });
 
   it("keeps the overlay after a crash of its host or of the process", async () => {
     const host = await running();
-    await host.part.close();
+    await host.controller.close();
     // The snapshot is taken while the process is not running.
     snapshot(host);
     await host.open();
     await until("it is seen", () => recordOf(host)?.snapshot === OVERLAY);
-    await host.part.close();
-    host.machines.end("vm1");
+    await host.controller.close();
+    host.libvirt.end("vm1");
     await host.open();
     await until("it runs again", () => host.isOpen(1) && host.state("vm1") === "running");
-    expect(host.machines.guests.get("vm1")?.xml).toContain(OVERLAY);
+    expect(host.libvirt.guests.get("vm1")?.xml).toContain(OVERLAY);
   });
 });
 
@@ -234,16 +244,16 @@ describe("a guest that is paused for lack of a lease while records cannot be wri
     renameSync(file, `${file}.kept`);
     // A directory in the file's place makes every write fail.
     mkdirSync(file);
-    host.speak({ out: true });
+    host.publishQuorum({ out: true });
     await until("it is paused", () => host.state("vm1") === "paused");
-    await host.part.close();
+    await host.controller.close();
     rmdirSync(file);
     renameSync(`${file}.kept`, file);
     await host.open();
-    await until("it was looked at", () => host.room.machines.host.vms["vm1"]?.copy?.state === "paused");
+    await until("it was looked at", () => host.components.vmLoop.host.vms["vm1"]?.copy?.state === "paused");
     expect(recordOf(host)?.suspended).toBe(false);
     expect(host.state("vm1")).toBe("paused");
-    host.speak({ out: false });
+    host.publishQuorum({ out: false });
     await until("it runs", () => host.isOpen(1) && host.state("vm1") === "running");
   });
 });
@@ -251,9 +261,9 @@ describe("a guest that is paused for lack of a lease while records cannot be wri
 describe("a VM whose definition is lost on all hosts", () => {
   it("can be defined again", async () => {
     const host = await running();
-    await host.wish("vm1", "stopped");
+    await host.setDesired("vm1", "stopped");
     await until("it is down", () => host.state("vm1") === "none" && recordOf(host)?.released != null);
-    await host.part.close();
+    await host.controller.close();
     rmSync(join(host.stateDir, "machines", "definitions"), { recursive: true });
     await host.open();
     await host.define("vm1", 1, definitionOf("vm1", 1).replace("'>96<", "'>128<"));

@@ -29,7 +29,7 @@ const bus = new Bus({
 });
 let order: GrantOrder | null = null;
 
-function say(line: object): void {
+function print(line: object): void {
   process.stdout.write(`${JSON.stringify(line)}\n`);
 }
 
@@ -50,12 +50,12 @@ function grant(): void {
     reason: { code: "TEST", message: "As the test says." },
   };
   bus.publishLocal("grant", message);
-  say({ kind: "granted", atUs: stampUs });
+  print({ kind: "granted", atUs: stampUs });
 }
 
-bus.subscribeLocal("report", (report) => say({ kind: "report", atUs: monotonicUs(), report }));
+bus.subscribeLocal("report", (report) => print({ kind: "report", atUs: monotonicUs(), report }));
 bus.onConnection((connected) => {
-  if (connected) say({ kind: "bus" });
+  if (connected) print({ kind: "bus" });
 });
 setInterval(grant, PERIOD_MS);
 createInterface({ input: process.stdin })
@@ -64,7 +64,7 @@ createInterface({ input: process.stdin })
     switch (next.kind) {
       case "grant":
         order = next;
-        say({ kind: "ordered", atUs: monotonicUs() });
+        print({ kind: "ordered", atUs: monotonicUs() });
         grant();
         return;
       case "silence":
@@ -73,8 +73,8 @@ createInterface({ input: process.stdin })
       case "status":
         bus
           .request("failover-actuator", "status", node, {}, 1000)
-          .then((answer) => say({ kind: "status", answer }))
-          .catch((error: unknown) => say({ kind: "status", answer: String(error) }));
+          .then((answer) => print({ kind: "status", answer }))
+          .catch((error: unknown) => print({ kind: "status", answer: String(error) }));
     }
   })
   .on("close", () => process.exit(0));

@@ -7,7 +7,7 @@ import { monotonicUs } from "@quorate/runtime";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { switchOff } from "../src/machines/switch-off.ts";
-import { bereft } from "./bereft.ts";
+import { failHostWithUngatedVm } from "./bereft.ts";
 import { VmSite } from "./machine-site.ts";
 
 let site: VmSite;
@@ -57,7 +57,7 @@ describe("a host that is switched off", () => {
 describe("the master", () => {
   it("switches off the host that a VM waits for, and starts the VM", async () => {
     const config = { powerDevices: [fixture.config(2)] };
-    const { four } = await bereft(site, config, "VM_WAITS_FOR_DEVICE");
+    const { four } = await failHostWithUngatedVm(site, config, "VM_WAITS_FOR_DEVICE");
     await until("it runs on the other node", () => four.state("vm1") === "running");
     expect(existsSync(fixture.plug)).toBe(false);
     expect(actions()).toEqual(["status", "off", "status"]);
@@ -75,7 +75,7 @@ describe("the master", () => {
         { ...fixture.config(4), agent: "fence_nowhere" },
       ],
     };
-    const { four } = await bereft(site, config, "VM_WAITS_FOR_DEVICE");
+    const { four } = await failHostWithUngatedVm(site, config, "VM_WAITS_FOR_DEVICE");
     await until("it is told", () => four.logged.join("\n").includes("HOST_OFF_FAILED"));
     const { offAttempts, problems, blocked } = await four.ask();
     expect(offAttempts).toMatchObject([
@@ -86,7 +86,7 @@ describe("the master", () => {
     ]);
     await until(
       "it is said",
-      () => four.room.machines.relocator.blocked["vm1"]?.message.includes("cannot log in") === true,
+      () => four.components.vmLoop.relocator.blocked["vm1"]?.message.includes("cannot log in") === true,
     );
     expect(blocked.map(({ vm }) => vm)).toEqual(["vm1"]);
     // The agent is repaired in place, so the next attempt succeeds.

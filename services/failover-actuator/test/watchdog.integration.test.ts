@@ -21,7 +21,7 @@ afterEach(() => site.remove());
 
 async function running(): Promise<VmHost> {
   const host = await site.host(4, CONFIG);
-  host.speak({});
+  host.publishQuorum({});
   await host.define("vm1", 1, UNGATED);
   await until("vm1 runs", () => host.state("vm1") === "running");
   return host;
@@ -33,21 +33,21 @@ describe("a host's watchdog", () => {
     const { watchdog } = host;
     expect(watchdog).toMatchObject({ isArmed: true, timeoutMs: TIMEOUT_MS });
     expect((await host.ask()).watchdog).toEqual({ timeoutMs: TIMEOUT_MS, state: "armed" });
-    expect(host.room.machines.host.vms["vm1"]?.saved).toMatchObject({ watchdogUs: TIMEOUT_MS * 1000 });
+    expect(host.components.vmLoop.host.vms["vm1"]?.saved).toMatchObject({ watchdogUs: TIMEOUT_MS * 1000 });
     const { feeds } = watchdog;
     await until("it is fed again", () => watchdog.feeds > feeds + 1);
-    await host.wish("vm1", "stopped");
+    await host.setDesired("vm1", "stopped");
     await until("it is disarmed", () => !watchdog.isArmed);
   });
 
   it("stays armed across a restart of the process, which adopts it only with a lease", async () => {
     const host = await running();
     const { watchdog } = host;
-    host.speak(null);
+    host.publishQuorum(null);
     await host.restart();
     expect(watchdog).toMatchObject({ isArmed: true, holder: null });
     const { feeds } = watchdog;
-    host.speak({});
+    host.publishQuorum({});
     await until("it is fed again", () => watchdog.holder !== null && watchdog.feeds > feeds);
     expect(watchdog.isArmed).toBe(true);
   });
@@ -55,13 +55,13 @@ describe("a host's watchdog", () => {
   it("is no longer fed when the lease expires, which is logged before it fires", async () => {
     const host = await running();
     const { watchdog } = host;
-    host.speak(null);
+    host.publishQuorum(null);
     await until("it is said", () => host.logged.some((line) => line.includes("WATCHDOG_STARVES")));
     expect((await host.ask()).watchdog).toMatchObject({ state: "starving" });
     const { feeds } = watchdog;
     await until("the machine is suspended", () => host.state("vm1") === "paused");
     expect(watchdog).toMatchObject({ isArmed: true, feeds });
-    host.speak({});
+    host.publishQuorum({});
     await until("it is fed again", () => watchdog.feeds > feeds);
   });
 
@@ -69,23 +69,23 @@ describe("a host's watchdog", () => {
     const host = await running();
     const { watchdog } = host;
     const { watchdog: _, ...config } = CONFIG;
-    host.speak(null);
+    host.publishQuorum(null);
     host.config = config;
     await host.restart();
-    host.speak({});
+    host.publishQuorum({});
     await until("it is held again", () => watchdog.holder !== null);
     const { feeds } = watchdog;
     await until("it is fed again", () => watchdog.feeds > feeds + 1);
-    await host.wish("vm1", "stopped");
+    await host.setDesired("vm1", "stopped");
     await until("it is disarmed", () => !watchdog.isArmed);
   });
 
   it("that was left armed but is not needed is disarmed by the next process, even without a lease", async () => {
     const host = await running();
     const { watchdog } = host;
-    await host.wish("vm1", "stopped");
+    await host.setDesired("vm1", "stopped");
     await until("it is disarmed", () => !watchdog.isArmed);
-    host.speak(null);
+    host.publishQuorum(null);
     watchdog.isArmed = true;
     await host.restart();
     await until("it is disarmed again", () => !watchdog.isArmed);
@@ -96,7 +96,7 @@ describe("a host's watchdog", () => {
     const { watchdog } = host;
     watchdog.isStubborn = true;
     const { machines: _, ...config } = CONFIG;
-    await host.part.configure(config);
+    await host.controller.configure(config);
     expect(watchdog.isArmed).toBe(true);
     watchdog.isStubborn = false;
     await until("it is disarmed", () => !watchdog.isArmed);
@@ -107,7 +107,7 @@ describe("a host's watchdog", () => {
     host.watchdog.isMissing = true;
     await until("it is ended", () => host.state("vm1") !== "running");
     await until("it is told", () => host.logged.some((line) => line.includes("WATCHDOG_LOST")));
-    const why = () => host.room.machines.relocator.blocked["vm1"];
+    const why = () => host.components.vmLoop.relocator.blocked["vm1"];
     await until("it waits", () => why()?.code === "VM_FAILED");
     expect(why()?.message).toContain("s, and this host has none");
   });
@@ -115,7 +115,7 @@ describe("a host's watchdog", () => {
   it("is disarmed when VM management is disabled, and the VM keeps running", async () => {
     const host = await running();
     const { machines: _, ...config } = CONFIG;
-    await host.part.configure(config);
+    await host.controller.configure(config);
     expect(host.watchdog.isArmed).toBe(false);
     expect(host.state("vm1")).toBe("running");
   });
@@ -123,10 +123,10 @@ describe("a host's watchdog", () => {
   it("that is missing is reported, and the VM runs without relying on it", async () => {
     const host = await site.host(4, CONFIG);
     host.watchdog.isMissing = true;
-    host.speak({});
+    host.publishQuorum({});
     await host.define("vm1", 1, UNGATED);
     await until("vm1 runs", () => host.state("vm1") === "running");
-    expect(host.room.machines.host.vms["vm1"]?.saved?.watchdogUs).toBeUndefined();
+    expect(host.components.vmLoop.host.vms["vm1"]?.saved?.watchdogUs).toBeUndefined();
     const { problems } = await host.ask();
     expect(problems).toMatchObject([{ code: "WATCHDOG_MISSING" }]);
     expect((await host.ask()).watchdog).toEqual({ timeoutMs: TIMEOUT_MS, state: "missing" });

@@ -55,7 +55,9 @@ export function reportForAllHosts(report: VmReport, cluster: Cluster, inventory:
   const isReported = ({ vm }: { vm: string }) => !hasBlanks(vm) || managed.has(vm);
   return {
     ...report,
-    copies: report.copies.filter((copy) => isReported(copy) || (copy.placement !== null && !isOlderHeard)),
+    copies: report.copies.filter(
+      (instance) => isReported(instance) || (instance.placement !== null && !isOlderHeard),
+    ),
     records: isOlderHeard ? report.records.filter(isReported) : report.records,
     failures: report.failures.filter(isReported),
   };

@@ -1,14 +1,14 @@
 import { type Issuer, type NodeId, QuorateError, quotedForShell, type VmId } from "@quorate/contracts";
 import { masterTerm } from "./confirm-off.ts";
-import type { VmParts } from "./machine-parts.ts";
+import type { VmComponents } from "./machine-parts.ts";
 
 /** Cancels a VM's live migration, or a pending request for one. This runs on the master. */
-export function cancelMove(
-  parts: VmParts,
+export function cancelMigration(
+  components: VmComponents,
   { vm, by }: { vm: VmId; by?: Issuer | undefined },
 ): { from: NodeId; to: NodeId } {
-  masterTerm(parts);
-  const { masterState, reports } = parts.machines.relocator;
+  masterTerm(components);
+  const { masterState, reports } = components.vmLoop.relocator;
   const entry = masterState?.table[vm];
   const from = entry?.owner ?? null;
   const to = entry?.moving?.to ?? masterState?.moves[vm]?.to;
@@ -26,6 +26,6 @@ export function cancelMove(
       `Let the migration go on, or shut the VM down: quorate vm stop ${quotedForShell(vm)}`,
     );
   }
-  parts.machines.toMaster({ kind: "cancel-move", vm, by });
+  components.vmLoop.toMaster({ kind: "cancel-move", vm, by });
   return { from, to };
 }

@@ -2,10 +2,10 @@ import { assertNever, type NodeId, QuorateError, VmIdSchema, type VmRecord } fro
 import { isGivenUp, type VmOutcome, type VmStep } from "@quorate/core-failover";
 import { type Hypervisor, type VmGate, vmNumber, prepareDefinition } from "@quorate/host";
 import { refuseUngatedNetworks } from "@quorate/host/resources";
-import { type Definitions, holdRecord } from "./definitions.ts";
+import { type Definitions, addRecordToRuleset } from "./definitions.ts";
 import type { ConfiguredWatchdog } from "./configured-watchdog.ts";
 import type { FirmwareSync } from "./firmware/firmware-sync.ts";
-import type { GateHolder } from "./gate-holder.ts";
+import type { GateRuleset } from "./gate-holder.ts";
 import type { OwnPauses } from "./own-pauses.ts";
 import type { Migrations } from "./migrations.ts";
 import type { RecordStore } from "./record-store.ts";
@@ -14,7 +14,7 @@ import { hasGatedPorts, refuseBypassedPorts } from "./open-vswitch.ts";
 export interface VmDeps {
   readonly hypervisor: Hypervisor;
   readonly gate: VmGate;
-  readonly holder: GateHolder;
+  readonly ruleset: GateRuleset;
   readonly store: RecordStore;
   readonly definitions: Definitions;
   readonly watchdog: ConfiguredWatchdog;
@@ -33,7 +33,7 @@ export interface VmDeps {
    */
   allCopyBootFiles(): boolean;
   /** Logs a failure that does not fail the step. */
-  complain(error: unknown, what: string): void;
+  logFailure(error: unknown, what: string): void;
   /** Logs an unexpected exception in a step. */
   unexpected(step: VmStep, error: unknown): void;
 }
@@ -41,15 +41,15 @@ export interface VmDeps {
 const DONE: VmOutcome = { kind: "done" };
 
 /** Executes one step. It never throws: a failure is returned as an outcome. */
-export async function carryOutVmStep(step: VmStep, doors: VmDeps): Promise<VmOutcome> {
+export async function executeVmStep(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
   try {
-    return await perform(step, doors);
+    return await perform(step, deps);
   } catch (error) {
     if (error instanceof QuorateError) {
       const { code, message, hint } = error;
       return { kind: "failed", error: { code, message, hint } };
     }
-    doors.unexpected(step, error);
+    deps.unexpected(step, error);
     const message = error instanceof Error ? error.message : String(error);
     return failed(
       "TOOL_FAILED",
@@ -59,14 +59,14 @@ export async function carryOutVmStep(step: VmStep, doors: VmDeps): Promise<VmOut
   }
 }
 
-async function perform(step: VmStep, doors: VmDeps): Promise<VmOutcome> {
-  const { hypervisor, gate, holder, store } = doors;
+async function perform(step: VmStep, deps: VmDeps): Promise<VmOutcome> {
+  const { hypervisor, gate, ruleset, store } = deps;
   switch (step.kind) {
     case "inspect-copies": {
       // A host that never reports blocks every start in the cluster and is never readmitted, so a host without libvirt
       // reports no instances. A host that may have a VM waits for libvirt itself, because a container may merely lack
       // libvirt's directory.
-      const hasNone = !doors.mayHaveVms() && (await hypervisor.isAbsent());
+      const hasNone = !deps.mayHaveVms() && (await hypervisor.isAbsent());
       // A domain whose name no managed VM can have would make this host's whole report invalid.
       const seen = (hasNone ? [] : await hypervisor.inspect()).filter(
         ({ name }) => VmIdSchema.safeParse(name).success,
@@ -79,25 +79,25 @@ async function perform(step: VmStep, doors: VmDeps): Promise<VmOutcome> {
         }),
       );
       const copies = seen.map(({ name, state, held, pausedBy }) => {
-        const byOthers = held === true && !doors.pauses.has(name);
+        const byOthers = held === true && !deps.pauses.has(name);
         return { vm: name, state, ...(byOthers ? { held } : {}), ...(pausedBy && { pausedBy }) };
       });
       return { kind: "copies-seen", copies, ends };
     }
     case "inspect-gates": {
-      await holder.load();
-      const open = holder.takeFound() ?? (await gate.inspect()).open;
+      await ruleset.load();
+      const open = ruleset.takeOpenGates() ?? (await gate.inspect()).open;
       return { kind: "gates-seen", open: open.map((each) => ({ ...each })) };
     }
     case "renew-gates":
-      return await renew(step, doors);
+      return await renew(step, deps);
     case "shut-gates": {
-      holder.takeFound();
+      ruleset.takeOpenGates();
       const shut = await gate.shut(step.vms);
       if (shut.outcome === "confirmed") return DONE;
       // If the tables were deleted, all traffic passes. They are therefore recreated, with all gates closed.
-      holder.invalidate();
-      await holder.load();
+      ruleset.invalidate();
+      await ruleset.load();
       return failed(
         "TOOL_FAILED",
         `${step.vms.join(", ")} could not be cut off from network and storage: ${shut.message}`,
@@ -106,11 +106,11 @@ async function perform(step: VmStep, doors: VmDeps): Promise<VmOutcome> {
     }
     case "reset-storage": {
       // This is the first step of a start, so the VM may not be in the ruleset yet.
-      const record = doors.recordOf(step.vm);
-      if (record !== null && !isGivenUp(record)) await hold(record, doors);
+      const record = deps.recordOf(step.vm);
+      if (record !== null && !isGivenUp(record)) await addToRuleset(record, deps);
       // An unmanaged domain has no user of its own, and so no connections that could be reset.
-      if (!holder.has(step.vm)) return DONE;
-      await holder.load();
+      if (!ruleset.has(step.vm)) return DONE;
+      await ruleset.load();
       await gate.resetStorage(step.vm);
       return DONE;
     }
@@ -119,118 +119,121 @@ async function perform(step: VmStep, doors: VmDeps): Promise<VmOutcome> {
       return DONE;
     case "start-copy":
     case "receive-copy":
-      return await start(step, doors);
+      return await start(step, deps);
     case "pause-copy":
       try {
-        doors.pauses.add(step.vm);
+        deps.pauses.add(step.vm);
       } catch (error) {
         // The VM is paused regardless. Its record also shows that Quorate paused it, unless that write failed too.
-        doors.unexpected(step, error);
+        deps.unexpected(step, error);
       }
       await hypervisor.pause(step.vm);
       return DONE;
     case "resume-copy":
       // The guest's memory exists only here, so it resumes even if hooking fails. Its record then marks it as not
       // gated.
-      await holder.hookPorts(step.vm).catch((error: unknown) => doors.complain(error, "a port is not gated"));
-      await resume(step.vm, doors);
+      await ruleset
+        .hookPorts(step.vm)
+        .catch((error: unknown) => deps.logFailure(error, "a port is not gated"));
+      await resume(step.vm, deps);
       return DONE;
     case "destroy-copy":
       await hypervisor.destroy(step.vm);
-      await doors.firmware().captureLast(step.vm);
+      await deps.firmware().captureLast(step.vm);
       return DONE;
     case "shutdown-copy": {
       const isInTime = await hypervisor.shutDown(step.vm, Math.round(step.graceUs / 1000));
       return isInTime ? DONE : { kind: "done", forced: true };
     }
     case "migrate-copy":
-      await doors.migrations.send(step);
+      await deps.migrations.send(step);
       return DONE;
     case "cancel-migration":
-      await doors.migrations.cancel(step.vm);
+      await deps.migrations.cancel(step.vm);
       return DONE;
     case "announce-copy":
       await hypervisor.announce(step.vm);
       return DONE;
     case "adopt-watchdog": {
-      const timeoutMs = await doors.watchdog.adopt();
+      const timeoutMs = await deps.watchdog.adopt();
       return timeoutMs === null ? DONE : { kind: "armed", timeoutUs: timeoutMs * 1000 };
     }
     case "arm-watchdog":
       return {
         kind: "armed",
-        timeoutUs: (await doors.watchdog.arm(Math.floor(step.timeoutUs / 1000))) * 1000,
+        timeoutUs: (await deps.watchdog.arm(Math.floor(step.timeoutUs / 1000))) * 1000,
       };
     case "feed-watchdog":
-      doors.watchdog.feed();
+      deps.watchdog.feed();
       return DONE;
     case "disarm-watchdog":
-      await doors.watchdog.disarm();
+      await deps.watchdog.disarm();
       return DONE;
     default:
       return assertNever(step);
   }
 }
 
-async function renew(step: VmStep & { kind: "renew-gates" }, doors: VmDeps): Promise<VmOutcome> {
-  const { gate, holder } = doors;
+async function renew(step: VmStep & { kind: "renew-gates" }, deps: VmDeps): Promise<VmOutcome> {
+  const { gate, ruleset } = deps;
   const { leaseEndUs, permitUs } = step;
-  const complain = (error: unknown) => doors.complain(error, "the packet filter for VMs is not up to date");
+  const logFailure = (error: unknown) =>
+    deps.logFailure(error, "the packet filter for VMs is not up to date");
   // A VM whose definition is missing stays cut off, and the other gates are renewed without it.
-  const held = step.open.filter(({ vm }) => holder.has(vm));
-  if (held.length === 0 || !held.every(({ vm }) => holder.isLoaded(vm))) {
-    await holder.load().catch((error: unknown) => {
-      if (!held.some(({ vm }) => holder.isLoaded(vm))) throw error;
-      complain(error);
+  const held = step.open.filter(({ vm }) => ruleset.has(vm));
+  if (held.length === 0 || !held.every(({ vm }) => ruleset.isLoaded(vm))) {
+    await ruleset.load().catch((error: unknown) => {
+      if (!held.some(({ vm }) => ruleset.isLoaded(vm))) throw error;
+      logFailure(error);
     });
   }
-  const open = held.filter(({ vm }) => holder.isLoaded(vm));
-  holder.takeFound();
+  const open = held.filter(({ vm }) => ruleset.isLoaded(vm));
+  ruleset.takeOpenGates();
   const renewal = await gate.renew({ open, leaseEndUs, permitUs });
   if (renewal.outcome === "open") {
     // Other changes are loaded after the renewal, because a load may be slow, or fail because of another VM.
-    void holder.load().catch(complain);
+    void ruleset.load().catch(logFailure);
     return { kind: "renewed", leaseEndUs: renewal.leaseEndUs };
   }
-  if (renewal.refusal === "not-loaded" || renewal.refusal === "tool-failed") holder.invalidate();
+  if (renewal.refusal === "not-loaded" || renewal.refusal === "tool-failed") ruleset.invalidate();
   const message = `The network and storage of the VMs here could not be kept open: ${renewal.message}`;
   return failed("TOOL_FAILED", message, "It is tried again automatically.");
 }
 
 async function start(
   step: VmStep & { kind: "start-copy" | "receive-copy" },
-  doors: VmDeps,
+  deps: VmDeps,
 ): Promise<VmOutcome> {
   // The VM must be in the gate's tables before its instance exists. A live migration creates the target instance
   // itself.
-  await hold(step.record, doors);
-  await doors.holder.load();
-  const { resources } = doors.hypervisor;
+  await addToRuleset(step.record, deps);
+  await deps.ruleset.load();
+  const { resources } = deps.hypervisor;
   if (step.kind === "receive-copy") {
-    const runs = doors.definitions.peek(step.record.started?.definition ?? step.record.definition);
+    const runs = deps.definitions.peek(step.record.started?.definition ?? step.record.definition);
     if (runs !== undefined) await refuseUngatedNetworks(runs.xml, resources);
-    if (runs !== undefined) await refuseBypassedPorts(runs.meaning, doors.hypervisor);
-    await doors.migrations.checkArrival(step.record, step.from);
-    if (runs !== undefined) await doors.firmware().expectArrival(runs.xml);
-    await doors.hypervisor.receive();
-    if (runs !== undefined) await doors.hypervisor.copyBootFiles(step.vm, runs.xml);
+    if (runs !== undefined) await refuseBypassedPorts(runs.parsed, deps.hypervisor);
+    await deps.migrations.checkArrival(step.record, step.from);
+    if (runs !== undefined) await deps.firmware().expectArrival(runs.xml);
+    await deps.hypervisor.receive();
+    if (runs !== undefined) await deps.hypervisor.copyBootFiles(step.vm, runs.xml);
     return DONE;
   }
-  const { xml, meaning } = await doors.definitions.get(step.record.definition, doors.likelyHolders());
+  const { xml, parsed } = await deps.definitions.get(step.record.definition, deps.likelyHolders());
   await refuseUngatedNetworks(xml, resources);
-  await refuseBypassedPorts(meaning, doors.hypervisor);
-  await doors.firmware().install(xml, step.record.placement);
-  const number = vmNumber(meaning.uuid);
+  await refuseBypassedPorts(parsed, deps.hypervisor);
+  await deps.firmware().install(xml, step.record.placement);
+  const number = vmNumber(parsed.uuid);
   const prepared = prepareDefinition(xml, { number });
-  const own = doors.allCopyBootFiles() ? await doors.hypervisor.copyBootFiles(step.vm, prepared) : prepared;
+  const own = deps.allCopyBootFiles() ? await deps.hypervisor.copyBootFiles(step.vm, prepared) : prepared;
   // The tap of an Open vSwitch port can be gated only once it exists, so the guest starts paused.
-  const paused = hasGatedPorts(meaning);
-  if (paused) doors.pauses.add(step.vm);
-  else doors.pauses.delete(step.vm);
-  await doors.hypervisor.start(step.vm, own, { paused });
+  const paused = hasGatedPorts(parsed);
+  if (paused) deps.pauses.add(step.vm);
+  else deps.pauses.delete(step.vm);
+  await deps.hypervisor.start(step.vm, own, { paused });
   if (!paused) return DONE;
-  await doors.holder.hookPorts(step.vm);
-  await resume(step.vm, doors);
+  await deps.ruleset.hookPorts(step.vm);
+  await resume(step.vm, deps);
   return DONE;
 }
 
@@ -239,8 +242,11 @@ async function resume(vm: string, { hypervisor, pauses }: VmDeps): Promise<void>
   pauses.delete(vm);
 }
 
-async function hold(record: VmRecord, { definitions, likelyHolders, holder }: VmDeps): Promise<void> {
-  await holdRecord(record, holder, (digest) => definitions.find(digest, likelyHolders()));
+async function addToRuleset(
+  record: VmRecord,
+  { definitions, likelyHolders, ruleset }: VmDeps,
+): Promise<void> {
+  await addRecordToRuleset(record, ruleset, (digest) => definitions.find(digest, likelyHolders()));
 }
 
 function failed(code: string, message: string, hint: string): VmOutcome {

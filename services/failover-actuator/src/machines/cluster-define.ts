@@ -18,8 +18,8 @@ import type { VmDefinition } from "@quorate/host";
 import type { DesiredWrite } from "./cluster-records.ts";
 import { type KnownDefinition, settingsOfDefinition } from "./definitions.ts";
 import { missingText } from "./desired-upkeep.ts";
-import type { KeptRecord } from "./inventory.ts";
-import type { VmParts } from "./machine-parts.ts";
+import type { StoredRecord } from "./inventory.ts";
+import type { VmComponents } from "./machine-parts.ts";
 import { basisOf, isInView, recordCommand } from "./record-command.ts";
 import { refuseCommon, refuseOthers, refuseUnmanaged } from "./refuse-clash.ts";
 import { diskOfBoth } from "./same-disk.ts";
@@ -38,46 +38,46 @@ export interface DefinitionCommand {
 
 /** Computes the cluster record for a `vm define` of a new or existing VM, issued on any host. Throws QuorateError. */
 export async function decideDefinition(
-  room: VmParts,
-  asked: DefinitionCommand,
+  components: VmComponents,
+  request: DefinitionCommand,
   known: KnownDefinition,
-  replica: readonly KeptRecord[],
+  replica: readonly StoredRecord[],
 ): Promise<DesiredWrite> {
-  const { xml, meaning } = known;
-  const { name: vm } = meaning;
-  const { kept, desired, current } = basisOf(room, vm, replica);
-  const { prio, wanted, restored, by = null } = asked;
-  const node = asked.node ?? room.machines.host.config.node;
+  const { xml, parsed } = known;
+  const { name: vm } = parsed;
+  const { stored, desired, current } = basisOf(components, vm, replica);
+  const { prio, wanted, restored, by = null } = request;
+  const node = request.node ?? components.vmLoop.host.config.node;
   if (current === undefined || current.record.wanted === "undefined") {
-    const replaces = await refuseTaken(room, meaning, node, replica);
+    const replaces = await refuseTaken(components, parsed, node, replica);
     const policies = { prio: prio ?? 0, wanted: wanted ?? ("running" as const), ...restored };
-    const firstNode = asked.anywhere === true ? undefined : node;
+    const firstNode = request.anywhere === true ? undefined : node;
     const settings = { vm, ...settingsOfDefinition(known), ...policies, firstNode };
-    return { desired: afterCreation(kept, desired, { by, settings, node, replaces }), xml };
+    return { desired: afterCreation(stored, desired, { by, settings, node, replaces }), xml };
   }
   if (restored !== undefined)
     throw new QuorateError("MACHINE_EXISTS", `Quorate manages ${vm} already.`, "It was left as it is.");
-  refuseUnmanaged(room, vm);
-  if (current.node !== node) await refuseAnotherVm(room, asked.xml, meaning, current);
-  const replaces = await refuseResources(room, meaning, current.node, replica);
+  refuseUnmanaged(components, vm);
+  if (current.node !== node) await refuseAnotherVm(components, request.xml, parsed, current);
+  const replaces = await refuseResources(components, parsed, current.node, replica);
   const settings = {
     ...settingsOfDefinition(known),
     ...(prio === null ? {} : { prio }),
     ...(wanted === null ? {} : { wanted }),
   };
-  const entry = afterCommand(kept, desired, { by, settings });
+  const entry = afterCommand(stored, desired, { by, settings });
   return { desired: { ...entry, replaces: [...new Set([...(entry.replaces ?? []), ...replaces])] }, xml };
 }
 
 /** Commits to a quorum the record that this host has just written for an adopted, running VM. Throws QuorateError. */
-export async function recordAdopted(room: VmParts, vm: VmId): Promise<void> {
+export async function recordAdopted(components: VmComponents, vm: VmId): Promise<void> {
   try {
-    await recordCommand(room, "definition", async () => {
-      const { kept, desired: before } = basisOf(room, vm, []);
-      const desired = (kept === undefined ? null : followingRecord(kept, before, () => true)) ?? before;
+    await recordCommand(components, "definition", async () => {
+      const { stored, desired: before } = basisOf(components, vm, []);
+      const desired = (stored === undefined ? null : followingRecord(stored, before, () => true)) ?? before;
       if (desired === undefined)
         throw new QuorateError("DISK_FULL", "This host has not written its record.", "");
-      return [{ desired, xml: (await missingText(room, desired)) ?? null }];
+      return [{ desired, xml: (await missingText(components, desired)) ?? null }];
     });
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
@@ -95,35 +95,35 @@ export async function recordAdopted(room: VmParts, vm: VmId): Promise<void> {
  * rename, `renamed` is the VM's old name.
  */
 export async function refuseTaken(
-  room: VmParts,
-  meaning: VmDefinition,
+  components: VmComponents,
+  parsed: VmDefinition,
   node: NodeId,
-  replica: readonly KeptRecord[],
+  replica: readonly StoredRecord[],
   renamed?: VmId,
 ): Promise<VmId[]> {
-  const { name: vm } = meaning;
-  refuseUnmanaged(room, vm);
-  const { current } = basisOf(room, vm, replica);
+  const { name: vm } = parsed;
+  refuseUnmanaged(components, vm);
+  const { current } = basisOf(components, vm, replica);
   if (current !== undefined && current.record.wanted !== "undefined") {
     const hint = "Choose another name: quorate vm list";
     throw new QuorateError("MACHINE_EXISTS", `Quorate manages a VM ${vm} already.`, hint);
   }
-  if (current !== undefined && isShuttingDown(room, current)) {
+  if (current !== undefined && isShuttingDown(components, current)) {
     const message = `${vm} is being removed from node ${current.node}, which has not finished yet.`;
     throw new QuorateError("MACHINE_BUSY", message, "Try again in a moment.");
   }
-  const successors = current === undefined ? [] : waitingSuccessors(current, room.records.desired);
+  const successors = current === undefined ? [] : waitingSuccessors(current, components.records.desired);
   const successor = successors.find((each) => each !== renamed);
   if (successor !== undefined) {
     const message = `The earlier VM ${vm} may still run on node ${current?.node}, and ${successor} has its UUID or a disk of it.`;
     throw new QuorateError("MACHINE_BUSY", message, "Choose another name, or bring that host back first.");
   }
-  return await refuseResources(room, meaning, node, replica, renamed);
+  return await refuseResources(components, parsed, node, replica, renamed);
 }
 
 /** Whether the VM's host is in the view and has not yet reported that the VM has ended. */
-export function isShuttingDown(room: VmParts, { node, record }: KeptRecord): boolean {
-  return record.released?.to !== null && isInView(room, node);
+export function isShuttingDown(components: VmComponents, { node, record }: StoredRecord): boolean {
+  return record.released?.to !== null && isInView(components, node);
 }
 
 /**
@@ -131,33 +131,37 @@ export function isShuttingDown(room: VmParts, { node, record }: KeptRecord): boo
  * UUID and disks, because the master prevents the old and the new VM from running at the same time.
  */
 async function refuseResources(
-  room: VmParts,
-  meaning: VmDefinition,
+  components: VmComponents,
+  parsed: VmDefinition,
   node: NodeId,
-  replica: readonly KeptRecord[],
+  replica: readonly StoredRecord[],
   renamed?: VmId,
 ): Promise<VmId[]> {
-  const others = room.inventory
+  const others = components.inventory
     .all(replica)
-    .filter(({ record }) => record.vm !== meaning.name && record.vm !== renamed && !isGivenUp(record));
-  const isAbandoned = (other: KeptRecord) =>
-    other.record.wanted === "undefined" && !isInView(room, other.node);
+    .filter(({ record }) => record.vm !== parsed.name && record.vm !== renamed && !isGivenUp(record));
+  const isAbandoned = (other: StoredRecord) =>
+    other.record.wanted === "undefined" && !isInView(components, other.node);
   await refuseOthers(
-    room,
-    { node, meaning },
+    components,
+    { node, parsed },
     others.filter((other) => !isAbandoned(other)),
   );
-  const ofHosts = room.inventory.ofHosts("saved", replica).values();
-  for (const other of shadowedRecords(ofHosts, room.records.desired)) {
-    if (other.record.vm === meaning.name) continue;
-    await refuseCommon(room, { node, meaning }, { ...other, record: { ...other.record, wanted: "stopped" } });
+  const ofHosts = components.inventory.ofHosts("saved", replica).values();
+  for (const other of shadowedRecords(ofHosts, components.records.desired)) {
+    if (other.record.vm === parsed.name) continue;
+    await refuseCommon(
+      components,
+      { node, parsed },
+      { ...other, record: { ...other.record, wanted: "stopped" } },
+    );
   }
   const replaces: VmId[] = [];
   for (const other of others.filter(isAbandoned)) {
     const asManaged = { ...other, record: { ...other.record, wanted: "stopped" as const } };
-    const clashes = await refuseCommon(room, { node, meaning }, asManaged).then(
+    const clashes = await refuseCommon(components, { node, parsed }, asManaged).then(
       // If its definition is unavailable, nothing proves that its disks differ, so it counts as a clash.
-      () => room.definitions.peek(other.record.definition) === undefined,
+      () => components.definitions.peek(other.record.definition) === undefined,
       (error: unknown) => {
         if (error instanceof QuorateError) return true;
         throw error;
@@ -173,16 +177,17 @@ async function refuseResources(
  * that VM's UUID or one of its disks.
  */
 async function refuseAnotherVm(
-  room: VmParts,
+  components: VmComponents,
   given: string,
-  meaning: VmDefinition,
-  { node, record }: KeptRecord,
+  parsed: VmDefinition,
+  { node, record }: StoredRecord,
 ) {
-  const known = await room.definitions.get(record.definition, [node]).catch(() => null);
-  if (known?.meaning.uuid === meaning.uuid) {
-    if (given.toLowerCase().includes(meaning.uuid.toLowerCase())) return;
+  const known = await components.definitions.get(record.definition, [node]).catch(() => null);
+  if (known?.parsed.uuid === parsed.uuid) {
+    if (given.toLowerCase().includes(parsed.uuid.toLowerCase())) return;
     if (
-      diskOfBoth({ node: room.machines.host.config.node, meaning }, { node, meaning: known.meaning }) !== null
+      diskOfBoth({ node: components.vmLoop.host.config.node, parsed }, { node, parsed: known.parsed }) !==
+      null
     )
       return;
   }

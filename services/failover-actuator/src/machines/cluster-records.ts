@@ -39,10 +39,10 @@ export type RecordsBasis = ReadonlyMap<string, Omit<RecordEntry, "value">>;
 
 export interface ClusterRecordsOptions {
   readonly bus: Bus;
-  readonly machines: Pick<VmsLoop, "relocator" | "host" | "toMaster">;
+  readonly vmLoop: Pick<VmsLoop, "relocator" | "host" | "toMaster">;
   /** Called after each update. `news` holds the entries with a new command, and is empty for the first read. */
   changed(news: readonly DesiredVm[]): void;
-  complain(error: unknown, what: string): void;
+  logFailure(error: unknown, what: string): void;
 }
 
 /** Caches the committed cluster records in this process, and commits changes to them (ADR 51). */
@@ -62,7 +62,7 @@ export class ClusterRecords {
   }
 
   get desired(): DesiredVms {
-    return this.#options.machines.relocator.desired?.vms ?? {};
+    return this.#options.vmLoop.relocator.desired?.vms ?? {};
   }
 
   get basis(): RecordsBasis {
@@ -74,7 +74,7 @@ export class ClusterRecords {
   }
 
   /**
-   * Whether commands go through the records, judged from the cache. They do not while a host runs an earlier version,
+   * Whether commands go through the records, according to the cache. They do not while a host runs an earlier version,
    * because such a host accepts commands only for its own VMs.
    */
   get isInUse(): boolean {
@@ -82,7 +82,7 @@ export class ClusterRecords {
   }
 
   get #hasOldHosts(): boolean {
-    const { config, reports } = this.#options.machines.relocator;
+    const { config, reports } = this.#options.vmLoop.relocator;
     return config.nodes.some((node) => {
       const report = reports[node];
       return report !== undefined && report.features?.includes("cluster-records") !== true;
@@ -93,17 +93,17 @@ export class ClusterRecords {
    * Makes a master's core wait for the records before it places VMs. Call it before the core gets its first quorum
    * status.
    */
-  hold(): void {
-    this.#options.machines.toMaster({ kind: "desired", changed: [], isComplete: true, term: 0 });
+  requireBeforePlacing(): void {
+    this.#options.vmLoop.toMaster({ kind: "desired", changed: [], isComplete: true, term: 0 });
   }
 
   start(): BusSubscription[] {
     const { bus } = this.#options;
-    void this.#follow();
+    void this.#refresh();
     return [
       bus.subscribeLocal("quorum", (quorum) => this.#onQuorum(quorum)),
       bus.subscribe(vmSubject(bus.clusterName, "*", "records"), RecordsNoticeSchema, ({ ref }) => {
-        if (ref.version !== this.#ref?.version || ref.term !== this.#ref.term) void this.#follow();
+        if (ref.version !== this.#ref?.version || ref.term !== this.#ref.term) void this.#refresh();
       }),
     ];
   }
@@ -157,8 +157,8 @@ export class ClusterRecords {
     });
     const writes = changes.map(({ desired, xml }) => {
       const { vm, definition, wanted } = desired.record;
-      const isKept = wanted !== "undefined" && (xml !== null || this.hasDefinition(vm, definition));
-      return write(PREFIX + vm, desired, isKept ? [definition] : []);
+      const storesDefinition = wanted !== "undefined" && (xml !== null || this.hasDefinition(vm, definition));
+      return write(PREFIX + vm, desired, storesDefinition ? [definition] : []);
     });
     if (kind === "definition") writes.push(write(DEFINITIONS_KEY, null, []));
     const { bus } = this.#options;
@@ -166,7 +166,7 @@ export class ClusterRecords {
     const master = this.#quorum.leader ?? bus.nodeId;
     const { isConflict } = await bus.request(SERVICE, "records-commit", master, body, COMMIT_LIMIT_MS);
     // The outcome is valid even if the master fails before this process has read the records back.
-    await this.#follow();
+    await this.#refresh();
     return !isConflict;
   }
 
@@ -194,7 +194,7 @@ export class ClusterRecords {
   #onQuorum({ leader, term }: { leader: NodeId | null; term: number }): void {
     if (leader === this.#quorum.leader && term === this.#quorum.term) return;
     this.#quorum = { leader, term };
-    if (leader !== null) void this.#follow();
+    if (leader !== null) void this.#refresh();
   }
 
   /**
@@ -216,13 +216,13 @@ export class ClusterRecords {
   /** Whether there is any evidence that the cluster has records, even if no config-distributor answers. */
   get #mayExist(): boolean {
     if (this.#ref !== null || this.#isStoredHere) return true;
-    const reports = Object.values(this.#options.machines.relocator.reports);
+    const reports = Object.values(this.#options.vmLoop.relocator.reports);
     return reports.some(({ records }) => records.some(({ applied = 0 }) => applied > 0));
   }
 
-  async #follow(): Promise<void> {
+  async #refresh(): Promise<void> {
     clearTimeout(this.#retry);
-    const { bus, machines } = this.#options;
+    const { bus, vmLoop } = this.#options;
     try {
       await this.#read();
     } catch (error) {
@@ -234,9 +234,9 @@ export class ClusterRecords {
       const isNeeded = this.#mayExist && !this.#hasOldHosts;
       const isUrgent = leader === bus.nodeId && isNeeded;
       if (leader === bus.nodeId && !isNeeded)
-        machines.toMaster({ kind: "desired", changed: [], isComplete: false, term });
+        vmLoop.toMaster({ kind: "desired", changed: [], isComplete: false, term });
       clearTimeout(this.#retry);
-      this.#retry = setTimeout(() => void this.#follow(), isUrgent ? MASTER_RETRY_MS : RETRY_MS);
+      this.#retry = setTimeout(() => void this.#refresh(), isUrgent ? MASTER_RETRY_MS : RETRY_MS);
     }
   }
 
@@ -263,7 +263,7 @@ export class ClusterRecords {
       const { term, delta } = await bus.request(SERVICE, "records-read", node, { since }, READ_LIMIT_MS);
       // A read from another master has changed the cache meanwhile, so the delta no longer applies.
       if (this.#ref !== since) return await this.#readFrom(this.#quorum);
-      if (delta !== null || leader !== null) this.#take(delta, term);
+      if (delta !== null || leader !== null) this.#applyDelta(delta, term);
     } catch (error) {
       const isRefused = error instanceof QuorateError && ["NOT_MASTER", "NOT_QUORATE"].includes(error.code);
       // A config-distributor refuses a read only if it has records or has seen some.
@@ -272,15 +272,15 @@ export class ClusterRecords {
     }
   }
 
-  #take(delta: RecordsDelta | null, term: number): void {
-    const { machines, changed, complain } = this.#options;
+  #applyDelta(delta: RecordsDelta | null, term: number): void {
+    const { vmLoop, changed, logFailure } = this.#options;
     if (this.#isClosed) return;
     const isComplete = (delta?.since ?? null) === null;
     const isKnown = !isComplete && delta?.entries.length === 0;
     const wasFollowing = this.#ref !== null;
     this.#ref = delta?.ref ?? null;
     if (delta === null) this.#isStoredHere = false;
-    if (isKnown && machines.relocator.desired?.term === term) return;
+    if (isKnown && vmLoop.relocator.desired?.term === term) return;
     const entries = new Map(isComplete ? [] : this.#entries);
     const vms: DesiredVm[] = [];
     for (const { value, ...entry } of delta?.entries ?? []) {
@@ -289,13 +289,13 @@ export class ClusterRecords {
       try {
         vms.push(DesiredVmSchema.parse(JSON.parse(value)));
       } catch (error) {
-        complain(error, `the cluster's record ${entry.key} cannot be read by this version`);
+        logFailure(error, `the cluster's record ${entry.key} cannot be read by this version`);
       }
     }
     const before = this.desired;
     const isNews = ({ record, serial }: DesiredVm) => serial > (desiredOf(before, record.vm)?.serial ?? 0);
     this.#entries = entries;
-    machines.toMaster({ kind: "desired", changed: vms, isComplete, term });
+    vmLoop.toMaster({ kind: "desired", changed: vms, isComplete, term });
     changed(wasFollowing ? vms.filter(isNews) : []);
   }
 }

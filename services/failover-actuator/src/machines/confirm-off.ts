@@ -1,13 +1,13 @@
 import { type Issuer, type NodeId, QuorateError } from "@quorate/contracts";
 import { whyNotOff } from "@quorate/core-failover";
 import { type Bus, monotonicUs } from "@quorate/runtime";
-import type { VmParts } from "./machine-parts.ts";
+import type { VmComponents } from "./machine-parts.ts";
 
 /** How long to wait for each other host to say whether it still receives the node's heartbeats. */
-const ASK_LIMIT_MS = 800;
+const REQUEST_TIMEOUT_MS = 800;
 
-export function masterTerm(room: VmParts): number {
-  const { masterState } = room.machines.relocator;
+export function masterTerm(components: VmComponents): number {
+  const { masterState } = components.vmLoop.relocator;
   if (masterState !== null) return masterState.term;
   throw new QuorateError("NOT_MASTER", "This node is not the master.", "Ask the master: quorate nodes");
 }
@@ -18,20 +18,20 @@ export function masterTerm(room: VmParts): number {
  */
 export async function confirmOff(
   bus: Bus,
-  room: VmParts,
+  components: VmComponents,
   { node, by }: { node: NodeId; by?: Issuer | undefined },
 ) {
-  const term = masterTerm(room);
-  refuseUnlessOff(room, node);
-  await refuseIfHeard(bus, room, node);
+  const term = masterTerm(components);
+  refuseUnlessOff(components, node);
+  await refuseIfHeard(bus, components, node);
   // During those requests this node may have lost the mastership, or received a heartbeat from the host.
-  if (masterTerm(room) !== term) throw mayBeOn(node, "Another node became master meanwhile.");
-  refuseUnlessOff(room, node);
-  const waited = Object.entries(room.machines.relocator.blocked).filter(([, reason]) =>
+  if (masterTerm(components) !== term) throw mayBeOn(node, "Another node became master meanwhile.");
+  refuseUnlessOff(components, node);
+  const waited = Object.entries(components.vmLoop.relocator.blocked).filter(([, reason]) =>
     isAbout(reason, node),
   );
-  room.machines.toMaster({ kind: "confirm-off", node, by });
-  const { masterState, blocked } = room.machines.relocator;
+  components.vmLoop.toMaster({ kind: "confirm-off", node, by });
+  const { masterState, blocked } = components.vmLoop.relocator;
   const placed: { vm: string; to: NodeId }[] = [];
   const left: { vm: string; reason: NonNullable<(typeof blocked)[string]> }[] = [];
   for (const [vm] of waited) {
@@ -47,8 +47,8 @@ function isAbout({ facts }: { facts?: Record<string, unknown> | undefined }, nod
   return facts?.["node"] === node;
 }
 
-function refuseUnlessOff(room: VmParts, node: NodeId): void {
-  const why = whyNotOff(room.machines.relocator, node, monotonicUs());
+function refuseUnlessOff(components: VmComponents, node: NodeId): void {
+  const why = whyNotOff(components.vmLoop.relocator, node, monotonicUs());
   if (why !== null) throw mayBeOn(node, why);
 }
 
@@ -56,11 +56,11 @@ function refuseUnlessOff(room: VmParts, node: NodeId): void {
  * Refuses if the node answers, or if any other host receives its heartbeats: it may be cut off from the master only.
  * Silence proves nothing, so in that case the operator's confirmation decides.
  */
-async function refuseIfHeard(bus: Bus, room: VmParts, node: NodeId): Promise<void> {
+async function refuseIfHeard(bus: Bus, components: VmComponents, node: NodeId): Promise<void> {
   await Promise.all(
-    room.otherNodes().map(async (other) => {
+    components.otherNodes().map(async (other) => {
       const peers = await bus
-        .request("membership", "status", other, {}, ASK_LIMIT_MS)
+        .request("membership", "status", other, {}, REQUEST_TIMEOUT_MS)
         .then((answer) => answer.peers.peers)
         .catch((error: unknown) => {
           if (error instanceof QuorateError) return null;

@@ -1,13 +1,13 @@
 import { randomUUID } from "node:crypto";
-import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop, setTimeout as delay } from "node:timers/promises";
 import { type FirmwareContent, QuorateError, quotedForShell, type VmRecord } from "@quorate/contracts";
 import { desiredOf } from "@quorate/core-failover";
 import { givenDevices, keepSnapshots, type VmDefinition, ownUserWarnings } from "@quorate/host";
 import { resolveDefinition } from "@quorate/host/resources";
 import { decideDefinition, type DefinitionCommand, recordAdopted } from "./cluster-define.ts";
 import { type KnownDefinition, settingsOfDefinition, type StagedDefinition } from "./definitions.ts";
-import type { KeptRecord } from "./inventory.ts";
-import type { VmParts } from "./machine-parts.ts";
+import type { StoredRecord } from "./inventory.ts";
+import type { VmComponents } from "./machine-parts.ts";
 import { basisOf, confirmation, recordCommand, requireRecords } from "./record-command.ts";
 import { refuseClash, refuseLateName, refuseRival } from "./refuse-clash.ts";
 import { withGatedPorts } from "./port-marks.ts";
@@ -16,15 +16,15 @@ import { withGatedPorts } from "./port-marks.ts";
 const ENDED_WAIT_MS = 3000;
 const ENDED_POLL_MS = 20;
 
-interface Asked extends DefinitionCommand {
+interface DefineRequest extends DefinitionCommand {
   readonly running?: boolean | undefined;
   readonly firmware?: readonly FirmwareContent[] | undefined;
 }
 
 /** The data that a definition needs from libvirt and from other hosts. It is fetched before the serialised section. */
-interface Heard {
+interface Prefetched {
   readonly autostarting: readonly string[];
-  readonly replica: readonly KeptRecord[];
+  readonly replica: readonly StoredRecord[];
 }
 
 interface Staged extends StagedDefinition {
@@ -37,17 +37,17 @@ interface Staged extends StagedDefinition {
  * libvirt and other processes overlap, so that many commands can run at once.
  */
 export class Definer {
-  readonly #room: VmParts;
-  readonly #reading = oneByOne();
-  readonly #taking = oneByOne();
-  readonly #hear: () => Promise<Heard>;
+  readonly #components: VmComponents;
+  readonly #parseQueue = serialQueue();
+  readonly #commitQueue = serialQueue();
+  readonly #prefetch: () => Promise<Prefetched>;
 
-  constructor(room: VmParts) {
-    this.#room = room;
-    this.#hear = together(async () => {
+  constructor(components: VmComponents) {
+    this.#components = components;
+    this.#prefetch = coalesced(async () => {
       const [autostarting, replica] = await Promise.all([
-        room.hypervisor.autostarting(),
-        room.replicas.records(),
+        components.hypervisor.autostarting(),
+        components.replicas.records(),
       ]);
       return { autostarting, replica: replica ?? [] };
     });
@@ -59,110 +59,122 @@ export class Definer {
    * Throws QuorateError, and nothing has changed then: no file is left, and the packet filter and libvirt's autostart
    * are as before.
    */
-  async define(asked: Asked) {
-    const room = this.#room;
-    const isShared = await room.records.prepare();
-    if (asked.node !== undefined || asked.restored !== undefined) requireRecords(isShared);
-    const { vms } = room.machines.host;
+  async define(request: DefineRequest) {
+    const components = this.#components;
+    const isShared = await components.records.prepare();
+    if (request.node !== undefined || request.restored !== undefined) requireRecords(isShared);
+    const { vms } = components.vmLoop.host;
     const staged: StagedDefinition[] = [];
     const stage = async () => {
-      const definition = await this.#stage(asked.xml, asked.running === true);
+      const definition = await this.#stage(request.xml, request.running === true);
       staged.push(definition);
       return definition;
     };
     try {
-      const [heard, first] = await bothSettled(this.#hear(), stage());
-      const { name: vm } = first.meaning;
-      await untilEndedIsGone(room, vm);
-      if (isShared && asked.running !== true) return await this.#record(asked, heard, first, stage);
-      const hasAutostart = heard.autostarting.includes(vm);
-      const { digest, xml, meaning, isNew } = await this.#taking(async () => {
+      const [prefetched, first] = await bothSettled(this.#prefetch(), stage());
+      const { name: vm } = first.parsed;
+      await untilEndedIsGone(components, vm);
+      if (isShared && request.running !== true) return await this.#record(request, prefetched, first, stage);
+      const hasAutostart = prefetched.autostarting.includes(vm);
+      const { digest, xml, parsed, isNew } = await this.#commitQueue(async () => {
         // The VM may have been redefined or snapshotted since this definition was completed, which makes it stale.
-        const isOld = room.machines.host.vms[vm]?.record?.definition !== vms[vm]?.record?.definition;
+        const isOld = components.vmLoop.host.vms[vm]?.record?.definition !== vms[vm]?.record?.definition;
         const known = isOld ? await stage() : first;
-        return { ...known, isNew: await takeIn(room, asked, known, heard) };
+        return { ...known, isNew: await defineLocally(components, request, known, prefetched) };
       });
-      if (isNew) await restoringAutostart(room, vm, hasAutostart, () => refuseRival(room, vm, digest));
+      if (isNew)
+        await restoringAutostart(components, vm, hasAutostart, () => refuseRival(components, vm, digest));
       staged.pop()?.settle(true);
-      await holdAccepted(room, vm, meaning);
+      await gateAcceptedVm(components, vm, parsed);
       // A running VM gets its host's record before the cluster's, or the master would take it for a stray instance.
-      if (isShared) await recordAdopted(room, vm);
-      return await answerFor({ xml, meaning });
+      if (isShared) await recordAdopted(components, vm);
+      return await answerFor({ xml, parsed });
     } finally {
-      for (const each of staged) each.settle(isReferenced(room, each.digest));
+      for (const each of staged) each.settle(isReferenced(components, each.digest));
     }
   }
 
   /**
    * Commits the definition to a quorum. The VM's host applies it from the cluster's records, even if that is this host.
    */
-  async #record(asked: Asked, { autostarting, replica }: Heard, first: Staged, stage: () => Promise<Staged>) {
-    const room = this.#room;
-    const { name: vm } = first.meaning;
+  async #record(
+    request: DefineRequest,
+    { autostarting, replica }: Prefetched,
+    first: Staged,
+    stage: () => Promise<Staged>,
+  ) {
+    const components = this.#components;
+    const { name: vm } = first.parsed;
     const hasAutostart = autostarting.includes(vm);
     let known = first;
     let isAutostartOff = false;
     const decide = async () => {
-      if (knownRecord(room, vm)?.definition !== known.completedBy) known = await stage();
-      const before = knownRecord(room, vm);
-      const write = await decideDefinition(room, asked, known, replica);
-      const copy = room.machines.host.vms[vm]?.copy ?? null;
+      if (knownRecord(components, vm)?.definition !== known.completedBy) known = await stage();
+      const before = knownRecord(components, vm);
+      const write = await decideDefinition(components, request, known, replica);
+      const instance = components.vmLoop.host.vms[vm]?.copy ?? null;
       const isNew = before === null || before.wanted === "undefined";
-      if (isNew && copy !== null) throw runsUnmanaged(vm, before === null);
-      if (!isNew && before.released === null) await refuseAnotherUser(room, before, known.meaning.uuid);
-      room.holder.check(vm, known.meaning);
+      if (isNew && instance !== null) throw unmanagedError(vm, before === null);
+      if (!isNew && before.released === null) await refuseAnotherUser(components, before, known.parsed.uuid);
+      components.ruleset.check(vm, known.parsed);
       // A host whose packet filter does not work accepts no VM.
-      await room.holder.load();
+      await components.ruleset.load();
       // Autostart is turned off before the record is written, or a crash could leave a managed VM that libvirt starts
       // at boot.
       isAutostartOff ||= hasAutostart;
-      if (hasAutostart) await room.hypervisor.setAutostart(vm, false);
+      if (hasAutostart) await components.hypervisor.setAutostart(vm, false);
       // The firmware state is stored after all checks but before the record, because the VM may start on another host
       // at once.
-      if (asked.restored !== undefined) await room.firmware.restore(known.xml, asked.firmware ?? []);
-      else if (isNew && write.desired.node === room.machines.host.config.node)
-        await room.firmware.adopt(known.xml);
+      if (request.restored !== undefined)
+        await components.firmware.restore(known.xml, request.firmware ?? []);
+      else if (isNew && write.desired.node === components.vmLoop.host.config.node)
+        await components.firmware.adopt(known.xml);
       return [write] as const;
     };
-    const [entry] = await this.#taking(() => recordCommand(room, "definition", decide)).catch(
-      (error: unknown) => restoringAutostart(room, vm, isAutostartOff, () => Promise.reject(error)),
+    const [entry] = await this.#commitQueue(() => recordCommand(components, "definition", decide)).catch(
+      (error: unknown) => restoringAutostart(components, vm, isAutostartOff, () => Promise.reject(error)),
     );
-    const { meaning } = known;
-    const recorded = await confirmation(room, entry);
-    if (entry.node === room.machines.host.config.node) await holdAccepted(room, vm, meaning);
+    const { parsed } = known;
+    const recorded = await confirmation(components, entry);
+    if (entry.node === components.vmLoop.host.config.node) await gateAcceptedVm(components, vm, parsed);
     return { ...(await answerFor(known)), recorded };
   }
 
   /** Completes the definition and writes it to disk. */
-  async #stage(asked: string, isRunning: boolean): Promise<Staged> {
-    const { definitions } = this.#room;
-    const before = this.#room.records.desired;
-    const { xml, meaning } = await this.#reading(async () => {
+  async #stage(request: string, isRunning: boolean): Promise<Staged> {
+    const { definitions } = this.#components;
+    const before = this.#components.records.desired;
+    const { xml, parsed } = await this.#parseQueue(async () => {
       // Parsing blocks the event loop, which also renews the leases, so it yields before each definition.
-      await nextTurn();
-      const resolved = await resolveDefinition(asked, "the definition", this.#room.hypervisor.resources);
-      const marked = await withGatedPorts(resolved, this.#room, isRunning);
-      const complete = await definitions.complete(marked, "the definition", (name) =>
-        uuidOf(this.#room, name),
+      await yieldToEventLoop();
+      const resolved = await resolveDefinition(
+        request,
+        "the definition",
+        this.#components.hypervisor.resources,
       );
-      const whole = definitions.fit(complete);
+      const marked = await withGatedPorts(resolved, this.#components, isRunning);
+      const complete = await definitions.complete(marked, "the definition", (name) =>
+        uuidOf(this.#components, name),
+      );
+      const whole = definitions.addStorageNetworks(complete);
       const read = definitions.read(whole, "the definition");
-      const followed = await withSnapshots(this.#room, read.name, whole);
-      if (followed === null) return { xml: whole, meaning: read };
-      const xml = definitions.fit(followed);
-      return { xml, meaning: definitions.read(xml, "the definition") };
+      const followed = await withSnapshots(this.#components, read.name, whole);
+      if (followed === null) return { xml: whole, parsed: read };
+      const xml = definitions.addStorageNetworks(followed);
+      return { xml, parsed: definitions.read(xml, "the definition") };
     });
     // If the record changed during the completion, the empty digest forces another completion.
-    const isSame = desiredOf(before, meaning.name) === desiredOf(this.#room.records.desired, meaning.name);
-    const completedBy = isSame ? knownRecord(this.#room, meaning.name)?.definition : "";
-    return { ...(await definitions.stage(xml, meaning)), completedBy };
+    const isSame =
+      desiredOf(before, parsed.name) === desiredOf(this.#components.records.desired, parsed.name);
+    const completedBy = isSame ? knownRecord(this.#components, parsed.name)?.definition : "";
+    return { ...(await definitions.stage(xml, parsed)), completedBy };
   }
 }
 
-async function answerFor({ xml, meaning }: Pick<KnownDefinition, "xml" | "meaning">) {
-  const warnings = await ownUserWarnings(xml, meaning);
+async function answerFor({ xml, parsed }: Pick<KnownDefinition, "xml" | "parsed">) {
+  const warnings = await ownUserWarnings(xml, parsed);
   return {
-    ...{ vm: meaning.name, obstacles: [...meaning.obstacles], elsewhere: [...meaning.elsewhere] },
+    ...{ vm: parsed.name, obstacles: [...parsed.obstacles], elsewhere: [...parsed.elsewhere] },
     ...(warnings.length === 0 ? {} : { warnings }),
   };
 }
@@ -175,17 +187,17 @@ async function bothSettled<First, Second>(first: Promise<First>, second: Promise
   return await Promise.all([first, second]);
 }
 
-function isReferenced({ inventory }: VmParts, digest: string): boolean {
+function isReferenced({ inventory }: VmComponents, digest: string): boolean {
   return inventory
     .all()
     .some(({ record }) => record.definition === digest || record.started?.definition === digest);
 }
 
-async function untilEndedIsGone({ machines }: VmParts, vm: string): Promise<void> {
+async function untilEndedIsGone({ vmLoop }: VmComponents, vm: string): Promise<void> {
   const endMs = performance.now() + ENDED_WAIT_MS;
   const hasJustEnded = () => {
-    const copy = machines.host.vms[vm]?.copy;
-    return copy?.state === "ended" && copy.placement === null;
+    const instance = vmLoop.host.vms[vm]?.copy;
+    return instance?.state === "ended" && instance.placement === null;
   };
   while (hasJustEnded() && performance.now() < endMs) await delay(ENDED_POLL_MS);
 }
@@ -194,18 +206,18 @@ async function untilEndedIsGone({ machines }: VmParts, vm: string): Promise<void
  * The record is written by now, so a failure is only logged. The VM's start loads the filter again and reports any
  * error.
  */
-async function holdAccepted({ holder, complain }: VmParts, vm: string, meaning: VmDefinition) {
+async function gateAcceptedVm({ ruleset, logFailure }: VmComponents, vm: string, parsed: VmDefinition) {
   try {
-    holder.hold(vm, meaning);
-    await holder.load();
+    ruleset.addVm(vm, parsed);
+    await ruleset.load();
   } catch (error) {
-    complain(error, `${vm} is not in the packet filter yet`);
+    logFailure(error, `${vm} is not in the packet filter yet`);
   }
 }
 
 /** Turns libvirt's autostart on again if `act` refuses the command and the domain had it. */
 async function restoringAutostart<Result>(
-  { hypervisor, complain }: VmParts,
+  { hypervisor, logFailure }: VmComponents,
   vm: string,
   hadAutostart: boolean,
   act: () => Promise<Result>,
@@ -217,7 +229,7 @@ async function restoringAutostart<Result>(
       await hypervisor
         .setAutostart(vm, true)
         .catch((failure: unknown) =>
-          complain(failure, `the autostart of ${vm} could not be turned on again`),
+          logFailure(failure, `the autostart of ${vm} could not be turned on again`),
         );
     throw error;
   }
@@ -227,48 +239,49 @@ async function restoringAutostart<Result>(
  * Defines the VM in this host's own records. Returns whether it is new, and so must be checked against other hosts'
  * records.
  */
-async function takeIn(
-  room: VmParts,
-  { prio, wanted, running: isRunning, anywhere, by }: Asked,
-  { digest, xml, meaning }: KnownDefinition,
-  { autostarting, replica }: Heard,
+async function defineLocally(
+  components: VmComponents,
+  { prio, wanted, running: isRunning, anywhere, by }: DefineRequest,
+  { digest, xml, parsed }: KnownDefinition,
+  { autostarting, replica }: Prefetched,
 ): Promise<boolean> {
-  const { name: vm, uuid } = meaning;
-  const after = await refuseClash(room, meaning, replica);
-  const { record = null, copy = null } = room.machines.host.vms[vm] ?? {};
+  const { name: vm, uuid } = parsed;
+  const after = await refuseClash(components, parsed, replica);
+  const { record = null, copy: instance = null } = components.vmLoop.host.vms[vm] ?? {};
   // A forgotten VM that is defined again counts as new.
   const known = record?.wanted === "undefined" ? null : record;
-  if (known !== null && copy !== null) await refuseAnotherUser(room, known, uuid);
-  const isTaken = isRunning === true && record === null && after === null && copy?.state === "running";
-  if (known === null && copy !== null && !isTaken) throw runsUnmanaged(vm, record === null && after === null);
-  room.holder.check(vm, meaning);
+  if (known !== null && instance !== null) await refuseAnotherUser(components, known, uuid);
+  const isAdopted = isRunning === true && record === null && after === null && instance?.state === "running";
+  if (known === null && instance !== null && !isAdopted)
+    throw unmanagedError(vm, record === null && after === null);
+  components.ruleset.check(vm, parsed);
   // A host whose packet filter does not work accepts no VM.
-  await room.holder.load();
-  if (known === null) await room.firmware.adopt(xml, { isRunning: isTaken });
-  const running = isTaken ? await startedOutside(room, vm, { digest, xml }) : undefined;
+  await components.ruleset.load();
+  if (known === null) await components.firmware.adopt(xml, { isRunning: isAdopted });
+  const running = isAdopted ? await adoptedInstance(components, vm, { digest, xml }) : undefined;
   const hasAutostart = autostarting.includes(vm);
-  await restoringAutostart(room, vm, hasAutostart, async () => {
+  await restoringAutostart(components, vm, hasAutostart, async () => {
     // Autostart is turned off before the record is written, or a crash could leave a managed VM that libvirt starts at
     // boot.
-    if (hasAutostart) await room.hypervisor.setAutostart(vm, false);
+    if (hasAutostart) await components.hypervisor.setAutostart(vm, false);
     // There is no await between this check and the record, so another host's record cannot arrive in between.
-    if (known === null && after === null) refuseLateName(room, vm);
-    room.machines.toHost({
+    if (known === null && after === null) refuseLateName(components, vm);
+    components.vmLoop.toHost({
       kind: "define",
       after,
       ...(running === undefined ? {} : { running }),
       record: {
         vm,
-        ...settingsOfDefinition({ digest, xml, meaning }),
+        ...settingsOfDefinition({ digest, xml, parsed }),
         prio: prio ?? known?.prio ?? 0,
         wanted: wanted ?? known?.wanted ?? "running",
-        ...(known === null && !isTaken && anywhere !== true
-          ? { firstNode: room.machines.host.config.node }
+        ...(known === null && !isAdopted && anywhere !== true
+          ? { firstNode: components.vmLoop.host.config.node }
           : {}),
       },
       by: by ?? null,
     });
-    if (after !== null && room.machines.host.vms[vm]?.record?.definition !== digest) {
+    if (after !== null && components.vmLoop.host.vms[vm]?.record?.definition !== digest) {
       const message = `${vm} was not accepted yet: this host is still busy with an earlier command for it.`;
       throw new QuorateError("MACHINE_BUSY", message, "Try again in a moment.");
     }
@@ -276,7 +289,7 @@ async function takeIn(
   return known === null;
 }
 
-function runsUnmanaged(vm: string, canBeAdopted: boolean): QuorateError {
+function unmanagedError(vm: string, canBeAdopted: boolean): QuorateError {
   const name = quotedForShell(vm);
   return new QuorateError(
     "MACHINE_BUSY",
@@ -288,16 +301,16 @@ function runsUnmanaged(vm: string, canBeAdopted: boolean): QuorateError {
 }
 
 /** The record that a new definition of this name changes. Without the cluster's records that is only ever this host's. */
-function knownRecord(room: VmParts, vm: string): VmRecord | null {
-  const record = room.records.isInUse
-    ? basisOf(room, vm, []).current?.record
-    : room.machines.host.vms[vm]?.record;
+function knownRecord(components: VmComponents, vm: string): VmRecord | null {
+  const record = components.records.isInUse
+    ? basisOf(components, vm, []).current?.record
+    : components.vmLoop.host.vms[vm]?.record;
   return record ?? null;
 }
 
 /** Describes an adopted instance for its record. It is not gated until it is live-migrated or restarted. */
-async function startedOutside(
-  { hypervisor }: VmParts,
+async function adoptedInstance(
+  { hypervisor }: VmComponents,
   vm: string,
   { digest, xml }: { digest: string; xml: string },
 ): Promise<NonNullable<VmRecord["started"]>> {
@@ -312,13 +325,14 @@ async function startedOutside(
 }
 
 /** Returns the UUID for a definition that has none: the VM's current UUID, or a random one for a new VM. */
-async function uuidOf(room: VmParts, vm: string): Promise<string> {
-  const record = knownRecord(room, vm);
+async function uuidOf(components: VmComponents, vm: string): Promise<string> {
+  const record = knownRecord(components, vm);
   if (record === null || record.wanted === "undefined") return randomUUID();
   const { started, definition } = record;
-  const known = await room.definitions.find(definition, room.otherNodes());
-  if (known.meaning !== null) return known.meaning.uuid;
-  return (await room.definitions.get(started?.definition ?? definition, room.otherNodes())).meaning.uuid;
+  const known = await components.definitions.find(definition, components.otherNodes());
+  if (known.parsed !== null) return known.parsed.uuid;
+  return (await components.definitions.get(started?.definition ?? definition, components.otherNodes())).parsed
+    .uuid;
 }
 
 /**
@@ -327,11 +341,11 @@ async function uuidOf(room: VmParts, vm: string): Promise<string> {
  * The current definition is the source, not the record: a record names only snapshots that are local to this host, and
  * none at all once a master of the released version has issued an order from it.
  */
-async function withSnapshots(room: VmParts, vm: string, xml: string): Promise<string | null> {
-  const record = knownRecord(room, vm);
+async function withSnapshots(components: VmComponents, vm: string, xml: string): Promise<string | null> {
+  const record = knownRecord(components, vm);
   if (record === null || record.wanted === "undefined") return null;
   try {
-    const known = await room.definitions.find(record.definition, room.otherNodes());
+    const known = await components.definitions.find(record.definition, components.otherNodes());
     return keepSnapshots(xml, known.xml);
   } catch (error) {
     // A definition that no host has any more is replaced by the new one, unless the record shows a snapshot overlay.
@@ -345,13 +359,20 @@ async function withSnapshots(room: VmParts, vm: string, xml: string): Promise<st
  * Refuses to change a running VM's UUID. The UUID determines the user by which the kernel recognises the VM's
  * connections, so a change would cut them off.
  */
-async function refuseAnotherUser(room: VmParts, { vm, definition, started }: VmRecord, uuid: string) {
-  const { meaning } = await room.definitions.find(started?.definition ?? definition, room.otherNodes());
+async function refuseAnotherUser(
+  components: VmComponents,
+  { vm, definition, started }: VmRecord,
+  uuid: string,
+) {
+  const { parsed } = await components.definitions.find(
+    started?.definition ?? definition,
+    components.otherNodes(),
+  );
   // No instance can have been started from an unreadable definition.
-  if (meaning === null || meaning.uuid === uuid) return;
+  if (parsed === null || parsed.uuid === uuid) return;
   throw new QuorateError(
     "MACHINE_BUSY",
-    `${vm} runs with the UUID ${meaning.uuid}, not ${uuid}, which cannot change while it runs.`,
+    `${vm} runs with the UUID ${parsed.uuid}, not ${uuid}, which cannot change while it runs.`,
     `Keep the UUID, or stop it first: quorate vm stop ${quotedForShell(vm)}`,
   );
 }
@@ -360,19 +381,19 @@ async function refuseAnotherUser(room: VmParts, { vm, definition, started }: VmR
  * Returns a function that runs actions one at a time. Two concurrent definitions would not be checked against each
  * other.
  */
-function oneByOne() {
+function serialQueue() {
   let last: Promise<unknown> = Promise.resolve();
   return <Answer>(act: () => Promise<Answer>): Promise<Answer> => {
-    const turn = last.then(act);
-    last = turn.catch(() => undefined);
-    return turn;
+    const queued = last.then(act);
+    last = queued.catch(() => undefined);
+    return queued;
   };
 }
 
 /**
  * Coalesces calls: all calls made while a request is running share the next request, so no caller gets a stale result.
  */
-function together<Answer>(ask: () => Promise<Answer>): () => Promise<Answer> {
+function coalesced<Answer>(ask: () => Promise<Answer>): () => Promise<Answer> {
   let running: Promise<unknown> = Promise.resolve();
   let next: Promise<Answer> | null = null;
   return () => {

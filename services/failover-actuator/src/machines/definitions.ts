@@ -23,7 +23,7 @@ export type AskForDefinition = (digest: string, node: NodeId | null) => Promise<
 export interface KnownDefinition {
   readonly digest: string;
   readonly xml: string;
-  readonly meaning: VmDefinition;
+  readonly parsed: VmDefinition;
 }
 
 /**
@@ -32,7 +32,7 @@ export interface KnownDefinition {
 export interface UnreadableDefinition {
   readonly digest: string;
   readonly xml: string;
-  readonly meaning: null;
+  readonly parsed: null;
   readonly problem: QuorateError;
 }
 
@@ -53,7 +53,7 @@ export class Definitions {
   #sharedMounts: readonly string[] = [];
   #networks: readonly StorageNetwork[] = [];
   /** The digests of the definitions that are known to name the configured storage networks. */
-  readonly #fit = new Set<string>();
+  readonly #withNetworks = new Set<string>();
 
   readonly #allConfine: () => boolean;
 
@@ -69,7 +69,7 @@ export class Definitions {
    * parsed again: a thousand definitions take a second, during which no lease is renewed.
    */
   configure(sharedMounts: readonly string[], networks: readonly StorageNetwork[] = []): void {
-    if (JSON.stringify(networks) !== JSON.stringify(this.#networks)) this.#fit.clear();
+    if (JSON.stringify(networks) !== JSON.stringify(this.#networks)) this.#withNetworks.clear();
     this.#networks = networks;
     const [before, after] = [new Set(this.#sharedMounts), new Set(sharedMounts)];
     const changed = [...before.symmetricDifference(after)].map((mount) => `${posix.basename(mount)}/`);
@@ -96,7 +96,7 @@ export class Definitions {
    */
   async get(digest: string, askFirst: readonly NodeId[]): Promise<KnownDefinition> {
     const found = await this.find(digest, askFirst);
-    if (found.meaning === null) throw found.problem;
+    if (found.parsed === null) throw found.problem;
     return found;
   }
 
@@ -124,20 +124,20 @@ export class Definitions {
   }
 
   /** Returns the XML with the currently configured storage networks. Throws QuorateError DEFINITION_BROKEN. */
-  fit(xml: string): string {
+  addStorageNetworks(xml: string): string {
     return withStorageNetworks(xml, this.#networks);
   }
 
   /** Whether the definition is known, without parsing, to name the configured storage networks or to need none. */
-  isFit({ digest, xml }: KnownDefinition): boolean {
-    return this.#fit.has(digest) || !/\brbd\b/.test(xml);
+  hasStorageNetworks({ digest, xml }: KnownDefinition): boolean {
+    return this.#withNetworks.has(digest) || !/\brbd\b/.test(xml);
   }
 
   /** Returns the XML with updated storage networks, for the VM's next start, or null if they are up to date. */
-  refit({ digest, xml }: KnownDefinition): string | null {
-    const fitted = this.fit(xml);
-    if (fitted !== xml) return fitted;
-    this.#fit.add(digest);
+  updateStorageNetworks({ digest, xml }: KnownDefinition): string | null {
+    const updated = this.addStorageNetworks(xml);
+    if (updated !== xml) return updated;
+    this.#withNetworks.add(digest);
     return null;
   }
 
@@ -154,7 +154,7 @@ export class Definitions {
   /**
    * Stores the changed definition of a running VM, even if it is unreadable. No VM is started from an unreadable one.
    */
-  async follow(xml: string): Promise<KnownDefinition | UnreadableDefinition> {
+  async addLive(xml: string): Promise<KnownDefinition | UnreadableDefinition> {
     try {
       return await this.add(await this.complete(xml, "the running VM", () => Promise.resolve("")));
     } catch (error) {
@@ -164,12 +164,12 @@ export class Definitions {
   }
 
   /** Stores a new definition durably. Throws QuorateError DEFINITION_BROKEN or DISK_FULL. */
-  async add(xml: string, meaning = this.read(xml, "the definition")): Promise<KnownDefinition> {
-    return this.#keep({ digest: await this.#store.writeDefinition(xml), xml, meaning });
+  async add(xml: string, parsed = this.read(xml, "the definition")): Promise<KnownDefinition> {
+    return this.#keep({ digest: await this.#store.writeDefinition(xml), xml, parsed });
   }
 
   /** Like `add`, but revocable, for a command that may still be refused. */
-  async stage(xml: string, meaning: VmDefinition): Promise<StagedDefinition> {
+  async stage(xml: string, parsed: VmDefinition): Promise<StagedDefinition> {
     const digest = definitionDigest(xml);
     const entry = this.#staged.get(digest) ?? { commands: 0, stays: this.#store.hasDefinition(digest) };
     this.#staged.set(digest, entry);
@@ -184,7 +184,7 @@ export class Definitions {
       this.#store.removeDefinition(digest);
     };
     try {
-      return { ...(await this.add(xml, meaning)), settle };
+      return { ...(await this.add(xml, parsed)), settle };
     } catch (error) {
       settle(false);
       throw error;
@@ -192,12 +192,12 @@ export class Definitions {
   }
 
   #remember(digest: string, xml: string): KnownDefinition {
-    return this.#keep({ digest, xml, meaning: this.read(xml, `definition ${digest.slice(0, 12)}`) });
+    return this.#keep({ digest, xml, parsed: this.read(xml, `definition ${digest.slice(0, 12)}`) });
   }
 
   #noteUnreadable(digest: string, xml: string, problem: unknown): UnreadableDefinition {
     if (!isBroken(problem)) throw problem;
-    const found = { digest, xml, meaning: null, problem };
+    const found = { digest, xml, parsed: null, problem };
     this.#unreadable.set(digest, found);
     return found;
   }
@@ -232,11 +232,11 @@ function isBroken(error: unknown): error is QuorateError {
  * Confinement follows the running definition, because an existing process may have connections outside the new one's
  * networks.
  */
-export async function holdRecord(
+export async function addRecordToRuleset(
   { vm, definition, started }: VmRecord,
-  holder: {
-    hold(vm: string, meaning: VmDefinition): void;
-    runsBy(definition: KnownDefinition): void;
+  ruleset: {
+    addVm(vm: string, parsed: VmDefinition): void;
+    setRunningDefinition(definition: KnownDefinition): void;
   },
   find: (digest: string) => Promise<KnownDefinition | UnreadableDefinition>,
 ): Promise<void> {
@@ -245,9 +245,9 @@ export async function holdRecord(
   for (const digest of new Set([started?.definition ?? definition, definition])) {
     try {
       const found = await find(digest);
-      if (found.meaning === null) throw found.problem;
-      holder.hold(vm, found.meaning);
-      if (!isHeld) holder.runsBy(found);
+      if (found.parsed === null) throw found.problem;
+      ruleset.addVm(vm, found.parsed);
+      if (!isHeld) ruleset.setRunningDefinition(found);
       isHeld = true;
     } catch (error) {
       problem = error;
@@ -260,7 +260,7 @@ export async function holdRecord(
  * The records whose VMs are gated from startup. VMs that may be running come first, so they win if two have the same
  * number.
  */
-export function recordsToHold(records: readonly VmRecord[]): VmRecord[] {
+export function recordsToGate(records: readonly VmRecord[]): VmRecord[] {
   const managed = records.filter((record) => !isGivenUp(record));
   return [
     ...managed.filter(({ released }) => released === null),
@@ -285,14 +285,14 @@ export function relocatabilityOf({ disks, obstacles }: VmDefinition) {
 }
 
 /** The fields of a record that are derived from its definition. */
-export function settingsOfDefinition({ digest, meaning }: KnownDefinition) {
-  const { memoryMib, vcpus } = meaning;
+export function settingsOfDefinition({ digest, parsed }: KnownDefinition) {
+  const { memoryMib, vcpus } = parsed;
   return {
     definition: digest,
     memoryMib,
     vcpus,
-    ...relocatabilityOf(meaning),
-    storages: storagesOf(meaning),
+    ...relocatabilityOf(parsed),
+    storages: storagesOf(parsed),
   };
 }
 
@@ -306,8 +306,8 @@ export function networksOf({ disks }: VmDefinition): StorageNetwork[] {
 }
 
 /** The sorted names of the storages that a VM's disks need. */
-export function storagesOf(meaning: VmDefinition): string[] {
-  const names = meaning.disks.flatMap(({ endpoints, kind, source }) => [
+export function storagesOf(parsed: VmDefinition): string[] {
+  const names = parsed.disks.flatMap(({ endpoints, kind, source }) => [
     ...endpoints.map(({ address, port }) => `${address}:${port}`),
     ...(kind === "network" ? [] : [source]),
   ]);

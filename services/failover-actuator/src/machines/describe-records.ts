@@ -1,15 +1,15 @@
 import type { FeatureInUse } from "@quorate/contracts";
 import { isDone, withDesired } from "@quorate/core-failover";
-import type { VmParts } from "./machine-parts.ts";
+import type { VmComponents } from "./machine-parts.ts";
 
 /** The VMs that the cluster's records show differently from the hosts' reports. Undefined: the records are not in use. */
-export function recordedVms({ records, inventory }: VmParts) {
+export function recordedVms({ records, inventory }: VmComponents) {
   if (!records.isInUse) return undefined;
   const all = inventory.ofHosts("saved");
   return Object.entries(records.desired).flatMap(([vm, desired]) => {
-    const kept = all.get(vm);
-    const current = withDesired(kept, desired);
-    return current === kept ? [] : [{ ...current, isDone: isDone(kept, desired) }];
+    const stored = all.get(vm);
+    const current = withDesired(stored, desired);
+    return current === stored ? [] : [{ ...current, isDone: isDone(stored, desired) }];
   });
 }
 
@@ -18,13 +18,13 @@ export function recordedVms({ records, inventory }: VmParts) {
  * that they lack. A command that is applied but unconfirmed would be applied again after the next upgrade, and
  * overwrite later changes.
  */
-export function recordsInUse({ records, inventory, machines }: VmParts): FeatureInUse[] {
+export function recordsInUse({ records, inventory, vmLoop }: VmComponents): FeatureInUse[] {
   const all = inventory.ofHosts("saved");
-  const { nodes } = machines.relocator.config;
+  const { nodes } = vmLoop.relocator.config;
   const open = Object.entries(records.desired).flatMap(([vm, desired]) => {
-    const kept = all.get(vm);
+    const stored = all.get(vm);
     // A host that was removed never confirms anything, and an earlier version does not start the VMs that it alone can run.
-    const isWaiting = !desired.isConfirmed && nodes.includes(withDesired(kept, desired).node);
+    const isWaiting = !desired.isConfirmed && nodes.includes(withDesired(stored, desired).node);
     return isWaiting ? [vm] : [];
   });
   if (open.length === 0) return [];

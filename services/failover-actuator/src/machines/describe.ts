@@ -4,16 +4,16 @@ import { monotonicUs } from "@quorate/runtime";
 import { blanksInUse, tableForAllHosts } from "./blank-names.ts";
 import { recordedVms, recordsInUse } from "./describe-records.ts";
 import { firmwareInUse } from "./firmware/commands.ts";
-import type { VmParts } from "./machine-parts.ts";
+import type { VmComponents } from "./machine-parts.ts";
 import { NEWEST_STATE } from "./offer-watch.ts";
 import { gatedPortsInUse } from "./port-marks.ts";
 import { webServersInUse } from "./web-servers.ts";
 
 /** Answers the `machines` request: the VMs, their owners, and their problems as this host sees them. */
-export function describe(room: VmParts) {
-  const { host, relocator } = room.machines;
+export function describe(components: VmComponents) {
+  const { host, relocator } = components.vmLoop;
   const own = relocator.reports[host.config.node] ?? null;
-  const notes = definitionNotes(room);
+  const notes = definitionNotes(components);
   const nowUs = monotonicUs();
   const hasLease = (host.grant?.nodeLeaseEndUs ?? 0) > nowUs;
   return {
@@ -21,12 +21,16 @@ export function describe(room: VmParts) {
     down: vmsDownWithHost(relocator, nowUs),
     // A VM whose newest firmware state is on a host of an older version is still started, and is shown as unknown.
     noOtherHost: vmsWithoutOtherHost(relocator, nowUs, ({ what }) => what !== NEWEST_STATE),
-    forgotten: forgottenVms(room.records.desired, room.inventory.ofHosts("saved"), relocator.config.nodes),
+    forgotten: forgottenVms(
+      components.records.desired,
+      components.inventory.ofHosts("saved"),
+      relocator.config.nodes,
+    ),
     report: host.instancesSeenAtUs === null ? null : own,
-    reports: room.inventory.reports,
-    offers: room.offers.summary(),
-    recorded: recordedVms(room),
-    table: tableForAllHosts(Object.values(relocator.masterState?.table ?? {}), room.inventory).map(
+    reports: components.inventory.reports,
+    offers: components.offers.summary(),
+    recorded: recordedVms(components),
+    table: tableForAllHosts(Object.values(relocator.masterState?.table ?? {}), components.inventory).map(
       ({ vm, owner, placement, moving, leavingFor, moveFailure, ends }) => ({
         vm,
         owner,
@@ -50,7 +54,7 @@ export function describe(room: VmParts) {
       elsewhere.length === 0 ? [] : { vm, notes: [...elsewhere] },
     ),
     groups: { together: relocator.config.policy.together, apart: relocator.config.policy.apart },
-    powerDevices: room.devices.configured.map((device) => device.node),
+    powerDevices: components.devices.configured.map((device) => device.node),
     offProofs: Object.entries(relocator.masterState?.proofs ?? {}).map(([node, { witness, atUs }]) => ({
       node: Number(node),
       witness,
@@ -59,32 +63,32 @@ export function describe(room: VmParts) {
     offAttempts: Object.entries(relocator.masterState?.attempts ?? {})
       .filter(([, { isStatusOnly }]) => isStatusOnly !== true)
       .map(([node, { failures, why }]) => ({ node: Number(node), failures, why })),
-    watchdog: watchdogOf(room),
-    fencingNotes: room.portals.notes,
+    watchdog: watchdogOf(components),
+    fencingNotes: components.portals.notes,
     featuresInUse: [
-      ...blanksInUse(room.inventory),
-      ...recordsInUse(room),
-      ...gatedPortsInUse(room),
-      ...webServersInUse(room),
-      ...firmwareInUse(room.firmware, room.inventory),
+      ...blanksInUse(components.inventory),
+      ...recordsInUse(components),
+      ...gatedPortsInUse(components),
+      ...webServersInUse(components),
+      ...firmwareInUse(components.firmware, components.inventory),
     ],
     problems: [
-      ...problemsOf(room),
-      ...watchdogProblems(room),
-      ...room.storages.problems,
-      ...room.firmware.problems,
-      ...room.portals.problems(),
-      ...runningProblems(room),
-      ...room.running.portProblems,
-      ...deviceProblems(room),
+      ...problemsOf(components),
+      ...watchdogProblems(components),
+      ...components.storages.problems,
+      ...components.firmware.problems,
+      ...components.portals.problems(),
+      ...runningProblems(components),
+      ...components.running.portProblems,
+      ...deviceProblems(components),
     ],
   };
 }
 
 /** The failover obstacles and notes of each VM's newest definition, for the VMs of all hosts. */
-function definitionNotes({ inventory, definitions, offers }: VmParts) {
+function definitionNotes({ inventory, definitions, offers }: VmComponents) {
   return inventory.all().flatMap(({ record: { vm, definition, wanted, gated, storage } }) => {
-    const notes = definitions.peek(definition)?.meaning ?? offers.notesOf(definition);
+    const notes = definitions.peek(definition)?.parsed ?? offers.notesOf(definition);
     if (notes === undefined || wanted === "undefined") return [];
     // The master acts on the record, which a host of an older version may have written, so the record takes precedence.
     return { vm, obstacles: gated && storage !== "local" ? [] : notes.obstacles, elsewhere: notes.elsewhere };
@@ -95,7 +99,7 @@ function agoMs(atUs: number): number {
   return Math.max(0, Math.round((monotonicUs() - atUs) / 1000));
 }
 
-function watchdogOf({ machines: { host }, watchdog }: VmParts) {
+function watchdogOf({ vmLoop: { host }, watchdog }: VmComponents) {
   const { timeoutMs } = watchdog;
   if (host.watchdog === null && timeoutMs !== null && watchdog.problem() !== null)
     return { timeoutMs, state: "missing" as const };
@@ -105,7 +109,7 @@ function watchdogOf({ machines: { host }, watchdog }: VmParts) {
   return { timeoutMs: timeoutUs / 1000, state: host.watchdog === null ? ("idle" as const) : state };
 }
 
-function watchdogProblems({ watchdog, machines: { host } }: VmParts): Reason[] {
+function watchdogProblems({ watchdog, vmLoop: { host } }: VmComponents): Reason[] {
   const problem = watchdog.problem();
   // If arming was attempted, the failed operation already reports the problem.
   const isTried = Object.keys(host.troubles).some((name) => name.startsWith("watchdog/"));
@@ -116,15 +120,15 @@ function watchdogProblems({ watchdog, machines: { host } }: VmParts): Reason[] {
 }
 
 /** While this problem lasts, a new snapshot goes unnoticed, and a restart could roll the VM's disk back. */
-function runningProblems({ running: { problem } }: VmParts): Reason[] {
+function runningProblems({ running: { problem } }: VmComponents): Reason[] {
   if (problem === null || problem.code === "HYPERVISOR_DOWN") return [];
   const message = `It is not known which VMs run here: ${problem.message} ${problem.hint}`;
   return [{ code: problem.code, message, facts: { subject: "running" } }];
 }
 
 /** The operations that are currently failing, sorted by key. */
-function problemsOf(room: VmParts): Reason[] {
-  return Object.entries(room.machines.host.troubles)
+function problemsOf(components: VmComponents): Reason[] {
+  return Object.entries(components.vmLoop.host.troubles)
     .sort(([left], [right]) => (left < right ? -1 : 1))
     .map(([subject, { error, failures }]) => ({
       code: error.code,
@@ -140,9 +144,9 @@ function vmOf(subject: string): string {
 }
 
 /** The power devices that this host could not use as master. They are reported before a host has to be fenced. */
-function deviceProblems(room: VmParts): Reason[] {
-  return room.devices.configured.flatMap((device) => {
-    const error = room.devices.problemOf(device);
+function deviceProblems(components: VmComponents): Reason[] {
+  return components.devices.configured.flatMap((device) => {
+    const error = components.devices.problemOf(device);
     if (error === null) return [];
     const message = `The power device of node ${device.node} cannot be used from here: ${error.message} ${error.hint}`;
     return [{ code: error.code, message, facts: { subject: `power-device/${device.node}` } }];

@@ -1,9 +1,9 @@
 import { type NodeId, type PowerDeviceConfig, QuorateError } from "@quorate/contracts";
 import { fenceAgentProblem, type PowerDevice } from "@quorate/host";
 
-const LOOK_EVERY_MS = 30_000;
+const POLL_MS = 30_000;
 /** The interval at which all hosts together query one device. BMCs are slow, and some allow only a few sessions. */
-const ASKED_EVERY_MS = 300_000;
+const HEALTHY_EVERY_MS = 300_000;
 const FAILING_EVERY_MS = 30_000;
 
 export interface DeviceWatchOptions {
@@ -34,7 +34,7 @@ export class DeviceWatch {
   }
 
   start(signal: AbortSignal): void {
-    this.#timer = setInterval(() => void this.look(signal), LOOK_EVERY_MS);
+    this.#timer = setInterval(() => void this.poll(signal), POLL_MS);
   }
 
   close(): void {
@@ -49,7 +49,7 @@ export class DeviceWatch {
   }
 
   /** Queries the most overdue device, if any is due. */
-  async look(signal: AbortSignal): Promise<void> {
+  async poll(signal: AbortSignal): Promise<void> {
     const devices = this.#options.devices();
     const due = devices
       .map((device) => ({ device, atMs: this.#dueMs(device, devices.length) }))
@@ -67,7 +67,7 @@ export class DeviceWatch {
   #dueMs(device: PowerDeviceConfig, hosts: number): number {
     const answer = this.#answers.get(device.node);
     if (answer?.config !== JSON.stringify(device)) return Number.NEGATIVE_INFINITY;
-    return answer.atMs + hosts * (answer.problem === null ? ASKED_EVERY_MS : FAILING_EVERY_MS);
+    return answer.atMs + hosts * (answer.problem === null ? HEALTHY_EVERY_MS : FAILING_EVERY_MS);
   }
 
   async #ask(device: PowerDeviceConfig, signal: AbortSignal): Promise<QuorateError | null> {

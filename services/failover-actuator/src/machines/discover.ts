@@ -9,36 +9,36 @@ import {
 } from "@quorate/host";
 import { type LibvirtObjects, resolveDefinition } from "@quorate/host/resources";
 import { storagesOf } from "./definitions.ts";
-import type { VmParts } from "./machine-parts.ts";
+import type { VmComponents } from "./machine-parts.ts";
 
 /** Lists the unmanaged domains of this host's libvirt, sorted by name. Throws QuorateError HYPERVISOR_DOWN. */
-export async function discover(room: VmParts) {
+export async function discover(components: VmComponents) {
   const [known, seen, replica] = await Promise.all([
-    room.hypervisor.definitions(),
-    room.hypervisor.inspect(),
-    room.replicas.records(),
+    components.hypervisor.definitions(),
+    components.hypervisor.inspect(),
+    components.replicas.records(),
   ]);
-  const kept = room.inventory.all(replica ?? []);
-  const cared = new Set(kept.flatMap(({ record }) => (record.wanted === "undefined" ? [] : record.vm)));
-  const outside = known.filter(({ name }) => !cared.has(name)).map(({ name }) => name);
+  const stored = components.inventory.all(replica ?? []);
+  const managed = new Set(stored.flatMap(({ record }) => (record.wanted === "undefined" ? [] : record.vm)));
+  const outside = known.filter(({ name }) => !managed.has(name)).map(({ name }) => name);
   const running = seen.flatMap(({ name, state }) =>
     state === "running" && outside.includes(name) ? name : [],
   );
-  const resolve = resolver(room.hypervisor.resources);
+  const resolve = resolver(components.hypervisor.resources);
   const resolved = new Map<string, string>();
-  for (const { name, xml } of known) if (!cared.has(name)) resolved.set(name, await resolve(xml, name));
-  const leaving = new Map<string, Awaited<ReturnType<typeof leavingOf>>>();
-  for (const { name, xml } of await room.hypervisor.live(running)) {
-    const found = await leavingOf(room, name, await resolve(xml, name));
+  for (const { name, xml } of known) if (!managed.has(name)) resolved.set(name, await resolve(xml, name));
+  const leaving = new Map<string, Awaited<ReturnType<typeof migrationNeedsOf>>>();
+  for (const { name, xml } of await components.hypervisor.live(running)) {
+    const found = await migrationNeedsOf(components, name, await resolve(xml, name));
     leaving.set(name, found);
   }
   const domains = known
-    .filter(({ name }) => !cared.has(name))
+    .filter(({ name }) => !managed.has(name))
     .sort((left, right) => (left.name < right.name ? -1 : 1))
     .map((domain) => ({
       ...domain,
       state: seen.find(({ name }) => name === domain.name)?.state ?? "off",
-      ...meaningOf(room, { ...domain, xml: resolved.get(domain.name) ?? domain.xml }),
+      ...summaryOf(components, { ...domain, xml: resolved.get(domain.name) ?? domain.xml }),
       ...(leaving.has(domain.name) ? { leaving: leaving.get(domain.name) } : {}),
     }));
   return { domains, processor: (await hostProcessor()).name };
@@ -73,13 +73,13 @@ function resolver(resources: LibvirtObjects): (xml: string, name: string) => Pro
 }
 
 /** Derives from a domain's live XML what a live migration away from this host requires, and what prevents it. */
-async function leavingOf(room: VmParts, name: string, live: string) {
+async function migrationNeedsOf(components: VmComponents, name: string, live: string) {
   try {
-    const meaning = room.definitions.read(live, name);
-    const snapshots = await room.hypervisor.snapshots(name);
-    const obstacles = liveObstacles(live, meaning);
+    const parsed = components.definitions.read(live, name);
+    const snapshots = await components.hypervisor.snapshots(name);
+    const obstacles = liveObstacles(live, parsed);
     if (snapshots.length > 0) obstacles.push(snapshotObstacle(name, snapshots));
-    return { obstacles, sameProcessor: needsSameProcessor(live), storages: storagesOf(meaning) };
+    return { obstacles, sameProcessor: needsSameProcessor(live), storages: storagesOf(parsed) };
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     const { message: why, hint } = error;
@@ -87,9 +87,9 @@ async function leavingOf(room: VmParts, name: string, live: string) {
   }
 }
 
-function meaningOf(room: VmParts, { name, xml }: KnownDomain) {
+function summaryOf(components: VmComponents, { name, xml }: KnownDomain) {
   try {
-    const { memoryMib, vcpus, disks, obstacles } = room.definitions.read(xml, name);
+    const { memoryMib, vcpus, disks, obstacles } = components.definitions.read(xml, name);
     const shown = disks.map(({ target, kind, source }) => ({ target, kind, source }));
     return { meaning: { memoryMib, vcpus, disks: shown, obstacles: [...obstacles] }, problem: null };
   } catch (error) {

@@ -2,27 +2,27 @@ import { QuorateError, type VmId } from "@quorate/contracts";
 import type { VmDefinition } from "@quorate/host";
 import { withLibvirtNetworks } from "@quorate/host/resources";
 import { exportFirmware } from "./firmware/commands.ts";
-import type { VmParts } from "./machine-parts.ts";
+import type { VmComponents } from "./machine-parts.ts";
 import { replicaIfNeeded } from "./record-command.ts";
 
 /** Returns a VM's newest record and the text of its definition, from any owner, even one that has failed. */
-export async function exportVm(room: VmParts, vm: VmId, withFirmware?: "newest" | "stored") {
-  const replica = await replicaIfNeeded(room);
-  const kept = room.inventory.all(replica).find(({ record }) => record.vm === vm);
-  if (kept === undefined || kept.record.wanted === "undefined")
+export async function exportVm(components: VmComponents, vm: VmId, withFirmware?: "newest" | "stored") {
+  const replica = await replicaIfNeeded(components);
+  const stored = components.inventory.all(replica).find(({ record }) => record.vm === vm);
+  if (stored === undefined || stored.record.wanted === "undefined")
     throw new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
-  const { node, record } = kept;
-  const { xml, meaning } = await room.definitions.find(record.definition, [
-    ...new Set([node, ...room.otherNodes()]),
+  const { node, record } = stored;
+  const { xml, parsed } = await components.definitions.find(record.definition, [
+    ...new Set([node, ...components.otherNodes()]),
   ]);
   return {
     node,
     record,
     xml: withLibvirtNetworks(xml),
-    ...(withFirmware !== undefined && meaning !== null
-      ? { firmware: await exportFirmware(room.firmware, xml, withFirmware) }
+    ...(withFirmware !== undefined && parsed !== null
+      ? { firmware: await exportFirmware(components.firmware, xml, withFirmware) }
       : {}),
-    ...(meaning === null ? {} : { parts: partsOf(meaning) }),
+    ...(parsed === null ? {} : { parts: partsOf(parsed) }),
   };
 }
 

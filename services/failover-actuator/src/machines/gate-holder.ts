@@ -21,10 +21,10 @@ type OpenGates = VmGateInspection["open"];
  * load fail for the others. A storage is never removed while the process runs, because a leftover instance could then
  * reach it.
  */
-export class GateHolder {
+export class GateRuleset {
   readonly #gate: VmGate;
   readonly #isInUse: (vm: string) => boolean;
-  readonly #machines = new Map<string, GatedVm>();
+  readonly #vms = new Map<string, GatedVm>();
   readonly #namesByNumber = new Map<number, string>();
   /** The storage endpoints, keyed by address and port. */
   readonly #storage = new Map<string, StorageEndpoint>();
@@ -57,10 +57,10 @@ export class GateHolder {
   }
 
   /** Throws QuorateError if `addVm` would, but changes nothing. */
-  check(vm: string, meaning: VmDefinition): void {
-    const machine = gatedVm(vm, meaning);
-    checkVms({ machines: [machine], storage: endpointsOf(meaning), networks: networksOf(meaning) });
-    const other = this.#namesByNumber.get(machine.number);
+  check(vm: string, parsed: VmDefinition): void {
+    const vmEntry = gatedVm(vm, parsed);
+    checkVms({ machines: [vmEntry], storage: endpointsOf(parsed), networks: networksOf(parsed) });
+    const other = this.#namesByNumber.get(vmEntry.number);
     if (other === undefined || other === vm || !this.#isInUse(other)) return;
     throw new QuorateError(
       "MACHINE_BUSY",
@@ -70,62 +70,62 @@ export class GateHolder {
   }
 
   /** Throws QuorateError, and changes nothing, if this VM cannot be gated. */
-  hold(vm: string, meaning: VmDefinition): void {
-    this.check(vm, meaning);
-    const { number, nicCount } = gatedVm(vm, meaning);
-    const before = this.#machines.get(vm);
+  addVm(vm: string, parsed: VmDefinition): void {
+    this.check(vm, parsed);
+    const { number, nicCount } = gatedVm(vm, parsed);
+    const before = this.#vms.get(vm);
     if (before !== undefined) this.#namesByNumber.delete(before.number);
-    this.#machines.delete(this.#namesByNumber.get(number) ?? vm);
+    this.#vms.delete(this.#namesByNumber.get(number) ?? vm);
     // A running VM keeps the NICs that its new definition lacks.
     const nicsBefore = before?.number === number ? before.nicCount : 0;
-    this.#machines.set(vm, { vm, number, nicCount: Math.max(nicCount, nicsBefore) });
+    this.#vms.set(vm, { vm, number, nicCount: Math.max(nicCount, nicsBefore) });
     this.#namesByNumber.set(number, vm);
-    this.holdStorage(meaning);
+    this.addStorage(parsed);
   }
 
   has(vm: string): boolean {
-    return this.#machines.has(vm);
+    return this.#vms.has(vm);
   }
 
   /** Whether the kernel's tables have this VM in its current form, so that its gate can be renewed without a load. */
   isLoaded(vm: string): boolean {
-    const [wanted, loaded] = [this.#machines.get(vm), this.#inKernel?.get(vm)];
+    const [wanted, loaded] = [this.#vms.get(vm), this.#inKernel?.get(vm)];
     return wanted !== undefined && wanted.number === loaded?.number && wanted.nicCount === loaded.nicCount;
   }
 
   /** Adds only the storages of a definition, for a running VM whose disks have changed. Throws like `addVm`. */
-  holdStorage(meaning: VmDefinition): void {
-    const [storage, networks] = [endpointsOf(meaning), networksOf(meaning)];
+  addStorage(parsed: VmDefinition): void {
+    const [storage, networks] = [endpointsOf(parsed), networksOf(parsed)];
     checkVms({ machines: [], storage, networks });
     for (const each of storage) this.#storage.set(`${each.address} ${each.port}`, each);
-    this.#holdNetworks(networks);
+    this.#addNetworks(networks);
   }
 
   /** Sets the definition from which the VM's instance was started, or is about to be. */
-  runsBy({ xml, meaning }: KnownDefinition): void {
-    const number = vmNumber(meaning.uuid);
-    const networks = networksOf(meaning);
+  setRunningDefinition({ xml, parsed }: KnownDefinition): void {
+    const number = vmNumber(parsed.uuid);
+    const networks = networksOf(parsed);
     // A VM with an iSCSI portal or a web server is not confined, since those may be anywhere. The lease still covers
     // them.
     if (networks.length > 0 && !hasUnnamedServers(xml)) this.#confined.add(number);
     else this.#confined.delete(number);
-    this.#holdNetworks(networks);
-    const hooked = meaning.nics
+    this.#addNetworks(networks);
+    const hooked = parsed.nics
       .filter(({ gated }) => gated)
       .flatMap((nic, index) => (nic.hooked === true ? index : []));
     if (hooked.length > 0)
       this.#hooked.set(number, [...new Set([...(this.#hooked.get(number) ?? []), ...hooked])]);
     // With user-mode networking, the guest's connections belong to the QEMU process, and closing them would lose data.
-    if (meaning.nics.every(({ gated }) => gated)) this.#exempt.delete(number);
+    if (parsed.nics.every(({ gated }) => gated)) this.#exempt.delete(number);
     else this.#exempt.add(number);
   }
 
   configure(storage: readonly StorageEndpoint[], networks: readonly StorageNetwork[] = []): void {
     this.#configured = storage;
-    this.#holdNetworks(networks);
+    this.#addNetworks(networks);
   }
 
-  #holdNetworks(networks: readonly StorageNetwork[]): void {
+  #addNetworks(networks: readonly StorageNetwork[]): void {
     for (const each of networks) this.#networks.set(`${each.network} ${each.ports}`, each);
   }
 
@@ -133,45 +133,45 @@ export class GateHolder {
    * Call this when an unmanaged VM may have ended. The next load then checks whether its user must still be let
    * through.
    */
-  reviewOutsiders(): void {
+  recheckOutsiders(): void {
     if (this.#gate.hasOutsiders) this.#loaded = "";
   }
 
   /** Call this when a tap may have been created. Open vSwitch ports are then hooked again after the next load. */
-  reviewPorts(): void {
+  recheckPorts(): void {
     this.#hookedLast = "";
   }
 
   /** Resolves when the VM's Open vSwitch ports, if it has any, are behind the gate. Throws QuorateError. */
   async hookPorts(vm: string): Promise<void> {
-    if (!this.#hooked.has(this.#machines.get(vm)?.number ?? -1)) return;
-    this.reviewPorts();
+    if (!this.#hooked.has(this.#vms.get(vm)?.number ?? -1)) return;
+    this.recheckPorts();
     const problem = (await this.unhookedPorts()).get(vm);
     if (problem !== undefined) throw problem;
   }
 
   /** Returns the VMs with an Open vSwitch port that is not behind the gate, after retrying earlier failures. */
   async unhookedPorts(): Promise<ReadonlyMap<string, QuorateError>> {
-    if (this.#unhooked.size > 0) this.reviewPorts();
+    if (this.#unhooked.size > 0) this.recheckPorts();
     await this.#hook();
     return this.#unhooked;
   }
 
   #hook(): Promise<void> {
-    const turn = this.#hooking.then(() => this.#hookNow());
-    this.#hooking = turn.catch(() => this.reviewPorts());
-    return turn;
+    const queued = this.#hooking.then(() => this.#hookNow());
+    this.#hooking = queued.catch(() => this.recheckPorts());
+    return queued;
   }
 
   async #hookNow(): Promise<void> {
-    const machines = [...this.#machines.values()].flatMap((machine) => {
-      const hookedNics = this.#hooked.get(machine.number);
-      return hookedNics === undefined ? [] : { ...machine, hookedNics };
+    const vms = [...this.#vms.values()].flatMap((vmEntry) => {
+      const hookedNics = this.#hooked.get(vmEntry.number);
+      return hookedNics === undefined ? [] : { ...vmEntry, hookedNics };
     });
-    const wanted = JSON.stringify(machines);
+    const wanted = JSON.stringify(vms);
     if (wanted === this.#hookedLast) return;
     this.#hookedLast = wanted;
-    const failures = [...(await this.#gate.hookPorts(machines))];
+    const failures = [...(await this.#gate.hookPorts(vms))];
     this.#unhooked = new Map(failures.map(([vm, error]) => [vm, unhookedError(vm, error)]));
   }
 
@@ -179,14 +179,14 @@ export class GateHolder {
   invalidate(): void {
     this.#loaded = "";
     this.#inKernel = null;
-    this.reviewPorts();
+    this.recheckPorts();
   }
 
   /**
    * Returns, once, the gates that the last load found open, or null. After a restart that saves an inspection while the
    * leases are running out. Code that opens or closes a gate must call this first, to discard the stale result.
    */
-  takeFound(): OpenGates | null {
+  takeOpenGates(): OpenGates | null {
     const found = this.#found;
     this.#found = null;
     if (found === null) return null;
@@ -201,19 +201,19 @@ export class GateHolder {
    * afterwards, so that no renewal or start waits for the port of another VM.
    */
   load(): Promise<void> {
-    const turn = this.#loading.then(() => this.#loadNow());
-    this.#loading = turn.catch(() => undefined);
-    if (this.#hooked.size > 0) void turn.then(() => this.#hook()).catch(() => undefined);
-    return turn;
+    const queued = this.#loading.then(() => this.#loadNow());
+    this.#loading = queued.catch(() => undefined);
+    if (this.#hooked.size > 0) void queued.then(() => this.#hook()).catch(() => undefined);
+    return queued;
   }
 
   async #loadNow(): Promise<void> {
-    const machines = [...this.#machines.values()]
-      .map((machine) => ({
-        ...machine,
-        ...(this.#confined.has(machine.number) ? { confined: true as const } : {}),
-        ...(this.#hooked.has(machine.number) ? { hookedNics: this.#hooked.get(machine.number) ?? [] } : {}),
-        ...(this.#exempt.has(machine.number) ? {} : { leased: true as const }),
+    const vms = [...this.#vms.values()]
+      .map((vmEntry) => ({
+        ...vmEntry,
+        ...(this.#confined.has(vmEntry.number) ? { confined: true as const } : {}),
+        ...(this.#hooked.has(vmEntry.number) ? { hookedNics: this.#hooked.get(vmEntry.number) ?? [] } : {}),
+        ...(this.#exempt.has(vmEntry.number) ? {} : { leased: true as const }),
       }))
       .sort((left, right) => left.number - right.number);
     const storage = new Map(this.#storage);
@@ -224,15 +224,15 @@ export class GateHolder {
       .flatMap((key) => storage.get(key) ?? [])
       // An endpoint inside a storage network is covered by that network's rule, which allows for users other than VMs.
       .filter((endpoint) => !isWithin(endpoint, networks));
-    const wanted = JSON.stringify([machines, endpoints, networks]);
+    const wanted = JSON.stringify([vms, endpoints, networks]);
     if (wanted === this.#loaded) return;
     const atMs = performance.now();
-    const open = await this.#gate.load(machines, endpoints, networks);
+    const open = await this.#gate.load(vms, endpoints, networks);
     this.#found = open === null ? null : { open, atMs };
     this.#loaded = wanted;
     // The load may have found the ports' table changed, and only hooking them again repairs it.
-    this.reviewPorts();
-    this.#inKernel = new Map(machines.map((machine) => [machine.vm, machine]));
+    this.recheckPorts();
+    this.#inKernel = new Map(vms.map((vmEntry) => [vmEntry.vm, vmEntry]));
   }
 }
 

@@ -1,32 +1,32 @@
 import { vmSubject, type NodeId, VmReportSchema, VmAssignmentSchema } from "@quorate/contracts";
 import type { Bus, BusSubscription } from "@quorate/runtime";
-import type { VmParts } from "./machine-parts.ts";
+import type { VmComponents } from "./machine-parts.ts";
 
 /** Subscribes the components to libvirt's events, to the other hosts' reports and to the master's assignments. */
-export function hearVms(
+export function subscribeComponents(
   bus: Bus,
   { node, clusterName }: { node: NodeId; clusterName: string },
   {
-    machines,
+    vmLoop,
     hypervisor,
-    holder,
+    ruleset,
     running,
     networks,
     portals,
     offers,
     firmware,
-    upkeep,
+    recordReconciler,
     records,
-    desired,
-  }: VmParts,
+    desiredReconciler,
+  }: VmComponents,
 ): BusSubscription[] {
   hypervisor.onChange((what) => {
     if (what === "state") {
-      machines.toHost({ kind: "changed" });
-      holder.reviewOutsiders();
+      vmLoop.toHost({ kind: "changed" });
+      ruleset.recheckOutsiders();
       firmware.poll();
     }
-    running.look();
+    running.poll();
   });
   return [
     ...records.start(),
@@ -34,21 +34,21 @@ export function hearVms(
       const heard = message.peers.flatMap(({ node: peer, lastHeardUs }) =>
         lastHeardUs === null ? [] : [{ node: peer, atUs: lastHeardUs }],
       );
-      networks.take(message);
-      machines.onSeen(heard.map((each) => each.node));
-      machines.onHeard(heard);
+      networks.onPeers(message);
+      vmLoop.onSeen(heard.map((each) => each.node));
+      vmLoop.onHeard(heard);
     }),
     bus.subscribeRepeated(vmSubject(clusterName, "*", "report"), VmReportSchema, (report) => {
-      machines.toMaster({ kind: "report", report });
-      desired.onReport(report);
+      vmLoop.toMaster({ kind: "report", report });
+      desiredReconciler.onReport(report);
       portals.onReport(report);
-      offers.hear(report);
-      firmware.hear(report);
+      offers.onReport(report);
+      firmware.onReport(report);
     }),
-    bus.subscribeRepeated(vmSubject(clusterName, node, "statement"), VmAssignmentSchema, (statement) => {
-      upkeep.fetchFor(statement);
-      machines.toHost({ kind: "statement", statement });
-      upkeep.review();
+    bus.subscribeRepeated(vmSubject(clusterName, node, "statement"), VmAssignmentSchema, (assignment) => {
+      recordReconciler.fetchFor(assignment);
+      vmLoop.toHost({ kind: "statement", statement: assignment });
+      recordReconciler.review();
     }),
   ];
 }

@@ -1,31 +1,31 @@
 import type { NodeId, VmRecord, VmReport } from "@quorate/contracts";
 import { compareRecords, type VmsLoop, withDesired } from "@quorate/core-failover";
 
-export interface KeptRecord {
+export interface StoredRecord {
   readonly node: NodeId;
   readonly record: VmRecord;
 }
 
 /** A view of all VMs in the cluster, from this host's current records and the other hosts' reports. */
 export class Inventory {
-  readonly #machines: Pick<VmsLoop, "host" | "relocator">;
+  readonly #vmLoop: Pick<VmsLoop, "host" | "relocator">;
 
-  constructor(machines: Pick<VmsLoop, "host" | "relocator">) {
-    this.#machines = machines;
+  constructor(vmLoop: Pick<VmsLoop, "host" | "relocator">) {
+    this.#vmLoop = vmLoop;
   }
 
   /** The newest report of each node. */
   get reports(): VmReport[] {
-    return Object.values(this.#machines.relocator.reports).sort((left, right) => left.node - right.node);
+    return Object.values(this.#vmLoop.relocator.reports).sort((left, right) => left.node - right.node);
   }
 
   /**
    * Returns the newest record of each VM, running or not, with pending commands applied, and the node that stores it.
    * `replica` supplies the records of nodes that have not reported to this process.
    */
-  all(replica: readonly KeptRecord[] = []): KeptRecord[] {
+  all(replica: readonly StoredRecord[] = []): StoredRecord[] {
     const newest = this.ofHosts("record", replica);
-    for (const [vm, desired] of Object.entries(this.#machines.relocator.desired?.vms ?? {}))
+    for (const [vm, desired] of Object.entries(this.#vmLoop.relocator.desired?.vms ?? {}))
       newest.set(vm, withDesired(newest.get(vm), desired));
     return [...newest.values()];
   }
@@ -34,22 +34,22 @@ export class Inventory {
    * Returns the newest record of each VM without pending commands. `own` selects this host's records in memory or on
    * disk.
    */
-  ofHosts(own: "record" | "saved", replica: readonly KeptRecord[] = []): Map<string, KeptRecord> {
+  ofHosts(own: "record" | "saved", replica: readonly StoredRecord[] = []): Map<string, StoredRecord> {
     return this.#newest(own, replica, null);
   }
 
   /** Like `ofHosts`, for one VM. */
-  ofVm(vm: string, own: "record" | "saved", replica: readonly KeptRecord[] = []): KeptRecord | undefined {
+  ofVm(vm: string, own: "record" | "saved", replica: readonly StoredRecord[] = []): StoredRecord | undefined {
     return this.#newest(own, replica, vm).get(vm);
   }
 
   #newest(
     own: "record" | "saved",
-    replica: readonly KeptRecord[],
+    replica: readonly StoredRecord[],
     only: string | null,
-  ): Map<string, KeptRecord> {
-    const { config, vms } = this.#machines.host;
-    const newest = new Map<string, KeptRecord>();
+  ): Map<string, StoredRecord> {
+    const { config, vms } = this.#vmLoop.host;
+    const newest = new Map<string, StoredRecord>();
     const consider = (node: NodeId, record: VmRecord | null) => {
       if (record === null || (only !== null && record.vm !== only)) return;
       const known = newest.get(record.vm);
@@ -65,7 +65,7 @@ export class Inventory {
 
   /** Returns a VM's record. An order's record comes first, because an arriving VM is not in this host's records yet. */
   recordOf(vm: string): VmRecord | null {
-    const order = this.#machines.host.orders[vm]?.order;
+    const order = this.#vmLoop.host.orders[vm]?.order;
     if (order?.kind === "run" || order?.kind === "incoming") return order.record;
     return this.all().find(({ record }) => record.vm === vm)?.record ?? null;
   }

@@ -3,29 +3,29 @@ import type { DesiredVms } from "@quorate/core-failover";
 import type { Hypervisor } from "@quorate/host";
 import type { Definitions } from "./definitions.ts";
 
-interface Parts {
+interface Deps {
   readonly definitions: Pick<Definitions, "get">;
   readonly hypervisor: Pick<Hypervisor, "isAbsent" | "renameKept">;
   otherNodes(): readonly NodeId[];
-  complain(error: unknown, what: string): void;
+  logFailure(error: unknown, what: string): void;
 }
 
 /**
  * Renames the persistent domain of a renamed VM, on every host that has one. libvirt would otherwise refuse to start the VM
  * there, because its UUID belongs to another name.
  */
-export class KeptNames {
-  readonly #parts: Parts;
+export class DomainRenamer {
+  readonly #deps: Deps;
   /** The renames that this process has handled, from the new name to the old one. */
   readonly #done = new Map<VmId, VmId>();
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(deps: Deps) {
+    this.#deps = deps;
   }
 
   /** Renames the domains of all renamed VMs. Returns false if a retry is needed. */
   async follow(desired: DesiredVms): Promise<boolean> {
-    const { definitions, hypervisor, otherNodes, complain } = this.#parts;
+    const { definitions, hypervisor, otherNodes, logFailure } = this.#deps;
     let isAllDone = true;
     for (const [vm, { renamedFrom, record }] of Object.entries(desired)) {
       if (record.wanted === "undefined") this.#done.delete(vm);
@@ -33,8 +33,8 @@ export class KeptNames {
         continue;
       if (await hypervisor.isAbsent()) return false;
       try {
-        const { meaning } = await definitions.get(record.definition, otherNodes());
-        await hypervisor.renameKept(meaning.uuid, vm);
+        const { parsed } = await definitions.get(record.definition, otherNodes());
+        await hypervisor.renameKept(parsed.uuid, vm);
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         if (error.code === "HYPERVISOR_DOWN") return false;
@@ -43,7 +43,7 @@ export class KeptNames {
           continue;
         }
         const command = `virsh domrename ${quotedForShell(renamedFrom)} ${quotedForShell(vm)}`;
-        complain(error, `libvirt may still keep ${vm} under its old name (${command})`);
+        logFailure(error, `libvirt may still keep ${vm} under its old name (${command})`);
       }
       this.#done.set(vm, renamedFrom);
     }

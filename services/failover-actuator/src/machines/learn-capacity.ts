@@ -8,7 +8,7 @@ const RETRY_MS = 2000;
 export async function learnCapacity(
   hypervisor: Hypervisor,
   found: (capacity: { memoryMib: number; vcpus: number }) => void,
-  complain: (error: unknown) => void,
+  logFailure: (error: unknown) => void,
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
@@ -20,7 +20,7 @@ export async function learnCapacity(
       }
     } catch (error) {
       if (signal.aborted) return;
-      complain(error);
+      logFailure(error);
     }
     await delay(RETRY_MS, undefined, { signal }).catch(() => undefined);
   }

@@ -10,11 +10,11 @@ import {
   monotonicUs,
   readRunningConf,
 } from "@quorate/runtime";
-import { Definitions, holdRecord, recordsToHold } from "./definitions.ts";
-import { GateHolder } from "./gate-holder.ts";
+import { Definitions, addRecordToRuleset, recordsToGate } from "./definitions.ts";
+import { GateRuleset } from "./gate-holder.ts";
 import { RecordStore } from "./record-store.ts";
 
-const PATIENCE_MS = 10_000;
+const GATE_TIMEOUT_MS = 10_000;
 
 export interface LoadGatesOptions {
   readonly stateDir: string;
@@ -37,28 +37,28 @@ export async function loadGates({ stateDir, configFile, gate, logger }: LoadGate
     return "The configuration has no section machines, so no packet filter for VMs is needed.";
   const store = new RecordStore(stateDir);
   const definitions = new Definitions(store, () => Promise.resolve(null));
-  const holder = new GateHolder(gate, () => true);
-  holder.configure(machines.storage, machines.storageNetworks);
-  let held = 0;
-  for (const record of recordsToHold(store.peekRecords(logger))) {
+  const ruleset = new GateRuleset(gate, () => true);
+  ruleset.configure(machines.storage, machines.storageNetworks);
+  let gatedCount = 0;
+  for (const record of recordsToGate(store.peekRecords(logger))) {
     try {
-      await holdRecord(record, holder, (digest) => definitions.find(digest, []));
-      held += 1;
+      await addRecordToRuleset(record, ruleset, (digest) => definitions.find(digest, []));
+      gatedCount += 1;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       // The VM's tap is still blocked, like every Quorate tap whose gate has not been opened.
       logger.warn({ code: error.code, vm: record.vm }, error.message);
     }
   }
-  await holder.load();
-  for (const [vm, { code, message }] of await holder.unhookedPorts()) logger.warn({ code, vm }, message);
+  await ruleset.load();
+  for (const [vm, { code, message }] of await ruleset.unhookedPorts()) logger.warn({ code, vm }, message);
   const { open, differences } = await gate.inspect();
   const [difference] = differences;
   if (difference !== undefined) {
     const hint = "See: nft list table inet quorate_machines; nft list table bridge quorate_machines.";
     throw new QuorateError("TOOL_FAILED", `The packet filter for VMs was changed: ${difference}.`, hint);
   }
-  const what = `The packet filter for VMs is loaded, with the storages of ${held} VM${held === 1 ? "" : "s"} of this host`;
+  const what = `The packet filter for VMs is loaded, with the storages of ${gatedCount} VM${gatedCount === 1 ? "" : "s"} of this host`;
   return open.length === 0
     ? `${what}; all VMs are cut off until the node runs.`
     : `${what}; ${open.map(({ vm }) => vm).join(", ")} ${open.length === 1 ? "is" : "are"} connected, because a node runs here.`;
@@ -78,11 +78,16 @@ export async function runLoadGates(argv: readonly string[]): Promise<void> {
     },
   });
   // The timeout is long because no lease depends on it, and a booting host is busy.
-  const gate = createRealVmGate({ nowUs: monotonicUs }, { answerTimeoutMs: PATIENCE_MS });
+  const gate = createRealVmGate({ nowUs: monotonicUs }, { answerTimeoutMs: GATE_TIMEOUT_MS });
   try {
     const logger = createLogger({ service: "load-gates", node: Number(values["node-id"]) });
-    const said = await loadGates({ stateDir: values["state-dir"], configFile: values.config, gate, logger });
-    process.stdout.write(`${said}\n`);
+    const summary = await loadGates({
+      stateDir: values["state-dir"],
+      configFile: values.config,
+      gate,
+      logger,
+    });
+    process.stdout.write(`${summary}\n`);
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     process.stderr.write(`${error.message}\n  what to do: ${error.hint}\n`);

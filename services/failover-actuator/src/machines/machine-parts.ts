@@ -17,17 +17,17 @@ import type { Bus, Logger, ServiceContext } from "@quorate/runtime";
 import { BoottimeJumpDetector, monotonicUs } from "@quorate/runtime";
 import type { VmDrivers } from "../drivers.ts";
 import { reportForAllHosts } from "./blank-names.ts";
-import { carryOutVmStep, type VmDeps } from "./carry-out.ts";
+import { executeVmStep, type VmDeps } from "./carry-out.ts";
 import { ClusterRecords } from "./cluster-records.ts";
 import { ConfiguredWatchdog } from "./configured-watchdog.ts";
 import { Definitions } from "./definitions.ts";
 import { commandReason } from "./command-reason.ts";
-import { DesiredUpkeep } from "./desired-upkeep.ts";
+import { DesiredStateReconciler } from "./desired-upkeep.ts";
 import { FirmwareSync } from "./firmware/firmware-sync.ts";
-import { GateHolder } from "./gate-holder.ts";
+import { GateRuleset } from "./gate-holder.ts";
 import { Inventory } from "./inventory.ts";
-import { RealVmsWorld } from "./machines-world.ts";
-import { MoveTunnels } from "./move-tunnel.ts";
+import { VmLoopShell } from "./machines-world.ts";
+import { MigrationTunnels } from "./move-tunnel.ts";
 import { askOffer } from "./ask-offer.ts";
 import { Networks } from "./networks.ts";
 import { OfferWatch } from "./offer-watch.ts";
@@ -35,16 +35,16 @@ import { OwnPauses } from "./own-pauses.ts";
 import { PortalWatch } from "./portal-watch.ts";
 import { PowerDevices } from "./power-devices.ts";
 import type { RecordStore } from "./record-store.ts";
-import { isActive, RecordUpkeep } from "./record-upkeep.ts";
+import { isActive, RecordReconciler } from "./record-upkeep.ts";
 import { Replicas } from "./replicas.ts";
 import { RunningWatch } from "./running-watch.ts";
 import { ServedWatch } from "./served-watch.ts";
-import { SettingsInForce } from "./settings.ts";
+import { SettingsWatch } from "./settings.ts";
 import { StorageWatcher } from "./storage-watcher.ts";
 import { UpgradeWatch } from "./upgrade-watch.ts";
 import { Migrations } from "./migrations.ts";
 
-export interface VmRoomOptions {
+export interface VmSubsystemOptions {
   readonly context: ServiceContext;
   readonly bus: Bus;
   readonly drivers: VmDrivers;
@@ -65,11 +65,11 @@ interface VmStart {
 }
 
 /** The components that manage VMs on one node. */
-export type VmParts = ReturnType<typeof assembleParts>;
+export type VmComponents = ReturnType<typeof createComponents>;
 
 /** Creates and connects the components, but does not start them. `config` returns the newest configuration. */
-export function assembleParts(
-  options: VmRoomOptions,
+export function createComponents(
+  options: VmSubsystemOptions,
   config: () => ClusterConfig,
   { settings, gate, store, incarnation, firmwareUnsavedUntil }: VmStart,
 ) {
@@ -77,19 +77,19 @@ export function assembleParts(
   const { nodeId } = context;
   /** Every other node of the node list. */
   const otherNodes = (): NodeId[] => config().nodes.flatMap(({ id }) => (id === nodeId ? [] : [id]));
-  const tell = (reason: Reason): void => {
+  const logReason = (reason: Reason): void => {
     logger.info({ code: reason.code, ...reason.facts }, reason.message);
     context.decisions?.record({ reason });
   };
-  const complain = (error: unknown, what: string): void => {
+  const logFailure = (error: unknown, what: string): void => {
     if (error instanceof QuorateError)
       logger.warn({ code: error.code, hint: error.hint }, `${what}: ${error.message}`);
     else logger.error({ error: String(error) }, what);
   };
 
   const hypervisor = drivers.hypervisor(settings.machines);
-  const holder = new GateHolder(gate, (vm): boolean => isActive(machines.host, vm));
-  const replicas = new Replicas(bus, config, complain);
+  const ruleset = new GateRuleset(gate, (vm): boolean => isActive(vmLoop.host, vm));
+  const replicas = new Replicas(bus, config, logFailure);
   const definitions = new Definitions(
     store,
     async (digest, node): Promise<string | null> => {
@@ -112,20 +112,20 @@ export function assembleParts(
     driver: (device) => drivers.powerDevice(device),
     nowMs: () => monotonicUs() / 1000,
   });
-  const tunnels = new MoveTunnels(bus, context.runDir, (vm, from) => {
-    const order = machines.host.orders[vm]?.order;
+  const tunnels = new MigrationTunnels(bus, context.runDir, (vm, from) => {
+    const order = vmLoop.host.orders[vm]?.order;
     return order?.kind === "incoming" && order.from === from;
   });
   const migrations: Migrations = new Migrations({
     ...{ bus, hypervisor, definitions, tunnels },
     targetOf: (node) => networks.migrationTarget(node),
-    reportOf: (node) => machines.relocator.reports[node],
+    reportOf: (node) => vmLoop.relocator.reports[node],
     bandwidthMibPerS: () => config().machines?.migrationBandwidthMibPerS,
-    progressed: (vm, progress) => machines.toHost({ kind: "migration", vm, progress }),
+    progressed: (vm, progress) => vmLoop.toHost({ kind: "migration", vm, progress }),
   });
 
   const heardHostsHave = (feature: VmFeature): boolean => {
-    const { reports } = machines.relocator;
+    const { reports } = vmLoop.relocator;
     return (
       hostsWithout(
         feature,
@@ -135,8 +135,8 @@ export function assembleParts(
     );
   };
 
-  const doors: VmDeps = {
-    ...{ hypervisor, gate, holder, store, definitions, watchdog },
+  const deps: VmDeps = {
+    ...{ hypervisor, gate, ruleset, store, definitions, watchdog },
     pauses: new OwnPauses(context.runDir),
     migrations,
     firmware: () => firmware,
@@ -144,9 +144,11 @@ export function assembleParts(
     recordOf: (vm) => inventory.recordOf(vm),
     mayHaveVms: () =>
       lost ||
-      Object.values(machines.host.vms).some(({ copy, record }) => copy !== null || record?.released === null),
+      Object.values(vmLoop.host.vms).some(
+        ({ copy: instance, record }) => instance !== null || record?.released === null,
+      ),
     allCopyBootFiles: () => heardHostsHave("boot-file-copies"),
-    complain,
+    logFailure,
     unexpected: (step, error) => {
       const stack = error instanceof Error ? error.stack : String(error);
       logger.error({ step: step.kind, stack }, "a step failed in a way that nobody expected");
@@ -156,94 +158,100 @@ export function assembleParts(
   const boottime = new BoottimeJumpDetector();
   const { inventory: stored, lost } = store.readRecords(logger);
   const { clusterName } = config();
-  const world = new RealVmsWorld(nodeId, {
+  const shell = new VmLoopShell(nodeId, {
     suspendedUs: () => options.kernelPauseUs?.() ?? boottime.check(),
-    carryOut: (step) => carryOutVmStep(step, doors),
+    executeStep: (step) => executeVmStep(step, deps),
     publishReport: (whole) => {
-      const report = reportForAllHosts(whole, machines.relocator, inventory);
+      const report = reportForAllHosts(whole, vmLoop.relocator, inventory);
       // `sequence` must stay the last key, so that receivers can recognise a repeated report and parse it only once.
-      const said = {
+      const message = {
         ...migrations.reported(report),
         ...(lost ? { recordsLost: true } : {}),
         ...portals.reported,
-        ...upgrade.reported(machines.relocator),
+        ...upgrade.reported(vmLoop.relocator),
         offer: offers.own.offer.digest,
         firmware: firmware.revision,
         ...report,
       };
-      bus.publish(vmSubject(clusterName, nodeId, "report"), compiled(VmReportSchema), said);
+      bus.publish(vmSubject(clusterName, nodeId, "report"), compiled(VmReportSchema), message);
     },
-    publishStatement: (statement) =>
+    publishStatement: (assignment) =>
       void bus.publish(
-        vmSubject(clusterName, statement.to, "statement"),
+        vmSubject(clusterName, assignment.to, "statement"),
         compiled(VmAssignmentSchema),
-        statement,
+        assignment,
       ),
     loadReplica: () => replicas.records(),
     switchOff: (device, isWanted) => devices.switchOff(device, isWanted),
-    logReason: tell,
+    logReason,
     reportChanged: () => options.reportChanged(),
   });
 
   /** A watchdog that cannot be armed is reported as absent, so that no VM that needs one is placed here. */
   const withWatchdog = (next: VmsSettings): VmsSettings =>
     watchdog.problem() === null ? next : { ...next, watchdog: null };
-  const holdConfigured = ({ machines: { storage, storageNetworks, sharedMounts } }: VmsSettings) => {
-    holder.configure(storage, storageNetworks);
+  const applyStorageSettings = ({ machines: { storage, storageNetworks, sharedMounts } }: VmsSettings) => {
+    ruleset.configure(storage, storageNetworks);
     definitions.configure(sharedMounts, storageNetworks);
   };
 
   // CLOCK_MONOTONIC starts at boot, so the boot time is 0.
   const start = { settings: withWatchdog(settings), inventory: stored, incarnation, bootedAtUs: 0 };
-  const machines = new VmsLoop(start, world.doors);
-  const inventory = new Inventory(machines);
+  const vmLoop = new VmsLoop(start, shell.deps);
+  const inventory = new Inventory(vmLoop);
   const records: ClusterRecords = new ClusterRecords({
-    ...{ bus, machines, complain },
+    ...{ bus, vmLoop, logFailure },
     changed: (news) => {
-      for (const each of news) if (each.node === nodeId) tell(commandReason(each));
-      desired.review();
+      for (const each of news) if (each.node === nodeId) logReason(commandReason(each));
+      desiredReconciler.review();
     },
   });
-  const desired = new DesiredUpkeep({
-    ...{ machines, inventory, records, definitions, holder, hypervisor, otherNodes, complain },
+  const desiredReconciler = new DesiredStateReconciler({
+    ...{ vmLoop, inventory, records, definitions, ruleset, hypervisor, otherNodes, logFailure },
   });
   const firmware: FirmwareSync = new FirmwareSync({
-    ...{ bus, machines, config, stateDir: context.stateDir, unsavedUntil: firmwareUnsavedUntil },
+    ...{ bus, vmLoop, config, stateDir: context.stateDir, unsavedUntil: firmwareUnsavedUntil },
     disk: drivers.firmwareDisk(),
     definitions: () => offers.firmware,
-    complain: (error) => complain(error, "UEFI variables or TPM state could not be saved"),
+    logFailure: (error) => logFailure(error, "UEFI variables or TPM state could not be saved"),
   });
   const offers: OfferWatch = new OfferWatch({
-    ...{ machines, inventory, definitions, firmware, resources: hypervisor.resources },
-    definition: async (digest, keeper) =>
+    ...{ vmLoop, inventory, definitions, firmware, resources: hypervisor.resources },
+    definition: async (digest, recordHolder) =>
       definitions.peek(digest)?.xml ??
       (await store.readDefinition(digest)) ??
       (await records.definition(digest)) ??
       (await replicas.definition(digest, null)) ??
-      (await replicas.definition(digest, keeper)),
+      (await replicas.definition(digest, recordHolder)),
     ask: (node, xml) => askOffer(bus, node, xml),
-    complain: (error) => complain(error, "what the hosts have for VMs is not known"),
+    logFailure: (error) => logFailure(error, "what the hosts have for VMs is not known"),
   });
   const networks = new Networks({
     bridgeOf: (network, node) => offers.bridgeOf(network, node),
-    ...{ machines, definitions, config },
+    ...{ vmLoop, definitions, config },
     watch: (devices) => bus.publishLocal("bridges", { stampUs: monotonicUs(), devices: [...devices] }),
   });
-  const upkeep = new RecordUpkeep({ machines, definitions, holder, likelyHolders: otherNodes, complain });
+  const recordReconciler = new RecordReconciler({
+    vmLoop,
+    definitions,
+    ruleset,
+    likelyHolders: otherNodes,
+    logFailure,
+  });
   const running = new RunningWatch({
-    ...{ hypervisor, definitions, holder, likelyHolders: otherNodes, tell },
-    host: () => machines.host,
-    found: (found) => machines.toHost({ kind: "runs", running: found }),
-    complain: (error) => complain(error, "what runs here could not be compared with its records"),
+    ...{ hypervisor, definitions, ruleset, likelyHolders: otherNodes, logReason },
+    host: () => vmLoop.host,
+    found: (found) => vmLoop.toHost({ kind: "runs", running: found }),
+    logFailure: (error) => logFailure(error, "what runs here could not be compared with its records"),
   });
   const portals: PortalWatch = new PortalWatch({
-    ...{ machines, inventory, definitions, gate },
-    complain: (error) => complain(error, "the iSCSI portals of the VMs here are not known"),
+    ...{ vmLoop, inventory, definitions, gate },
+    logFailure: (error) => logFailure(error, "the iSCSI portals of the VMs here are not known"),
   });
   const served = new ServedWatch({
-    machines,
+    vmLoop,
     gate,
-    complain: (error) => complain(error, "whether a storage serves its VMs is not known"),
+    logFailure: (error) => logFailure(error, "whether a storage serves its VMs is not known"),
   });
   const storages = new StorageWatcher({
     node: nodeId,
@@ -251,29 +259,40 @@ export function assembleParts(
     names: () => storageNames(config(), inventory),
     nowUs: monotonicUs,
     goneChanged: (gone) => {
-      machines.toHost({ kind: "storage", gone });
+      vmLoop.toHost({ kind: "storage", gone });
       served.follow(gone);
     },
-    tell: (reasons) => {
+    onReasons: (reasons) => {
       for (const reason of reasons) {
         if (reason.code === "STORAGE_GONE")
           options.publishEvent({ name: "problem_found", old: null, new: reason.code, reason });
         else if (reason.code === "STORAGE_BACK")
           options.publishEvent({ name: "problem_gone", old: "STORAGE_GONE", new: null, reason });
-        else tell(reason);
+        else logReason(reason);
       }
     },
   });
-  const inForce = new SettingsInForce(nodeId, (next) => {
-    holdConfigured(next);
-    machines.configure(withWatchdog(next));
-    upkeep.review();
+  const settingsWatch = new SettingsWatch(nodeId, (next) => {
+    applyStorageSettings(next);
+    vmLoop.configure(withWatchdog(next));
+    recordReconciler.review();
   });
-  holdConfigured(settings);
+  applyStorageSettings(settings);
 
   return {
-    ...{ records, desired, tell },
-    ...{ machines, world, inventory, replicas, definitions, hypervisor, gate, holder, networks, upkeep },
+    ...{ records, desiredReconciler, logReason },
+    ...{
+      vmLoop,
+      shell,
+      inventory,
+      replicas,
+      definitions,
+      hypervisor,
+      gate,
+      ruleset,
+      networks,
+      recordReconciler,
+    },
     ...{
       offers,
       firmware,
@@ -284,9 +303,9 @@ export function assembleParts(
       devices,
       watchdog,
       tunnels,
-      inForce,
+      settingsWatch,
       otherNodes,
-      complain,
+      logFailure,
     },
   };
 }

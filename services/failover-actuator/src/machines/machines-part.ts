@@ -9,8 +9,8 @@ import type { Departure } from "@quorate/core-failover";
 import type { BridgeFilter } from "@quorate/host";
 import type { BusSubscription } from "@quorate/runtime";
 import { BridgeFilterWatch } from "./bridge-filter-watch.ts";
-import type { VmRoomOptions } from "./machine-parts.ts";
-import { VmRoom } from "./machine-room.ts";
+import type { VmSubsystemOptions } from "./machine-parts.ts";
+import { VmSubsystem } from "./machine-room.ts";
 
 /** The delay before opening or removing the subsystem is retried, for example after a full disk. */
 const RETRY_MS = 2000;
@@ -21,13 +21,13 @@ const RETRY_MS = 2000;
 const RELOCATE_TOKENS = 2;
 
 /** Opens, reconfigures and removes the VM subsystem as the section `machines` appears, changes and disappears. */
-export class VmsPart {
-  readonly #options: VmRoomOptions;
+export class VmSubsystemController {
+  readonly #options: VmSubsystemOptions;
   readonly #filterWatch: BridgeFilterWatch;
   #config: ClusterConfig;
-  #room: VmRoom | null = null;
+  #subsystem: VmSubsystem | null = null;
   /** A subsystem that was disabled, and whose gates and watchdog have not been removed yet. */
-  #leaving: VmRoom | null = null;
+  #disabling: VmSubsystem | null = null;
   /**
    * The newest grant and quorum state. A subsystem that opens after a restart has no time to wait for the next ones.
    */
@@ -39,7 +39,7 @@ export class VmsPart {
   /** Serialises the configuration changes. */
   #last: Promise<void> = Promise.resolve();
 
-  constructor(options: VmRoomOptions, config: ClusterConfig, filter: BridgeFilter) {
+  constructor(options: VmSubsystemOptions, config: ClusterConfig, filter: BridgeFilter) {
     this.#options = options;
     this.#config = config;
     const { logger } = options;
@@ -60,25 +60,28 @@ export class VmsPart {
 
   /** The bridges of all hosts' VMs, since a failover may bring any of them here. */
   #vmDevices(): string[] {
-    if (this.#room === null) return [];
-    const used = Object.values(this.#room.machines.relocator.reports).flatMap(({ bridges = [] }) => bridges);
+    if (this.#subsystem === null) return [];
+    const used = Object.values(this.#subsystem.vmLoop.relocator.reports).flatMap(
+      ({ bridges = [] }) => bridges,
+    );
     return [...new Set(used)].sort();
   }
 
-  get room(): VmRoom | null {
-    return this.#room;
+  get subsystem(): VmSubsystem | null {
+    return this.#subsystem;
   }
 
   /** Resolves when the subsystem matches the newest configuration, or when that failed and a retry is scheduled. */
   configure(config: ClusterConfig): Promise<void> {
     this.#config = config;
-    this.#last = this.#last.then(() => this.#follow());
+    this.#last = this.#last.then(() => this.#reconcile());
     return this.#last;
   }
 
   /** Asks this host to move its VMs away before it stops. Without VM management, it may stop at once. */
   leave({ leftMs, keepsLocal = false }: { leftMs: number; keepsLocal?: boolean | undefined }): Departure {
-    if (this.#room !== null) return this.#room.machines.leave(leftMs * 1000, this.#config, keepsLocal);
+    if (this.#subsystem !== null)
+      return this.#subsystem.vmLoop.leave(leftMs * 1000, this.#config, keepsLocal);
     if (this.#config.machines === undefined) return { left: [], waits: null, mayGo: true };
     const message = "The state of the VMs here is not known yet.";
     throw new QuorateError("REQUEST_TIMEOUT", message, "Ask again in a moment.");
@@ -88,9 +91,9 @@ export class VmsPart {
    * Adds the VMs' state to the actuator's report. A host that has not inspected its VMs yet is not reported as clean.
    */
   withVms(report: ReportMessage): ReportMessage {
-    if (this.#room !== null) {
+    if (this.#subsystem !== null) {
       const problems = [...report.problems, ...this.#filterWatch.problems];
-      return this.#room.machines.withVms({ ...report, problems });
+      return this.#subsystem.vmLoop.withVms({ ...report, problems });
     }
     return this.#config.machines === undefined ? report : { ...report, cleanUnderTerm: null };
   }
@@ -100,11 +103,11 @@ export class VmsPart {
    * The managed service waits for it, so it resolves after two tokens at most. The relocation itself continues.
    */
   relocated(term: number): Promise<void> {
-    const machines = this.#room?.machines;
-    if (machines === undefined) return Promise.resolve();
+    const vmLoop = this.#subsystem?.vmLoop;
+    if (vmLoop === undefined) return Promise.resolve();
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, RELOCATE_TOKENS * this.#config.tokenMs);
-      machines.whenRelocated(term, () => {
+      vmLoop.whenRelocated(term, () => {
         clearTimeout(timer);
         resolve();
       });
@@ -115,24 +118,24 @@ export class VmsPart {
     this.#closed = true;
     this.#filterWatch.close();
     clearTimeout(this.#retry);
-    this.#unhear();
+    this.#unsubscribe();
     await this.#last;
-    await this.#room?.close();
+    await this.#subsystem?.close();
   }
 
-  async #follow(): Promise<void> {
+  async #reconcile(): Promise<void> {
     clearTimeout(this.#retry);
     const wanted = this.#config.machines !== undefined && !this.#closed;
-    const room = this.#room;
+    const subsystem = this.#subsystem;
     try {
-      if (!wanted && room !== null && !this.#closed) {
-        this.#leaving = room;
-        this.#room = null;
-        this.#unhear();
+      if (!wanted && subsystem !== null && !this.#closed) {
+        this.#disabling = subsystem;
+        this.#subsystem = null;
+        this.#unsubscribe();
       }
-      await this.#leaving?.giveUp();
-      this.#leaving = null;
-      if (wanted && this.#room !== null) this.#room.configure(this.#config);
+      await this.#disabling?.disable();
+      this.#disabling = null;
+      if (wanted && this.#subsystem !== null) this.#subsystem.configure(this.#config);
       else if (wanted) await this.#open();
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
@@ -143,29 +146,29 @@ export class VmsPart {
   }
 
   async #open(): Promise<void> {
-    this.#hear();
-    this.#room = await VmRoom.open(this.#options, this.#config, (machines) => {
-      if (this.#grant !== null) machines.onGrant(this.#grant);
-      if (this.#quorum !== null) machines.onQuorum(this.#quorum);
+    this.#subscribe();
+    this.#subsystem = await VmSubsystem.open(this.#options, this.#config, (vmLoop) => {
+      if (this.#grant !== null) vmLoop.onGrant(this.#grant);
+      if (this.#quorum !== null) vmLoop.onQuorum(this.#quorum);
     });
   }
 
-  #hear(): void {
+  #subscribe(): void {
     if (this.#subscriptions.length > 0) return;
     const { bus } = this.#options;
     this.#subscriptions = [
       bus.subscribeLocal("grant", (grant) => {
         this.#grant = grant;
-        this.#room?.machines.onGrant(grant);
+        this.#subsystem?.vmLoop.onGrant(grant);
       }),
       bus.subscribeLocal("quorum", (quorum) => {
         this.#quorum = quorum;
-        this.#room?.machines.onQuorum(quorum);
+        this.#subsystem?.vmLoop.onQuorum(quorum);
       }),
     ];
   }
 
-  #unhear(): void {
+  #unsubscribe(): void {
     for (const each of this.#subscriptions.splice(0)) each.unsubscribe();
     this.#grant = null;
     this.#quorum = null;

@@ -12,36 +12,36 @@ import type {
 import { Afterwards, type InputRecorder, LoopClock, monotonicUs } from "@quorate/runtime";
 import { recorderFor } from "./recorder-for.ts";
 
-export interface VmsWorldOptions
+export interface VmLoopShellOptions
   extends Pick<VmsWorld, "suspendedUs" | "publishReport" | "publishStatement" | "reportChanged"> {
-  carryOut(step: VmStep): Promise<VmOutcome>;
+  executeStep(step: VmStep): Promise<VmOutcome>;
   loadReplica(): Promise<{ node: NodeId; record: VmRecord }[] | null>;
   switchOff(node: NodeId, isWanted: () => boolean): Promise<string | null>;
   logReason(reason: Reason): void;
 }
 
 /** The shell of the VM loop. It provides the timers and recorders, tracks operations in flight, and defers logging. */
-export class RealVmsWorld {
-  readonly doors: VmsWorld;
+export class VmLoopShell {
+  readonly deps: VmsWorld;
   readonly recorders: {
     readonly host: InputRecorder<VmHostState, Given<VmHostInput>>;
     readonly master: InputRecorder<RelocatorState, Given<RelocatorInput>>;
   };
   readonly #clocks = { host: new LoopClock(), master: new LoopClock() };
   readonly #afterwards = new Afterwards();
-  readonly #underWay = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
 
-  constructor(node: NodeId, options: VmsWorldOptions) {
+  constructor(node: NodeId, options: VmLoopShellOptions) {
     const { suspendedUs, publishReport, publishStatement: publishAssignment, reportChanged } = options;
     this.recorders = { host: recorderFor(node, "vm-host"), master: recorderFor(node, "vm-master") };
-    this.doors = {
+    this.deps = {
       ...{ suspendedUs, publishReport, publishStatement: publishAssignment, reportChanged },
       recorders: this.recorders,
       nowUs: monotonicUs,
       wakeAfter: (core, delayUs, wake) => this.#clocks[core].wakeAfter(delayUs, wake),
-      begin: (step, answer) => this.#follow(options.carryOut(step), answer),
-      loadReplica: (answer) => this.#follow(options.loadReplica(), answer),
-      switchOff: (node, isWanted, answer) => this.#follow(options.switchOff(node, isWanted), answer),
+      begin: (step, answer) => this.#track(options.executeStep(step), answer),
+      loadReplica: (answer) => this.#track(options.loadReplica(), answer),
+      switchOff: (node, isWanted, answer) => this.#track(options.switchOff(node, isWanted), answer),
       tell: (reasons) => this.#afterwards.add(() => reasons.forEach((reason) => options.logReason(reason))),
     };
   }
@@ -50,14 +50,14 @@ export class RealVmsWorld {
   async end(): Promise<void> {
     this.#clocks.host.stop();
     this.#clocks.master.stop();
-    await Promise.allSettled([...this.#underWay]);
+    await Promise.allSettled([...this.#inFlight]);
     this.#afterwards.flush();
     for (const recorder of Object.values(this.recorders)) recorder.forget();
   }
 
-  #follow<Answer>(answered: Promise<Answer>, take: (answer: Answer) => void): void {
+  #track<Answer>(answered: Promise<Answer>, take: (answer: Answer) => void): void {
     const work = answered.then(take);
-    this.#underWay.add(work);
-    void work.finally(() => this.#underWay.delete(work));
+    this.#inFlight.add(work);
+    void work.finally(() => this.#inFlight.delete(work));
   }
 }

@@ -14,13 +14,13 @@ import type { VmStep } from "@quorate/core-failover";
 import { hostProcessor, type Hypervisor, needsSameProcessor } from "@quorate/host";
 import type { Bus } from "@quorate/runtime";
 import type { Definitions } from "./definitions.ts";
-import type { MoveTunnels } from "./move-tunnel.ts";
+import type { MigrationTunnels } from "./move-tunnel.ts";
 
 export interface MigrationsOptions {
   readonly bus: Pick<Bus, "request" | "nodeId">;
   readonly hypervisor: Hypervisor;
   readonly definitions: Pick<Definitions, "peek" | "find">;
-  readonly tunnels: Pick<MoveTunnels, "open" | "callOff">;
+  readonly tunnels: Pick<MigrationTunnels, "open" | "cancel">;
   /**
    * The address at which another node receives migrations, and the port of its libvirtd if it runs an older version.
    */
@@ -101,7 +101,7 @@ export class Migrations {
   }
 
   async cancel(vm: VmId): Promise<void> {
-    this.#options.tunnels.callOff(vm);
+    this.#options.tunnels.cancel(vm);
     await this.#options.hypervisor.cancelMigration(vm);
   }
 

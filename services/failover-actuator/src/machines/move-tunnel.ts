@@ -8,14 +8,14 @@ import type { Bus, BusSubscription } from "@quorate/runtime";
 
 /** libvirt's root-only sockets: that of the monolithic libvirtd, and that of virtqemud. */
 const LIBVIRT_SOCKETS = ["/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock"];
-const ASK_LIMIT_MS = 5000;
+const REQUEST_TIMEOUT_MS = 5000;
 /**
  * The keepalive interval. A lost chunk is detected by the next one's sequence number, so there must always be a next
  * one.
  */
-const EMPTY_PIECE_MS = 2000;
+const KEEPALIVE_MS = 2000;
 /** How long the tunnel stays open after a cancellation, so that the two libvirts can clean up. */
-const CALLED_OFF_MS = 3000;
+const CANCEL_GRACE_MS = 3000;
 
 /** A local Unix socket that leads to another host's libvirt. */
 export interface Tunnel {
@@ -36,7 +36,7 @@ interface Channel {
  * port, which would give root access to any client. A tunnel carries a few kilobytes; the guest's memory goes from QEMU
  * to QEMU.
  */
-export class MoveTunnels {
+export class MigrationTunnels {
   readonly #bus: Bus;
   readonly #directory: string;
   readonly #expects: (vm: string, from: NodeId) => boolean;
@@ -63,7 +63,7 @@ export class MoveTunnels {
     this.#subscriptions = [
       bus.serve("failover-actuator", "machine-receive", (body) => this.#receive(body)),
       bus.subscribe(vmSubject(bus.clusterName, bus.nodeId, "tunnel"), VmTunnelSchema, (message) =>
-        this.#take(message),
+        this.#onMessage(message),
       ),
     ];
   }
@@ -73,7 +73,7 @@ export class MoveTunnels {
     const id = randomUUID();
     try {
       const body = { vm, id, from: this.#bus.nodeId };
-      await this.#bus.request("failover-actuator", "machine-receive", to, body, ASK_LIMIT_MS);
+      await this.#bus.request("failover-actuator", "machine-receive", to, body, REQUEST_TIMEOUT_MS);
     } catch (error) {
       if (error instanceof QuorateError && error.code === "BUS_UNREACHABLE") return null;
       throw error;
@@ -103,9 +103,9 @@ export class MoveTunnels {
    * Closes the tunnel of a cancelled migration. A libvirt that waits for its peer reacts only to the end of the
    * connection.
    */
-  callOff(vm: string): void {
+  cancel(vm: string): void {
     const id = this.#leaving.get(vm);
-    if (id !== undefined) setTimeout(() => this.#end(id), CALLED_OFF_MS).unref();
+    if (id !== undefined) setTimeout(() => this.#end(id), CANCEL_GRACE_MS).unref();
   }
 
   close(): void {
@@ -138,7 +138,7 @@ export class MoveTunnels {
       if (!this.#send(peer, message)) this.#end(id);
     };
     // No keepalive is sent before the source has sent data, because until then the source has no channel.
-    const timer = setInterval(() => channel.sent + channel.received > 0 && pass(""), EMPTY_PIECE_MS);
+    const timer = setInterval(() => channel.sent + channel.received > 0 && pass(""), KEEPALIVE_MS);
     const channel: Channel = { socket, peer, timer, sent: 0, received: 0 };
     this.#channels.set(id, channel);
     socket.on("data", (data) => pass(data.toString("base64")));
@@ -147,7 +147,7 @@ export class MoveTunnels {
     socket.on("close", () => this.#end(id));
   }
 
-  #take({ id, from, number, data }: VmTunnel): void {
+  #onMessage({ id, from, number, data }: VmTunnel): void {
     const channel = this.#channels.get(id);
     // A keepalive for an unknown channel means that the peer missed the close, or that this process has restarted.
     if (channel === undefined && data === "")

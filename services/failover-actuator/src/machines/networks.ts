@@ -11,7 +11,7 @@ import type { VmDefinition } from "@quorate/host";
 import type { Definitions } from "./definitions.ts";
 
 export interface NetworksOptions {
-  readonly machines: Pick<VmsLoop, "host" | "relocator" | "toHost">;
+  readonly vmLoop: Pick<VmsLoop, "host" | "relocator" | "toHost">;
   readonly definitions: Pick<Definitions, "peek">;
   config(): ClusterConfig;
   /** The bridge that a libvirt network uses on a host, if that is known. */
@@ -24,7 +24,7 @@ export interface NetworksOptions {
 export class Networks {
   readonly #options: NetworksOptions;
   /** The input that was last sent to the host's core, as JSON. */
-  #told = "[[],{},null,[]]";
+  #lastSent = "[[],{},null,[]]";
   /** For each host, the lowest ring that works in both directions. */
   readonly #rings = new Map<NodeId, number>();
 
@@ -33,21 +33,21 @@ export class Networks {
   }
 
   /** Handles a `peers` message. These arrive every token, so the host's core is notified only of changes. */
-  take({ peers, networks }: PeersMessage): void {
+  onPeers({ peers, networks }: PeersMessage): void {
     for (const { node, links } of peers) {
       const ring = links.find(({ hears, heard }) => hears && heard)?.ring;
       if (ring !== undefined) this.#rings.set(node, ring);
     }
-    const { machines } = this.#options;
-    const lost = (networks ?? []).filter((each) => betterPlaced(each, machines.host.config.node) !== null);
+    const { vmLoop } = this.#options;
+    const lost = (networks ?? []).filter((each) => betterPlaced(each, vmLoop.host.config.node) !== null);
     const gone = lost.map(({ device }) => device);
     const { cutOff, cutOffAs, used } = this.#bridges(lost);
     // The membership service of an earlier version does not report networks.
     if (networks !== undefined) this.#watch(networks, used);
-    const told = JSON.stringify([gone, cutOff, cutOffAs, used]);
-    if (told === this.#told) return;
-    this.#told = told;
-    machines.toHost({ kind: "network", gone, cutOff, cutOffAs, used });
+    const serialised = JSON.stringify([gone, cutOff, cutOffAs, used]);
+    if (serialised === this.#lastSent) return;
+    this.#lastSent = serialised;
+    vmLoop.toHost({ kind: "network", gone, cutOff, cutOffAs, used });
   }
 
   /**
@@ -55,7 +55,7 @@ export class Networks {
    * request is repeated until the membership service complies, since that process may have restarted.
    */
   #watch(networks: NonNullable<PeersMessage["networks"]>, used: readonly string[]): void {
-    const reports = Object.values(this.#options.machines.relocator.reports);
+    const reports = Object.values(this.#options.vmLoop.relocator.reports);
     const all = new Set([...used, ...reports.flatMap(({ bridges = [] }) => bridges)]);
     for (const { device, addresses } of networks) if (addresses.length > 0) all.delete(device);
     const wanted = [...all].sort().slice(0, BRIDGES_MAX);
@@ -98,14 +98,14 @@ export class Networks {
   }
 
   #bridges(lost: readonly Network[]) {
-    const { machines, definitions } = this.#options;
+    const { vmLoop, definitions } = this.#options;
     const cutOff: Record<string, string[]> = {};
     let cutOffAs: Record<string, Record<string, string[]>> | undefined;
     const used = new Set<string>();
-    for (const { vm, record } of Object.values(machines.host.vms)) {
+    for (const { vm, record } of Object.values(vmLoop.host.vms)) {
       if (record === null || record.released !== null) continue;
-      const nics = definitions.peek(record.started?.definition ?? record.definition)?.meaning.nics ?? [];
-      const loss = this.lossFor(nics, machines.host.config.node, lost);
+      const nics = definitions.peek(record.started?.definition ?? record.definition)?.parsed.nics ?? [];
+      const loss = this.lossFor(nics, vmLoop.host.config.node, lost);
       for (const bridge of loss.used) used.add(bridge);
       if (loss.cutOff.length > 0) cutOff[vm] = loss.cutOff;
       if (loss.cutOffAs !== undefined) (cutOffAs ??= {})[vm] = loss.cutOffAs;

@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import {
   type HostOffer,
   type NodeId,
@@ -11,7 +11,7 @@ import type { VmDefinition } from "@quorate/host";
 import { firmwareOf, type HostResources, requirementsOf, type VmFirmware } from "@quorate/host/resources";
 import type { Definitions } from "./definitions.ts";
 import type { FirmwareSync } from "./firmware/firmware-sync.ts";
-import type { Inventory, KeptRecord } from "./inventory.ts";
+import type { Inventory, StoredRecord } from "./inventory.ts";
 import {
   type IndexedOffer,
   indexOffer,
@@ -22,18 +22,18 @@ import {
 import { OwnOffer } from "./own-offer.ts";
 
 export interface OfferWatchOptions {
-  readonly machines: Pick<VmsLoop, "host" | "relocator" | "toMaster">;
+  readonly vmLoop: Pick<VmsLoop, "host" | "relocator" | "toMaster">;
   readonly inventory: Pick<Inventory, "all">;
   readonly resources: HostResources;
   readonly firmware: Pick<FirmwareSync, "isSaved" | "hostsWithoutState">;
   /**
    * Returns a definition's text without caching it, or null if no host has it. `recordHolder` is the likeliest source.
    */
-  definition(digest: string, keeper: NodeId): Promise<string | null>;
+  definition(digest: string, recordHolder: NodeId): Promise<string | null>;
   readonly definitions: Pick<Definitions, "read" | "sharedMounts">;
   /** Requests another host's offer, after it has checked the requirements of `xml`. Throws QuorateError. */
   ask(node: NodeId, xml?: string): Promise<HostOffer>;
-  complain(error: unknown): void;
+  logFailure(error: unknown): void;
 }
 
 type Notes = Pick<VmDefinition, "obstacles" | "elsewhere">;
@@ -90,7 +90,7 @@ export class OfferWatch {
   }
 
   /** Fetches a host's offer if its report names a new one. */
-  hear({ node, offer }: Pick<VmReport, "node" | "offer">): void {
+  onReport({ node, offer }: Pick<VmReport, "node" | "offer">): void {
     if (offer === undefined) this.#offers.delete(node);
     if (offer === undefined || offer === this.#offers.get(node)?.digest || node === this.#node) return;
     if (performance.now() >= (this.#fetchAtMs.get(node) ?? 0)) void this.#fetch(node);
@@ -116,7 +116,7 @@ export class OfferWatch {
   /** Which hosts could start a definition that need not be managed yet. Throws QuorateError DEFINITION_BROKEN. */
   async summaryFor(xml: string, needs: Omit<VmNeeds, "keys">): Promise<OfferSummary> {
     const keys = this.#watchForAWhile(xml);
-    const { reports } = this.#options.machines.relocator;
+    const { reports } = this.#options.vmLoop.relocator;
     const open = [...this.#hostOffers()].flatMap(([node, offer]) =>
       reports[node]?.offer === undefined || keys.every((key) => offer?.has.has(key)) ? [] : node,
     );
@@ -126,9 +126,9 @@ export class OfferWatch {
 
   /** Which hosts could start each managed VM by its newest definition. */
   summary(): OfferSummary {
-    const needs = this.#managed().map((kept) => ({
-      ...this.#needsOf(kept, kept.record.definition),
-      isUnsaved: !this.#options.firmware.isSaved(kept),
+    const needs = this.#managed().map((stored) => ({
+      ...this.#needsOf(stored, stored.record.definition),
+      isUnsaved: !this.#options.firmware.isSaved(stored),
     }));
     const offers = this.#hostOffers();
     // The summary is cached, because the console and monitoring ask every few seconds and it rarely changes.
@@ -142,20 +142,20 @@ export class OfferWatch {
   }
 
   get #node(): NodeId {
-    return this.#options.machines.host.config.node;
+    return this.#options.vmLoop.host.config.node;
   }
 
   /** A host has no capacity until its libvirt has answered, and one without libvirt never has. */
   get #takesVms(): boolean {
-    return this.#options.machines.host.config.memoryMib > 0;
+    return this.#options.vmLoop.host.config.memoryMib > 0;
   }
 
-  #managed(): KeptRecord[] {
-    const { inventory, machines } = this.#options;
-    return inventory.all(machines.relocator.replica).filter(({ record }) => record.wanted !== "undefined");
+  #managed(): StoredRecord[] {
+    const { inventory, vmLoop } = this.#options;
+    return inventory.all(vmLoop.relocator.replica).filter(({ record }) => record.wanted !== "undefined");
   }
 
-  #needsOf({ node, record }: KeptRecord, digest: string): VmNeeds {
+  #needsOf({ node, record }: StoredRecord, digest: string): VmNeeds {
     const home = record.storage === "local" ? node : null;
     return {
       vm: record.vm,
@@ -166,7 +166,7 @@ export class OfferWatch {
   }
 
   #hostOffers(): Offers {
-    const { judgement, reports } = this.#options.machines.relocator;
+    const { judgement, reports } = this.#options.vmLoop.relocator;
     const { offer } = this.own;
     if (this.#offers.get(this.#node)?.digest !== offer.digest)
       this.#offers.set(this.#node, indexOffer(offer));
@@ -189,7 +189,7 @@ export class OfferWatch {
     } catch (error) {
       // The host's previous offer may be outdated, so it counts as unknown until the host answers.
       if (xml === undefined) this.#offers.delete(node);
-      if (!(error instanceof QuorateError)) this.#options.complain(error);
+      if (!(error instanceof QuorateError)) this.#options.logFailure(error);
     }
   }
 
@@ -201,36 +201,36 @@ export class OfferWatch {
     if (this.#isPolling) return;
     this.#isPolling = true;
     void this.#poll(managed)
-      .catch((error: unknown) => this.#options.complain(error))
+      .catch((error: unknown) => this.#options.logFailure(error))
       .finally(() => (this.#isPolling = false));
   }
 
-  async #poll(managed: readonly KeptRecord[]): Promise<void> {
-    const keepers = new Map<string, NodeId>();
+  async #poll(managed: readonly StoredRecord[]): Promise<void> {
+    const recordHolders = new Map<string, NodeId>();
     for (const { node, record } of managed)
       for (const digest of [record.definition, record.started?.definition ?? record.definition])
-        keepers.set(digest, node);
+        recordHolders.set(digest, node);
     let isChanged = false;
-    for (const [digest, keeper] of keepers) {
+    for (const [digest, recordHolder] of recordHolders) {
       if (this.#timer === undefined) return;
       if (this.notesOf(digest) === undefined && performance.now() >= (this.#missing.get(digest) ?? 0))
-        await this.#read(digest, keeper);
+        await this.#read(digest, recordHolder);
     }
     for (const byDigest of [this.#missing, this.firmware, this.#notes])
-      for (const digest of byDigest.keys()) if (!keepers.has(digest)) byDigest.delete(digest);
+      for (const digest of byDigest.keys()) if (!recordHolders.has(digest)) byDigest.delete(digest);
     for (const digest of this.#keys.keys())
-      if (!keepers.has(digest) && this.#keys.delete(digest)) isChanged = true;
+      if (!recordHolders.has(digest) && this.#keys.delete(digest)) isChanged = true;
     for (const [key, untilMs] of this.#asked)
       if (performance.now() > untilMs && this.#asked.delete(key)) isChanged = true;
     if (isChanged) this.own.keepOnly(new Set([...this.#asked.keys(), ...[...this.#keys.values()].flat()]));
     if (this.#takesVms) await this.own.refresh();
   }
 
-  async #read(digest: string, keeper: NodeId): Promise<void> {
+  async #read(digest: string, recordHolder: NodeId): Promise<void> {
     try {
-      const xml = await this.#options.definition(digest, keeper);
+      const xml = await this.#options.definition(digest, recordHolder);
       // This process also renews the gates, so it yields to the event loop before each definition.
-      await nextTurn();
+      await yieldToEventLoop();
       if (xml !== null) {
         const requirements = requirementsOf(xml);
         const firmware = firmwareOf(xml);
@@ -250,23 +250,23 @@ export class OfferWatch {
   }
 
   /** Sends the core what each host lacks. This runs on every host, so that a new master has the data at once. */
-  #informMaster(managed: readonly KeptRecord[]): void {
+  #informMaster(managed: readonly StoredRecord[]): void {
     if (this.#timer === undefined) return;
     const offers = this.#hostOffers();
     const isLacking = [...offers.values()].some((offer) => offer !== undefined && offer.lacks.size > 0);
     const needs: Record<"both" | "start" | "live", VmNeeds[]> = { both: [], start: [], live: [] };
-    for (const kept of isLacking ? managed : []) {
-      const { definition, started } = kept.record;
-      const runsBy = started?.definition ?? definition;
+    for (const stored of isLacking ? managed : []) {
+      const { definition, started } = stored.record;
+      const runningDigest = started?.definition ?? definition;
       // A VM that was redefined while running migrates with its old definition, and starts with the new one.
-      needs[runsBy === definition ? "both" : "start"].push(this.#needsOf(kept, definition));
-      if (runsBy !== definition) needs.live.push(this.#needsOf(kept, runsBy));
+      needs[runningDigest === definition ? "both" : "start"].push(this.#needsOf(stored, definition));
+      if (runningDigest !== definition) needs.live.push(this.#needsOf(stored, runningDigest));
     }
-    const outdated = managed.flatMap((kept) => {
-      const nodes = this.#options.firmware.hostsWithoutState(kept);
+    const outdated = managed.flatMap((stored) => {
+      const nodes = this.#options.firmware.hostsWithoutState(stored);
       return nodes.length === 0
         ? []
-        : [[kept.record.vm, [{ what: NEWEST_STATE, nodes, only: "start" as const }]] as [string, Lack[]]];
+        : [[stored.record.vm, [{ what: NEWEST_STATE, nodes, only: "start" as const }]] as [string, Lack[]]];
     });
     const basis = basisOf(offers, [needs, outdated]);
     if (basis === this.#basis) return;
@@ -282,7 +282,7 @@ export class OfferWatch {
     const text = JSON.stringify(input);
     if (text === this.#sent) return;
     this.#sent = text;
-    this.#options.machines.toMaster({ kind: "lacks", lacks: input });
+    this.#options.vmLoop.toMaster({ kind: "lacks", lacks: input });
   }
 }
 

@@ -24,7 +24,7 @@ export class OwnOffer {
   readonly #checked = new Map<string, Checked>();
   #offer = offerOf(this.#checked);
   #mark: string | null = null;
-  #turn: Promise<void> = Promise.resolve();
+  #pending: Promise<void> = Promise.resolve();
 
   constructor(resources: HostResources) {
     this.#resources = resources;
@@ -69,9 +69,9 @@ export class OwnOffer {
       const checked = this.#checked.get(key);
       if (checked !== undefined && checked.verdict?.has !== true) checked.atMs = -Infinity;
     }
-    const turn = this.#turn.then(() => this.#checkDue());
-    this.#turn = turn.catch(() => undefined);
-    return turn;
+    const queued = this.#pending.then(() => this.#checkDue());
+    this.#pending = queued.catch(() => undefined);
+    return queued;
   }
 
   #expire(kinds: ReadonlySet<Requirement["kind"]>): void {

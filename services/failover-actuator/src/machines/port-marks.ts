@@ -1,7 +1,7 @@
 /** Decides, when a VM is defined, which of its Open vSwitch ports are gated. */
 import { type FeatureInUse, hostsWithout } from "@quorate/contracts";
 import { markOpenVswitchPorts } from "@quorate/host";
-import type { VmParts } from "./machine-parts.ts";
+import type { VmComponents } from "./machine-parts.ts";
 import { hasGatedPorts } from "./open-vswitch.ts";
 
 const FEATURE = "open-vswitch-gate";
@@ -13,22 +13,22 @@ const FEATURE = "open-vswitch-gate";
  */
 export function withGatedPorts(
   xml: string,
-  { hypervisor, machines, otherNodes }: VmParts,
+  { hypervisor, vmLoop, otherNodes }: VmComponents,
   isRunning: boolean,
 ): Promise<string> {
-  const mayGate = !isRunning && hostsWithout(FEATURE, otherNodes(), machines.relocator.reports).length === 0;
+  const mayGate = !isRunning && hostsWithout(FEATURE, otherNodes(), vmLoop.relocator.reports).length === 0;
   return markOpenVswitchPorts(
     xml,
     async (bridge) => mayGate && (await hypervisor.openVswitchBypass(bridge)) === null,
   );
 }
 
-export function gatedPortsInUse({ inventory, definitions }: VmParts): FeatureInUse[] {
+export function gatedPortsInUse({ inventory, definitions }: VmComponents): FeatureInUse[] {
   const vms = inventory.all().flatMap(({ record: { vm, wanted, definition, started } }) => {
     const known = [definition, started?.definition ?? definition].flatMap(
       (digest) => definitions.peek(digest) ?? [],
     );
-    return wanted !== "undefined" && known.some(({ meaning }) => hasGatedPorts(meaning)) ? [vm] : [];
+    return wanted !== "undefined" && known.some(({ parsed }) => hasGatedPorts(parsed)) ? [vm] : [];
   });
   if (vms.length === 0) return [];
   const message = `The Open vSwitch ports of ${vms.join(", ")} are gated, and an older version would leave them open.`;

@@ -13,11 +13,11 @@ import type { Inventory } from "./inventory.ts";
 import { olderMembers } from "./upgrade-watch.ts";
 
 export interface PortalWatchOptions {
-  readonly machines: Pick<VmsLoop, "host" | "relocator">;
+  readonly vmLoop: Pick<VmsLoop, "host" | "relocator">;
   readonly inventory: Pick<Inventory, "reports">;
   readonly definitions: Pick<Definitions, "find" | "peek">;
   readonly gate: Pick<VmGate, "unheldPeers">;
-  complain(error: unknown): void;
+  logFailure(error: unknown): void;
 }
 
 const POLL_MS = 5000;
@@ -61,7 +61,7 @@ export class PortalWatch {
       this.#unconfined = await this.#findUnconfined();
       this.#portals = await this.#findPortals();
     } catch (error) {
-      if (!this.#isClosed) this.#options.complain(error);
+      if (!this.#isClosed) this.#options.logFailure(error);
     }
   }
 
@@ -92,24 +92,25 @@ export class PortalWatch {
   }
 
   #portalNotes(): FencingNote[] {
-    const { inventory, machines } = this.#options;
-    const members = machines.relocator.judgement?.members;
+    const { inventory, vmLoop } = this.#options;
+    const members = vmLoop.relocator.judgement?.members;
     // Only members count, or the last report of a failed host would name its portals forever.
     const current = inventory.reports.filter(({ node }) => members?.includes(node) !== false);
     return current.flatMap(({ portals = [] }) => portals.map(portalNote));
   }
 
   async #findPortals(): Promise<UnnamedPortal[]> {
-    const { machines, definitions, gate } = this.#options;
-    const candidates = Object.values(machines.host.vms).flatMap(({ vm, record, copy }) => {
-      const xml = record === null || copy === null ? undefined : definitions.peek(runningDigest(record))?.xml;
+    const { vmLoop, definitions, gate } = this.#options;
+    const candidates = Object.values(vmLoop.host.vms).flatMap(({ vm, record, copy: instance }) => {
+      const xml =
+        record === null || instance === null ? undefined : definitions.peek(runningDigest(record))?.xml;
       return xml !== undefined && usesIscsi(xml) ? [{ vm, xml }] : [];
     });
     if (candidates.length === 0) return [];
     const peers = await gate.unheldPeers();
     return candidates.flatMap(({ vm, xml }) => {
       // A migrating VM keeps its previous result, because the migration stream would be mistaken for a portal.
-      if (machines.host.vms[vm]?.copy?.state !== "running")
+      if (vmLoop.host.vms[vm]?.copy?.state !== "running")
         return this.#portals.filter((each) => each.vm === vm);
       const found = (peers.get(vm) ?? []).filter(({ port }) => couldBePortal(xml, port));
       return [...new Map(found.map((each) => [`${each.address} ${each.port}`, { vm, ...each }])).values()];
@@ -117,8 +118,8 @@ export class PortalWatch {
   }
 
   async #findUnconfined(): Promise<{ vm: string; node: NodeId }[]> {
-    const { machines, inventory, definitions } = this.#options;
-    const older = olderMembers(machines.relocator);
+    const { vmLoop, inventory, definitions } = this.#options;
+    const older = olderMembers(vmLoop.relocator);
     if (older.length > 0) this.#upgradedSinceMs = performance.now();
     const found = [];
     for (const { node, records } of inventory.reports.filter((report) => older.includes(report.node))) {

@@ -3,8 +3,8 @@ import { type DesiredVm, type NodeId, QuorateError, type VmId } from "@quorate/c
 import { desiredOf, isDone, withDesired } from "@quorate/core-failover";
 import type { DesiredWrite } from "./cluster-records.ts";
 import { commandReason } from "./command-reason.ts";
-import type { KeptRecord } from "./inventory.ts";
-import type { VmParts } from "./machine-parts.ts";
+import type { StoredRecord } from "./inventory.ts";
+import type { VmComponents } from "./machine-parts.ts";
 
 /** How long a command is retried after conflicts with other commands. */
 const CONFLICT_LIMIT_MS = 5000;
@@ -15,21 +15,25 @@ const CONFIRM_POLL_MS = 20;
 /** What is known about a VM name when a command is evaluated. */
 export interface VmBasis {
   /** The newest record on a host's disk. */
-  readonly kept: KeptRecord | undefined;
+  readonly stored: StoredRecord | undefined;
   readonly desired: DesiredVm | undefined;
   /** The host's record with the desired state applied. */
-  readonly current: KeptRecord | undefined;
+  readonly current: StoredRecord | undefined;
 }
 
-export function basisOf({ inventory, records }: VmParts, vm: VmId, replica: readonly KeptRecord[]): VmBasis {
-  const kept = inventory.ofVm(vm, "saved", replica);
+export function basisOf(
+  { inventory, records }: VmComponents,
+  vm: VmId,
+  replica: readonly StoredRecord[],
+): VmBasis {
+  const stored = inventory.ofVm(vm, "saved", replica);
   const desired = desiredOf(records.desired, vm);
-  return { kept, desired, current: desired === undefined ? kept : withDesired(kept, desired) };
+  return { stored, desired, current: desired === undefined ? stored : withDesired(stored, desired) };
 }
 
 /** Fetches the replica, which is large, only if some host has not reported to this process. */
-export async function replicaIfNeeded({ machines, replicas }: VmParts): Promise<readonly KeptRecord[]> {
-  const { config, reports } = machines.relocator;
+export async function replicaIfNeeded({ vmLoop, replicas }: VmComponents): Promise<readonly StoredRecord[]> {
+  const { config, reports } = vmLoop.relocator;
   return config.nodes.every((node) => reports[node] !== undefined) ? [] : ((await replicas.records()) ?? []);
 }
 
@@ -43,8 +47,8 @@ export function requireRecords(isInUse: boolean): void {
   );
 }
 
-export function isInView({ machines }: VmParts, node: NodeId): boolean {
-  return machines.relocator.judgement?.members.includes(node) !== false;
+export function isInView({ vmLoop }: VmComponents, node: NodeId): boolean {
+  return vmLoop.relocator.judgement?.members.includes(node) !== false;
 }
 
 /**
@@ -52,19 +56,20 @@ export function isInView({ machines }: VmParts, node: NodeId): boolean {
  * resolves, a quorum has stored the entries. Throws QuorateError.
  */
 export async function recordCommand(
-  room: VmParts,
+  components: VmComponents,
   kind: "command" | "definition",
   decide: () => Promise<readonly [DesiredWrite, ...DesiredWrite[]]>,
 ): Promise<readonly [DesiredVm, ...DesiredVm[]]> {
   const endMs = performance.now() + CONFLICT_LIMIT_MS;
   do {
-    const { basis } = room.records;
+    const { basis } = components.records;
     const changes = await decide();
-    if (await room.records.commit(basis, changes, kind)) {
+    if (await components.records.commit(basis, changes, kind)) {
       const [first, ...others] = changes;
       const entries = [first.desired, ...others.map(({ desired }) => desired)] as const;
       // A host that is in the view logs the command itself, when it reads the entry.
-      for (const each of entries) if (!isInView(room, each.node)) room.tell(commandReason(each));
+      for (const each of entries)
+        if (!isInView(components, each.node)) components.logReason(commandReason(each));
       return entries;
     }
     await delay(Math.random() * CONFIRM_POLL_MS);
@@ -80,18 +85,18 @@ export async function recordCommand(
  * Waits until the VM's host has stored the command. It gives up after a timeout, or if that host is not in the view.
  */
 export async function confirmation(
-  room: VmParts,
+  components: VmComponents,
   desired: DesiredVm,
 ): Promise<{ node: NodeId; isDone: boolean }> {
   const endMs = performance.now() + CONFIRM_LIMIT_MS;
   for (;;) {
-    const kept = room.inventory.ofVm(desired.record.vm, "saved");
-    const { node, record } = withDesired(kept, desired);
-    if (isDone(kept, desired)) return { node, isDone: true };
+    const stored = components.inventory.ofVm(desired.record.vm, "saved");
+    const { node, record } = withDesired(stored, desired);
+    if (isDone(stored, desired)) return { node, isDone: true };
     // The master gives a VM that should run to another host, which then confirms it.
     const mayGoElsewhere =
       record.wanted === "running" && record.storage === "shared" && record.released !== null;
-    if (performance.now() >= endMs || !(isInView(room, node) || mayGoElsewhere))
+    if (performance.now() >= endMs || !(isInView(components, node) || mayGoElsewhere))
       return { node, isDone: false };
     await delay(CONFIRM_POLL_MS);
   }

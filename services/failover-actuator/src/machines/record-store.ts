@@ -45,7 +45,7 @@ export class RecordStore {
    * resolves, which may throw QuorateError DISK_FULL. If the file is lost, the wall clock supplies the number, as it
    * does for heartbeats.
    */
-  beginLife(logger: Logger): {
+  beginIncarnation(logger: Logger): {
     readonly incarnation: number;
     readonly firmwareUnsavedUntil: PlacementName;
     readonly written: Promise<void>;
@@ -61,8 +61,8 @@ export class RecordStore {
         .sort(comparePlacements)
         .at(-1) ??
       FIRST_PLACEMENT;
-    const life = { incarnation, firmwareUnsavedUntil };
-    return { ...life, written: writeStateFile(path, life) };
+    const incarnationState = { incarnation, firmwareUnsavedUntil };
+    return { ...incarnationState, written: writeStateFile(path, incarnationState) };
   }
 
   /** A damaged file counts as empty and sets `lost`. Any instance that runs here then has no placement. */

@@ -1,41 +1,41 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import type { NodeId, VmRecord, VmAssignment } from "@quorate/contracts";
 import type { VmsLoop, VmHostState } from "@quorate/core-failover";
 import {
   type Definitions,
-  holdRecord,
+  addRecordToRuleset,
   type KnownDefinition,
-  recordsToHold,
+  recordsToGate,
   relocatabilityOf,
 } from "./definitions.ts";
-import type { GateHolder } from "./gate-holder.ts";
+import type { GateRuleset } from "./gate-holder.ts";
 
-const REFIT_AGAIN_MS = 10_000;
+const UPDATE_RETRY_MS = 10_000;
 
-export interface RecordUpkeepOptions {
-  readonly machines: Pick<VmsLoop, "host" | "toHost">;
+export interface RecordReconcilerOptions {
+  readonly vmLoop: Pick<VmsLoop, "host" | "toHost">;
   readonly definitions: Definitions;
-  readonly holder: GateHolder;
+  readonly ruleset: GateRuleset;
   likelyHolders(): readonly NodeId[];
-  complain(error: unknown, what: string): void;
+  logFailure(error: unknown, what: string): void;
 }
 
 /** Whether the VM has a process on this host, or may be about to get one. */
 export function isActive({ vms, orders }: Readonly<VmHostState>, vm: string): boolean {
-  const { copy = null, record = null } = vms[vm] ?? {};
+  const { copy: instance = null, record = null } = vms[vm] ?? {};
   const kind = orders[vm]?.order.kind;
-  return copy !== null || record?.released === null || kind === "run" || kind === "incoming";
+  return instance !== null || record?.released === null || kind === "run" || kind === "incoming";
 }
 
 /**
  * Keeps the gate's ruleset in line with this host's records, and the records in line with the current configuration.
  */
-export class RecordUpkeep {
-  readonly #options: RecordUpkeepOptions;
+export class RecordReconciler {
+  readonly #options: RecordReconcilerOptions;
   /** The earliest time for the next update of storage networks. It is infinite while an update is running. */
-  #refitAtMs = 0;
+  #nextUpdateAtMs = 0;
 
-  constructor(options: RecordUpkeepOptions) {
+  constructor(options: RecordReconcilerOptions) {
     this.#options = options;
   }
 
@@ -43,32 +43,34 @@ export class RecordUpkeep {
    * Gates all recorded VMs at startup, whatever their desired state. It uses only local definitions, as no peer can be
    * asked yet.
    */
-  async holdKnown(): Promise<void> {
-    const { machines, definitions, holder, complain } = this.#options;
-    for (const record of recordsToHold(Object.values(machines.host.vms).flatMap((vm) => vm.record ?? []))) {
+  async gateRecordedVms(): Promise<void> {
+    const { vmLoop, definitions, ruleset, logFailure } = this.#options;
+    for (const record of recordsToGate(Object.values(vmLoop.host.vms).flatMap((vm) => vm.record ?? []))) {
       try {
-        await holdRecord(record, holder, (digest) => definitions.find(digest, []));
+        await addRecordToRuleset(record, ruleset, (digest) => definitions.find(digest, []));
       } catch (error) {
-        complain(error, `${record.vm} is not in the packet filter`);
+        logFailure(error, `${record.vm} is not in the packet filter`);
       }
     }
-    await holder.load().catch((error: unknown) => complain(error, "the packet filter for VMs is not loaded"));
+    await ruleset
+      .load()
+      .catch((error: unknown) => logFailure(error, "the packet filter for VMs is not loaded"));
   }
 
   /**
    * Prefetches the definitions that the orders need, and adds them to the ruleset before the core acts on the orders.
    */
   fetchFor({ orders }: VmAssignment): void {
-    const { machines, definitions, holder, likelyHolders, complain } = this.#options;
+    const { vmLoop, definitions, ruleset, likelyHolders, logFailure } = this.#options;
     for (const order of orders) {
       if (order.kind !== "run" && order.kind !== "incoming") continue;
       const { vm, definition } = order.record;
       // A VM that is about to start may have been redefined on another host since it was added to the ruleset.
-      const runsHere = (machines.host.vms[vm]?.copy ?? null) !== null;
-      if (runsHere && holder.has(vm) && definitions.peek(definition) !== undefined) continue;
+      const runsHere = (vmLoop.host.vms[vm]?.copy ?? null) !== null;
+      if (runsHere && ruleset.has(vm) && definitions.peek(definition) !== undefined) continue;
       const find = (digest: string) => definitions.find(digest, likelyHolders());
-      void holdRecord(order.record, holder, find).catch((error: unknown) =>
-        complain(error, `${vm} is not in the packet filter yet`),
+      void addRecordToRuleset(order.record, ruleset, find).catch((error: unknown) =>
+        logFailure(error, `${vm} is not in the packet filter yet`),
       );
     }
   }
@@ -77,9 +79,10 @@ export class RecordUpkeep {
   review(): void {
     for (const { record, known } of this.#own()) {
       const { storage, gated } = record;
-      const fit = relocatabilityOf(known.meaning);
-      if (!this.#options.definitions.isFit(known)) void this.#refit();
-      else if (fit.storage !== storage || fit.gated !== gated) this.#define(record, fit);
+      const relocatability = relocatabilityOf(known.parsed);
+      if (!this.#options.definitions.hasStorageNetworks(known)) void this.#updateStorageNetworks();
+      else if (relocatability.storage !== storage || relocatability.gated !== gated)
+        this.#define(record, relocatability);
     }
   }
 
@@ -87,33 +90,33 @@ export class RecordUpkeep {
    * Rewrites definitions to name the currently configured storage networks, with effect from each VM's next start. It
    * yields before each one, because parsing blocks the event loop, which also renews the leases.
    */
-  async #refit(): Promise<void> {
-    const { definitions, complain } = this.#options;
-    if (performance.now() < this.#refitAtMs) return;
-    this.#refitAtMs = Number.POSITIVE_INFINITY;
+  async #updateStorageNetworks(): Promise<void> {
+    const { definitions, logFailure } = this.#options;
+    if (performance.now() < this.#nextUpdateAtMs) return;
+    this.#nextUpdateAtMs = Number.POSITIVE_INFINITY;
     let hasFailed = false;
     for (const { record, known } of this.#own()) {
-      if (definitions.isFit(known)) continue;
-      await nextTurn();
+      if (definitions.hasStorageNetworks(known)) continue;
+      await yieldToEventLoop();
       try {
-        const xml = definitions.refit(known);
+        const xml = definitions.updateStorageNetworks(known);
         if (xml === null) continue;
-        const { digest, meaning } = await definitions.add(xml);
+        const { digest, parsed } = await definitions.add(xml);
         const now = this.#own().find((each) => each.record.vm === record.vm)?.record;
         if (now?.definition === known.digest)
-          this.#define(now, { ...relocatabilityOf(meaning), definition: digest });
+          this.#define(now, { ...relocatabilityOf(parsed), definition: digest });
       } catch (error) {
         hasFailed = true;
-        complain(error, `the definition of ${record.vm} does not name the networks of its storage yet`);
+        logFailure(error, `the definition of ${record.vm} does not name the networks of its storage yet`);
       }
     }
-    this.#refitAtMs = hasFailed ? performance.now() + REFIT_AGAIN_MS : 0;
+    this.#nextUpdateAtMs = hasFailed ? performance.now() + UPDATE_RETRY_MS : 0;
   }
 
   /** The records that this host may write, with their parsed definitions. */
   #own(): { readonly record: VmRecord; readonly known: KnownDefinition }[] {
-    const { machines, definitions } = this.#options;
-    return Object.values(machines.host.vms).flatMap(({ record }) => {
+    const { vmLoop, definitions } = this.#options;
+    return Object.values(vmLoop.host.vms).flatMap(({ record }) => {
       const known = record === null ? undefined : definitions.peek(record.definition);
       if (record === null || known === undefined) return [];
       // The VM was forgotten, or handed over to another host.
@@ -123,7 +126,7 @@ export class RecordUpkeep {
   }
 
   #define(record: VmRecord, change: Partial<VmRecord>): void {
-    const { placement: _, revision: __, released: ___, ...wish } = record;
-    this.#options.machines.toHost({ kind: "define", record: { ...wish, ...change } });
+    const { placement: _, revision: __, released: ___, ...settings } = record;
+    this.#options.vmLoop.toHost({ kind: "define", record: { ...settings, ...change } });
   }
 }

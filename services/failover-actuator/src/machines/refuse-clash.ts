@@ -3,18 +3,18 @@ import { type NodeId, QuorateError, quotedForShell, type VmRecord } from "@quora
 import { compareRecords, isGivenUp } from "@quorate/core-failover";
 import { type VmDefinition, vmNumber } from "@quorate/host";
 import { refuseBlanksTooEarly } from "./blank-names.ts";
-import type { VmParts } from "./machine-parts.ts";
-import type { KeptRecord } from "./inventory.ts";
+import type { VmComponents } from "./machine-parts.ts";
+import type { StoredRecord } from "./inventory.ts";
 import { diskOfBoth } from "./same-disk.ts";
 
 /** How many times to poll for the record to reach the disk. That takes two tokens at most. */
-const LOOKS_FOR_DISK = 40;
+const DISK_POLLS = 40;
 /**
  * Caps the poll interval, because the operator is waiting and a long token does not make the disk or the bus slower.
  */
-const LOOK_LIMIT_MS = 100;
-const HEAR_LIMIT_MS = 2000;
-const ASKED_AT_ONCE = 8;
+const MAX_POLL_MS = 100;
+const MAX_REPORT_WAIT_MS = 2000;
+const FETCH_CONCURRENCY = 8;
 const HINT = "Give it its own name and UUID, or remove the other VM: quorate vm list";
 
 /**
@@ -23,74 +23,79 @@ const HINT = "Give it its own name and UUID, or remove the other VM: quorate vm 
  * have not reported to this process.
  */
 export async function refuseClash(
-  room: VmParts,
-  meaning: VmDefinition,
-  replica: readonly KeptRecord[],
+  components: VmComponents,
+  parsed: VmDefinition,
+  replica: readonly StoredRecord[],
 ): Promise<VmRecord | null> {
-  const vm = meaning.name;
-  refuseUnmanaged(room, vm);
-  const { node } = room.machines.host.config;
-  const kept = room.inventory.all(replica);
-  const same = kept.find(({ record }) => record.vm === vm);
-  const after = same === undefined || same.node === node ? null : succeeded(same);
-  const others = kept.filter(({ record }) => record.vm !== vm && !isGivenUp(record));
-  await refuseOthers(room, { node, meaning }, others);
+  const vm = parsed.name;
+  refuseUnmanaged(components, vm);
+  const { node } = components.vmLoop.host.config;
+  const stored = components.inventory.all(replica);
+  const same = stored.find(({ record }) => record.vm === vm);
+  const after = same === undefined || same.node === node ? null : requireForgotten(same);
+  const others = stored.filter(({ record }) => record.vm !== vm && !isGivenUp(record));
+  await refuseOthers(components, { node, parsed }, others);
   return after;
 }
 
 /** A definition, and the host on which its local disks are. */
 interface Candidate {
   readonly node: NodeId;
-  readonly meaning: VmDefinition;
+  readonly parsed: VmDefinition;
 }
 
 /** Throws QuorateError if a host cannot accept the name, or another one runs an unmanaged VM under it. */
-export function refuseUnmanaged(room: VmParts, vm: string): void {
-  refuseBlanksTooEarly(vm, room.machines.relocator, room.inventory);
-  const own = room.machines.host.config.node;
-  for (const { node, copies } of room.inventory.reports) {
-    if (node === own || !copies.some((copy) => copy.vm === vm && copy.placement === null)) continue;
+export function refuseUnmanaged(components: VmComponents, vm: string): void {
+  refuseBlanksTooEarly(vm, components.vmLoop.relocator, components.inventory);
+  const own = components.vmLoop.host.config.node;
+  for (const { node, copies } of components.inventory.reports) {
+    if (node === own || !copies.some((instance) => instance.vm === vm && instance.placement === null))
+      continue;
     const message = `A VM with the name ${vm} already runs on node ${node}, and Quorate does not manage it.`;
     throw new QuorateError("MACHINE_EXISTS", message, HINT);
   }
 }
 
 /** Throws QuorateError if one of these VMs has the UUID, a MAC address or a disk of the definition. */
-export async function refuseOthers(room: VmParts, candidate: Candidate, others: readonly KeptRecord[]) {
+export async function refuseOthers(
+  components: VmComponents,
+  candidate: Candidate,
+  others: readonly StoredRecord[],
+) {
   // Definitions are fetched a few at a time, because parsing blocks the event loop, which also renews the leases.
-  for (let at = 0; at < others.length; at += ASKED_AT_ONCE) {
+  for (let at = 0; at < others.length; at += FETCH_CONCURRENCY) {
     await Promise.all(
-      others.slice(at, at + ASKED_AT_ONCE).map((other) => refuseCommon(room, candidate, other)),
+      others.slice(at, at + FETCH_CONCURRENCY).map((other) => refuseCommon(components, candidate, other)),
     );
   }
 }
 
 /** Checks against the other VM's next definition and its running one. An unavailable definition is skipped. */
-export async function refuseCommon(room: VmParts, candidate: Candidate, other: KeptRecord) {
-  const { meaning } = candidate;
+export async function refuseCommon(components: VmComponents, candidate: Candidate, other: StoredRecord) {
+  const { parsed } = candidate;
   const { node, record } = other;
   const digests = new Set([record.definition, record.started?.definition ?? record.definition]);
   for (const digest of digests) {
-    const known = await room.definitions.get(digest, [node]).catch(() => null);
+    const known = await components.definitions.get(digest, [node]).catch(() => null);
     if (known === null) continue;
     if (record.wanted !== "undefined") {
-      refuseNumber(meaning, other, known.meaning);
-      refuseMac(meaning, other, known.meaning);
+      refuseNumber(parsed, other, known.parsed);
+      refuseMac(parsed, other, known.parsed);
     }
-    refuseDisk(room, candidate, other, known.meaning);
+    refuseDisk(components, candidate, other, known.parsed);
   }
 }
 
 /** Two UUIDs that map to the same number would share the user by which the kernel recognises a VM's connections. */
-function refuseNumber({ uuid }: VmDefinition, { node, record }: KeptRecord, other: VmDefinition) {
+function refuseNumber({ uuid }: VmDefinition, { node, record }: StoredRecord, other: VmDefinition) {
   if (vmNumber(other.uuid) !== vmNumber(uuid)) return;
   const which = other.uuid === uuid ? `the UUID ${uuid}` : `a UUID that counts as the same as ${uuid}`;
   throw new QuorateError("MACHINE_EXISTS", `${record.vm} of node ${node} has ${which}.`, HINT);
 }
 
 /** Two NICs with the same MAC address on one bridge would steal each other's frames. */
-function refuseMac(meaning: VmDefinition, { node, record }: KeptRecord, other: VmDefinition) {
-  const both = meaning.nics.find(({ source, mac }) =>
+function refuseMac(parsed: VmDefinition, { node, record }: StoredRecord, other: VmDefinition) {
+  const both = parsed.nics.find(({ source, mac }) =>
     other.nics.some((their) => their.source === source && their.mac === mac),
   );
   if (both === undefined) return;
@@ -102,12 +107,17 @@ function refuseMac(meaning: VmDefinition, { node, record }: KeptRecord, other: V
 }
 
 /** Most clones start as a copy of the XML, which still names the original's disk. */
-function refuseDisk(room: VmParts, candidate: Candidate, { node, record }: KeptRecord, other: VmDefinition) {
-  const clash = diskOfBoth(candidate, { node, meaning: other });
+function refuseDisk(
+  components: VmComponents,
+  candidate: Candidate,
+  { node, record }: StoredRecord,
+  other: VmDefinition,
+) {
+  const clash = diskOfBoth(candidate, { node, parsed: other });
   // If the host with the overlay file is lost, the operator may define a new VM on the base image.
-  if (clash === null || (clash.above === "other" && isOut(room, node))) return;
+  if (clash === null || (clash.above === "other" && isOut(components, node))) return;
   const { source, target, above } = clash;
-  const [name, whose] = [`${record.vm} of node ${node}`, `${candidate.meaning.name}'s ${target}`];
+  const [name, whose] = [`${record.vm} of node ${node}`, `${candidate.parsed.name}'s ${target}`];
   const what =
     above === "other"
       ? `${name} uses an image that is based on the disk ${source}, which is ${whose}`
@@ -130,8 +140,8 @@ function refuseDisk(room: VmParts, candidate: Candidate, { node, record }: KeptR
       );
 }
 
-function isOut({ machines }: VmParts, node: NodeId): boolean {
-  const members = machines.relocator.judgement?.members;
+function isOut({ vmLoop }: VmComponents, node: NodeId): boolean {
+  const members = vmLoop.relocator.judgement?.members;
   return members !== undefined && !members.includes(node);
 }
 
@@ -139,7 +149,7 @@ function isOut({ machines }: VmParts, node: NodeId): boolean {
  * Returns the record if the other node has forgotten the VM and its instance has ended. Otherwise it throws
  * QuorateError.
  */
-function succeeded({ node, record }: KeptRecord): VmRecord {
+function requireForgotten({ node, record }: StoredRecord): VmRecord {
   const { vm } = record;
   if (isGivenUp(record)) return record;
   if (record.wanted === "undefined") {
@@ -157,9 +167,9 @@ function succeeded({ node, record }: KeptRecord): VmRecord {
 }
 
 /** Throws MACHINE_EXISTS if another node took the new VM's name while this definition was being processed. */
-export function refuseLateName(room: VmParts, vm: string): void {
-  const same = room.inventory.all().find(({ record }) => record.vm === vm);
-  if (same !== undefined && same.node !== room.machines.host.config.node) succeeded(same);
+export function refuseLateName(components: VmComponents, vm: string): void {
+  const same = components.inventory.all().find(({ record }) => record.vm === vm);
+  if (same !== undefined && same.node !== components.vmLoop.host.config.node) requireForgotten(same);
 }
 
 /**
@@ -167,16 +177,16 @@ export function refuseLateName(room: VmParts, vm: string): void {
  * on disk and reports have had half a token to arrive, both nodes see both records. As on the master, the newer record
  * wins, and a tie goes to the lower node id. The loser withdraws its record and throws MACHINE_EXISTS.
  */
-export async function refuseRival(room: VmParts, vm: string, definition: string): Promise<void> {
-  if (room.otherNodes().length === 0) return;
-  const { tokenUs } = room.machines.host.config;
-  const isSaved = () => room.machines.host.vms[vm]?.saved?.definition === definition;
-  for (let looks = 0; !isSaved() && looks < LOOKS_FOR_DISK; looks += 1)
-    await delay(Math.min(tokenUs / 20_000, LOOK_LIMIT_MS));
-  await delay(Math.min(tokenUs / 2000, HEAR_LIMIT_MS));
-  const rival = rivalOf(room, vm, definition);
+export async function refuseRival(components: VmComponents, vm: string, definition: string): Promise<void> {
+  if (components.otherNodes().length === 0) return;
+  const { tokenUs } = components.vmLoop.host.config;
+  const isSaved = () => components.vmLoop.host.vms[vm]?.saved?.definition === definition;
+  for (let polls = 0; !isSaved() && polls < DISK_POLLS; polls += 1)
+    await delay(Math.min(tokenUs / 20_000, MAX_POLL_MS));
+  await delay(Math.min(tokenUs / 2000, MAX_REPORT_WAIT_MS));
+  const rival = rivalOf(components, vm, definition);
   if (rival === null) return;
-  room.machines.toHost({ kind: "withdraw", vm, definition });
+  components.vmLoop.toHost({ kind: "withdraw", vm, definition });
   throw new QuorateError(
     "MACHINE_EXISTS",
     `${vm} was defined on node ${rival.node} at the same time, with different content. That definition is used, not this one.`,
@@ -184,13 +194,13 @@ export async function refuseRival(room: VmParts, vm: string, definition: string)
   );
 }
 
-function rivalOf(room: VmParts, vm: string, definition: string): KeptRecord | null {
-  const { host } = room.machines;
+function rivalOf(components: VmComponents, vm: string, definition: string): StoredRecord | null {
+  const { host } = components.vmLoop;
   const { node } = host.config;
   const own = { node, records: [host.vms[vm]?.record ?? []].flat() };
-  const others = room.inventory.reports.filter((report) => report.node !== node);
+  const others = components.inventory.reports.filter((report) => report.node !== node);
   const [newest] = [own, ...others]
-    .flatMap(({ node: keeper, records }) => records.map((record) => ({ node: keeper, record })))
+    .flatMap(({ node: recordHolder, records }) => records.map((record) => ({ node: recordHolder, record })))
     .filter(({ record }) => record.vm === vm && !isGivenUp(record))
     .sort((left, right) => compareRecords(right.record, left.record) || left.node - right.node);
   return newest === undefined || newest.record.definition === definition ? null : newest;

@@ -1,26 +1,26 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { type NodeId, QuorateError, type Reason, type VmRecord } from "@quorate/contracts";
 import type { RunningVm, VmHostState } from "@quorate/core-failover";
 import { followDisks, givenDevices, type Hypervisor, runningDisks } from "@quorate/host";
 import { type Definitions, relocatabilityOf, storagesOf } from "./definitions.ts";
-import type { GateHolder } from "./gate-holder.ts";
+import type { GateRuleset } from "./gate-holder.ts";
 import { hasGatedPorts } from "./open-vswitch.ts";
 
 export interface RunningWatchOptions {
   readonly hypervisor: Hypervisor;
   readonly definitions: Definitions;
-  readonly holder: GateHolder;
+  readonly ruleset: GateRuleset;
   host(): Readonly<VmHostState>;
   likelyHolders(): readonly NodeId[];
   found(running: RunningVm): void;
-  tell(reason: Reason): void;
-  complain(error: unknown): void;
+  logReason(reason: Reason): void;
+  logFailure(error: unknown): void;
 }
 
 /** The interval of the fallback poll. Normally libvirt's events trigger a poll. */
-const LOOK_MS = 5000;
+const POLL_MS = 5000;
 
-interface Looked {
+interface Comparison {
   /** What the last comparison saw: libvirt's change mark, the live XML, and the record's digests. */
   readonly mark: string | null;
   readonly xml: string;
@@ -33,10 +33,10 @@ interface Looked {
  */
 export class RunningWatch {
   readonly #options: RunningWatchOptions;
-  readonly #looked = new Map<string, Looked>();
+  readonly #compared = new Map<string, Comparison>();
   #timer: NodeJS.Timeout | undefined;
-  #turn: Promise<void> | null = null;
-  #again = false;
+  #pending: Promise<void> | null = null;
+  #isPollDue = false;
   /** Why the running VMs cannot be compared at present, or null if they can. */
   #problem: QuorateError | null = null;
   /** The problems of individual VMs, which do not affect the others. */
@@ -52,8 +52,8 @@ export class RunningWatch {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.look(), LOOK_MS);
-    this.look();
+    this.#timer = setInterval(() => this.poll(), POLL_MS);
+    this.poll();
   }
 
   get problem(): QuorateError | null {
@@ -69,45 +69,45 @@ export class RunningWatch {
   }
 
   /** Requests a poll. Polls never overlap, and a request during one causes another. */
-  look(): void {
-    this.#nameResets();
-    this.#again = true;
-    if (this.#closed || this.#turn !== null) return;
-    this.#turn = this.#lookOnAndOn().finally(() => {
-      this.#turn = null;
+  poll(): void {
+    this.#logResets();
+    this.#isPollDue = true;
+    if (this.#closed || this.#pending !== null) return;
+    this.#pending = this.#pollUntilSettled().finally(() => {
+      this.#pending = null;
     });
   }
 
   /** Called when the kernel reports a change of this host's links. */
-  lookAtLinks(): void {
+  onLinksChanged(): void {
     this.#plugged = new Set();
-    this.#options.holder.reviewPorts();
-    this.look();
+    this.#options.ruleset.recheckPorts();
+    this.poll();
   }
 
   async close(): Promise<void> {
     this.#closed = true;
     clearInterval(this.#timer);
-    await this.#turn;
+    await this.#pending;
   }
 
   /**
    * Logs guests that were reset after a panic. They keep their process and run again at once, so no poll would notice.
    */
-  #nameResets(): void {
-    const { hypervisor, host, tell } = this.#options;
+  #logResets(): void {
+    const { hypervisor, host, logReason } = this.#options;
     const names = hypervisor.takeResets();
     for (const vm of names.filter((name) => runningRecords(host()).has(name))) {
       const message = `${vm} crashed: its guest panicked, and was reset in its process.`;
-      tell({ code: "VM_GUEST_RESET", message, facts: { vm } });
+      logReason({ code: "VM_GUEST_RESET", message, facts: { vm } });
     }
   }
 
-  async #lookOnAndOn(): Promise<void> {
-    while (this.#again && !this.#closed) {
-      this.#again = false;
+  async #pollUntilSettled(): Promise<void> {
+    while (this.#isPollDue && !this.#closed) {
+      this.#isPollDue = false;
       try {
-        await this.#lookOnce();
+        await this.#pollOnce();
         await this.#replug();
         this.#problem = null;
       } catch (error) {
@@ -115,23 +115,24 @@ export class RunningWatch {
         const problem = error instanceof QuorateError ? error : null;
         const isKnown = problem !== null && problem.message === this.#problem?.message;
         this.#problem = problem;
-        if (!this.#closed && !isKnown) this.#options.complain(error);
+        if (!this.#closed && !isKnown) this.#options.logFailure(error);
       }
     }
   }
 
-  async #lookOnce(): Promise<void> {
-    const { hypervisor, host, holder } = this.#options;
-    const unhooked = await holder.unhookedPorts();
+  async #pollOnce(): Promise<void> {
+    const { hypervisor, host, ruleset } = this.#options;
+    const unhooked = await ruleset.unhookedPorts();
     const records = runningRecords(host());
-    for (const vm of records.keys()) if (unhooked.has(vm) !== this.#unhooked.has(vm)) this.#looked.delete(vm);
+    for (const vm of records.keys())
+      if (unhooked.has(vm) !== this.#unhooked.has(vm)) this.#compared.delete(vm);
     this.#unhooked = new Map([...unhooked].filter(([vm]) => records.has(vm)));
-    for (const each of [this.#looked, this.#problems])
+    for (const each of [this.#compared, this.#problems])
       for (const vm of each.keys()) if (!records.has(vm)) each.delete(vm);
     const marks = new Map<string, string | null>();
     for (const [vm, record] of records) {
       const mark = await hypervisor.liveMark(vm);
-      const known = this.#looked.get(vm);
+      const known = this.#compared.get(vm);
       const isAsBefore = mark !== null && known?.mark === mark && known.basis === basisOf(record);
       if (!isAsBefore) marks.set(vm, mark);
     }
@@ -139,15 +140,15 @@ export class RunningWatch {
     for (const { name, xml } of await hypervisor.live([...marks.keys()])) {
       const record = records.get(name);
       if (record === undefined || this.#closed) continue;
-      const known = this.#looked.get(name);
+      const known = this.#compared.get(name);
       const basis = basisOf(record);
       if (known?.xml !== xml || known.basis !== basis) {
         const isCompared = await this.#compareOne(record, xml);
         // Parsing XML blocks the event loop, which also renews the leases.
-        await nextTurn();
+        await yieldToEventLoop();
         if (!isCompared) continue;
       }
-      this.#looked.set(name, { mark: marks.get(name) ?? null, xml, basis });
+      this.#compared.set(name, { mark: marks.get(name) ?? null, xml, basis });
     }
   }
 
@@ -157,7 +158,7 @@ export class RunningWatch {
     if (names.length === 0) return;
     for (const vm of await this.#options.hypervisor.replug(names)) {
       const message = `${vm} was cut off when a bridge of this host was created again, and is connected to it again.`;
-      this.#options.tell({ code: "VM_REPLUGGED", message, facts: { vm } });
+      this.#options.logReason({ code: "VM_REPLUGGED", message, facts: { vm } });
     }
     for (const vm of names) plugged.add(vm);
   }
@@ -182,50 +183,50 @@ export class RunningWatch {
     if (problem === null) return isCompared;
     const named = new QuorateError(problem.code, `${vm}: ${problem.message}`, problem.hint);
     this.#problems.set(vm, named);
-    if (before?.message !== named.message) this.#options.complain(named);
+    if (before?.message !== named.message) this.#options.logFailure(named);
     return isCompared;
   }
 
   /** Returns the reason why the VM could not be restarted from its current state, or null if it could. */
   async #compare(record: VmRecord, live: string): Promise<QuorateError | null> {
-    const { definitions, holder, likelyHolders, found } = this.#options;
+    const { definitions, ruleset, likelyHolders, found } = this.#options;
     const ran = await definitions.find(record.started?.definition ?? record.definition, likelyHolders());
     const next = await definitions.find(record.definition, likelyHolders());
     // An unreadable next definition came from the running VM, not from an operator, so it keeps following the VM.
-    const before = next.meaning === null ? next.xml : ran.xml;
+    const before = next.parsed === null ? next.xml : ran.xml;
     const [runs, starts] = [runningDisks(ran.xml, live), followDisks(next.xml, live, before)];
     const given = givenDevices(live, next.xml, ran.xml);
     const isGiven =
       given.names.join() === (record.started?.given ?? []).join() &&
       JSON.stringify(given.size) === JSON.stringify(record.started?.size);
     const isBound = record.started?.gated === false;
-    const hasPorts = ran.meaning !== null && hasGatedPorts(ran.meaning);
+    const hasPorts = ran.parsed !== null && hasGatedPorts(ran.parsed);
     if (runs === null && starts === null && isGiven && !hasPorts)
-      return next.meaning === null ? next.problem : null;
+      return next.parsed === null ? next.problem : null;
     const [running, following] = [
-      runs === null ? ran : await definitions.follow(runs),
-      starts === null ? next : await definitions.follow(starts),
+      runs === null ? ran : await definitions.addLive(runs),
+      starts === null ? next : await definitions.addLive(starts),
     ];
     // The gates use the last readable definition.
-    const held = running.meaning === null ? ran : running;
-    const problem = following.meaning === null ? following.problem : null;
+    const held = running.parsed === null ? ran : running;
+    const problem = following.parsed === null ? following.problem : null;
     // XML that differs only in spelling, such as a storage given by name, completes to the same digest.
     const isSame = held.digest === ran.digest && following.digest === next.digest;
     const isBypassed = given.passesBy || this.#unhooked.has(record.vm);
-    const gated = running.meaning !== null && relocatabilityOf(running.meaning).gated && !isBypassed;
+    const gated = running.parsed !== null && relocatabilityOf(running.parsed).gated && !isBypassed;
     const isGatedAsBefore = !hasPorts || gated === (record.started?.gated ?? record.gated);
-    if (isGiven && isSame && isGatedAsBefore && (running.meaning !== null || isBound)) return problem;
+    if (isGiven && isSame && isGatedAsBefore && (running.parsed !== null || isBound)) return problem;
     // The next lease renewal loads these storages into the kernel.
-    for (const { meaning } of [running, following]) if (meaning !== null) holder.holdStorage(meaning);
-    const { meaning } = following;
-    const fit =
-      meaning === null
+    for (const { parsed } of [running, following]) if (parsed !== null) ruleset.addStorage(parsed);
+    const { parsed } = following;
+    const relocatability =
+      parsed === null
         ? { storage: "local" as const, gated: false, snapshot: null, storages: record.storages }
-        : { ...relocatabilityOf(meaning), storages: storagesOf(meaning) };
+        : { ...relocatabilityOf(parsed), storages: storagesOf(parsed) };
     found({
       vm: record.vm,
       seen: { definition: record.definition, started: record.started?.definition ?? null },
-      next: { definition: following.digest, ...fit },
+      next: { definition: following.digest, ...relocatability },
       started: {
         definition: held.digest,
         gated,
@@ -240,11 +241,11 @@ export class RunningWatch {
 /** The records of the VMs that run on this host under the placement that their record names. */
 function runningRecords({ vms }: Readonly<VmHostState>): Map<string, VmRecord> {
   const found = new Map<string, VmRecord>();
-  for (const { vm, record, copy } of Object.values(vms)) {
+  for (const { vm, record, copy: instance } of Object.values(vms)) {
     if (record === null || record.released !== null) continue;
-    if (copy?.state !== "running" && copy?.state !== "paused") continue;
+    if (instance?.state !== "running" && instance?.state !== "paused") continue;
     const { term, number } = record.placement;
-    if (copy.placement?.term === term && copy.placement.number === number) found.set(vm, record);
+    if (instance.placement?.term === term && instance.placement.number === number) found.set(vm, record);
   }
   return found;
 }

@@ -5,7 +5,7 @@ import type { DiskImage, VmDefinition, VmDisk } from "@quorate/host";
 /** A VM's definition, and the host on which it runs or would run. */
 export interface Writer {
   readonly node: NodeId;
-  readonly meaning: VmDefinition;
+  readonly parsed: VmDefinition;
 }
 
 /** A conflict between two VMs' disks, with the details for an error message. */
@@ -42,8 +42,8 @@ export function diskOfBoth(one: Writer, other: Writer): DiskClash | null {
   return null;
 }
 
-function writtenBy({ meaning }: Writer): readonly VmDisk[] {
-  return meaning.disks.filter(({ writing }) => writing !== "none");
+function writtenBy({ parsed }: Writer): readonly VmDisk[] {
+  return parsed.disks.filter(({ writing }) => writing !== "none");
 }
 
 function isSame(left: DiskImage, right: DiskImage, oneHost: boolean): boolean {

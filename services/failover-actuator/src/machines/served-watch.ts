@@ -3,12 +3,12 @@ import type { VmGate } from "@quorate/host";
 import { endpointOf } from "./storage-watcher.ts";
 
 export interface ServedWatchOptions {
-  readonly machines: Pick<VmsLoop, "host" | "toHost">;
+  readonly vmLoop: Pick<VmsLoop, "host" | "toHost">;
   readonly gate: Pick<VmGate, "served">;
-  complain(error: unknown): void;
+  logFailure(error: unknown): void;
 }
 
-const LOOK_EVERY_MS = 1000;
+const POLL_MS = 1000;
 
 /**
  * Finds the VMs on this host that an unreachable storage no longer serves. A failed probe says nothing about their
@@ -18,7 +18,7 @@ const LOOK_EVERY_MS = 1000;
 export class ServedWatch {
   readonly #options: ServedWatchOptions;
   #gone: readonly string[] = [];
-  #told = "";
+  #lastSent = "";
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
 
@@ -29,7 +29,7 @@ export class ServedWatch {
   /** Sets the storages that are currently unreachable. */
   follow(gone: readonly string[]): void {
     this.#gone = gone;
-    void this.#look();
+    void this.#poll();
   }
 
   close(): void {
@@ -37,24 +37,24 @@ export class ServedWatch {
     clearTimeout(this.#timer);
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     clearTimeout(this.#timer);
     const gone = this.#gone;
     const vms = gone.length === 0 ? [] : await this.#unserved(gone);
     // The result is obsolete if the watcher was closed or a newer poll has begun.
     if (this.#closed || gone !== this.#gone) return;
-    if (vms.join() !== this.#told) {
-      this.#told = vms.join();
-      this.#options.machines.toHost({ kind: "unserved", vms });
+    if (vms.join() !== this.#lastSent) {
+      this.#lastSent = vms.join();
+      this.#options.vmLoop.toHost({ kind: "unserved", vms });
     }
     clearTimeout(this.#timer);
-    if (gone.length > 0) this.#timer = setTimeout(() => void this.#look(), LOOK_EVERY_MS);
+    if (gone.length > 0) this.#timer = setTimeout(() => void this.#poll(), POLL_MS);
   }
 
   async #unserved(gone: readonly string[]): Promise<string[]> {
-    const { machines, gate, complain } = this.#options;
-    const needing = Object.values(machines.host.vms).flatMap(({ vm, copy, record }) =>
-      copy !== null && record?.storages.some((storage) => gone.includes(storage)) === true ? vm : [],
+    const { vmLoop, gate, logFailure } = this.#options;
+    const needing = Object.values(vmLoop.host.vms).flatMap(({ vm, copy: instance, record }) =>
+      instance !== null && record?.storages.some((storage) => gone.includes(storage)) === true ? vm : [],
     );
     if (needing.length === 0) return [];
     try {
@@ -62,7 +62,7 @@ export class ServedWatch {
       return needing.filter((vm) => !served.includes(vm)).sort();
     } catch (error) {
       // A VM whose state is unknown is not reported as unserved.
-      complain(error);
+      logFailure(error);
       return [];
     }
   }

@@ -2,10 +2,10 @@ import { type ClusterConfig, drainLeftMs, type NodeId } from "@quorate/contracts
 import type { VmsSettings } from "@quorate/core-failover";
 
 /** A step of the wall clock is noticed within this time. */
-const LOOK_AGAIN_MS = 60_000;
+const POLL_MS = 60_000;
 
 /** Applies the VM settings, and recomputes them over time, because a drain expires without a new config revision. */
-export class SettingsInForce {
+export class SettingsWatch {
   readonly #node: NodeId;
   readonly #apply: (settings: VmsSettings) => void;
   #timer: NodeJS.Timeout | undefined;
@@ -25,7 +25,7 @@ export class SettingsInForce {
     const settings = settingsOf(config, this.#node, wallMs);
     if (settings === null || this.#closed) return;
     this.#apply(settings);
-    const delayMs = lookAgainMs(config, wallMs);
+    const delayMs = nextPollMs(config, wallMs);
     if (delayMs !== null) this.#timer = setTimeout(() => this.follow(config), delayMs);
   }
 
@@ -55,7 +55,7 @@ export function settingsOf(config: ClusterConfig, node: NodeId, wallMs: number):
  * Returns the delay after which a drain may have expired or a watchdog's driver been loaded, or null if neither can
  * happen.
  */
-function lookAgainMs({ nodes, watchdog }: ClusterConfig, wallMs: number): number | null {
+function nextPollMs({ nodes, watchdog }: ClusterConfig, wallMs: number): number | null {
   const left = nodes.map((node) => drainLeftMs(node, wallMs)).filter((endsMs) => endsMs > 0);
-  return left.length === 0 && watchdog === undefined ? null : Math.min(LOOK_AGAIN_MS, ...left);
+  return left.length === 0 && watchdog === undefined ? null : Math.min(POLL_MS, ...left);
 }

@@ -20,7 +20,7 @@ export interface StorageWatcherOptions {
   names(): readonly string[];
   nowUs(): number;
   goneChanged(gone: readonly string[]): void;
-  tell(reasons: readonly Reason[]): void;
+  onReasons(reasons: readonly Reason[]): void;
 }
 
 /** The storages of new VMs are noticed within this time. */
@@ -84,8 +84,8 @@ export class StorageWatcher {
       stepStorageWatch(this.#state, input, nowUs),
     );
     this.#state = state;
-    for (const { name } of effects) void this.#look(name);
-    if (reasons.length > 0) this.#options.tell(reasons);
+    for (const { name } of effects) void this.#poll(name);
+    if (reasons.length > 0) this.#options.onReasons(reasons);
     const gone = storagesGone(state);
     if (gone.join(" ") !== this.#gone) {
       this.#gone = gone.join(" ");
@@ -96,11 +96,11 @@ export class StorageWatcher {
     this.#timer = setTimeout(() => this.start(), delayMs);
   }
 
-  async #look(name: string): Promise<void> {
-    this.#input({ kind: "seen", name, look: await this.#sightOf(name) });
+  async #poll(name: string): Promise<void> {
+    this.#input({ kind: "seen", name, look: await this.#probe(name) });
   }
 
-  async #sightOf(name: string): Promise<StorageLook> {
+  async #probe(name: string): Promise<StorageLook> {
     const endpoint = endpointOf(name);
     try {
       if (endpoint !== null) return await this.#options.probe.look(endpoint, STORAGE_LOOK_LIMIT_US / 1000);

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "@quorate/contracts";
 import type { PowerDevice } from "@quorate/host";
 
-const LOOK_AGAIN_MS = 1000;
+const POLL_MS = 1000;
 
 export interface SwitchOffOptions {
   /** How long the device may take to report the host as off. */
@@ -25,7 +25,7 @@ export async function switchOff(
   while (!(await device.isOff(signal))) {
     if (performance.now() >= endMs)
       throw stillOn(`The device accepted the command, but still reports the host as on ${limitMs} ms later.`);
-    await sleep(Math.min(LOOK_AGAIN_MS, limitMs), undefined, { signal });
+    await sleep(Math.min(POLL_MS, limitMs), undefined, { signal });
   }
 }
 

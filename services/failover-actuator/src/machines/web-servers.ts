@@ -1,8 +1,8 @@
 import type { FeatureInUse } from "@quorate/contracts";
 import { needsConfinement } from "@quorate/host";
-import type { VmParts } from "./machine-parts.ts";
+import type { VmComponents } from "./machine-parts.ts";
 
-export function webServersInUse({ inventory, definitions }: VmParts): FeatureInUse[] {
+export function webServersInUse({ inventory, definitions }: VmComponents): FeatureInUse[] {
   const vms = inventory.all().flatMap(({ record: { vm, wanted, definition } }) => {
     const xml = wanted === "undefined" ? undefined : definitions.peek(definition)?.xml;
     return xml !== undefined && needsConfinement(xml) ? [vm] : [];

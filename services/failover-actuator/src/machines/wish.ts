@@ -1,10 +1,10 @@
 import { type Issuer, QuorateError, quotedForShell, type VmId, type VmRecord } from "@quorate/contracts";
 import { afterCommand } from "@quorate/core-failover";
 import { missingText } from "./desired-upkeep.ts";
-import type { VmParts } from "./machine-parts.ts";
+import type { VmComponents } from "./machine-parts.ts";
 import { basisOf, confirmation, recordCommand, replicaIfNeeded } from "./record-command.ts";
 
-interface Wishes {
+interface VmChanges {
   readonly wanted: VmRecord["wanted"] | null;
   readonly prio: number | null;
   readonly move: VmRecord["move"] | null;
@@ -16,36 +16,41 @@ interface Wishes {
  * Starts, stops or forgets a VM, or sets its policies. Without the cluster's records, this works only on the VM's own
  * host.
  */
-export async function wish(room: VmParts, vm: VmId, wishes: Wishes) {
-  const { wanted, prio, move, relocateAfterMs, by = null } = wishes;
+export async function changeDesiredState(components: VmComponents, vm: VmId, changes: VmChanges) {
+  const { wanted, prio, move, relocateAfterMs, by = null } = changes;
   const settings = {
     ...(wanted === null ? {} : { wanted }),
     ...(prio === null ? {} : { prio }),
     ...(move === null ? {} : { move }),
     ...(relocateAfterMs === undefined ? {} : { relocateAfterMs }),
   };
-  if (!(await room.records.prepare())) {
-    const { placement: _placement, revision: _revision, released: _released, ...kept } = ownRecord(room, vm);
-    refuseSecondInstance(room, kept, wanted);
-    room.machines.toHost({ kind: "define", record: { ...kept, ...settings }, by });
+  if (!(await components.records.prepare())) {
+    const {
+      placement: _placement,
+      revision: _revision,
+      released: _released,
+      ...stored
+    } = ownRecord(components, vm);
+    refuseSecondInstance(components, stored, wanted);
+    components.vmLoop.toHost({ kind: "define", record: { ...stored, ...settings }, by });
     return {};
   }
-  const replica = await replicaIfNeeded(room);
-  const [entry] = await recordCommand(room, "command", async () => {
-    const { kept, desired: before, current } = basisOf(room, vm, replica);
+  const replica = await replicaIfNeeded(components);
+  const [entry] = await recordCommand(components, "command", async () => {
+    const { stored, desired: before, current } = basisOf(components, vm, replica);
     if (current === undefined || current.record.wanted === "undefined") throw unknownVm(vm);
-    refuseSecondInstance(room, current.record, wanted);
-    const desired = afterCommand(kept, before, { by, settings });
-    return [{ desired, xml: (await missingText(room, desired)) ?? null }] as const;
+    refuseSecondInstance(components, current.record, wanted);
+    const desired = afterCommand(stored, before, { by, settings });
+    return [{ desired, xml: (await missingText(components, desired)) ?? null }] as const;
   });
-  return { recorded: await confirmation(room, entry) };
+  return { recorded: await confirmation(components, entry) };
 }
 
 export function unknownVm(vm: VmId): QuorateError {
   return new QuorateError("MACHINE_UNKNOWN", `Quorate manages no VM ${vm}.`, "See: quorate vm list");
 }
 
-function ownRecord({ inventory, machines: { host } }: VmParts, vm: VmId): VmRecord {
+function ownRecord({ inventory, vmLoop: { host } }: VmComponents, vm: VmId): VmRecord {
   const found = inventory.all().find((each) => each.record.vm === vm);
   const record = host.vms[vm]?.record ?? null;
   if (found === undefined || found.record.wanted === "undefined") throw unknownVm(vm);
@@ -55,13 +60,13 @@ function ownRecord({ inventory, machines: { host } }: VmParts, vm: VmId): VmReco
 }
 
 function refuseSecondInstance(
-  room: VmParts,
+  components: VmComponents,
   record: Pick<VmRecord, "vm" | "wanted">,
-  wanted: Wishes["wanted"],
+  wanted: VmChanges["wanted"],
 ): void {
   const { vm } = record;
-  const past = room.inventory.reports.find(({ copies }) =>
-    copies.some((copy) => copy.vm === vm && copy.placement === null),
+  const past = components.inventory.reports.find(({ copies }) =>
+    copies.some((instance) => instance.vm === vm && instance.placement === null),
   );
   if (past === undefined || wanted !== "running" || record.wanted !== "stopped") return;
   throw new QuorateError(

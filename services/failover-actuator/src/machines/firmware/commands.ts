@@ -16,7 +16,7 @@ export function serveFirmware(bus: Bus, firmware: FirmwareSync): BusSubscription
       return { index: firmware.index };
     }),
     bus.serve(service, "machine-firmware-changed", ({ node, revision }) => {
-      firmware.hearRevision(node, revision);
+      firmware.onRevision(node, revision);
       return {};
     }),
   ];

@@ -16,7 +16,7 @@ import {
 import { comparePlacements, FIRST_PLACEMENT, type VmsLoop, samePlacement } from "@quorate/core-failover";
 import { type FirmwareDisk, firmwareOf, type VmFirmware, withoutSharedFiles } from "@quorate/host/resources";
 import type { Bus } from "@quorate/runtime";
-import type { KeptRecord } from "../inventory.ts";
+import type { StoredRecord } from "../inventory.ts";
 import { LocalFiles } from "./local-files.ts";
 import { FirmwarePeers } from "./peers.ts";
 import {
@@ -44,13 +44,13 @@ export interface FirmwareSyncOptions {
   readonly bus: Bus;
   readonly disk: FirmwareDisk;
   readonly stateDir: string;
-  readonly machines: Pick<VmsLoop, "host" | "relocator">;
+  readonly vmLoop: Pick<VmsLoop, "host" | "relocator">;
   /** Up to this placement, the host ran a version that did not save firmware state. */
   readonly unsavedUntil: PlacementName;
   config(): ClusterConfig;
   /** The firmware files of each managed definition that has any, by digest. */
   definitions(): ReadonlyMap<string, VmFirmware>;
-  complain(error: unknown): void;
+  logFailure(error: unknown): void;
 }
 
 /** The files of a VM that this host has to save. */
@@ -69,7 +69,7 @@ export class FirmwareSync {
   readonly #options: FirmwareSyncOptions;
   readonly #peers: FirmwarePeers;
   readonly #files: LocalFiles;
-  readonly #turns = new Map<string, Promise<unknown>>();
+  readonly #queues = new Map<string, Promise<unknown>>();
   /** For each VM, how many times in a row its files were read with the same stamps, placement and stored version. */
   readonly #read = new Map<string, { basis: string; times: number }>();
   readonly #failing = new Map<string, { vm: string; error: QuorateError; reportAtMs: number }>();
@@ -86,9 +86,9 @@ export class FirmwareSync {
   readonly #note = serially(() => this.#noteLeftovers());
 
   constructor(options: FirmwareSyncOptions) {
-    const { bus, disk, stateDir, complain } = options;
+    const { bus, disk, stateDir, logFailure } = options;
     this.#options = options;
-    this.store = new FirmwareStore(stateDir, () => this.#changed(), complain);
+    this.store = new FirmwareStore(stateDir, () => this.#changed(), logFailure);
     this.#peers = new FirmwarePeers(bus, this.store, () => this.#run(this.#fetch));
     this.#files = new LocalFiles(bus.nodeId, disk, this.store);
   }
@@ -111,7 +111,7 @@ export class FirmwareSync {
 
   /** The revision of this host's index, for its report. It is undefined while the index is empty. */
   get revision(): string | undefined {
-    return this.#changes === 0 ? undefined : `${this.#options.machines.host.incarnation}.${this.#changes}`;
+    return this.#changes === 0 ? undefined : `${this.#options.vmLoop.host.incarnation}.${this.#changes}`;
   }
 
   get index(): FirmwareIndex {
@@ -131,13 +131,13 @@ export class FirmwareSync {
     return [...failing, { code, message: text, facts: { subject: "firmware" } }];
   }
 
-  hear({ node, features, firmware }: Pick<VmReport, "node" | "features" | "firmware">): void {
-    if (features?.includes(FIRMWARE_FEATURE) === true) this.hearRevision(node, firmware ?? "");
+  onReport({ node, features, firmware }: Pick<VmReport, "node" | "features" | "firmware">): void {
+    if (features?.includes(FIRMWARE_FEATURE) === true) this.onRevision(node, firmware ?? "");
     else this.#peers.indexes.delete(node);
   }
 
-  hearRevision(node: NodeId, revision: string): void {
-    if (node !== this.#options.bus.nodeId) this.#peers.hear(node, revision);
+  onRevision(node: NodeId, revision: string): void {
+    if (node !== this.#options.bus.nodeId) this.#peers.onRevision(node, revision);
   }
 
   /**
@@ -153,7 +153,7 @@ export class FirmwareSync {
   }
 
   /** Returns false while a failover could lose the VM's current firmware state. */
-  isSaved({ node, record }: KeptRecord): boolean {
+  isSaved({ node, record }: StoredRecord): boolean {
     const uuid = this.ofDigest(record.started?.definition ?? record.definition)?.uuid;
     if (uuid === undefined) return true;
     if (this.#own?.revision !== (this.revision ?? "")) this.#own = knownIndex(this.index);
@@ -163,7 +163,7 @@ export class FirmwareSync {
   }
 
   /** The hosts that would start this VM without its newest state while some host runs an older version. */
-  hostsWithoutState({ node, record }: KeptRecord): NodeId[] {
+  hostsWithoutState({ node, record }: StoredRecord): NodeId[] {
     const uuid = this.ofDigest(record.definition)?.uuid;
     if (uuid === undefined) return [];
     const [older, stored] = [this.#olderHosts(), this.store.header(uuid)?.version];
@@ -209,27 +209,27 @@ export class FirmwareSync {
     if (firmware === null) return;
     await this.collect(firmware);
     const [ahead] = this.#peers.ahead(firmware.uuid, this.#hosts());
-    if (ahead !== undefined) this.#options.complain(startsWithOlderState(firmware.vm, ahead));
-    const isActive = (vm: string) => (this.#options.machines.host.vms[vm]?.copy ?? null) !== null;
-    await this.#inTurn(firmware.uuid, () => this.#files.install(firmware, placement, isActive));
+    if (ahead !== undefined) this.#options.logFailure(startsWithOlderState(firmware.vm, ahead));
+    const isActive = (vm: string) => (this.#options.vmLoop.host.vms[vm]?.copy ?? null) !== null;
+    await this.#enqueue(firmware.uuid, () => this.#files.install(firmware, placement, isActive));
   }
 
   /** Saves the files of a VM that has ended, before its record allows it to start elsewhere or to be forgotten. */
   async captureLast(vm: string): Promise<void> {
-    const record = this.#options.machines.host.vms[vm]?.record ?? null;
+    const record = this.#options.vmLoop.host.vms[vm]?.record ?? null;
     const firmware = record === null ? null : this.ofDigest(record.started?.definition ?? record.definition);
     if (firmware === null) return;
     await this.#capture(firmware.uuid);
     // A stopping host waits for another host to fetch the state, because it cannot be asked once it is down.
     const endMs = performance.now() + HANDOVER_LIMIT_MS;
-    const isAwaited = () => this.#options.machines.host.leaving !== null && this.#isOnlyHere(firmware.uuid);
+    const isAwaited = () => this.#options.vmLoop.host.leaving !== null && this.#isOnlyHere(firmware.uuid);
     while (isAwaited() && performance.now() < endMs) await delay(NOTICE_DELAY_MS);
   }
 
   /** Prepares for an incoming live migration. Throws QuorateError. */
   async expectArrival(xml: string): Promise<void> {
     const firmware = this.of(xml);
-    if (firmware !== null) await this.#inTurn(firmware.uuid, () => this.#files.expectArrival(firmware));
+    if (firmware !== null) await this.#enqueue(firmware.uuid, () => this.#files.expectArrival(firmware));
   }
 
   /** Stores the local files of a newly defined VM as its state. Throws QuorateError. */
@@ -237,7 +237,7 @@ export class FirmwareSync {
     const firmware = this.of(xml);
     if (firmware === null) return;
     await this.collect(firmware);
-    await this.#inTurn(firmware.uuid, () =>
+    await this.#enqueue(firmware.uuid, () =>
       isRunning ? this.#files.adoptRunning(firmware) : this.#files.adopt(firmware),
     );
   }
@@ -266,29 +266,35 @@ export class FirmwareSync {
   }
 
   #olderHosts(): NodeId[] {
-    const { reports } = this.#options.machines.relocator;
+    const { reports } = this.#options.vmLoop.relocator;
     const heard = this.#hosts().filter((node) => node in reports);
     return hostsWithout(FIRMWARE_FEATURE, heard, reports);
   }
 
   /** The other hosts in the view, except those that are known to run an older version. */
   #members(): NodeId[] {
-    const { bus, machines } = this.#options;
-    const [members, older] = [machines.relocator.judgement?.members ?? this.#hosts(), this.#olderHosts()];
+    const { bus, vmLoop } = this.#options;
+    const [members, older] = [vmLoop.relocator.judgement?.members ?? this.#hosts(), this.#olderHosts()];
     return this.#hosts().filter(
       (node) => node !== bus.nodeId && members.includes(node) && !older.includes(node),
     );
   }
 
   #sources(): Source[] {
-    const { machines, unsavedUntil, definitions } = this.#options;
-    if (machines.host.instancesSeenAtUs === null || definitions().size === 0) return [];
-    return Object.values(machines.host.vms).flatMap(({ record, copy }) => {
+    const { vmLoop, unsavedUntil, definitions } = this.#options;
+    if (vmLoop.host.instancesSeenAtUs === null || definitions().size === 0) return [];
+    return Object.values(vmLoop.host.vms).flatMap(({ record, copy: instance }) => {
       const defined = record === null ? null : this.ofDigest(record.started?.definition ?? record.definition);
       if (record === null || defined === null) return [];
       const { placement } = record;
       const [claim, stored] = [this.store.claim(defined.uuid), this.store.header(defined.uuid)?.version];
-      const role = roleOfFiles({ record, copy, claimed: claim?.placement ?? null, stored, unsavedUntil });
+      const role = roleOfFiles({
+        record,
+        copy: instance,
+        claimed: claim?.placement ?? null,
+        stored,
+        unsavedUntil,
+      });
       if (role === null) return [];
       // A stopped VM may have been redefined with other files, so the claim names those that it ran with.
       const ran = role === "stopped" && samePlacement(claim?.placement, placement) ? claim : undefined;
@@ -348,7 +354,7 @@ export class FirmwareSync {
       const basis = JSON.stringify([files, stamps.splice(0, files.length)]);
       noted.set(uuid, basis);
       if (this.#noted.get(uuid) === basis) continue;
-      await this.#inTurn(uuid, async () => {
+      await this.#enqueue(uuid, async () => {
         if (this.#supersededClaims().includes(claim)) await this.#files.noteLeftovers(claim);
       });
     }
@@ -370,7 +376,7 @@ export class FirmwareSync {
    */
   #capture(uuid: string): Promise<void> {
     const find = () => this.#sources().find(({ firmware }) => firmware.uuid === uuid);
-    return this.#inTurn(uuid, async () => {
+    return this.#enqueue(uuid, async () => {
       const source = find();
       if (source === undefined) return;
       try {
@@ -391,7 +397,7 @@ export class FirmwareSync {
           error,
           reportAtMs: isBusy ? performance.now() + BUSY_LIMIT_MS : 0,
         });
-        if (!isBusy) this.#options.complain(error);
+        if (!isBusy) this.#options.logFailure(error);
         this.#changed();
       }
     });
@@ -431,16 +437,16 @@ export class FirmwareSync {
   }
 
   #run(job: () => Promise<void>): void {
-    if (this.#timer !== undefined) job().catch((error: unknown) => this.#options.complain(error));
+    if (this.#timer !== undefined) job().catch((error: unknown) => this.#options.logFailure(error));
   }
 
-  #inTurn(uuid: string, act: () => Promise<void>): Promise<void> {
-    const turn = (this.#turns.get(uuid) ?? this.store.load()).then(act);
-    this.#turns.set(
+  #enqueue(uuid: string, act: () => Promise<void>): Promise<void> {
+    const queued = (this.#queues.get(uuid) ?? this.store.load()).then(act);
+    this.#queues.set(
       uuid,
-      turn.catch(() => null),
+      queued.catch(() => null),
     );
-    return turn;
+    return queued;
   }
 }
 

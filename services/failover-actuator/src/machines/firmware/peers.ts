@@ -23,7 +23,7 @@ export class FirmwarePeers {
   }
 
   /** Fetches a host's index if it has a new revision. An empty revision stands for an empty index. */
-  hear(node: NodeId, revision: string): void {
+  onRevision(node: NodeId, revision: string): void {
     if (this.#fetching.has(node)) this.#fetching.set(node, revision);
     else if (revision === "") this.indexes.set(node, EMPTY);
     else if (revision !== this.indexes.get(node)?.revision) void this.#fetchIndex(node, revision);
@@ -62,7 +62,7 @@ export class FirmwarePeers {
     if (answer === null) return void this.indexes.delete(node);
     this.indexes.set(node, knownIndex(answer.index));
     this.#changed();
-    if (latest !== revision) this.hear(node, latest);
+    if (latest !== revision) this.onRevision(node, latest);
   }
 }
 

@@ -17,7 +17,7 @@ import {
   type VmHostState,
 } from "@quorate/core-failover";
 
-type Copy = VmHostState["vms"][string]["copy"];
+type Instance = VmHostState["vms"][string]["copy"];
 
 /** A missing version is older than any other. */
 export function isNewer(left: FirmwareVersion | undefined, right: FirmwareVersion | undefined): boolean {
@@ -45,18 +45,18 @@ export function nextVersion(
  */
 export function roleOfFiles(facts: {
   readonly record: VmRecord;
-  readonly copy: Copy;
+  readonly copy: Instance;
   /** The placement for which this host last installed or read the files. */
   readonly claimed: PlacementName | null;
   readonly stored: FirmwareVersion | undefined;
   /** Up to this placement, the host ran a version that did not save firmware state. */
   readonly unsavedUntil: PlacementName;
 }): "running" | "stopped" | null {
-  const { record, copy, claimed, stored, unsavedUntil } = facts;
+  const { record, copy: instance, claimed, stored, unsavedUntil } = facts;
   const { placement } = record;
-  if (isGivenUp(record) || (copy !== null && !samePlacement(copy.placement, placement))) return null;
-  if (copy?.state === "running" || copy?.state === "paused") return "running";
-  if (copy !== null && !["migrating", "moved-out", "ended"].includes(copy.state)) return null;
+  if (isGivenUp(record) || (instance !== null && !samePlacement(instance.placement, placement))) return null;
+  if (instance?.state === "running" || instance?.state === "paused") return "running";
+  if (instance !== null && !["migrating", "moved-out", "ended"].includes(instance.state)) return null;
   if (samePlacement(claimed, placement)) return "stopped";
   const isUnsaved = stored === undefined || comparePlacements(stored.placement, placement) < 0;
   return isUnsaved && comparePlacements(placement, unsavedUntil) <= 0 ? "stopped" : null;

@@ -1,6 +1,6 @@
 import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import {
   type FirmwareClaim,
   FirmwareClaimSchema,
@@ -25,16 +25,16 @@ const readClaim = (path: string) => readStateFile(path, FirmwareClaimSchema);
 export class FirmwareStore {
   readonly #directory: string;
   readonly #changed: () => void;
-  readonly #complain: (error: unknown) => void;
+  readonly #logFailure: (error: unknown) => void;
   readonly #headers = new Map<string, Header>();
   readonly #claims = new Map<string, FirmwareClaim>();
   #loaded: Promise<void> | undefined;
   #writing: Promise<unknown> = Promise.resolve();
 
-  constructor(stateDir: string, changed: () => void, complain: (error: unknown) => void) {
+  constructor(stateDir: string, changed: () => void, logFailure: (error: unknown) => void) {
     this.#directory = join(stateDir, "machines", "firmware");
     this.#changed = changed;
-    this.#complain = complain;
+    this.#logFailure = logFailure;
   }
 
   /** Nothing else may be called before this has resolved. */
@@ -61,7 +61,7 @@ export class FirmwareStore {
 
   /** Stores the state durably, unless this host has that version or a newer one. */
   put(state: FirmwareState): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       if (!isNewer(state.version, this.#headers.get(state.uuid)?.version)) return;
       await this.#write(`${state.uuid}.state`, state);
       this.#note(state);
@@ -88,7 +88,7 @@ export class FirmwareStore {
         changed.unshift({ ...rival, files: rival.files.filter((file) => file.path !== path) });
     }
     for (const each of changed) this.#claims.set(each.uuid, each);
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       for (const each of changed) await this.#write(`${each.uuid}.claim`, each);
     });
   }
@@ -102,7 +102,7 @@ export class FirmwareStore {
       if (state !== null) this.#note(state);
       if (claim !== null) this.#claims.set(claim.uuid, claim);
       // This process also renews the gates, so it yields to the event loop after each file.
-      await nextTurn();
+      await yieldToEventLoop();
     }
   }
 
@@ -117,7 +117,7 @@ export class FirmwareStore {
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       // The original message is dropped because it could quote the file's content.
-      this.#complain(new QuorateError(error.code, `${name} is damaged.`, "It is replaced automatically."));
+      this.#logFailure(new QuorateError(error.code, `${name} is damaged.`, "It is replaced automatically."));
       return null;
     }
   }
@@ -128,9 +128,9 @@ export class FirmwareStore {
     await writeStateFile(join(this.#directory, name), content);
   }
 
-  #inTurn(write: () => Promise<void>): Promise<void> {
-    const turn = this.#writing.then(write);
-    this.#writing = turn.catch(() => null);
-    return turn;
+  #enqueue(write: () => Promise<void>): Promise<void> {
+    const queued = this.#writing.then(write);
+    this.#writing = queued.catch(() => null);
+    return queued;
   }
 }
