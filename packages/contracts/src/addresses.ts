@@ -1,16 +1,19 @@
-// What is computed with IP addresses, for all. Apart from the index: the cores and the browser know no Node API.
+// IP address arithmetic. The index does not export it, because it needs Node's API, which the cores and the browser
+// lack.
 import { isIP } from "node:net";
 import { invariant } from "./errors.ts";
 
 /** An IPv4 or IPv6 address; `text` is its one canonical spelling (RFC 5952 for IPv6). */
 export interface Address {
   readonly family: 4 | 6;
-  /** 32 or 128 of `0` and `1`. */
+  /** The address as a string of 32 or 128 binary digits. */
   readonly bits: string;
   readonly text: string;
 }
 
-/** Undefined for whatever isn't exactly an address: names, masks, zones (`%eth0`), leading zeros. */
+/**
+ * Returns undefined for anything but a bare address, such as a host name, a mask, a zone (`%eth0`) or leading zeros.
+ */
 export function parseAddress(text: string): Address | undefined {
   const family = text.includes("%") ? 0 : isIP(text);
   if (family === 4) return { family, bits: bitsOf(text.split("."), 10, 8), text };
@@ -25,21 +28,23 @@ function bitsOf(parts: readonly string[], radix: number, width: number): string 
   return parts.map((part) => Number.parseInt(part, radix).toString(2).padStart(width, "0")).join("");
 }
 
-/** One spelling for each, so that `fd00:0::1` and `fd00::1` compare as equal. The address must be valid. */
+/** Returns the canonical spelling, so that `fd00:0::1` and `fd00::1` compare as equal. The address must be valid. */
 export function normaliseAddress(address: string): string {
   if (!address.includes(":")) return address;
-  // The URL standard spells it so, an IPv4 address at its end too.
+  // The URL parser serialises IPv6 addresses canonically, including those that end in an IPv4 address.
   return new URL(`http://[${address}]/`).hostname.slice(1, -1);
 }
 
-/** As they stand in a packet: 4 or 16. The address must be valid. */
+/** Returns the 4 or 16 bytes of the address in network order. The address must be valid. */
 export function addressBytes(address: string): Buffer {
   const bytes = parseAddress(address)?.bits.match(/.{8}/g);
   invariant(bytes != null, `${address} is an address`);
   return Buffer.from(bytes.map((byte) => Number.parseInt(byte, 2)));
 }
 
-/** As the configuration has it, of one that is spelled otherwise or has its mask behind it; undefined: it is none. */
+/**
+ * Returns the spelling that the configuration uses, without a trailing mask, or undefined if the text is no address.
+ */
 export function canonicalAddress(text: string): string | undefined {
   return parseAddress(text.replace(/\/[0-9.]+$/, ""))?.text;
 }
@@ -52,7 +57,7 @@ export function isLoopback({ family, bits }: Address): boolean {
   return family === 4 ? bits.startsWith("01111111") : /^0*1$/.test(bits);
 }
 
-/** Why no host can have or reach this address as a fixed one; undefined when it can. */
+/** Explains why the address cannot be a host's fixed address. Returns undefined if it can. */
 export function unusableReason(address: Address): string | undefined {
   const { family, bits } = address;
   if (isMulticast(address)) return "is a multicast address";
@@ -79,7 +84,9 @@ export function parsePrefixLength(text: string, family: 4 | 6): number | undefin
   return mask?.family === family ? /^(1*)0*$/.exec(mask.bits)?.[1]?.length : undefined;
 }
 
-/** `10.0.9.0/24`, also where it is written as an address within; undefined for anything else. */
+/**
+ * Normalises a subnet to the form `10.0.9.0/24`, clearing any host bits. Returns undefined if the text is no subnet.
+ */
 export function parseSubnet(text: string): string | undefined {
   const [written = "", prefix = "", ...rest] = text.split("/");
   const address = parseAddress(written);
@@ -93,7 +100,7 @@ export function parseSubnet(text: string): string | undefined {
   return `${parseAddress(numbers.join(family === 4 ? "." : ":"))?.text}/${length}`;
 }
 
-/** Whether it lies in the network, which is written `10.0.9.0/24`, or with any address within. */
+/** Whether the address `text` is in `network`, which is in CIDR notation and may have host bits set. */
 export function isInNetwork(text: string, network: string): boolean {
   const [written = "", length] = network.split("/");
   const [address, within] = [parseAddress(text), parseAddress(written)];

@@ -17,38 +17,40 @@ export const RingSchema = z.object({
 });
 export type Ring = z.infer<typeof RingSchema>;
 
-/** Half of what 32 bits hold: room to lift a new master above equals. */
+/** Half of the unsigned 32-bit range, which leaves headroom to raise a new master above nodes of equal priority. */
 export const PRIO_MAXIMUM = 2_147_483_647;
 
-/** Stands for the key that all hosts have, in `NodeConfig.keys`. */
+/** In `NodeConfig.keys`, this stands for the key that all hosts share. */
 export const COMMON_KEY = "common";
 
 export const NodeConfigSchema = z.object({
   id: NodeIdSchema,
-  /** Indexed by ring; ring0 is always there. */
+  /** Indexed by ring. Ring 0 is always present. */
   addresses: z.array(z.string()).min(1).max(8),
   name: z.string().optional(),
-  /** Higher leads. 0 votes but never leads. */
+  /**
+   * A node with a higher priority is preferred as master. A node with 0 votes in elections but never becomes master.
+   */
   prio: z.int().min(0),
-  /** Whether the node keeps the replica of all inventories. */
+  /** Whether the node stores a replica of all hosts' VM inventories. */
   replication: z.boolean(),
-  /** Drained until this instant (ISO 8601, UTC): machines are moved off, none is placed there. */
+  /** The node is drained until this instant (ISO 8601, UTC): its VMs are moved away and none is placed on it. */
   maintenanceUntil: z.string().optional(),
   votes: z.int().min(0),
   /**
-   * Public halves of the host's own keys; it speaks with the first. Where the cluster's common key is heard too it is among
-   * them, and it alone counts where there are none.
+   * The host's public keys. It sends with the first. The list includes `COMMON_KEY` while the shared key is also
+   * accepted from this host. Without a list, only the shared key is.
    */
   keys: z.array(z.string()).min(1).optional(),
 });
 export type NodeConfig = z.infer<typeof NodeConfigSchema>;
 
-/** Whether everybody speaks with a key of his own, and the common one opens nothing. */
+/** Whether every node has its own key, so that the shared key is no longer accepted. */
 export function haveOwnKeys(nodes: readonly NodeConfig[]): boolean {
   return nodes.every(({ keys }) => keys !== undefined && !keys.includes(COMMON_KEY));
 }
 
-/** For how long the node is drained still, in milliseconds; 0 when it is not, or not any more. */
+/** Returns the remaining time of the node's drain in milliseconds, or 0 if it is not drained. */
 export function drainLeftMs({ maintenanceUntil }: NodeConfig, wallMs: number): number {
   return maintenanceUntil === undefined ? 0 : Math.max(0, Date.parse(maintenanceUntil) - wallMs);
 }
@@ -58,12 +60,15 @@ export const ClusterIpSchema = z.object({
   family: z.union([z.literal(4), z.literal(6)]),
   device: z.string().min(1).max(15),
   prefixLength: z.int().min(0).max(128),
-  /** Somebody else on its network who has to answer a host that serves it. */
+  /**
+   * The ping target: an address on the same network that must answer a host before that host may serve the cluster
+   * address.
+   */
   witness: z.string().optional(),
 });
 export type ClusterIp = z.infer<typeof ClusterIpSchema>;
 
-/** What serves on the `ihttpd` ports of the cluster address. */
+/** The managed service, which listens on the `ihttpd` ports of the cluster address. */
 export const ManagedServiceSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("none") }),
   z.object({ kind: z.literal("unit"), unit: z.string(), startTimeoutMs: z.int(), stopTimeoutMs: z.int() }),
@@ -77,100 +82,105 @@ export const ManagedServiceSchema = z.discriminatedUnion("kind", [
 ]);
 export type ManagedServiceConfig = z.infer<typeof ManagedServiceSchema>;
 
-/** Virtual machines under care. Where the section is missing no machine is touched, or even looked at. */
+/** The `machines` section, which configures managed VMs. Without it Quorate neither changes nor inspects any VM. */
 export const VmsConfigSchema = z.object({
-  /** Libvirt's URI of the own host. */
+  /** The libvirt URI of the local host. */
   hypervisor: z.string(),
-  /** TCP port of the hosts' libvirtd, for live moves. */
+  /** The TCP port of the hosts' libvirtd, for live migration. */
   migrationPort: z.int().min(1).max(65_535),
-  /** For as long as this, what was sent before a gate was shut may still reach the storage. */
+  /** How long packets that were sent before a gate closed may still reach the storage. */
   storageSettleMs: z.int().min(0),
   /** How long after its last heartbeat a lost host keeps its VMs. Missing means 0. */
   relocateAfterMs: z.int().min(0).optional(),
-  /** After a cold start: so long the hosts not yet seen are waited for before their machines are placed elsewhere. */
+  /**
+   * After a cold start, how long the master waits for hosts that it has not seen yet before it places their VMs
+   * elsewhere.
+   */
   bootGraceMs: z.int().min(0),
-  /** For how long a guest may take to shut down before it is ended. */
+  /** How long a guest may take to shut down before it is destroyed. */
   shutdownGraceMs: z.int().min(0),
-  /** So long a machine stands still for a storage that answers other hosts before it is started there; missing: for ever. */
+  /**
+   * How long a VM may stall on a storage that other hosts still reach before it is relocated. Missing means no limit.
+   */
   storagePatienceMs: z.int().min(0).optional(),
-  /** 150 lets machines have one and a half times a host's memory. */
+  /** The overcommit limit: 150 lets VMs use one and a half times a host's memory. */
   memoryPercent: z.int().min(1),
   vcpuPercent: z.int().min(1),
-  /** Machines on one host at most; null for no limit. */
+  /** The maximum number of VMs on one host, or null for no limit. */
   maximumPerNode: z.int().min(1).nullable(),
-  /** Live moves that a host has part in at a time, from it or to it. */
+  /** The maximum number of concurrent live migrations per host, incoming and outgoing together. */
   liveMovesPerNode: z.int().min(1),
   /** The bandwidth of each live migration in MiB/s. Without it there is no limit. */
   migrationBandwidthMibPerS: z.int().min(1).optional(),
-  /** Where shared storage is reached over the network, beside what the machines' own disks name. */
+  /** Network endpoints of shared storage, in addition to those that the VMs' disks name. */
   storage: z.array(z.object({ address: z.string(), port: z.int().min(1).max(65_535) })),
-  /** Where Ceph's monitors and OSDs are: `10.0.9.0/24`, and ports as `3300,6800-7568`. */
+  /** The networks of Ceph's monitors and OSDs, such as `10.0.9.0/24`, with ports such as `3300,6800-7568`. */
   storageNetworks: z.array(z.object({ network: z.string(), ports: z.string() })).optional(),
-  /** Folders that every host has by its own kernel from the same file server or cluster file system. */
+  /** Directories that every host's kernel mounts from the same file server or cluster file system. */
   sharedMounts: z.array(z.string()),
-  /** Machines of one group run on one host. */
+  /** Affinity groups: the VMs of each group run on one host. */
   together: z.array(z.array(z.string())),
-  /** Machines of one group run on different hosts. */
+  /** Anti-affinity groups: the VMs of each group run on different hosts. */
   apart: z.array(z.array(z.string())),
 });
 export type VmsConfig = z.infer<typeof VmsConfigSchema>;
 
-/** What switches a host off, of Debian's fence-agents; its secrets are not here but in a file of each host. */
+/** A host's power device, driven by one of Debian's fence agents. Its secrets are in a file on each host, not here. */
 export const PowerDeviceSchema = z.object({
   node: NodeIdSchema,
   /** The agent's name, or its absolute path. */
   agent: z.string(),
   /** How long one call of the agent may take. */
   timeoutMs: z.int().min(1),
-  /** The agent's own, as it names them. */
+  /** Parameters for the agent, under the agent's own names. */
   parameters: z.record(z.string(), z.string()),
-  /** More parameters, key=value; null: there are none. */
+  /** A file with further `key=value` parameters, or null if there is none. */
   secretsFile: z.string().nullable(),
 });
 export type PowerDeviceConfig = z.infer<typeof PowerDeviceSchema>;
 
-/** What resets this host when nobody feeds it; the same on all hosts. */
+/** The watchdog that resets a host when it is no longer fed. All hosts use the same settings. */
 export const WatchdogConfigSchema = z.object({
-  /** Its character device. */
+  /** The path of the watchdog's character device. */
   device: z.string(),
-  /** Unfed for so long, it resets the host. */
+  /** The watchdog resets the host when it has not been fed for this long. */
   timeoutMs: z.int().min(1000),
-  /** Whether a watchdog of the kernel's own is taken, which stands still when the kernel does. */
+  /** Whether the kernel's software watchdog is acceptable, although it hangs when the kernel does. */
   softdog: z.boolean(),
 });
 export type WatchdogConfig = z.infer<typeof WatchdogConfigSchema>;
 
-/** A vote without a host: it runs nothing, knows no more than who votes, and never leads. */
+/** A witness has one vote, runs no VMs and never becomes master. Of the configuration it knows only the voters. */
 export const WitnessConfigSchema = z.object({
   id: NodeIdSchema,
-  /** Where the hosts reach it; it answers whence they speak. */
+  /** The address at which the hosts reach the witness. It replies to the source address of their heartbeats. */
   address: z.string(),
   port: z.int().min(1).max(65_535),
-  /** The public half of its key. */
+  /** The witness's public key. */
   key: z.string(),
 });
 export type WitnessConfig = z.infer<typeof WitnessConfigSchema>;
 
-/** Heartbeats with the witness count as the last ring that there can be: they go over whatever carries them. */
+/** Heartbeats to and from the witness may take any network, so they count as the highest possible ring. */
 export const WITNESS_RING = 7;
 
 export const ConsoleTokenSchema = z.object({
   name: z.string(),
   role: z.enum(["viewer", "operator"]),
-  /** SHA-256 of the token, which nobody stores. */
+  /** The SHA-256 of the access token. The token itself is never stored. */
   fingerprint: z.string(),
 });
 export type ConsoleToken = z.infer<typeof ConsoleTokenSchema>;
 
-/** The console on the cluster addresses. */
+/** The settings of the console that the master serves on the cluster addresses. */
 export const ConsoleConfigSchema = z.object({
-  /** 0: it is not there. */
+  /** Port 0 turns the console off on the cluster addresses. */
   port: z.int().min(0).max(65_535),
   tokens: z.array(ConsoleTokenSchema),
 });
 export type ConsoleConfig = z.infer<typeof ConsoleConfigSchema>;
 
-/** Something the file asks for and we do not honour. A dangerous one keeps the node from starting. */
+/** A setting in the file that Quorate does not implement. A dangerous one prevents the node from starting. */
 export const NotHonouredSchema = z.object({
   key: z.string(),
   line: z.int(),
@@ -181,37 +191,43 @@ export const NotHonouredSchema = z.object({
 });
 export type NotHonoured = z.infer<typeof NotHonouredSchema>;
 
-/** The meaning of a cluster.conf, defaults filled in. Made by corosync-conf alone. */
+/** A parsed and validated cluster.conf, with defaults filled in. Only the corosync-conf package creates it. */
 export const ClusterConfigSchema = z.object({
   clusterName: z.string().min(1).max(64),
   configVersion: z.int().min(0),
-  /** T: the one timing knob. Every other duration follows from it. */
+  /** The token T, from which the protocol's other durations are derived. */
   tokenMs: z.int().min(100),
   transport: TransportSchema,
   rings: z.array(RingSchema).min(1).max(8),
   /** Sum of all votes that count: max(expected_votes, sum of the nodes' votes and the witness's). */
   totalVotes: z.int().min(1),
-  /** Whose `votes` hold one more than the file gives it, so that there are no equal halves. */
+  /** The node whose `votes` are one higher than in the file, so that the cluster cannot split into equal halves. */
   tieBreaker: NodeIdSchema.optional(),
-  /** floor(totalVotes / 2) + 1; with `twoNode` what one host has, as corosync says it. Elections go by `quorumOf`. */
+  /**
+   * floor(totalVotes / 2) + 1. With `twoNode` it is one host's votes, as corosync reports it. Elections use `quorumOf`.
+   */
   quorumVotes: z.int().min(1),
-  /** port0 … portN-1. */
+  /** The values of the keys `port0` to `portN-1`. */
   ihttpdPorts: z.array(z.int().min(1).max(65_535)),
   /** Sorted by id. */
   nodes: z.array(NodeConfigSchema).min(1),
   witness: WitnessConfigSchema.optional(),
   clusterIps: z.array(ClusterIpSchema),
   managedService: ManagedServiceSchema,
+  /** The settings for managed VMs. */
   machines: VmsConfigSchema.optional(),
-  /** Sorted by node, one for each at most. */
+  /** Sorted by node, with at most one device per node. */
   powerDevices: z.array(PowerDeviceSchema).optional(),
-  /** Two hosts, each with a power device, and no third vote: one goes on alone when the other is proved off. */
+  /**
+   * Set for two hosts with a power device each and no third vote. One continues alone once the other is proved to be
+   * off.
+   */
   twoNode: z.object({ headStartMs: z.int().min(0) }).optional(),
   watchdog: WatchdogConfigSchema.optional(),
   console: ConsoleConfigSchema.optional(),
   lockFile: z.string().optional(),
   relocatedMarker: z.string().optional(),
-  /** TCP port of the nats-servers' routes between nodes. */
+  /** The TCP port of the routes between the nodes' nats-servers. */
   routePort: z.int().min(1).max(65_535),
   /** Automation is off until this instant (ISO 8601, UTC); absent when armed. */
   disarmedUntil: z.string().optional(),
@@ -219,7 +235,7 @@ export const ClusterConfigSchema = z.object({
 });
 export type ClusterConfig = z.infer<typeof ClusterConfigSchema>;
 
-/** Who has a place in the heartbeats, and by which keys he is known. */
+/** A sender of heartbeats, either a host or the witness, and the keys that authenticate it. */
 export type Speaker = Pick<NodeConfig, "id" | "keys">;
 
 export function speakersOf({ nodes, witness }: Pick<ClusterConfig, "nodes" | "witness">): Speaker[] {

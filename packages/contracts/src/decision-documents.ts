@@ -1,4 +1,4 @@
-/** docs/reference/decisions.md, made from the table of rules; generate.ts writes it, a test compares it. */
+/** Renders docs/reference/decisions.md from the tables of rules. generate.ts writes the file, and a test checks it. */
 import { DECISION_RULES, type DecisionTable, SHARED_DECISIONS, STATUS_FINDINGS } from "./decision-rules.ts";
 
 function table(rules: DecisionTable): string[] {
@@ -16,7 +16,7 @@ function table(rules: DecisionTable): string[] {
   ];
 }
 
-/** docs/reference/decisions.md: what each process may give as reason, the rule behind it, and what would have changed it. */
+/** Renders each service's reason codes, with the rule behind each and what would have changed the outcome. */
 export function decisionsMarkdown(): string {
   const sections = Object.entries(DECISION_RULES).flatMap(([service, rules]) => [
     `## ${service}`,

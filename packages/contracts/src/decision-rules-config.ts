@@ -1,4 +1,4 @@
-/** Of the config-distributor: the configuration register. */
+/** Reason codes of the config-distributor, which runs the config store. */
 import type { DecisionTable } from "./decision-table.ts";
 
 export const CONFIG_DECISIONS = {

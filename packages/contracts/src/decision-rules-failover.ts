@@ -1,4 +1,4 @@
-/** Of the failover-actuator: gate, address, service. */
+/** Reason codes of the failover-actuator for the gate, the cluster address and the managed service. */
 import type { DecisionTable } from "./decision-table.ts";
 
 export const FAILOVER_DECISIONS = {

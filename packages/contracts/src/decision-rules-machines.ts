@@ -1,6 +1,8 @@
 import type { DecisionTable } from "./decision-table.ts";
 
-/** Virtual machines: what a host does with its own, and where the master lets them run. */
+/**
+ * Reason codes of the failover-actuator for VMs: what a host does with its instances, and where the master places VMs.
+ */
 export const VM_DECISIONS = {
   VM_REIGN: {
     weight: "notable",

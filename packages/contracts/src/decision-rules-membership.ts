@@ -1,4 +1,4 @@
-/** Of membership: who is heard. */
+/** Reason codes of the membership service, which detects failed peers and links. */
 import type { DecisionTable } from "./decision-table.ts";
 
 export const MEMBERSHIP_DECISIONS = {

@@ -1,4 +1,4 @@
-/** Of the supervisor, of the journal itself, and what any process may have to say. */
+/** Reason codes of the supervisor and of the journal, and those that any process may record. */
 import type { DecisionTable } from "./decision-table.ts";
 
 export const SUPERVISOR_DECISIONS = {

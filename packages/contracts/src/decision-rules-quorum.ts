@@ -1,4 +1,4 @@
-/** Of the quorum-evaluator: votes, leases, views. */
+/** Reason codes of the quorum-evaluator for elections, leases and views. */
 import type { DecisionTable } from "./decision-table.ts";
 
 export const QUORUM_DECISIONS = {

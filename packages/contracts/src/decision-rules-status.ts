@@ -1,4 +1,4 @@
-/** What `quorate status` finds degraded; `otherwise` is what ends it. */
+/** The problems that `quorate status` reports. Here `otherwise` describes what resolves the problem. */
 import type { DecisionTable } from "./decision-table.ts";
 
 export const STATUS_FINDINGS = {

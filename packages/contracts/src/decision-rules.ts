@@ -1,7 +1,7 @@
 /**
- * Why a decision was made as it was: for each code that a process of a node may give as reason, the rule of the
- * protocol that was applied, and what would have led to another decision. `quorate why` prints them, docs/reference/decisions.md
- * is generated from them, and a test holds them against the sources, both ways.
+ * For each reason code, these tables hold the protocol rule that was applied and what would have led to another
+ * decision. `quorate why` prints them, and docs/reference/decisions.md is generated from them. A test checks that the
+ * tables and the source code use the same codes.
  */
 import { CONFIG_DECISIONS } from "./decision-rules-config.ts";
 import { FAILOVER_DECISIONS } from "./decision-rules-failover.ts";
@@ -16,7 +16,7 @@ import type { DecisionRule, DecisionTable, DecisionWeight } from "./decision-tab
 export { SHARED_DECISIONS, STATUS_FINDINGS };
 export type { DecisionRule, DecisionTable, DecisionWeight };
 
-/** Every code that this version gives as a reason, errors' among them. Others come from nodes of other versions. */
+/** Every reason code of this version, including error codes. Nodes of other versions may send others. */
 export type ReasonCode =
   | ErrorCode
   | keyof typeof MEMBERSHIP_DECISIONS
@@ -29,7 +29,7 @@ export type ReasonCode =
   | keyof typeof SHARED_DECISIONS
   | keyof typeof STATUS_FINDINGS;
 
-/** By process, then by code. */
+/** Indexed by service, then by reason code. */
 export const DECISION_RULES: Readonly<Record<string, DecisionTable>> = {
   membership: MEMBERSHIP_DECISIONS,
   "quorum-evaluator": QUORUM_DECISIONS,
@@ -39,7 +39,7 @@ export const DECISION_RULES: Readonly<Record<string, DecisionTable>> = {
   journal: JOURNAL_DECISIONS,
 };
 
-/** The rule behind a code; null when this version does not know the code. */
+/** Returns the rule behind a code, or null if this version does not know the code. */
 export function decisionRule(service: string, code: string): DecisionRule | null {
   const shared: DecisionTable = SHARED_DECISIONS;
   const table = Object.hasOwn(DECISION_RULES, service) ? DECISION_RULES[service] : undefined;
@@ -47,7 +47,7 @@ export function decisionRule(service: string, code: string): DecisionRule | null
   return Object.hasOwn(shared, code) ? (shared[code] ?? null) : null;
 }
 
-/** Events that change who leads or who may answer are important whatever their reason. */
+/** These events are important whatever their reason, because they change which node is master or may serve. */
 const IMPORTANT_EVENTS: readonly string[] = [
   "quorum.role_changed",
   "quorum.master_changed",
@@ -81,7 +81,7 @@ const NOTABLE_EVENTS: readonly string[] = [
 
 const ORDER: readonly DecisionWeight[] = ["detail", "notable", "important"];
 
-/** How much a decision matters: the heavier of its code's and its event's weight. */
+/** Returns how much a decision matters: the higher of its code's weight and its event's weight. */
 export function decisionWeight(service: string, code: string, event: string | null): DecisionWeight {
   const ofCode = decisionRule(service, code)?.weight ?? "notable";
   const ofEvent =

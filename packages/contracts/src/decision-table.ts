@@ -1,19 +1,24 @@
 /**
- * detail: how it came about; the first to be forgotten. notable: something happened to this node or to a peer.
- * important: who leads, who may answer, who is out.
+ * How much a decision matters.
+ * - `detail`: an intermediate step. The journal drops these first.
+ * - `notable`: something happened to this node or to a peer.
+ * - `important`: a change in which node is master, may serve or was removed.
  */
 export type DecisionWeight = "detail" | "notable" | "important";
 
 export interface DecisionRule {
   weight: DecisionWeight;
-  /** Among all that happened at one time `quorate why` begins with the highest; below 45, or missing, with none. */
+  /**
+   * `quorate why` leads an incident with the decision that ranks highest here. Without a rank, or below 45, it never
+   * leads.
+   */
   headline?: number;
   /**
-   * Whole sentences for an administrator who knows high availability, but not docs/protocol.md: no invariants, no
-   * formulas, and no word that only the code uses.
+   * Full sentences for an administrator who knows high availability but not docs/protocol.md. They contain no
+   * invariants, no formulas and no terms that only the code uses.
    */
   rule: string;
-  /** What would have led to another outcome, as a whole sentence; it is printed behind the word "Otherwise". */
+  /** A full sentence about what would have led to another outcome. It is printed after the label "Otherwise". */
   otherwise: string;
 }
 

@@ -1,7 +1,7 @@
 /**
- * What a node's journal keeps: each decision with its reason, the facts it used, and when. Every process of a node
- * tells the journal over a socket in the run directory (JSON lines), and remembers its newest ones, numbered, so that
- * a journal that was away is told afterwards.
+ * The journal's rows and its socket protocol. The journal stores each decision with its reason, facts and time. Every
+ * process of a node sends its decisions as JSON lines over a socket in the run directory. It also numbers and buffers
+ * the newest ones, so that it can resend them after the journal was down.
  */
 import { z } from "zod";
 import { BootIdSchema, MicrosecondsSchema, TermSchema } from "./ballot.ts";
@@ -10,26 +10,26 @@ import { NodeIdSchema } from "./cluster-config.ts";
 const FactSchema = z.union([z.string(), z.number(), z.boolean(), z.null()]);
 
 export const DecisionSchema = z.object({
-  /** One start of one process: `<boot>/<service>/<pid>-<start>`. */
+  /** Identifies one incarnation of a process: `<boot>/<service>/<pid>-<start>`. */
   run: z.string().min(1).max(200),
-  /** From 1, without holes, within the run. */
+  /** The decision's number within the run. It starts at 1 and has no gaps. */
   seq: z.int().min(1),
   service: z.string().min(1).max(40),
   node: NodeIdSchema,
   bootId: BootIdSchema,
-  /** Wall clock, for people: milliseconds since 1970. May jump. */
+  /** The wall clock in milliseconds since 1970. It may jump, so it is for display. */
   wallMs: z.int(),
-  /** CLOCK_MONOTONIC, shared by all processes of the host: orders the decisions of one boot. */
+  /** CLOCK_MONOTONIC, which all processes of the host share. It orders the decisions of one boot. */
   monoUs: MicrosecondsSchema,
   code: z.string().min(1).max(80),
   message: z.string().max(4000),
   facts: z.record(z.string(), FactSchema),
-  /** `<domain>.<event>` when the decision was published as an event too, and what changed by it. */
+  /** `<domain>.<event>` if the decision was also published as an event. `old` and `new` are that event's values. */
   event: z.string().nullable(),
   old: z.unknown(),
   new: z.unknown(),
   eventId: z.string().nullable(),
-  /** Id of the event that brought this about, where the decider knows it. */
+  /** The id of the event that caused this decision, if it is known. */
   causeId: z.string().nullable(),
   term: TermSchema.nullable(),
   /** `<term>.<number>` */
@@ -38,17 +38,17 @@ export const DecisionSchema = z.object({
 });
 export type Decision = z.infer<typeof DecisionSchema>;
 
-/** In the run directory. */
+/** The name of the journal's socket in the run directory. */
 export const JOURNAL_SOCKET = "journal.sock";
-/** In the state folder. */
+/** The name of the journal's database in the state directory. */
 export const JOURNAL_FILE = "journal.sqlite";
 
-/** A longer line on the socket ends the connection. */
+/** The journal closes a connection that sends a longer line. */
 export const JOURNAL_LINE_LIMIT_BYTES = 64 * 1024;
 
-/** To the journal. */
+/** Messages that the journal receives. */
 export const ToJournalSchema = z.discriminatedUnion("kind", [
-  /** First line of a process: what it still remembers. */
+  /** A process sends this first, with the range of sequence numbers that it still has buffered. */
   z.object({
     kind: z.literal("hello"),
     run: DecisionSchema.shape.run,
@@ -57,16 +57,16 @@ export const ToJournalSchema = z.discriminatedUnion("kind", [
     newest: z.int().min(0),
   }),
   z.object({ kind: z.literal("decision"), decision: DecisionSchema }),
-  /** From the command line: what is not on the disk yet. */
+  /** The CLI asks for the decisions that are not on disk yet. */
   z.object({ kind: z.literal("ask") }),
 ]);
 export type ToJournal = z.infer<typeof ToJournalSchema>;
 
-/** From the journal. */
+/** Messages that the journal sends. */
 export const FromJournalSchema = z.discriminatedUnion("kind", [
-  /** Answer to `hello`: everything after this number is wanted. */
+  /** The reply to `hello`: the process should send every decision after `seq`. */
   z.object({ kind: z.literal("after"), seq: z.int().min(0) }),
-  /** Answer to `ask`: one line each, then `end`. */
+  /** The reply to `ask`: one line for each decision, followed by `end`. */
   z.object({ kind: z.literal("unwritten"), decision: DecisionSchema }),
   z.object({ kind: z.literal("end"), problem: z.string().nullable() }),
 ]);

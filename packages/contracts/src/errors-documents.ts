@@ -1,4 +1,4 @@
-/** docs/reference/errors.md, made from the table of errors; generate.ts writes it, a test compares it. */
+/** Renders docs/reference/errors.md from the error table. generate.ts writes the file, and a test checks it. */
 import { ERROR_TABLE, type ErrorCode, EXIT_CODES } from "./errors.ts";
 
 const EXIT_MEANINGS: Record<keyof typeof EXIT_CODES, string> = {
@@ -12,7 +12,7 @@ const EXIT_MEANINGS: Record<keyof typeof EXIT_CODES, string> = {
   unsafeWithoutForce: "It would be unsafe, so nothing was done.",
 };
 
-/** What helps in most cases. The message's own hint knows the case at hand and comes first. */
+/** The usual remedy for each code. An error's own hint is more specific and takes precedence. */
 const REMEDIES: Record<ErrorCode, string> = {
   CONFIG_SYNTAX: "Correct the line and column named; `quorate config check FILE` names all of them at once.",
   CONFIG_INVALID:
@@ -91,7 +91,7 @@ const REMEDIES: Record<ErrorCode, string> = {
   ALREADY_RUNNING: "Wait until it is done, or end the process that the message names.",
 };
 
-/** docs/reference/errors.md: every exit code and every error code, in the order of the tables. */
+/** Renders every exit code and every error code, in the order of their tables. */
 export function errorsMarkdown(): string {
   const exits = Object.entries(EXIT_CODES).map(([name, code]) => {
     const meaning = EXIT_MEANINGS[name as keyof typeof EXIT_CODES];

@@ -1,4 +1,4 @@
-/** The exit codes of every command; the numbers 2, 105 and 107 follow what the field's tools use. */
+/** The exit codes of every command. The numbers 2, 105 and 107 match those of other cluster tools. */
 export const EXIT_CODES = {
   ok: 0,
   error: 1,
@@ -13,8 +13,8 @@ export const EXIT_CODES = {
 export type ExitCode = (typeof EXIT_CODES)[keyof typeof EXIT_CODES];
 
 /**
- * Every expected failure a shell may report, with the exit code that a command ends with.
- * docs/reference/errors.md is generated from this table and checked both ways by a test.
+ * Every expected failure, with the exit code of a command that ends with it. docs/reference/errors.md is generated from
+ * this table, and a test checks that they agree.
  */
 export const ERROR_TABLE = {
   CONFIG_SYNTAX: { exit: EXIT_CODES.configuration, meaning: "The configuration file has a syntax error." },
@@ -181,12 +181,12 @@ export class QuorateError extends Error {
   }
 }
 
-/** Ends a `switch` over a closed union; reaching it is a broken invariant. */
+/** Makes a `switch` over a union exhaustive. Reaching it at run time is a bug. */
 export function assertNever(value: never): never {
   throw new Error(`unreachable: ${JSON.stringify(value)}`);
 }
 
-/** A broken invariant: crash rather than go on with a state nobody has thought about. */
+/** Throws if an invariant is broken, because crashing is safer than continuing in an unforeseen state. */
 export function invariant(condition: boolean, message: string): asserts condition {
   if (!condition) throw new Error(`invariant broken: ${message}`);
 }

@@ -3,36 +3,44 @@ import { BootIdSchema, ConfigRefSchema, OtherHostSchema, TermSchema, ViewSchema 
 import { NodeIdSchema } from "./cluster-config.ts";
 import { VotersSchema } from "./voters.ts";
 
-/** What the quorum-evaluator must not forget over a crash (INV-6). Written before anything is sent. */
+/** The quorum-evaluator's state that must survive a crash (INV-6). It is written to disk before anything is sent. */
 export const EvaluatorStateSchema = z.object({
   format: z.literal(1),
   node: NodeIdSchema,
-  /** The boot it was written in; null as `quorate init` leaves it. */
+  /** The boot in which this was written. `quorate init` leaves it null. */
   bootId: BootIdSchema.nullable(),
   term: TermSchema,
-  /** Whom this node voted for, or learnt to have won, in `term`. */
+  /** The node that this node voted for in `term`, or that it knows to have won that term. */
   follows: NodeIdSchema.nullable(),
-  /** Own masterships and candidacies up to this term are over and never come back. */
+  /** This node's masterships and candidacies up to this term have ended and are never resumed. */
   overTerm: TermSchema,
   successor: NodeIdSchema.nullable(),
-  /** Who could not serve as master, this node included, when it gave the mastership away for inability. */
+  /**
+   * Set when this node handed over because it could not serve: the nodes that have failed as master, including this
+   * one.
+   */
   tried: z.array(NodeIdSchema),
-  /** The version in which this node, master of `term`, was first the highest; a later raise is an operator's. */
+  /**
+   * The first config version in which this node, as master of `term`, had the highest priority. If another node
+   * outranks it in a later version, an operator asked for that.
+   */
   stickyVersion: z.int().nullable(),
   view: ViewSchema,
   out: z.boolean(),
   amnesic: z.boolean(),
-  /** While amnesic: the version first seen; only a later committed one re-admits. */
+  /** While the node is amnesic, the first config version that it saw. Only a later committed version readmits it. */
   amnesicSinceVersion: z.int().nullable(),
   stored: ConfigRefSchema,
   voters: VotersSchema,
-  /** The document that last changed who votes with how much; who has not stored it gets no grant. */
+  /**
+   * The last config revision that changed the voters or their votes. A node that has not stored it is granted no lease.
+   */
   electorateRef: ConfigRefSchema,
-  /** Earlier voters whose quorum still counts too, until the change is committed and T(1 + rho) passed. */
+  /** Earlier sets of voters whose quorum is also required, until the change is committed and T(1 + rho) has passed. */
   jointWith: z.array(VotersSchema),
-  /** Rises with every close order and every won mastership. */
+  /** Increases with every order to close the gate and with every election won. */
   generation: z.int().min(0),
-  /** How this boot stands to the only other host; absent: unknown. */
+  /** How this node regards the other host of a two-node cluster during this boot. Absent means `unknown`. */
   other: z.object({ node: NodeIdSchema, is: OtherHostSchema.exclude(["unknown"]) }).optional(),
 });
 export type EvaluatorState = z.infer<typeof EvaluatorStateSchema>;

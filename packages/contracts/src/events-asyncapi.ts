@@ -1,4 +1,6 @@
-/** docs/schemas/asyncapi.json: the events as an AsyncAPI 3 document, for tools that make clients and pages of it. */
+/**
+ * Renders the events as an AsyncAPI 3 document, docs/schemas/asyncapi.json, for client and documentation generators.
+ */
 import { z } from "zod";
 import { eventTypes, printJson } from "./events-documents.ts";
 import { EventEnvelopeSchema } from "./events.ts";
@@ -8,7 +10,7 @@ const PARAMETERS = {
   node: { description: "The node's id." },
 };
 
-/** AsyncAPI's own form of a schema is draft 7. */
+/** AsyncAPI's schema format is JSON Schema draft 7. */
 function schemaOf(schema: z.ZodType): object {
   const { $schema: _, ...rest } = z.toJSONSchema(schema, { io: "output", target: "draft-7" });
   return rest;

@@ -1,15 +1,18 @@
-/** What is generated from the registry of events; generate.ts writes it, a test compares it. */
+/**
+ * Renders the event reference and its JSON Schema from the registry. generate.ts writes the files, and a test checks
+ * them.
+ */
 import { z } from "zod";
 import { EVENTS, EventEnvelopeSchema } from "./events.ts";
 
-interface Registered {
+interface EventType {
   domain: string;
   name: string;
   meaning: string;
   data: z.ZodType;
 }
 
-export function eventTypes(): Registered[] {
+export function eventTypes(): EventType[] {
   const domains: Record<string, Record<string, { meaning: string; data: z.ZodType }>> = EVENTS;
   return Object.keys(domains).flatMap((domain) =>
     Object.entries(domains[domain] ?? {}).map(([name, { meaning, data }]) => ({
@@ -26,7 +29,7 @@ function jsonSchema(schema: z.ZodType): Record<string, unknown> {
   return rest;
 }
 
-/** docs/schemas/events.json: the envelope, and `data` by the event's type. JSON Schema 2020-12. */
+/** Renders docs/schemas/events.json, in JSON Schema 2020-12: the envelope, and `data` for each event type. */
 export function eventsJsonSchema(): string {
   const definitions: Record<string, unknown> = {};
   for (const { domain, name, meaning, data } of eventTypes()) {
@@ -39,7 +42,7 @@ export function eventsJsonSchema(): string {
     ...jsonSchema(EventEnvelopeSchema),
     allOf: Object.keys(definitions).map((type) => ({
       if: { properties: { type: { const: type } } },
-      // biome-ignore lint/suspicious/noThenProperty: it is JSON Schema's word.
+      // biome-ignore lint/suspicious/noThenProperty: `then` is a JSON Schema keyword.
       then: { properties: { data: { $ref: `#/$defs/${type}` } } },
     })),
     $defs: definitions,
@@ -47,7 +50,9 @@ export function eventsJsonSchema(): string {
   return `${printJson(document, "")}\n`;
 }
 
-/** As the formatter of this repository prints JSON: what fits on a line of 110 columns is on one. */
+/**
+ * Formats JSON as this repository's formatter does: an array of scalars stays on one line if it fits in 110 columns.
+ */
 export function printJson(value: unknown, indent: string, used = indent.length): string {
   if (typeof value !== "object" || value === null) return JSON.stringify(value);
   const inner = `${indent}  `;
@@ -66,9 +71,11 @@ export function printJson(value: unknown, indent: string, used = indent.length):
   return `{\n${lines.join(",\n")}\n${indent}}`;
 }
 
-/** A form as one short expression: `"joined" | "left"`, `whole number`, `{ term, version }`. */
-function shortForm(schema: unknown): string {
-  const form = schema as {
+/**
+ * Summarises a JSON Schema in one short expression, such as `"joined" | "left"`, `whole number` or `{ term, version }`.
+ */
+function summarise(schema: unknown): string {
+  const node = schema as {
     type?: string | string[];
     const?: unknown;
     enum?: unknown[];
@@ -76,16 +83,16 @@ function shortForm(schema: unknown): string {
     items?: unknown;
     properties?: Record<string, unknown>;
   };
-  if (form.const !== undefined) return JSON.stringify(form.const);
-  if (form.enum !== undefined) return form.enum.map((value) => JSON.stringify(value)).join(" | ");
-  if (form.anyOf !== undefined) return form.anyOf.map(shortForm).join(" | ");
-  if (form.type === "object") return `{ ${Object.keys(form.properties ?? {}).join(", ")} }`;
-  if (form.type === "array") return `list of ${shortForm(form.items)}`;
-  if (Array.isArray(form.type)) return form.type.map((type) => shortForm({ type })).join(" | ");
-  return form.type === "integer" ? "whole number" : (form.type ?? "anything");
+  if (node.const !== undefined) return JSON.stringify(node.const);
+  if (node.enum !== undefined) return node.enum.map((value) => JSON.stringify(value)).join(" | ");
+  if (node.anyOf !== undefined) return node.anyOf.map(summarise).join(" | ");
+  if (node.type === "object") return `{ ${Object.keys(node.properties ?? {}).join(", ")} }`;
+  if (node.type === "array") return `list of ${summarise(node.items)}`;
+  if (Array.isArray(node.type)) return node.type.map((type) => summarise({ type })).join(" | ");
+  return node.type === "integer" ? "whole number" : (node.type ?? "anything");
 }
 
-/** docs/reference/events.md */
+/** Renders docs/reference/events.md. */
 export function eventsMarkdown(): string {
   const lines = [
     "# Events",
@@ -123,8 +130,8 @@ export function eventsMarkdown(): string {
     const cells = [
       `\`${entry.name}\``,
       entry.meaning,
-      shortForm(properties["old"]),
-      shortForm(properties["new"]),
+      summarise(properties["old"]),
+      summarise(properties["new"]),
       facts.join(", "),
     ];
     lines.push(`| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`);

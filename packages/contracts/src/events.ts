@@ -1,7 +1,7 @@
 /**
- * The one registry of all events. Types come from it by inference; docs/schemas/events.json and
- * docs/reference/events.md are generated from it (`npm run generate` in packages/contracts), and a test keeps
- * them equal. To add an event, add it here and run that script.
+ * The registry of all events. Their types are inferred from it. docs/schemas/events.json and docs/reference/events.md
+ * are generated from it, and a test checks that they are current. To add an event, add it here and run `npm run
+ * generate` in packages/contracts.
  */
 import { z } from "zod";
 import { BootIdSchema, ConfigRefSchema, TermSchema } from "./ballot.ts";
@@ -11,40 +11,40 @@ import type { EventDomain } from "./subjects.ts";
 
 const FactSchema = z.union([z.string(), z.number(), z.boolean(), z.null()]);
 
-interface EventForm<Old extends z.ZodType, New extends z.ZodType, Facts extends z.ZodRawShape> {
+interface EventSchemas<Old extends z.ZodType, New extends z.ZodType, Facts extends z.ZodRawShape> {
   old: Old;
   new: New;
   facts: Facts;
 }
 
 function dataOf<Old extends z.ZodType, New extends z.ZodType, Facts extends z.ZodRawShape>(
-  form: EventForm<Old, New, Facts>,
+  schemas: EventSchemas<Old, New, Facts>,
 ) {
   return z.object({
-    old: form.old,
-    new: form.new,
+    old: schemas.old,
+    new: schemas.new,
     /** A stable code. */
     reason: z.string().regex(/^[a-z][a-z0-9_.-]*$/i),
     /** One English sentence. */
     message: z.string(),
-    /** Those named here are always there; a publisher may add more. */
-    facts: z.object(form.facts).catchall(FactSchema),
+    /** The declared facts are always present. A publisher may add more. */
+    facts: z.object(schemas.facts).catchall(FactSchema),
   });
 }
 
 /**
- * One kind of event: what it means, and the form of its `old`, `new` and `facts`. That is made when it is first asked for:
- * each process publishes a few events, and the forms of all take half a megabyte.
+ * Declares an event type with its description and the schemas of `old`, `new` and `facts`. The schemas are built on
+ * first use, because each process publishes only a few events and all schemas together take half a megabyte.
  */
 function event<Old extends z.ZodType, New extends z.ZodType, Facts extends z.ZodRawShape>(
   meaning: string,
-  form: () => EventForm<Old, New, Facts>,
+  schemas: () => EventSchemas<Old, New, Facts>,
 ) {
   let data: ReturnType<typeof dataOf<Old, New, Facts>> | undefined;
   return {
     meaning,
     get data() {
-      data ??= dataOf(form());
+      data ??= dataOf(schemas());
       return data;
     },
   };
@@ -54,9 +54,10 @@ const nothing = z.null();
 const peer = { peer: NodeIdSchema };
 const address = { address: z.string(), device: z.string() };
 const viewName = z.object({ term: TermSchema, number: z.int(), members: z.array(NodeIdSchema) });
-const quorateWord = z.enum(["yes", "no", "pending"]);
-const serviceWord = z.enum(["stopped", "starting", "ready", "failing", "stopping", "none"]);
-const gateWord = z.enum(["shut", "open", "unknown"]);
+const QuorateStateSchema = z.enum(["yes", "no", "pending"]);
+const ServiceStateSchema = z.enum(["stopped", "starting", "ready", "failing", "stopping", "none"]);
+/** The state of the cluster address's gate. `shut` means closed. */
+const GateStateSchema = z.enum(["shut", "open", "unknown"]);
 
 export const EVENTS = {
   membership: {
@@ -113,8 +114,8 @@ export const EVENTS = {
       facts: {},
     })),
     quorum_changed: event("This node gained or lost quorum.", () => ({
-      old: quorateWord,
-      new: quorateWord,
+      old: QuorateStateSchema,
+      new: QuorateStateSchema,
       facts: { present: z.int(), quorum: z.int(), total: z.int() },
     })),
     node_removed: event("The master removed a node from the cluster's members.", () => ({
@@ -174,13 +175,13 @@ export const EVENTS = {
   },
   failover: {
     gate_opened: event("This host may answer for the cluster address now.", () => ({
-      old: gateWord,
-      new: gateWord,
+      old: GateStateSchema,
+      new: GateStateSchema,
       facts: {},
     })),
     gate_shut: event("This host may no longer answer for the cluster address.", () => ({
-      old: gateWord,
-      new: gateWord,
+      old: GateStateSchema,
+      new: GateStateSchema,
       facts: {},
     })),
     address_added: event("The cluster address was put on an interface.", () => ({
@@ -207,23 +208,23 @@ export const EVENTS = {
       facts: { address: z.string() },
     })),
     service_started: event("The managed service was started.", () => ({
-      old: serviceWord,
-      new: serviceWord,
+      old: ServiceStateSchema,
+      new: ServiceStateSchema,
       facts: {},
     })),
     service_ready: event("The managed service answers on all its ports.", () => ({
-      old: serviceWord,
-      new: serviceWord,
+      old: ServiceStateSchema,
+      new: ServiceStateSchema,
       facts: {},
     })),
     service_failed: event("The managed service ended, or no longer answers.", () => ({
-      old: serviceWord,
-      new: serviceWord,
+      old: ServiceStateSchema,
+      new: ServiceStateSchema,
       facts: {},
     })),
     service_stopped: event("The managed service was stopped.", () => ({
-      old: serviceWord,
-      new: serviceWord,
+      old: ServiceStateSchema,
+      new: ServiceStateSchema,
       facts: {},
     })),
     repaired: event("Another program had changed something that Quorate manages; it was repaired.", () => ({
@@ -356,7 +357,7 @@ export const EVENTS = {
 
 export type EventName<Domain extends EventDomain> = keyof (typeof EVENTS)[Domain] & string;
 
-type Registered<
+type RegisteredData<
   Domain extends EventDomain,
   Name extends EventName<Domain>,
 > = (typeof EVENTS)[Domain][Name] extends {
@@ -366,33 +367,36 @@ type Registered<
   : never;
 
 /** `{ old, new, reason, message, facts }` of one event. */
-export type EventData<Domain extends EventDomain, Name extends EventName<Domain>> = Registered<Domain, Name>;
+export type EventData<Domain extends EventDomain, Name extends EventName<Domain>> = RegisteredData<
+  Domain,
+  Name
+>;
 
-const MOST_INTEGER = 0x7fff_ffff;
+const INT32_MAX = 0x7fff_ffff;
 
-/** A node as events name it. */
+/** Converts a node id to the envelope's `nodeid`. */
 export function eventNodeId(node: NodeId): EventEnvelope["nodeid"] {
-  return node > MOST_INTEGER ? String(node) : node;
+  return node > INT32_MAX ? String(node) : node;
 }
 
-/** The frame around every event: CloudEvents 1.0, JSON. */
+/** The envelope of every event, in the JSON format of CloudEvents 1.0. */
 export const EventEnvelopeSchema = z.object({
   specversion: z.literal("1.0"),
-  /** Unique: node, boot and sequence. */
+  /** A unique id, made of the node, the boot and the sequence number. */
   id: z.string(),
-  /** `/quorate/<cluster>/<node>/<service>`, a URI reference: other letters than of URIs stand there as `%C3%BC`. */
+  /** The URI reference `/quorate/<cluster>/<node>/<service>`. Other characters are percent-encoded, as in `%C3%BC`. */
   source: z.string(),
   /** `quorate.v1.<domain>.<event>` */
   type: z.string(),
-  /** Wall clock of the node, ISO 8601 UTC: for people; order events of a node by `sequence`. */
+  /** The node's wall clock (ISO 8601, UTC), for display. Use `sequence` to order a node's events. */
   time: z.string(),
   datacontenttype: z.literal("application/json"),
-  /** CloudEvents' whole numbers end at 2147483647: a higher id is a string. */
-  nodeid: z.union([NodeIdSchema.max(MOST_INTEGER), z.string().regex(/^\d{10}$/)]),
+  /** CloudEvents integers end at 2147483647, so a higher id is sent as a string. */
+  nodeid: z.union([NodeIdSchema.max(INT32_MAX), z.string().regex(/^\d{10}$/)]),
   bootid: BootIdSchema,
-  /** Rises by one with every event of the node, over all of its services: a gap is a lost event. */
+  /** Increases by one with every event of the node, across all its services. A gap means that an event was lost. */
   sequence: z.int(),
-  /** Id of the event that brought this one about. */
+  /** The id of the event that caused this one. */
   causeid: z.string().optional(),
   data: z.object({
     old: z.unknown(),
@@ -404,7 +408,7 @@ export const EventEnvelopeSchema = z.object({
 });
 export type EventEnvelope = z.infer<typeof EventEnvelopeSchema>;
 
-/** The registered form of an event by its CloudEvents type, or null when this version does not know it. */
+/** Returns the schema of an event's `data` by its CloudEvents type, or null if this version does not know the type. */
 export function eventDataSchema(type: string): z.ZodType | null {
   const match = /^quorate\.v1\.([a-z]+)\.([a-z_]+)$/.exec(type);
   if (match === null) return null;

@@ -1,5 +1,5 @@
-// Writes docs/reference/{decisions,events,errors}.md and docs/schemas/{events,asyncapi}.json; with --check it writes
-// nothing and fails when one differs.
+// Writes docs/reference/{decisions,events,errors}.md and docs/schemas/{events,asyncapi}.json. With --check it writes
+// nothing, and fails if a file is out of date.
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { decisionsMarkdown } from "./decision-documents.ts";
@@ -22,7 +22,7 @@ for (const [name, content] of Object.entries(files)) {
     try {
       current = readFileSync(path, "utf8");
     } catch {
-      // Not there: it differs.
+      // A missing file counts as out of date.
     }
     if (current !== content) {
       process.stderr.write(`docs/${name} is out of date\n`);

@@ -1,31 +1,31 @@
-/** Who gave a command: carried with what people ask for, and told with what is decided for it. */
+/** The issuer is the person who gave a command. Requests carry it, and the resulting reasons name it. */
 import { z } from "zod";
 import type { Reason } from "./local-messages.ts";
 import { printable } from "./printable.ts";
 
 /**
- * Of the environment, with an issuer as JSON. Who runs a command for somebody says for whom: the console for whom is logged in,
- * a command of several hosts for who typed it on one of them.
+ * An environment variable that holds an issuer as JSON. A program that runs a command on a person's behalf sets it: the
+ * console to the logged-in user, and a command that spans several hosts to the user who typed it.
  */
 export const ISSUER_VARIABLE = "QUORATE_ISSUER";
 
 const NAME_LIMIT = 100;
 const COMMAND_LIMIT = 300;
 
-/** As the host on which it was typed says; other hosts tell it and decide nothing by it. */
+/** The host on which the command was typed supplies this. Other hosts only record it, and base no decision on it. */
 export const IssuerSchema = z.object({
-  /** The person: behind `sudo` who typed it, at the console whose login it is. */
+  /** The user name: the invoking user under `sudo`, or the login name at the console. */
   user: z.string().min(1).max(NAME_LIMIT),
-  /** The host's own name. */
+  /** The name of the host on which the command was given. */
   host: z.string().max(NAME_LIMIT),
-  /** By what, if not by the command line: "console". */
+  /** The interface that was used, such as "console". It is absent for the command line. */
   via: z.string().min(1).max(20).optional(),
-  /** As typed; what is secret in it is left out. */
+  /** The command as it was typed, with secrets removed. */
   command: z.string().max(COMMAND_LIMIT),
 });
 export type Issuer = z.infer<typeof IssuerSchema>;
 
-/** Cut to what others accept. */
+/** Truncates an issuer's fields to the limits of the schema. */
 export function issuerOf({ user, host, via, command }: Issuer): Issuer {
   const cut = (text: string, limit: number) => (text.length > limit ? `${text.slice(0, limit - 1)}…` : text);
   return {
@@ -36,7 +36,7 @@ export function issuerOf({ user, host, via, command }: Issuer): Issuer {
   };
 }
 
-/** The reason, and who is behind it, with its first sentence; as it is where nobody said. */
+/** Adds the issuer to the reason's first sentence and to its facts. Without an issuer the reason is unchanged. */
 export function issuedBy(reason: Reason, by: Issuer | null | undefined): Reason {
   if (by == null) return reason;
   const { user, host, via, command } = by;

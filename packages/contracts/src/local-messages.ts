@@ -1,7 +1,7 @@
 /**
- * What the four services of one node tell each other over the local bus. Every message is a complete
- * statement of the sender's present knowledge, repeated by the clock and at once on change, so that a lost
- * one heals by itself. `stampUs` is the sender's CLOCK_MONOTONIC, which all services of a host share.
+ * The messages that the services of one node exchange over the local bus. Each carries the sender's complete current
+ * state, and is sent periodically and on every change, so the next message makes up for a lost one. `stampUs` is the
+ * sender's CLOCK_MONOTONIC, which all services of a host share.
  */
 import { z } from "zod";
 import {
@@ -14,7 +14,7 @@ import {
 } from "./ballot.ts";
 import { type NodeId, NodeIdSchema } from "./cluster-config.ts";
 
-/** A decision's reason: a stable code, one English sentence, the facts it used. */
+/** The reason for a decision: a stable code, one English sentence and the facts that the decision used. */
 export const ReasonSchema = z.object({
   code: z.string(),
   message: z.string(),
@@ -22,18 +22,26 @@ export const ReasonSchema = z.object({
 });
 export type Reason = z.infer<typeof ReasonSchema>;
 
-/** quorum-evaluator to membership: carry this ballot in a heartbeat at once. Comes by the clock, and sooner on news. */
+/**
+ * From the quorum-evaluator to membership: a voter state to send in a heartbeat at once. It is sent periodically and on
+ * every change.
+ */
 export const VoterStateMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
+  /** The voter state. */
   ballot: CarriedVoterStateSchema,
 });
 export type VoterStateMessage = z.infer<typeof VoterStateMessageSchema>;
 
-/** membership to quorum-evaluator: a ballot that was never heard before. Older than T/5: dropped. */
+/**
+ * From membership to the quorum-evaluator: a peer's voter state, on its first receipt. The receiver drops messages
+ * older than T/5.
+ */
 export const HeardMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
   receivedAtUs: MicrosecondsSchema,
   from: NodeIdSchema,
+  /** The voter state. */
   ballot: CarriedVoterStateSchema,
 });
 export type HeardMessage = z.infer<typeof HeardMessageSchema>;
@@ -44,7 +52,7 @@ export type PeerState = z.infer<typeof PeerStateSchema>;
 
 export const LinkSchema = z.object({
   ring: z.int(),
-  /** We hear the peer on this link; the peer says that it hears us. */
+  /** `hears`: this node hears the peer on this link. `heard`: the peer reports that it hears this node. */
   hears: z.boolean(),
   heard: z.boolean(),
   lossPercent: z.number(),
@@ -54,52 +62,55 @@ export type Link = z.infer<typeof LinkSchema>;
 export const PeerSchema = z.object({
   node: NodeIdSchema,
   state: PeerStateSchema,
-  /** When the state began. */
+  /** When the peer entered this state. */
   sinceUs: MicrosecondsSchema,
-  /** When the newest datagram of the peer came; null when none ever did. */
+  /** When the peer's newest datagram arrived, or null if none has. */
   lastHeardUs: MicrosecondsSchema.nullable(),
   bootId: BootIdSchema.nullable(),
   incarnation: z.int().nullable(),
-  /** What the peer's heartbeats say it has stored. */
+  /** The config revision that the peer has stored, according to its heartbeats. */
   config: ConfigRefSchema.nullable(),
   links: z.array(LinkSchema),
-  /** That the peer has named itself, where the node list here does not have it. */
+  /** The public key that the peer presented, if the local node list does not have it. */
   key: z.string().optional(),
   reason: ReasonSchema,
 });
 export type Peer = z.infer<typeof PeerSchema>;
 
-/** Bridges of virtual machines that are watched at the most: each costs every host some bytes in every heartbeat. */
+/** The maximum number of VM bridges that are monitored. Each adds some bytes to every host's heartbeats. */
 export const BRIDGES_MAX = 8;
 
-/** failover-actuator to membership: on which bridges virtual machines need to be reached. When membership watches others. */
+/**
+ * From the failover-actuator to membership: the bridges that VMs use. It is sent when membership monitors a different
+ * set.
+ */
 export const BridgesMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
-  /** Sorted. */
+  /** Sorted by name. */
   devices: z.array(z.string()).max(BRIDGES_MAX),
 });
 
-/** Who reaches whom on one network: that of a cluster address, or of virtual machines. */
+/** The connectivity between the hosts on one network, which carries a cluster address or VMs. */
 export const NetworkSchema = z.object({
-  /** The interface that leads there, as the configuration names it. */
+  /** The interface to this network, as the configuration names it. */
   device: z.string(),
-  /** The cluster addresses that are served there; none where only virtual machines are. */
+  /** The cluster addresses on this network. The list is empty if it carries only VMs. */
   addresses: z.array(z.string()),
-  /** The ring that runs over it and tells; null: none does here. */
+  /** The ring that runs over this network and so shows its connectivity, or null if this node has none there. */
   ring: z.int().nullable(),
   /**
-   * This node and the joined ones, as far as they say whom they hear there, in groups: those of one group reach each
-   * other, if need be through a third, and nobody of another group. The largest first.
+   * The network's partitions, largest first. They cover this node and the joined peers that report which nodes they
+   * hear there. Nodes in one partition reach each other, directly or through a third, and reach no node in another.
    */
   sides: z.array(z.array(NodeIdSchema)),
-  /** Joined nodes, or this one, of which it is not known. */
+  /** The nodes, among this one and the joined peers, whose partition is unknown. */
   unknown: z.array(NodeIdSchema),
 });
 export type Network = z.infer<typeof NetworkSchema>;
 
 /**
- * Who is better placed on a network than this node: more hosts that reach each other than reach it. Null: nobody. Of equals
- * none is better off, and whose network is not known may be on either side.
+ * Returns the largest partition of the network if it is certainly larger than that of `node`, or else null. A tie does
+ * not count, and nodes whose partition is unknown are counted on the side of `node`.
  */
 export function betterPlaced({ sides, unknown }: Network, node: NodeId): readonly NodeId[] | null {
   const own = sides.find((side) => side.includes(node));
@@ -108,15 +119,18 @@ export function betterPlaced({ sides, unknown }: Network, node: NodeId): readonl
   return others.length > own.length + unknown.length ? others : null;
 }
 
-/** membership to everybody on the node: who is there. On change and every T. */
+/** From membership to all local services: the state of every peer. It is sent on every change and every T. */
 export const PeersMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
   node: NodeIdSchema,
   bootId: BootIdSchema,
   incarnation: z.int(),
-  /** How late our own loop has been lately, in multiples that stretch patience: 1 is healthy (Lifeguard). */
+  /**
+   * The multiplier of this node's failure timeout, as in Lifeguard. It is 1 when healthy, and grows while the loop runs
+   * late.
+   */
   patience: z.number(),
-  /** Sorted by node; every other node of the node list. */
+  /** Every other node of the node list, sorted by id. */
   peers: z.array(PeerSchema),
   /** Sorted by device. */
   networks: z.array(NetworkSchema).optional(),
@@ -127,73 +141,91 @@ export const RoleSchema = z.enum(["master", "slave", "suspended"]);
 export type Role = z.infer<typeof RoleSchema>;
 
 /**
- * quorum-evaluator to failover-actuator: what may be open and until when. On change, when a lease has grown, and every T/2.
- * (term, generation) never goes back; a close is sticky: it also voids every grant of an older generation.
+ * From the quorum-evaluator to the failover-actuator: which gates may be open, and until when. It is sent on every
+ * change, when a lease is extended, and every T/2. (term, generation) never decreases. An order to close is permanent
+ * for its generation, and also voids every grant of an older one.
  */
 export const GrantMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
   term: TermSchema,
   generation: z.int().min(0),
   role: RoleSchema,
-  /** This node asks for votes: what needs no lease may be done ahead. */
+  /** This node is a candidate, so the actuator may prepare whatever needs no lease. */
   standing: z.boolean().optional(),
-  /** The VIP's gate may be open until then; 0 when not master. */
+  /** The gate of the cluster address may be open until this instant. It is 0 unless this node is master. */
   masterLeaseEndUs: MicrosecondsSchema,
-  /** Virtual machines' gates may be open until then. */
+  /** The VMs' gates may be open until this instant. */
   nodeLeaseEndUs: MicrosecondsSchema,
-  /** Shut the VIP's gate now, read it back, and report `closeConfirmed` with this (term, generation). */
+  /**
+   * Orders the actuator to close the address's gate now, read it back, and report this (term, generation) in
+   * `shutConfirmed`.
+   */
   close: z.boolean(),
   view: z.object({ term: TermSchema, number: z.int() }),
-  /** Automation is off: keep what runs as it is, repair and move nothing; gates still follow the lease. */
+  /** Automation is off, so the actuator repairs and moves nothing. The gates still follow the lease. */
   disarmed: z.boolean(),
-  /** Find out by its power device whether this host is off; `cut`: switch it off for that. */
+  /**
+   * Asks the actuator to find out from the power device whether `node` is off. With `cut`, it switches that host off.
+   */
   proveOff: z.object({ node: NodeIdSchema, cut: z.boolean() }).optional(),
   reason: ReasonSchema,
 });
 export type GrantMessage = z.infer<typeof GrantMessageSchema>;
 
-/** failover-actuator to everybody on the node: what is. On change, with the grants, and every 0.6 T. */
+/**
+ * From the failover-actuator to all local services: the host's actual state. It is sent on every change, in step with
+ * the grants, and every 0.6 T.
+ */
 export const ReportMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
-  /** The newest grant acted upon. */
+  /** `term` and `generation` identify the newest grant that the actuator has acted on. */
   term: TermSchema,
   generation: z.int(),
-  /** The newest grant heard, where this host remembers a newer one: of a cluster that was made anew since. */
+  /** The last grant received, if this host remembers a newer one. That happens when the cluster has been recreated. */
   heard: z.object({ term: TermSchema, generation: z.int() }).optional(),
+  /** The state of the cluster address's gate. `shut` means closed. */
   gate: z.enum(["shut", "open", "unknown"]),
-  /** The close that was carried out and read back from the kernel. */
+  /** The order to close the gate that was carried out and read back from the kernel. */
   shutConfirmed: z.object({ term: TermSchema, generation: z.int() }).nullable(),
-  /** Whether this node could serve as master, or why not (no carrier, service failed three times …). */
+  /** Whether this node is eligible to be master and, if not, why: no carrier or a failing service, for example. */
   able: z.object({ ok: z.boolean(), code: z.string(), message: z.string() }),
-  /** Nothing is held that this term's placement does not give; null until looked. */
+  /**
+   * The term under which this host was found to run nothing that is not placed on it. It is null until that is checked.
+   */
   cleanUnderTerm: TermSchema.nullable(),
   /**
-   * At the master: nodes outside the view that still have a copy of a machine which is another's by now, whatever they
-   * said of themselves before they learnt that. They are not let back in.
+   * Set on the master: nodes outside the view that still have an instance of a VM that now belongs to another host.
+   * They are not readmitted, even if they reported themselves clean before they learnt of the new placement.
    */
   strays: z.array(NodeIdSchema).optional(),
-  /** What `proveOff` asked for: its power device said that the host is off, to a question that was put at this instant. */
+  /** The result of `proveOff`: the power device reported the host as off, in reply to a query sent at `askedAtUs`. */
   provedOff: z.object({ node: NodeIdSchema, askedAtUs: MicrosecondsSchema }).optional(),
   address: z.enum(["absent", "present", "unknown"]),
   service: z.enum(["stopped", "starting", "ready", "failing", "stopping", "none"]),
-  /** What is degraded, worst first. */
+  /** Current problems, worst first. */
   problems: z.array(ReasonSchema),
-  /** Guarantees that are truly in force, as `status` prints them. */
+  /** The guarantees that depend on this host, and whether each is in force. `quorate status` prints them. */
   guarantees: z.array(z.object({ name: z.string(), inForce: z.boolean(), detail: z.string() })),
 });
 export type ReportMessage = z.infer<typeof ReportMessageSchema>;
 
-/** config-distributor to quorum-evaluator: this document is durably here. On change and every three seconds. */
+/**
+ * From the config-distributor to the quorum-evaluator: this config revision is on disk. It is sent on every change and
+ * every three seconds.
+ */
 export const StoredMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
   ref: ConfigRefSchema,
-  /** The master that it came from under ref.term; this node itself when it proposed it. */
+  /** The master of `ref.term` from which the revision came. That is this node if it proposed the revision. */
   from: NodeIdSchema.nullable(),
   text: z.string(),
 });
 export type StoredMessage = z.infer<typeof StoredMessageSchema>;
 
-/** config-distributor to everybody on the node: the document to run on. On change and every three seconds. */
+/**
+ * From the config-distributor to all local services: the config revision to run with. It is sent on every change and
+ * every three seconds.
+ */
 export const ConfigMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
   ref: ConfigRefSchema,
@@ -201,14 +233,16 @@ export const ConfigMessageSchema = z.object({
 });
 export type ConfigMessage = z.infer<typeof ConfigMessageSchema>;
 
-/** quorum-evaluator to everybody on the node: the whole of its judgement. On change and every T. */
+/**
+ * From the quorum-evaluator to all local services: the complete quorum status. It is sent on every change and every T.
+ */
 export const QuorumMessageSchema = z.object({
   stampUs: MicrosecondsSchema,
   node: NodeIdSchema,
   bootId: BootIdSchema,
   term: TermSchema,
   role: RoleSchema,
-  /** Whom this node follows, when that one is heard or promised to. */
+  /** The node that this one follows, as long as it is heard or the promise to it lasts. */
   leader: NodeIdSchema.nullable(),
   masterLeaseEndUs: MicrosecondsSchema,
   nodeLeaseEndUs: MicrosecondsSchema,
@@ -217,53 +251,62 @@ export const QuorumMessageSchema = z.object({
   out: z.boolean(),
   amnesic: z.boolean(),
   votes: z.object({ total: z.int(), quorum: z.int(), present: z.int() }),
-  /** yes: the node lease is valid; no: it lapsed; pending: not known yet (just started). */
+  /**
+   * `yes`: the node lease is valid. `no`: it has expired. `pending`: the process has just started and does not know
+   * yet.
+   */
   quorate: z.enum(["yes", "no", "pending"]),
-  /** At the master: nodes outside the view and whether what they held is surely over (INV-4). */
+  /** Set on the master: the nodes outside the view, and whether each is fenced (INV-4). */
   fences: z.array(
     z.object({
       node: NodeIdSchema,
       verdict: z.enum(["yes", "pending"]),
       atUs: MicrosecondsSchema.nullable(),
-      /** Its last heartbeat before it was removed. Missing: this process did not see the removal. */
+      /** The node's last heartbeat before its removal. It is missing if this process did not see the removal. */
       heardAtUs: MicrosecondsSchema.optional(),
-      /** It has left, has rebooted or is proved to be off, so none of its VMs can resume. */
+      /** The node has left, has rebooted or is proved to be off, so none of its VMs can resume. */
       gone: z.boolean().optional(),
-      /** This master removed it, in the present term. */
+      /** This master removed the node, in the current term. */
       removedInTerm: z.boolean().optional(),
     }),
   ),
-  /** At the master: nodes outside the view and how long each must be joined before it may come back. */
+  /** Set on the master: the nodes outside the view, and how long each must stay joined before it is readmitted. */
   quarantines: z
     .array(
       z.object({
         node: NodeIdSchema,
-        /** T, doubled for each removal soon after another, at most 32 T. */
+        /** The wait starts at T, and doubles with each removal that closely follows another, up to 32 T. */
         waitUs: MicrosecondsSchema,
         removals: z.int(),
-        /** Not before this; null while it is not joined. */
+        /** The earliest time of readmission. It is null while the node is not joined. */
         untilUs: MicrosecondsSchema.nullable(),
       }),
     )
     .optional(),
-  /** Among the voters, and no host: it runs nothing. */
+  /** The id of the witness, which votes but is not a host and runs nothing. */
   witness: NodeIdSchema.optional(),
-  /** What this node has stored as the evaluator counts it. */
+  /** The config revision that the evaluator counts as stored on this node. */
   stored: ConfigRefSchema,
-  /** The newest known to be committed in the leader's term; null until then (no change is accepted). */
+  /** The newest revision known to be committed in the master's term. While it is null, no change is accepted. */
   committed: ConfigRefSchema.nullable(),
-  /** A change of nodes or votes in flight: both quorums count. */
+  /** A change of nodes or votes is in progress, so both the old and the new quorum are required. */
   joint: z.boolean(),
   disarmedUntil: z.string().nullable(),
-  /** At the master: nodes that lost their state. A new committed version (content unchanged) re-admits them. */
+  /** Set on the master: the amnesic nodes. Committing a new version with unchanged content readmits them. */
   readmit: z.array(NodeIdSchema),
-  /** At the master: hosts that say that they are unwell, and whether their disk still takes a new file. Absent: none does. */
+  /**
+   * Set on the master: the hosts that report themselves unhealthy, and whether each can still write a new file. Absent
+   * means none.
+   */
   unwell: z.array(z.object({ node: NodeIdSchema, writes: z.boolean() })).optional(),
-  /** What is wrong or unusual, worst first. */
+  /** Current problems and unusual conditions, worst first. */
   problems: z.array(ReasonSchema),
   reason: ReasonSchema,
 });
 export type QuorumMessage = z.infer<typeof QuorumMessageSchema>;
 
-/** Supervisor to those of all other nodes, five times a second while it waits to renew its processes, and while it does. */
+/**
+ * A supervisor sends this to all others five times a second while it waits for a rolling restart (`renews` is false) or
+ * performs one (true).
+ */
 export const RenewalMessageSchema = z.object({ node: NodeIdSchema, renews: z.boolean() });

@@ -1,43 +1,45 @@
 import type { Reason } from "./local-messages.ts";
 
 /**
- * What the loop of every service needs of its world. The service gives it the real one; the simulator gives it one in
- * which a fault may strike between any two calls. docs/adr/0035.
+ * The dependencies of every service's loop. The service supplies real ones. The simulator supplies ones that can inject
+ * a fault between any two calls. See docs/adr/0035.
  */
 export interface LoopWorld {
   /** CLOCK_MONOTONIC, in microseconds. */
   nowUs(): number;
-  /** Calls `wake` once, so much later or a little after; a later call takes the place of an earlier one. */
+  /** Calls `wake` once, after at least `delayUs`. Each call replaces the previous timer. */
   wakeAfter(delayUs: number, wake: () => void): void;
 }
 
-/** For a loop that counts leases: they are void when the clock did not see time go by. */
+/**
+ * The dependencies of a loop that handles leases, which are void if time passed that the monotonic clock did not count.
+ */
 export interface LeaseWorld extends LoopWorld {
-  /** For how long the kernel stood still since the last call, unseen by the clock; 0 when it did not. */
+  /** Returns how long the kernel was suspended since the last call, or 0 if it was not. */
   suspendedUs(): number;
 }
 
 /**
- * What every core answers. Each is asked the same way, `step(state, input, nowUs)`, which changes nothing that it is given:
- * the caller goes on with the state of the answer.
+ * The result of every core's `step(state, input, nowUs)`. A step never modifies its arguments, so the caller continues
+ * with the returned state.
  */
 export interface Stepped<State, Effect> {
   readonly state: State;
-  /** What is to be done, in this order. */
+  /** What the shell must do, in this order. */
   readonly effects: readonly Effect[];
-  /** For people: what was decided, and why. */
+  /** What was decided and why, for the log and the journal. */
   readonly reasons: readonly Reason[];
-  /** To be asked again, with a `tick`, at this instant at the latest. */
+  /** The shell must call `step` again by this instant, with a `tick` if there is no other input. */
   readonly wakeAtUs: number;
 }
 
-/** What a step is given beside the state. */
+/** The arguments of a step, other than the state. */
 export interface Given<Input> {
   readonly input: Input;
   readonly nowUs: number;
 }
 
-/** Takes a core's step, and may keep what the core was given and decided. */
+/** Runs a core's step, and may record its input and result for replay. */
 export interface StepRecorder<State, Input> {
   run<Result extends { state: State }>(state: State, input: Input, step: () => Result): Result;
 }

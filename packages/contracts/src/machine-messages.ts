@@ -1,7 +1,7 @@
 /**
- * What a master and the hosts of virtual machines say to each other. Every message is a complete statement of the
- * sender's present knowledge, repeated until taken: a lost one heals by the next.
- * See docs/adr/0013-placements-live-with-the-owner.md.
+ * The messages between the master and the hosts about VMs. Each carries the sender's complete current state and is
+ * repeated until it is acknowledged, so the next message makes up for a lost one. See
+ * docs/adr/0013-placements-live-with-the-owner.md.
  */
 import { z } from "zod";
 import { TermSchema } from "./ballot.ts";
@@ -9,27 +9,31 @@ import { NodeIdSchema, WatchdogConfigSchema } from "./cluster-config.ts";
 import { UnnamedPortalSchema } from "./vm-portals.ts";
 import { MigrationBandwidthSchema, MigrationProgressSchema, ProcessorSchema } from "./vm-migration.ts";
 
-/** A VM's name, as libvirt has it. Older versions reject blanks: see the feature `names-with-blanks`. */
+/** A VM's name in libvirt. Older versions reject blanks: see the feature `names-with-blanks`. */
 export const VmIdSchema = z.string().regex(/^[A-Za-z0-9](?:[A-Za-z0-9_.+ -]{0,61}[A-Za-z0-9_.+-])?$/);
 export type VmId = z.infer<typeof VmIdSchema>;
 
 /**
- * A definition is parsed in one go by the process that keeps the leases alive, on every host that gets it. libvirt's own
- * are of 5 to 20 KiB; one of 255 disks has 3500 tags. What is within the limits takes 30 ms at the worst.
+ * Every host parses a definition synchronously, in the process that renews its gates, so its size is limited. libvirt's
+ * own definitions have 5 to 20 KiB, and one with 255 disks has 3500 tags. Within these limits, parsing takes 30 ms at
+ * most.
  */
 export const DEFINITION_LIMIT_BYTES = 256 * 1024;
-/** Counted by `<`: every tag, comment and the like. */
+/** The limit on occurrences of `<`, which counts every tag, comment and the like. */
 export const DEFINITION_LIMIT_TAGS = 4000;
-/** Counted by `xmlns`. libvirt's own have one or two; each that is nested is copied by the parser for all inside it. */
+/**
+ * The limit on occurrences of `xmlns`. libvirt's definitions have one or two. The parser copies each nested one for
+ * every element inside it.
+ */
 export const DEFINITION_LIMIT_NAMESPACES = 64;
 
 /**
- * Names one placement for ever: one machine, one owner, one start. What was given up under it is never started under
- * it again. {0, 0} is the placement of a machine that was found on its host before any master spoke.
+ * Identifies one placement, which allows one owner to start one VM once. A placement that was released is never used
+ * for another start. {0, 0} marks a VM that was found on its host before any master placed it.
  */
 export const PlacementNameSchema = z.object({
   term: TermSchema,
-  /** Rises within the term with every decision of its master, over restarts of its process too. */
+  /** Increases with every decision of the term's master, even across restarts of its process. */
   number: z.int().min(0),
 });
 export type PlacementName = z.infer<typeof PlacementNameSchema>;
@@ -38,8 +42,10 @@ export const ViewNameSchema = z.object({ term: TermSchema, number: z.int().min(0
 export type ViewName = z.infer<typeof ViewNameSchema>;
 
 /**
- * How a machine leaves a host that is drained, or is moved: with its memory; shut down there and started here; or the one
- * and, where that is broken off, the other. `live` unless its record says otherwise.
+ * How a VM leaves its host in a drain or on a move command. The default is `live`.
+ * - `live`: by live migration.
+ * - `restart`: it is shut down and started on the other host.
+ * - `live-or-restart`: by live migration and, if that is aborted, by a restart.
  */
 export const VmMoveSchema = z.enum(["live", "restart", "live-or-restart"]);
 export type VmMove = z.infer<typeof VmMoveSchema>;
@@ -48,85 +54,104 @@ export type VmMove = z.infer<typeof VmMoveSchema>;
 export const RELOCATE_AFTER_MAXIMUM_MS = 86_400_000;
 
 /**
- * Among what a machine was given while it runs: its process and its interfaces are libvirt's own, and no gate tells them from
- * others'. In words, as the rest of it: what does not know it shows it.
+ * An entry of a record's `started.given`. It means that the VM's process and interfaces were created by libvirt alone,
+ * so no gate can tell them from others. Like the other entries it is plain text, so a version that does not know it
+ * still shows it.
  */
 export const OUTSIDE_PROCESS = "a process that libvirt started by itself";
 
-/** One machine as its owner's inventory has it. The owner is its only writer. */
+/** One VM in its owner's inventory. Only the owner writes the record. */
 export const VmRecordSchema = z.object({
   vm: VmIdSchema,
-  /** Under which the writer owns, or owned, the machine. */
+  /** The placement under which the writer owns, or owned, the VM. */
   placement: PlacementNameSchema,
-  /** Rises with every change that the writer makes under one placement. */
+  /** Increases with every change that the writer makes under one placement. */
   revision: z.int().min(0),
-  /** The serial of the newest command in the cluster's records that it contains (ADR 51). Missing: none. */
+  /**
+   * The serial of the newest command from the cluster's records that this record includes (ADR 51). Missing means none.
+   */
   applied: z.int().min(0).optional(),
-  /** Names the definition (the domain's XML) among the documents: its SHA-256, hex. */
+  /** The SHA-256 of the VM's definition (its libvirt XML) in hex, under which the text is stored. */
   definition: z.string(),
   memoryMib: z.int().min(0),
   vcpus: z.int().min(0),
-  /** Higher is placed first. */
+  /** A VM with a higher priority is placed first. */
   prio: z.int(),
+  /** The desired state. "undefined" means that the VM is no longer to be managed. */
   wanted: z.enum(["running", "stopped", "undefined"]),
-  /** `local`: its disks lie on the writer's host only. */
+  /** `local` means that the VM's disks exist only on the writer's host. */
   storage: z.enum(["shared", "local"]),
-  /** The storages that its disks need, by name, sorted. */
+  /** The sorted names of the storages that the VM's disks need. */
   storages: z.array(z.string()),
   /**
-   * The file of the writer's host alone that the guest writes to since somebody made a snapshot of a disk which others
-   * reach too: from that disk it would go back in time. Null or missing: none.
+   * The host-local overlay file that the guest has written to since a snapshot of a shared disk was taken. Starting the
+   * VM from the shared disk would lose those writes. Null or missing means that there is none.
    */
   snapshot: z.string().nullable().optional(),
+  /** Whether the VM is moved by live migration or by a restart. */
   move: VmMoveSchema.optional(),
-  /** The host for its first start, if that can take it. The host that starts it drops this. */
+  /** The preferred host for the VM's first start. The host that starts the VM removes this field. */
   firstNode: NodeIdSchema.optional(),
   /** Overrides `machines.relocate_after` for this VM. Null or missing: the cluster's value applies. */
   relocateAfterMs: z.int().min(0).nullable().optional(),
-  /** False when something of it passes by the gates (macvtap, hostdev …): a lease alone does not fence it. */
+  /**
+   * False if some of the VM's I/O bypasses the gates (macvtap, hostdev and the like), so that a lease alone does not
+   * fence it.
+   */
   gated: z.boolean(),
   /**
-   * What runs under this placement, from before its start: the definition may have been changed since, and counts from
-   * the next start. Null or missing: nothing was started, or by a version that did not say.
+   * Describes the instance under this placement, and is written before it starts. The VM's definition may have changed
+   * since, and applies from the next start. It is null or missing if nothing was started, or if an older version
+   * started it.
    */
   started: z
     .object({
       definition: z.string(),
       gated: z.boolean(),
-      /** What it was given while it runs and its definition has not, in words: a restart loses it. */
+      /**
+       * Descriptions of what was added to the running instance but is not in its definition, and so is lost at a
+       * restart.
+       */
       given: z.array(z.string()).optional(),
-      /** Its memory and CPUs, where it runs with more than its next start gives it. */
+      /** The instance's memory and CPUs, if it has more than its next start will give it. */
       size: z.object({ memoryMib: z.int().min(0), vcpus: z.int().min(0) }).optional(),
     })
     .nullable()
     .optional(),
   /**
-   * Whether the writer itself has paused the guest, for want of a lease: then it resumes it too, in its next life as in this
-   * one. Missing: by a version that did not say.
+   * Whether the writer paused the guest because it had no lease. If so, it also resumes the guest, even in a later
+   * incarnation. Older versions omit this.
    */
   suspended: z.boolean().optional(),
-  /** Its host's node is away for a moment, and it runs on there: the others wait a while before they start it elsewhere. */
+  /**
+   * The host's node is stopped briefly while the VM keeps running, so other hosts wait a while before they relocate it.
+   */
   returns: z.boolean().optional(),
   /**
-   * A promise of whoever keeps the record: since it stands, nothing that the gates do not hold was started here but under
-   * an armed watchdog which resets the host this long after it was fed last, at the most. Never withdrawn: who has it
-   * starts the machine so, or not at all. Missing: no promise.
+   * A guarantee by the record's holder: since this was set, any ungated instance here was started under an armed
+   * watchdog, which resets the host at most this long after it was last fed. It is never withdrawn, so every later
+   * holder starts the VM under a watchdog or not at all. Missing means no guarantee.
    */
   watchdogUs: z.int().min(1).optional(),
   /**
-   * An operator wants what runs under this placement to run on without a lease (ADR 46), since this revision. `asked`: until all
-   * hosts have stored its mark; `open`: its gates have no end; `ending`: until they have one again.
+   * An operator has asked, as of `revision`, that the instance under this placement keep running without a lease (ADR
+   * 46).
+   * - `asked`: not all hosts have stored the mark yet.
+   * - `open`: the gates are open without a timeout.
+   * - `ending`: the gates are about to get their timeout back.
    */
   unprotected: z.object({ revision: z.int().min(0), stage: z.enum(["asked", "open", "ending"]) }).optional(),
   /**
-   * The placement is over on the writer's host: nothing is left of it and nothing will be started under it. Written
-   * before it is said. `to` is the placement that a live migration went to.
+   * The placement has ended on the writer's host: no instance is left and none will be started under it. This is
+   * written to disk before it is reported. `to` is the placement of the target of a live migration.
    */
   released: z.object({ to: PlacementNameSchema.nullable() }).nullable(),
 });
 export type VmRecord = z.infer<typeof VmRecordSchema>;
 
-/** On every host's disk: this machine may run on that node without a lease, until a newer record says otherwise. */
+/**
+ * Every host stores this mark. It means that `vm` may run on `node` without a lease, until a newer record revokes that.
+ */
 export const UnprotectedMarkSchema = z.object({
   vm: VmIdSchema,
   node: NodeIdSchema,
@@ -135,26 +160,32 @@ export const UnprotectedMarkSchema = z.object({
 });
 export type UnprotectedMark = z.infer<typeof UnprotectedMarkSchema>;
 
-/** A host's inventory as it lies on its disk. */
+/** The file that holds a host's inventory. */
 export const VmInventoryFileSchema = z.object({
   records: z.array(VmRecordSchema),
   marks: z.array(UnprotectedMarkSchema).optional(),
-  /** In the file only: records of forgotten VMs with blanks in their names, for which an older version would refuse it. */
+  /**
+   * Records of forgotten VMs with blanks in their names. They are separate in the file only, because an older version
+   * would reject them in `records`.
+   */
   forgotten: z.array(VmRecordSchema).optional(),
 });
 export type VmInventory = z.infer<typeof VmInventoryFileSchema>;
-/** The number of the newest life of the process that keeps it. */
+/** The file `life.state`, which counts the incarnations of the failover-actuator. */
 export const VmLifeFileSchema = z.object({
   incarnation: z.int().min(0),
   /** The host's newest placement under a version that did not save firmware state. Such a version drops this field. */
   firmwareUnsavedUntil: PlacementNameSchema.optional(),
 });
-/** The watchdog that this host armed and has not taken down. */
+/** The file that names the watchdog that this host has armed and not yet disarmed. */
 export const ArmedWatchdogFileSchema = z.object({ watchdog: WatchdogConfigSchema.nullable() });
 
 /**
- * `incoming`: a live migration's target, paused, its memory not yet complete; `incoming-complete`: complete, paused;
- * `moved-out`: its source after it, stopped for good; `ended`: there, and will never run again.
+ * The state of an instance.
+ * - `incoming`: the paused target of a live migration, whose memory is not complete yet.
+ * - `incoming-complete`: the target, still paused, with all of its memory.
+ * - `moved-out`: the source after the migration, stopped permanently.
+ * - `ended`: the domain still exists, but will never run again.
  */
 export const InstanceStateSchema = z.enum([
   "starting",
@@ -168,42 +199,51 @@ export const InstanceStateSchema = z.enum([
 ]);
 export type InstanceState = z.infer<typeof InstanceStateSchema>;
 
-/** A copy of a machine on a host, in whatever state. None in a report means that there is none. */
+/** One instance on a host, in any state. If a report lists no instance of a VM, the host has none. */
 export const InstanceReportSchema = z.object({
   vm: VmIdSchema,
   state: InstanceStateSchema,
-  /** The placement that it was started under; null for one that nobody here ordered. */
+  /** The placement under which the instance was started, or null if this host did not order the start. */
   placement: PlacementNameSchema.nullable(),
-  /** Its owner still has the word of a master on it and the lease has not lapsed since. */
+  /** A master has confirmed the placement, and the host's lease has not expired since. */
   confirmed: z.boolean(),
-  /** Its host was out of the view since its last confirmation: it may have been relocated meanwhile. */
+  /** The host has been out of the view since the last confirmation, so the VM may have been relocated meanwhile. */
   wasOut: z.boolean(),
-  /** With `wasOut`: the term of the view from which the host first learnt of it. Missing: unknown. */
+  /** With `wasOut`: the term of the view from which the host first learnt of its removal. Missing means unknown. */
   outInTerm: TermSchema.optional(),
-  /** Its host's watchdog, which was promised for it, is lost: nobody may count on that. */
+  /** The watchdog that the record guarantees has failed, so no host may rely on a reset. */
   unguarded: z.boolean().optional(),
-  /** So often in a row it was found paused though nobody had paused it: it is resumed later and later. */
+  /**
+   * How many times in a row the instance was found paused although nobody had paused it. It is resumed with growing
+   * delays.
+   */
   relapses: z.int().min(2).optional(),
-  /** Paused, and not by its host: left alone until whoever did it resumes it. */
+  /** Something other than Quorate paused the instance, so Quorate does not resume it. */
   held: z.boolean().optional(),
-  /** Beside `held`: the guest has panicked and libvirt preserves it, or the guest's watchdog has paused it. */
+  /** With `held`: the guest has panicked and libvirt preserves it, or the guest's watchdog has paused it. */
   pausedBy: z.enum(["panic", "watchdog"]).optional(),
-  /** Bridges of its NICs on which other hosts reach each other and not this one: nobody reaches it there. */
+  /**
+   * The bridges of the VM's NICs on which the other hosts reach each other but not this host, so the VM is unreachable
+   * there.
+   */
   cutOff: z.array(z.string()).optional(),
-  /** By node, the bridges that stand for those on a host which maps the VM's libvirt networks to others. */
+  /** The equivalents of `cutOff` by node, for hosts that map the VM's libvirt networks to other bridges. */
   cutOffAs: z.record(z.string(), z.array(z.string())).optional(),
-  /** Its storage has not served it here for `storage_patience`: it may be ended, and started where that answers. */
+  /**
+   * The VM's storage has not responded here for `storage_patience`, so the VM may be relocated to a host that reaches
+   * it.
+   */
   stranded: z.boolean().optional(),
-  /** It runs on behind closed gates while its host's node is away for a moment. */
+  /** The instance keeps running behind closed gates while its host's node is stopped briefly. */
   stays: z.boolean().optional(),
-  /** Its gates are open without an end. */
+  /** The instance's gates are open without a timeout. */
   unprotected: z.boolean().optional(),
-  /** The live migration of which this is the source. A new master takes it over by this. */
+  /** The live migration of which this instance is the source. A new master uses it to take the migration over. */
   migration: z
     .object({
       to: NodeIdSchema,
       target: PlacementNameSchema,
-      /** The source is cancelling it. It may still complete. */
+      /** The source is cancelling the migration, which may still complete. */
       cancelling: z.boolean().optional(),
       progress: MigrationProgressSchema.optional(),
     })
@@ -211,11 +251,11 @@ export const InstanceReportSchema = z.object({
 });
 export type InstanceReport = z.infer<typeof InstanceReportSchema>;
 
-/** Why a placement came to nothing on a host. */
+/** Why a placement failed on a host. */
 export const InstanceFailureSchema = z.object({
   vm: VmIdSchema,
   placement: PlacementNameSchema,
-  /** The target of the live move that failed; null or missing: something else did. */
+  /** The target placement of the live migration that failed. It is null or missing for other failures. */
   move: PlacementNameSchema.nullable().optional(),
   code: z.string(),
   message: z.string(),
@@ -224,82 +264,96 @@ export const InstanceFailureSchema = z.object({
 });
 export type InstanceFailure = z.infer<typeof InstanceFailureSchema>;
 
-/** A host to everybody: what it has. Sent only after it has looked. On change and every T/2. */
+/**
+ * A host's report of its instances and records to all nodes. The host sends it only after it has inspected its
+ * hypervisor, then on every change and every T/2.
+ */
 export const VmReportSchema = z.object({
   node: NodeIdSchema,
-  /** Rises with every life of the process; a statement to an earlier life counts for nothing. */
+  /** Increases with every start of the process. An assignment addressed to an earlier incarnation is ignored. */
   incarnation: z.int().min(0),
   sequence: z.int().min(0),
-  /** The newest statement carried in; nothing older will ever be obeyed by this life or a later one. */
+  /** The newest assignment that the host has adopted. Neither this incarnation nor a later one obeys an older one. */
   adopted: PlacementNameSchema,
   view: ViewNameSchema,
-  /** Sorted by machine. */
+  /** The host's instances, sorted by VM. */
   copies: z.array(InstanceReportSchema),
   records: z.array(VmRecordSchema),
-  /** Those on its disk, sorted by machine. */
+  /** The marks on the host's disk, sorted by VM. */
   marks: z.array(UnprotectedMarkSchema).optional(),
-  /** This life found its records damaged: a machine that it does not name it may have had all the same. */
+  /** This incarnation found its records damaged, so the host may have owned VMs that the report does not list. */
   recordsLost: z.boolean().optional(),
   failures: z.array(InstanceFailureSchema),
   memoryMib: z.int().min(0),
   vcpus: z.int().min(0),
   /** Names of storages that this host cannot reach. */
   storageGone: z.array(z.string()),
-  /** Devices on which other hosts reach each other and not this one. */
+  /** The interfaces on which the other hosts reach each other but not this host. */
   networkGone: z.array(z.string()).optional(),
-  /** Bridges that its machines are on. */
+  /** The bridges that the host's VMs use. */
   bridges: z.array(z.string()).optional(),
-  /** Its hypervisor does not say what is here: nothing is given to this host. */
+  /** The hypervisor does not respond, so the instances are unknown and nothing is placed on this host. */
   hypervisorSilent: z.boolean().optional(),
-  /** The timeout of the watchdog that the host can arm, in microseconds; null: it has none. */
+  /** The timeout of the watchdog that the host can arm, in microseconds, or null if it has none. */
   watchdogUs: z.int().min(0).nullable().optional(),
-  /** It is being stopped for good: nothing is given to it, and what runs there leaves. */
+  /** The host is being stopped, so nothing is placed on it and its VMs are moved away. */
   leaving: z.boolean().optional(),
-  /** Only for a while: what cannot be moved live runs on there. */
+  /** With `leaving`: the stop is brief, so VMs that cannot be migrated live keep running there. */
   keepsLocal: z.boolean().optional(),
   /** This host's processor. Released versions do not report it. */
   processor: ProcessorSchema.optional(),
-  /** The VMs here that were given that processor as it is, and so migrate only to a host with a like one. */
+  /**
+   * The VMs here that use the host's CPU model unchanged, and so can migrate only to a host with a compatible
+   * processor.
+   */
   hostCpuVms: z.array(VmIdSchema).optional(),
-  /** iSCSI portals that VMs here are connected to and that nothing names. */
+  /** iSCSI portals that VMs here are connected to, but that neither their definitions nor the configuration name. */
   portals: z.array(UnnamedPortalSchema).optional(),
   /** This host hears one of an earlier version, or did until a moment ago. */
   upgrading: z.boolean().optional(),
-  /** Those of VM_FEATURES that this host's version has. */
+  /** The entries of `VM_FEATURES` that this host's version supports. */
   features: z.array(z.string()).optional(),
-  /** The digest of its `HostOffer`. Missing: by a version that makes none. */
+  /** The digest of the host's `HostOffer`. Versions without offers omit it. */
   offer: z.string().optional(),
-  /** The revision of its `FirmwareIndex`. Missing: that is empty. */
+  /** The revision of the host's `FirmwareIndex`. It is missing if the index is empty. */
   firmware: z.string().optional(),
 });
 export type VmReport = z.infer<typeof VmReportSchema>;
 
-/** What a master wants of one machine on one host. A machine that no order names is left as it is, gates shut. */
+/** What the master wants a host to do with one VM. A VM without an order is left as it is, with its gates closed. */
 export const VmOrderSchema = z.discriminatedUnion("kind", [
   z.object({
     kind: z.literal("run"),
     vm: VmIdSchema,
-    /** Yours under this name. A copy of another one is destroyed first. */
+    /** The placement under which the host owns the VM. An instance of another placement is destroyed first. */
     placement: PlacementNameSchema,
-    /** For a start: everything a host needs to become the machine's writer. */
+    /** Everything that the host needs to start the VM and become the writer of its record. */
     record: VmRecordSchema,
-    /** A start waits this long from the receipt: what the fenced owner sent may still be on its way. */
+    /**
+     * The host delays the start by this long after receipt, because writes of the fenced owner may still be in transit.
+     */
     waitUs: z.int().min(0),
-    /** No other host can take it: it stays behind if its own is being stopped only for a while. */
+    /** No other host can take the VM, so it keeps running if its host is stopped only briefly. */
     stays: z.boolean().optional(),
-    /** Every host has stored the mark of the record's `unprotected`. */
+    /** Every host has stored the mark for the record's `unprotected`. */
     marked: z.boolean().optional(),
   }),
-  /** Yours, and must not run. */
+  /** The host owns the VM, and must not run it. */
   z.object({ kind: z.literal("stop"), vm: VmIdSchema, placement: PlacementNameSchema }),
-  /** Not yours. `forget`: its record here is outdated, and the newer one is known to be kept by its owner. */
+  /**
+   * The host does not own the VM. With `forget` it also drops its outdated record, because the owner is known to store
+   * a newer one.
+   */
   z.object({
     kind: z.literal("destroy"),
     vm: VmIdSchema,
     owner: NodeIdSchema.nullable(),
     forget: z.boolean(),
   }),
-  /** A live migration will come; start it paused and gated under this name. It is not yours until a `run`. */
+  /**
+   * The host prepares a paused, gated target for a live migration under this placement. It owns the VM only after a
+   * `run` order.
+   */
   z.object({
     kind: z.literal("incoming"),
     vm: VmIdSchema,
@@ -307,7 +361,7 @@ export const VmOrderSchema = z.discriminatedUnion("kind", [
     from: NodeIdSchema,
     record: VmRecordSchema,
   }),
-  /** Yours; move it live. Without success it stays yours. */
+  /** The host owns the VM, and must migrate it live. If that fails, it remains the owner. */
   z.object({
     kind: z.literal("migrate"),
     /** An operator's limit for this migration, which overrides `migration_bandwidth`. */
@@ -320,33 +374,33 @@ export const VmOrderSchema = z.discriminatedUnion("kind", [
 ]);
 export type VmOrder = z.infer<typeof VmOrderSchema>;
 
-/** The master of `term` to one life of one host. Without orders it only asks. */
+/**
+ * The orders of the master of `term` for one incarnation of one host. An assignment without orders only asks for a
+ * report.
+ */
 export const VmAssignmentSchema = z.object({
   term: TermSchema,
   view: ViewNameSchema,
-  /** Rises with every change of the orders to this host. */
+  /** Increases with every change of the orders for this host. */
   number: z.int().min(0),
   from: NodeIdSchema,
   to: NodeIdSchema,
   incarnation: z.int().min(0),
-  /**
-   * The master knows that the host is being stopped, and says of each machine there what becomes of it. Missing: by a
-   * version that does not care.
-   */
+  /** The master knows that the host is being stopped, and the orders cover every VM there. Older versions omit this. */
   clears: z.boolean().optional(),
-  /** Marks that the host lacks, and those of its own that a newer record has ended. What is not named stays. */
+  /** The marks that the host lacks, and those that a newer record has revoked. The host keeps all others. */
   marks: z.object({ add: z.array(UnprotectedMarkSchema), remove: z.array(UnprotectedMarkSchema) }).optional(),
-  /** Sorted by machine, one for each at most. */
+  /** Sorted by VM, with at most one order per VM. */
   orders: z.array(VmOrderSchema),
 });
 export type VmAssignment = z.infer<typeof VmAssignmentSchema>;
 
-/** A piece of what one host's libvirt says to another's for a live move, in the order of `number`. */
+/** One chunk of the connection between two hosts' libvirt during a live migration. Chunks are ordered by `number`. */
 export const VmTunnelSchema = z.object({
   id: z.string(),
   from: NodeIdSchema,
   number: z.int().min(0),
-  /** In base64. Null: that side has hung up. */
+  /** The bytes in base64. Null means that the sender has closed the connection. */
   data: z.string().nullable(),
 });
 export type VmTunnel = z.infer<typeof VmTunnelSchema>;

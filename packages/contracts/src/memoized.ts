@@ -1,17 +1,17 @@
-/** Derives once for each object, for as long as that lives. Neither the object nor the answer may be changed afterwards. */
+/** Caches `derive` for each key object, for that object's lifetime. Callers must not modify the key or the result. */
 export function memoized<Key extends object, Value extends {}>(
   derive: (key: Key) => Value,
 ): (key: Key) => Value {
-  const known = new WeakMap<Key, Value>();
-  // Mostly the same one is asked for many times in a row, and to compare costs less than to look it up.
+  const cache = new WeakMap<Key, Value>();
+  // The same key usually comes many times in a row, and a comparison is cheaper than a WeakMap lookup.
   let lastKey: Key | undefined;
   let lastValue: Value | undefined;
   return (key) => {
     if (key === lastKey && lastValue !== undefined) return lastValue;
-    let value = known.get(key);
+    let value = cache.get(key);
     if (value === undefined) {
       value = derive(key);
-      known.set(key, value);
+      cache.set(key, value);
     }
     lastKey = key;
     lastValue = value;

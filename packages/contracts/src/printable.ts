@@ -1,20 +1,25 @@
-/** Control characters, of formatting and direction too, and halves of characters: what a terminal would act on. */
+/**
+ * Characters that a terminal might act on: control, formatting and bidi characters, lone surrogates and line
+ * separators.
+ */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu;
 
-/** Text that is not ours, as it can be shown: lines stay lines, and nothing in it moves a cursor. */
+/** Escapes untrusted text for a terminal. Newlines and tabs are preserved. */
 export function printable(text: string): string {
   return text.replace(UNPRINTABLE, (character) =>
     character === "\n" || character === "\t" ? character : escaped(character),
   );
 }
 
-/** A name or value that is not ours, within a sentence: quoted, on one line, and not for ever. */
+/**
+ * Quotes an untrusted name or value for use in a sentence. The result is one line, truncated after `limit` characters.
+ */
 export function quotedShort(text: string, limit = 80): string {
   const cut = text.length > limit ? `${text.slice(0, limit)}…` : text;
   return printable(JSON.stringify(cut));
 }
 
-/** One argument of a command that somebody will type; quoted only if a shell needs that. */
+/** Formats one argument of a command that a user will type. It adds quotes only if a shell needs them. */
 export function quotedForShell(text: string): string {
   return /^[\w:.@%+,/=-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }

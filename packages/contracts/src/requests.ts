@@ -1,6 +1,6 @@
 /**
- * Requests between services and from the command line: subject `requestSubject(cluster, node, service, verb)`,
- * JSON both ways. Every answer is `{ ok: true, … }` or `{ ok: false, error }`.
+ * Requests between services and from the CLI. They are sent as JSON on `requestSubject(cluster, node, service, verb)`.
+ * Every answer is `{ ok: true, … }` or `{ ok: false, error }`.
  */
 import { z } from "zod";
 import { ConfigRefSchema, TermSchema } from "./ballot.ts";
@@ -54,126 +54,138 @@ function answer<Shape extends z.ZodRawShape>(shape: Shape) {
   return z.union([z.object({ ok: z.literal(true), ...shape }), FailureSchema]);
 }
 
-/** Its forms are made when they are first asked for: a process knows few verbs, and the forms of all take half a megabyte. */
+/**
+ * Declares a request. Its schemas are built on first use, because a process uses few verbs and all schemas together
+ * take half a megabyte.
+ */
 function verb<Request extends z.ZodType, Answer extends z.ZodType>(
   make: () => { request: Request; answer: Answer },
 ) {
-  let forms: { request: Request; answer: Answer } | undefined;
-  const made = () => {
-    forms ??= make();
-    return forms;
+  let schemas: { request: Request; answer: Answer } | undefined;
+  const getSchemas = () => {
+    schemas ??= make();
+    return schemas;
   };
   return {
     get request() {
-      return made().request;
+      return getSchemas().request;
     },
     get answer() {
-      return made().answer;
+      return getSchemas().answer;
     },
   };
 }
 
 export const ConfigHistoryEntrySchema = z.object({
   ref: ConfigRefSchema,
-  /** Wall clock of this node when it was stored, ISO 8601 UTC. */
+  /** This node's wall clock when it stored the revision (ISO 8601, UTC). */
   storedAt: z.string(),
-  /** The node that proposed it under ref.term. */
+  /** The node that proposed the revision in `ref.term`. */
   from: NodeIdSchema.nullable(),
   reason: ReasonSchema,
 });
 
 /**
- * What the service's core was given and what it decided, as far back as it is kept: gzip of JSON lines, base64, in
- * parts. `dump` null makes a new one; a dump is kept for a minute.
+ * Fetches the recorded inputs and results of the service's core, as gzipped JSON lines in base64, in several parts. A
+ * null `dump` creates a new dump, which is retained for a minute.
  */
 const recording = verb(() => ({
   request: z.object({ dump: z.int().nullable(), part: z.int().min(0) }),
   answer: answer({ dump: z.int(), parts: z.int().min(1), data: z.string() }),
 }));
 
-const WISH = z.enum(["running", "stopped", "undefined"]);
+const DesiredStateSchema = z.enum(["running", "stopped", "undefined"]);
 
-/** Who asks, where it is something that people do. Missing: by a version that does not say. */
-const BY = IssuerSchema.optional();
+/** The issuer of a request that a person made. Older versions omit it. */
+const OptionalIssuerSchema = IssuerSchema.optional();
 
-/** What is otherwise with a machine once another host starts it: a CD, a USB device. Only those with something. */
-const ELSEWHERE = z.array(z.object({ vm: VmIdSchema, notes: z.array(z.string()) })).optional();
+/** What a VM would lose if another host started it, such as a CD or a USB device. Only affected VMs are listed. */
+const RelocationNotesSchema = z.array(z.object({ vm: VmIdSchema, notes: z.array(z.string()) })).optional();
 
-/** Of a command that a quorum has stored. Missing: the cluster's records are not in use, and the VM's host took it. */
-const RECORDED = z
+/**
+ * The outcome of a command that a quorum has stored. It is missing if the cluster's records are not in use, in which
+ * case the VM's host took the command directly.
+ */
+const RecordedCommandSchema = z
   .object({
-    /** The host that keeps the VM's record. */
+    /** The host that stores the VM's record. */
     node: NodeIdSchema,
-    /** False: that host has not confirmed the command yet. */
+    /** False until that host has confirmed the command. */
     isDone: z.boolean(),
   })
   .optional();
 
 const vmsShape = () => ({
-  /** Missing: by a version that does not compare VMs with hosts. */
+  /** Versions that do not compare VMs' needs with hosts' offers omit this. */
   offers: OfferSummarySchema.optional(),
-  /** Records as the cluster's records have them, where no report shows that. Missing: those are not in use. */
+  /**
+   * Entries of the cluster's records that no host's report reflects. It is missing if the cluster's records are not in
+   * use.
+   */
   recorded: z.array(z.object({ node: NodeIdSchema, record: VmRecordSchema, isDone: z.boolean() })).optional(),
-  /** Null until this node has looked. */
+  /** This node's own report. It is null until the node has inspected its hypervisor. */
   report: VmReportSchema.nullable(),
   /** The newest report of each node, this one's included. */
   reports: z.array(VmReportSchema),
-  /** Hosts whose report is too old to say what runs there. */
+  /** Hosts whose report is too old to show what runs there. */
   silent: z.array(NodeIdSchema).optional(),
-  /** At the master: VMs that are certainly down with their fenced host. */
+  /** Set on the master: VMs that are certainly down, because their host is fenced. */
   down: z.array(VmIdSchema).optional(),
-  /** At the master: VMs that no host but their own could start now, by what stands in the way. */
+  /** Set on the master: VMs that only their current host could start, grouped by the obstacle. */
   noOtherHost: z.array(z.object({ why: z.string(), vms: z.array(VmIdSchema) })).optional(),
   /** VMs that were forgotten and may still run, because their host has not confirmed the command. */
   forgotten: z.array(z.object({ vm: VmIdSchema, node: NodeIdSchema })).optional(),
-  /** At the master, from when on it is sure: whose each machine is. */
+  /** Set on the master, once it has established them: the owner and placement of each VM. */
   table: z.array(
     z.object({
       vm: VmIdSchema,
       owner: NodeIdSchema.nullable(),
       placement: PlacementNameSchema,
+      /** The target of the VM's live migration or relocation, if one is in progress. */
       movingTo: NodeIdSchema.nullable(),
-      /** Why the VM's last live migration did not take place, until it is asked to move again or runs elsewhere. */
+      /**
+       * Why the VM's last live migration failed. It is cleared when another move is requested or the VM runs elsewhere.
+       */
       moveFailure: z
         .object({ to: NodeIdSchema, why: z.string(), hint: z.string().optional(), agoMs: z.int().min(0) })
         .optional(),
-      /** How often it has ended without running for a minute in between. */
+      /** How often the VM has ended without running for a minute in between. */
       ends: z.int().min(0).optional(),
     }),
   ),
-  /** At the master: why each machine that should run does not. */
+  /** Set on the master: why each VM that should run does not. */
   blocked: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })),
-  /** At the master: why the newest move of a machine that was asked for came to nothing. */
+  /** Set on the master: why the last requested move of a VM was refused. */
   refusedMoves: z.array(z.object({ vm: VmIdSchema, to: NodeIdSchema, why: z.string() })).optional(),
-  /** Hosts that a power device can switch off, as this node's configuration has them. */
+  /** The hosts that have a power device in this node's configuration. */
   powerDevices: z.array(NodeIdSchema).optional(),
-  /** The group rules, as this node's configuration has them. */
+  /** The affinity and anti-affinity groups in this node's configuration. */
   groups: z
     .object({ together: z.array(z.array(z.string())), apart: z.array(z.array(z.string())) })
     .optional(),
-  /** This host's watchdog, where one is configured or armed. */
+  /** This host's watchdog, if one is configured or armed. */
   watchdog: z
     .object({ timeoutMs: z.int().min(1), state: z.enum(["idle", "armed", "starving", "missing"]) })
     .nullable()
     .optional(),
-  /** At the master: hosts that are taken for off, on whose word and since when. */
+  /** Set on the master: the hosts that count as powered off, and since when. `witness` is the source of the proof. */
   offProofs: z
     .array(z.object({ node: NodeIdSchema, witness: z.enum(["operator", "device"]), agoMs: z.int().min(0) }))
     .optional(),
-  /** At the master: hosts that their power device is to switch off, and what became of that so far. */
+  /** Set on the master: the hosts that are being switched off by their power device, and the failures so far. */
   offAttempts: z
     .array(z.object({ node: NodeIdSchema, failures: z.int().min(0), why: z.string().nullable() }))
     .optional(),
-  /** Why a lease alone does not fence a VM: it is not relocated when its host falls silent. */
+  /** Why a lease alone does not fence a VM. Such a VM is not relocated merely because its host is silent. */
   obstacles: z.array(z.object({ vm: VmIdSchema, obstacles: z.array(z.string()) })),
-  elsewhere: ELSEWHERE,
+  elsewhere: RelocationNotesSchema,
   problems: z.array(ReasonSchema),
-  /** Of the whole cluster: storage that a VM uses, or may use, without the configuration naming it. */
+  /** Storage that a VM anywhere in the cluster uses, or may use, although the configuration does not name it. */
   fencingNotes: z.array(FencingNoteSchema).optional(),
   featuresInUse: z.array(FeatureInUseSchema).optional(),
 });
 
-/** Verbs by service. The distributor of a node that is not master passes `propose` on to the master's. */
+/** The verbs of each service. A config-distributor that is not on the master forwards `propose` to the master's. */
 export const REQUESTS = {
   membership: {
     recording,
@@ -182,49 +194,54 @@ export const REQUESTS = {
       answer: answer({
         peers: PeersMessageSchema,
         counters: z.record(z.string(), z.int()),
-        /** What is degraded, worst first. */
+        /** Current problems, worst first. */
         problems: z.array(ReasonSchema),
-        /** Of Quorate, as it runs there. */
+        /** The version of Quorate that the service runs. */
         version: z.string().optional(),
         keys: z
           .object({
-            /** Tells one node list's keys from another's. */
+            /** A digest of the keys in the node list. */
             table: z.string(),
-            /** Nodes that have said in their heartbeats that they know the same. */
+            /** The nodes whose heartbeats report the same digest. */
             agreeing: z.array(NodeIdSchema),
-            /** Public halves of the host's own, oldest first. */
+            /** The host's own public keys, oldest first. */
             own: z.array(z.object({ name: z.string(), sinceMs: z.int() })),
-            /** When the certificate ends that it has made of its own key; null: it has none. */
+            /** When the certificate for the host's own key expires, or null if it has none. */
             until: z.string().nullable(),
           })
           .optional(),
       }),
     })),
-    /** Makes this host a new key, and says its public half. The node speaks with it once the node list has it. */
+    /** Generates a new key for this host and returns the public key. The node uses it once it is in the node list. */
     "renew-key": verb(() => ({ request: z.object({}), answer: answer({ key: z.string() }) })),
   },
   "quorum-evaluator": {
     recording,
     status: verb(() => ({ request: z.object({}), answer: answer({ quorum: QuorumMessageSchema }) })),
-    /** Asks the master (this node) to hand over to `target`; answers when the order is taken. */
+    /**
+     * Asks this node, which must be master, to hand over to `target`. It answers as soon as it has accepted the order.
+     */
     move: verb(() => ({
-      request: z.object({ target: NodeIdSchema, by: BY }),
+      request: z.object({ target: NodeIdSchema, by: OptionalIssuerSchema }),
       answer: answer({ term: TermSchema }),
     })),
-    /** This node is about to stop: hand over if master, then ask to leave the view. Answers when done. */
-    drain: verb(() => ({ request: z.object({ by: BY }), answer: answer({}) })),
+    /**
+     * Prepares this node to stop: it hands over if it is master, then asks to leave the view. It answers when that is
+     * done.
+     */
+    drain: verb(() => ({ request: z.object({ by: OptionalIssuerSchema }), answer: answer({}) })),
   },
   "failover-actuator": {
     recording,
     status: verb(() => ({ request: z.object({}), answer: answer({ report: ReportMessageSchema }) })),
-    /** By which MAC addresses this host is known on its networks. */
+    /** Lists the MAC addresses of this host's interfaces. */
     interfaces: verb(() => ({
       request: z.object({}),
       answer: answer({ interfaces: z.array(z.object({ name: z.string(), mac: z.string() })) }),
     })),
-    /** What this node has and knows of machines. MACHINES_OFF without a section `machines`. */
+    /** Returns all that this node knows about VMs. It fails with MACHINES_OFF if there is no `machines` section. */
     machines: verb(() => ({ request: z.object({}), answer: answer(vmsShape()) })),
-    /** What this node's libvirt knows and nobody has taken under care. */
+    /** Lists the domains in this host's libvirt that Quorate does not manage. */
     "machine-discover": verb(() => ({
       request: z.object({}),
       answer: answer({
@@ -233,9 +250,9 @@ export const REQUESTS = {
             name: z.string(),
             state: z.string(),
             autostart: z.boolean(),
-            /** False: libvirt forgets it when it ends. */
+            /** False for a transient domain, which libvirt forgets when it ends. */
             persistent: z.boolean(),
-            /** Null: its definition cannot be read; `problem` says why. */
+            /** The parsed definition. It is null if the XML cannot be parsed, and `problem` then explains why. */
             meaning: z
               .object({
                 memoryMib: z.int(),
@@ -246,7 +263,10 @@ export const REQUESTS = {
               .nullable(),
             problem: z.string().nullable(),
             xml: z.string(),
-            /** Of one that runs: what it takes to move it live from here. Missing: by a version that moves none. */
+            /**
+             * For a running domain, what a live migration from this host requires. Versions that cannot migrate such
+             * domains omit it.
+             */
             leaving: z
               .object({
                 obstacles: z.array(z.object({ why: z.string(), hint: z.string() })),
@@ -259,12 +279,14 @@ export const REQUESTS = {
         processor: z.string().optional(),
       }),
     })),
-    /** What this host has of the things that VMs need, after it has also checked what `xml` needs. */
+    /** Returns this host's offer, after also checking the requirements of the definition `xml`. */
     "machine-offer": verb(() => ({
       request: z.object({ xml: z.string().max(DEFINITION_LIMIT_BYTES).optional() }),
       answer: answer({ offer: HostOfferSchema }),
     })),
-    /** This host's UEFI variables and TPM state of a VM, if they are newer than `after`. The answer is a secret. */
+    /**
+     * Returns this host's UEFI variables and TPM state of a VM, if they are newer than `after`. The answer is secret.
+     */
     "machine-firmware": verb(() => ({
       request: z.object({ uuid: VmUuidSchema, after: FirmwareVersionSchema.nullable() }),
       answer: answer({ state: FirmwareStateSchema.nullable() }),
@@ -273,62 +295,73 @@ export const REQUESTS = {
       request: z.object({}),
       answer: answer({ index: FirmwareIndexSchema }),
     })),
-    /** That node's firmware index has a new revision. */
+    /** Notifies this node that the firmware index of `node` has a new revision. */
     "machine-firmware-changed": verb(() => ({
       request: z.object({ node: NodeIdSchema, revision: z.string() }),
       answer: answer({}),
     })),
-    /** Which hosts could start a VM that is defined with this XML on this node; nothing is changed. */
+    /** Reports which hosts could start a VM that was defined with this XML on this node. It changes nothing. */
     "machine-needs": verb(() => ({
       request: z.object({ xml: z.string().max(DEFINITION_LIMIT_BYTES) }),
       answer: answer({ offers: OfferSummarySchema }),
     })),
-    /** Takes a machine under care on this node, or changes its definition. */
+    /** Makes a VM managed on this node, or changes its definition. */
     "machine-define": verb(() => ({
       request: z.object({
         xml: z.string().max(DEFINITION_LIMIT_BYTES),
         prio: z.int().nullable(),
-        wanted: WISH.nullable(),
-        /** It runs here, started by libvirt alone, and is taken as it runs. */
+        /** The new desired state. Null leaves it unchanged. */
+        wanted: DesiredStateSchema.nullable(),
+        /** libvirt already runs the VM on this host, and Quorate adopts it without a restart. */
         running: z.boolean().optional(),
         /** The master chooses the host for a new VM's first start. */
         anywhere: z.boolean().optional(),
-        /** The host for a new VM, if that is not the one asked. Needs the cluster's records. */
+        /**
+         * The host for a new VM, if it is not the one that receives the request. This requires the cluster's records.
+         */
         node: NodeIdSchema.optional(),
-        /** From a backup: the VM must be new, and gets these policies. Needs the cluster's records. */
+        /**
+         * Set when restoring a backup: the VM must be new, and gets these policies. This requires the cluster's
+         * records.
+         */
         restored: VmRecordSchema.pick({ move: true, relocateAfterMs: true }).optional(),
-        /** With `restored`: its UEFI variables and TPM state. */
+        /** With `restored`: the VM's UEFI variables and TPM state. */
         firmware: FirmwareContentsSchema.optional(),
-        by: BY,
+        by: OptionalIssuerSchema,
       }),
       answer: answer({
         vm: VmIdSchema,
         obstacles: z.array(z.string()),
         elsewhere: z.array(z.string()).optional(),
-        /** What worked under plain libvirt and does not with a user of the VM's own. */
+        /** What worked under plain libvirt but fails when the VM runs as its own Unix user. */
         warnings: z.array(z.string()).optional(),
-        recorded: RECORDED,
+        recorded: RecordedCommandSchema,
       }),
     })),
-    /** Other wishes for a machine that this node owns. `undefined` gives it up; its disks stay. */
+    /**
+     * Changes a VM's desired state (`wanted`) or policies. The state "undefined" ends its management and keeps its
+     * disks.
+     */
     "machine-wish": verb(() => ({
       request: z.object({
         vm: VmIdSchema,
-        wanted: WISH.nullable(),
+        /** The new desired state. Null leaves it unchanged. */
+        wanted: DesiredStateSchema.nullable(),
         prio: z.int().nullable(),
+        /** Whether the VM is moved by live migration or by a restart. Null leaves that unchanged. */
         move: VmMoveSchema.nullable(),
-        /** Missing leaves it as it is; null goes back to the cluster's value. */
+        /** If this is missing, the value is unchanged. Null restores the cluster's value. */
         relocateAfterMs: z.int().min(0).nullable().optional(),
-        by: BY,
+        by: OptionalIssuerSchema,
       }),
-      answer: answer({ recorded: RECORDED }),
+      answer: answer({ recorded: RecordedCommandSchema }),
     })),
-    /** Whether machines that run on this node are to run on without a lease, or to need one again. */
+    /** Lets VMs that run on this node continue without a lease, or makes them require one again. */
     "machine-protection": verb(() => ({
-      request: z.object({ vms: z.array(VmIdSchema), protected: z.boolean(), by: BY }),
+      request: z.object({ vms: z.array(VmIdSchema), protected: z.boolean(), by: OptionalIssuerSchema }),
       answer: answer({ refused: z.array(z.object({ vm: VmIdSchema, why: z.string() })) }),
     })),
-    /** At the master: to which host a machine of libvirt's own would be moved live; nothing is done. */
+    /** Asks the master to which host it would live-migrate an unmanaged VM. It changes nothing. */
     "machine-plan-arrival": verb(() => ({
       request: z.object({
         vm: VmIdSchema,
@@ -336,64 +369,70 @@ export const REQUESTS = {
         memoryMib: z.int().min(0),
         vcpus: z.int().min(0),
         storages: z.array(z.string()),
-        /** Where it may go, and what runs there that nobody has taken under care. */
+        /** The candidate hosts, each with the memory and CPUs that unmanaged VMs use there. */
         hosts: z.array(z.object({ node: NodeIdSchema, memoryMib: z.int().min(0), vcpus: z.int().min(0) })),
       }),
       answer: answer({
         to: NodeIdSchema.nullable(),
         why: z.string().nullable(),
-        /** Hosts whose report is missing so far: worth asking again in a moment. */
+        /** Hosts that have not reported yet. If there are any, the caller should retry shortly. */
         silent: z.array(NodeIdSchema).optional(),
       }),
     })),
-    /** At the master: cancels a VM's live migration, or the request for one. Answers when the order is taken. */
+    /**
+     * Asks the master to cancel a VM's running or requested live migration. It answers as soon as it has accepted the
+     * order.
+     */
     "machine-cancel-move": verb(() => ({
-      request: z.object({ vm: VmIdSchema, by: BY }),
+      request: z.object({ vm: VmIdSchema, by: OptionalIssuerSchema }),
       answer: answer({ from: NodeIdSchema, to: NodeIdSchema }),
     })),
-    /** At the master: move it live. Answers when the order is taken. */
+    /** Asks the master to move a VM to another host. It answers as soon as it has accepted the order. */
     "machine-move": verb(() => ({
       request: z.object({
         vm: VmIdSchema,
         to: NodeIdSchema,
         bandwidthMibPerS: MigrationBandwidthSchema.optional(),
-        by: BY,
+        by: OptionalIssuerSchema,
       }),
       answer: answer({ term: TermSchema }),
     })),
     /**
-     * This node is being stopped for good: its machines leave it within `leftMs`. Asked again until `mayGo`; who is not
-     * asked for ten seconds stays. `keepsLocal`: those that cannot be moved live run on, behind closed gates.
+     * Announces that this node is being stopped, so its VMs must leave within `leftMs`. The caller repeats the request
+     * until `mayGo` is true, and ten seconds without one cancel the stop. With `keepsLocal`, VMs that cannot be
+     * migrated live keep running behind closed gates.
      */
     "machine-leave": verb(() => ({
       request: z.object({ leftMs: z.int().min(0), keepsLocal: z.boolean().optional() }),
       answer: answer({
-        /** What becomes of each machine that is still here. */
+        /** What is happening to each VM that is still on this host. */
         left: z.array(z.object({ vm: VmIdSchema, now: z.string() })),
-        /** What the node waits for once none is here; null: nothing. */
+        /** What the node still waits for once no VM is left, or null if nothing. */
         waits: z.string().nullable(),
         mayGo: z.boolean(),
       }),
     })),
-    /** Gives a stopped VM another name. `isRepeated`: an earlier request did that. */
+    /** Renames a stopped VM. `isRepeated` means that an earlier request has already done so. */
     "machine-rename": verb(() => ({
-      request: z.object({ vm: VmIdSchema, to: VmIdSchema, by: BY }),
-      answer: answer({ recorded: RECORDED, isRepeated: z.boolean() }),
+      request: z.object({ vm: VmIdSchema, to: VmIdSchema, by: OptionalIssuerSchema }),
+      answer: answer({ recorded: RecordedCommandSchema, isRepeated: z.boolean() }),
     })),
-    /** The newest record of any host's VM, and the text of its definition. */
+    /** Returns the newest record of a VM on any host, and the text of its definition. */
     "machine-export": verb(() => ({
       request: z.object({
         vm: VmIdSchema,
-        /** `newest`: of all members. `stored`: this host's copy, which needs no other host. */
+        /**
+         * `newest` asks all members for the newest state. `stored` uses this host's replica, and needs no other host.
+         */
         withFirmware: z.enum(["newest", "stored"]).optional(),
       }),
       answer: answer({
         node: NodeIdSchema,
         record: VmRecordSchema,
         xml: z.string(),
-        /** Its UEFI variables and TPM state, if they were asked for and it has any. */
+        /** The VM's UEFI variables and TPM state, if they were requested and it has any. */
         firmware: FirmwareContentsSchema.optional(),
-        /** Its UUID and each disk that it writes to. Two parts with a common key are the same. */
+        /** The VM's UUID and each disk that it writes to. Two parts that share a key are the same. */
         parts: z.array(z.object({ name: z.string(), keys: z.array(z.string()) })).optional(),
       }),
     })),
@@ -401,22 +440,27 @@ export const REQUESTS = {
       request: z.object({ digest: z.string() }),
       answer: answer({ xml: z.string() }),
     })),
-    /** At the target of a live move: opens its libvirt to the source, by a tunnel of this name. */
+    /** Asks the target of a live migration to connect its libvirt to the source, through the tunnel `id`. */
     "machine-receive": verb(() => ({
       request: z.object({ vm: VmIdSchema, id: z.string(), from: NodeIdSchema }),
       answer: answer({}),
     })),
-    /** At the master: an operator's word that this node is off. NODE_MAY_BE_ON where something speaks against it. */
+    /**
+     * Gives the master an operator's confirmation that `node` is off. It fails with NODE_MAY_BE_ON if there is evidence
+     * against that.
+     */
     "machine-confirm-off": verb(() => ({
-      request: z.object({ node: NodeIdSchema, by: BY }),
+      request: z.object({ node: NodeIdSchema, by: OptionalIssuerSchema }),
       answer: answer({
         term: TermSchema,
-        /** Machines that waited for it: where they start now, or why they wait on. */
+        /** The VMs that waited for this confirmation: `placed` start now, and `left` still wait for another reason. */
         placed: z.array(z.object({ vm: VmIdSchema, to: NodeIdSchema })),
         left: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })),
       }),
     })),
-    /** At the master: what would happen if these nodes were gone; from the live state, by the same code. */
+    /**
+     * Asks the master what would happen if these nodes failed. It runs the real placement code on the current state.
+     */
     "machine-plan": verb(() => ({
       request: z.object({ down: z.array(NodeIdSchema) }),
       answer: answer({
@@ -431,14 +475,17 @@ export const REQUESTS = {
           }),
         ),
         left: z.array(z.object({ vm: VmIdSchema, reason: ReasonSchema })),
-        elsewhere: ELSEWHERE,
-        /** Storages that do not answer a host that would be left. */
+        elsewhere: RelocationNotesSchema,
+        /** Storages that one of the remaining hosts cannot reach. */
         unreachable: z.array(z.object({ node: NodeIdSchema, storage: z.string() })),
-        /** From the death on: until the start is ordered, as the protocol bounds it. */
+        /** The protocol's upper bound on the time from the failure to the start order. */
         orderedWithinMs: z.int(),
       }),
     })),
-    /** The same, if this node were cut off on this device while the others reach each other there. */
+    /**
+     * Asks the master what would happen if `node` were cut off on `device` while the other hosts still reach each other
+     * there.
+     */
     "machine-plan-network": verb(() => ({
       request: z.object({ node: NodeIdSchema, device: z.string() }),
       answer: answer({
@@ -455,21 +502,24 @@ export const REQUESTS = {
       answer: answer({
         stored: ConfigRefSchema,
         committed: ConfigRefSchema.nullable(),
-        /** The operator's file differs from what runs: what to do about it. */
+        /** Set if the operator's file differs from the running configuration. It explains what to do. */
         fileNote: ReasonSchema.nullable(),
         text: z.string(),
-        /** What is degraded, worst first. */
+        /** Current problems, worst first. */
         problems: z.array(ReasonSchema),
       }),
     })),
-    /** The document itself, newest here; carries the asker's term, refused by a node that is older. */
+    /**
+     * Fetches this node's newest config revision. The request carries the caller's term, and a node that is behind
+     * refuses it.
+     */
     get: verb(() => ({
       request: z.object({ term: TermSchema, ref: ConfigRefSchema }),
       answer: answer({
         ref: ConfigRefSchema,
         text: z.string(),
         reason: ReasonSchema,
-        /** The cluster's records here. The asker must have them before it stores the document. */
+        /** The state of the cluster's records on this node. The caller must have it before it stores the revision. */
         records: RecordsRefSchema.optional(),
       }),
     })),
@@ -479,32 +529,32 @@ export const REQUESTS = {
         base: ConfigRefSchema,
         text: z.string(),
         reason: ReasonSchema,
-        /** Passed on by another node's distributor: never passed on again. */
+        /** Another node's distributor has forwarded this request, so it is not forwarded again. */
         forwarded: z.boolean().optional(),
       }),
       answer: answer({ ref: ConfigRefSchema }),
     })),
-    /** From the master. A null status: this host is in another term, or could not fetch the records. */
+    /** Sent by the master. A null status means that this host is in another term, or could not fetch the records. */
     "records-sync": verb(() => ({
       request: RecordsSyncSchema,
       answer: answer({ status: RecordsStatusSchema.nullable() }),
     })),
-    /** What this host has stored after `since`, whether committed or not. Null: it has no records. */
+    /** Returns what this host has stored after `since`, whether committed or not. Null means that it has no records. */
     "records-get": verb(() => ({
       request: z.object({ since: RecordsRefSchema.nullable() }),
       answer: answer({ delta: RecordsDeltaSchema.nullable() }),
     })),
-    /** The texts of these digests, as far as this host has them and one message holds them. */
+    /** Returns the texts with these digests, as far as this host has them and they fit in one message. */
     "records-documents": verb(() => ({
       request: z.object({ digests: z.array(z.string()) }),
       answer: answer({ texts: z.array(z.string()) }),
     })),
-    /** At the master: what is committed after `since`. Null: the cluster has no records yet. */
+    /** Asks the master for what was committed after `since`. Null means that the cluster has no records yet. */
     "records-read": verb(() => ({
       request: z.object({ since: RecordsRefSchema.nullable() }),
       answer: answer({ term: TermSchema, delta: RecordsDeltaSchema.nullable() }),
     })),
-    /** At the master: commits all writes or none. `texts`: the documents that are new. */
+    /** Asks the master to commit all writes or none. `texts` holds the new texts that the entries refer to. */
     "records-commit": verb(() => ({
       request: z.object({
         writes: z.array(RecordWriteSchema),
@@ -513,7 +563,7 @@ export const REQUESTS = {
       }),
       answer: answer({ isConflict: z.boolean() }),
     })),
-    /** All nodes' inventories as this node has them; `replication: off`: REPLICA_OFF. */
+    /** Returns this node's replica of all hosts' inventories. With `replication: off` it fails with REPLICA_OFF. */
     inventory: verb(() => ({
       request: z.object({}),
       answer: answer({ records: z.array(z.object({ node: NodeIdSchema, record: VmRecordSchema })) }),
@@ -523,8 +573,8 @@ export const REQUESTS = {
       answer: answer({ xml: z.string() }),
     })),
     /**
-     * What this node decided in that time by its own clock, oldest first: `quorate why` asks it of the hosts that a decision
-     * elsewhere was about.
+     * Returns this node's decisions in an interval of its own clock, oldest first. `quorate why` asks this of the hosts
+     * that another node's decision was about.
      */
     decisions: verb(() => ({
       request: z.object({ fromMs: z.int(), untilMs: z.int() }),
@@ -535,6 +585,6 @@ export const REQUESTS = {
       answer: answer({ entries: z.array(ConfigHistoryEntrySchema) }),
     })),
   },
-  /** Is not on the bus: it has to work while the bus is down. */
+  /** The journal is not on the bus, because it must work while the bus is down. */
   journal: {},
 } as const;

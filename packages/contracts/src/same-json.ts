@@ -1,9 +1,11 @@
-/** Whether both would be written the same as JSON, in whatever order. What they share is not looked into. */
+/**
+ * Whether two JSON values are deeply equal, ignoring the order of keys. Identical references are not descended into.
+ */
 export function isSameJson(left: unknown, right: unknown): boolean {
-  return left === right || (isObject(left) && isObject(right) && haveSameParts(left, right));
+  return left === right || (isObject(left) && isObject(right) && haveSameMembers(left, right));
 }
 
-function haveSameParts(left: Record<string, unknown>, right: Record<string, unknown>): boolean {
+function haveSameMembers(left: Record<string, unknown>, right: Record<string, unknown>): boolean {
   if (Array.isArray(left) || Array.isArray(right)) {
     if (!Array.isArray(left) || !Array.isArray(right) || left.length !== right.length) return false;
     return left.every((item, index) => isSameJson(item, right[index]));

@@ -1,6 +1,6 @@
 import type { NodeId } from "./cluster-config.ts";
 
-/** The services of a node, as they stand in subjects, pid files, logs and unit names. */
+/** The services of a node, by the names that appear in subjects, pid files, logs and unit names. */
 export const SERVICES = [
   "membership",
   "quorum-evaluator",
@@ -22,6 +22,7 @@ export const HEALTH_PORTS: Record<ServiceName, number> = {
 /** The node's nats-server listens for its own services here, on loopback. */
 export const BUS_CLIENT_PORT = 7422;
 
+/** The topics of the messages in local-messages.ts. The topic `ballot` carries the voter state. */
 export const LOCAL_TOPICS = [
   "ballot",
   "bridges",
@@ -38,7 +39,7 @@ export type LocalTopic = (typeof LOCAL_TOPICS)[number];
 export const EVENT_DOMAINS = ["membership", "quorum", "failover", "config", "node"] as const;
 export type EventDomain = (typeof EVENT_DOMAINS)[number];
 
-/** A cluster name as one token of a subject: what NATS does not allow there becomes `_`. */
+/** Converts a cluster name to one token of a NATS subject. Characters that NATS does not allow become `_`. */
 export function subjectToken(clusterName: string): string {
   return clusterName.replaceAll(/[^A-Za-z0-9_-]/g, "_");
 }
@@ -47,7 +48,9 @@ function nodePrefix(clusterName: string, node: NodeId | "*"): string {
   return `quorate.v1.${subjectToken(clusterName)}.${node}`;
 }
 
-/** Between the services of one node; never leaves it, as nobody elsewhere subscribes. */
+/**
+ * The subject for messages between one node's services. They never leave the node, because no other node subscribes.
+ */
 export function localSubject(clusterName: string, node: NodeId, topic: LocalTopic): string {
   return `${nodePrefix(clusterName, node)}.local.${topic}`;
 }
@@ -65,17 +68,23 @@ export function requestSubject(
 export const VM_TOPICS = ["report", "statement", "tunnel", "records"] as const;
 export type VmTopic = (typeof VM_TOPICS)[number];
 
-/** What hosts of machines and the master say to each other: a report of `node` to everybody, a statement to `node`, what two libvirts say for a live move to `node`, and the newest commit of the master `node`. */
+/**
+ * The subject for VM messages between the hosts and the master.
+ * - `report`: the report of `node`, to all nodes.
+ * - `statement`: the master's assignment for `node`.
+ * - `tunnel`: libvirt's live-migration traffic to `node`.
+ * - `records`: the newest commit of the master `node`.
+ */
 export function vmSubject(clusterName: string, node: NodeId | "*", topic: VmTopic): string {
   return `${nodePrefix(clusterName, node)}.machines.${topic}`;
 }
 
-/** Supervisors that wait to renew their processes, or do so, say it here: one node after the other. */
+/** The subject on which supervisors coordinate rolling restarts, so that only one node restarts at a time. */
 export function renewalSubject(clusterName: string, node: NodeId | "*"): string {
   return `${nodePrefix(clusterName, node)}.renewal`;
 }
 
-/** Where a node publishes an event; `*` as node subscribes to all nodes. */
+/** The subject on which a node publishes an event. With `*` as the node it matches all nodes. */
 export function eventSubject(
   clusterName: string,
   node: NodeId | "*",

@@ -1,14 +1,17 @@
-/** What several parts derive from the token T and must derive alike. protocol.md, "Timing". Microseconds. */
+/**
+ * Durations that several packages must derive from the token T in the same way, in microseconds. See docs/protocol.md,
+ * "Timing".
+ */
 
-/** rho: how much the clock rates of two hosts may differ, a fraction. */
+/** The protocol's rho: the fraction by which a host's clock rate may be wrong. */
 export const CLOCK_RATE_ERROR = 0.01;
 
-/** One heartbeat, and with it one ballot, in T/10. */
+/** The fast heartbeat interval is T/10. Each heartbeat carries one voter state. */
 export const HEARTBEATS_PER_TOKEN = 10;
 
 /**
- * A kernel tick, as coarse as any we support (CONFIG_HZ=100; Debian's is 250). A timeout of the kernel may begin
- * up to one late and end up to one late: the gate subtracts two.
+ * The longest kernel tick that is supported (CONFIG_HZ=100; Debian uses 250). A kernel timeout may start one tick late
+ * and end one tick late, so the gate subtracts two.
  */
 export const KERNEL_TICK_US = 10_000;
 
@@ -18,7 +21,7 @@ export function heartbeatUsOf(tokenUs: number): number {
   return Math.round(tokenUs / HEARTBEATS_PER_TOKEN);
 }
 
-/** Between two heartbeats while everybody hears everybody and nothing is under way: T/4. docs/adr/0022. */
+/** The heartbeat interval while all nodes hear each other and nothing is in progress: T/4. See docs/adr/0022. */
 export function calmUsOf(tokenUs: number): number {
   return Math.round(tokenUs / 4);
 }
@@ -28,7 +31,10 @@ export function staleUsOf(tokenUs: number): number {
   return Math.round(tokenUs / 5);
 }
 
-/** M: how late a frozen command may open the gate at most; subtracted from every opening. */
+/**
+ * The permit's lifetime M. It bounds how late a delayed command can open the gate, and is subtracted from every
+ * opening.
+ */
 export function permitUsOf(tokenUs: number): number {
   return Math.max(PERMIT_MINIMUM_US, Math.round(tokenUs / 20));
 }

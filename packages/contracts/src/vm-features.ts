@@ -6,7 +6,7 @@ import { z } from "zod";
 import type { NodeId } from "./cluster-config.ts";
 
 export const VM_FEATURES = [
-  /** Commands for VMs are stored by a quorum, and the host takes them from there. */
+  /** A quorum stores the commands for VMs, and each host reads them from the cluster's records. */
   "cluster-records",
   "migration-control",
   "open-vswitch-gate",
@@ -23,7 +23,7 @@ export const FeatureInUseSchema = z.object({
   feature: z.string(),
   /** A sentence that says what depends on the feature. */
   message: z.string(),
-  /** How to stop using it. */
+  /** How to stop using the feature. */
   remedy: z.string(),
 });
 export type FeatureInUse = z.infer<typeof FeatureInUseSchema>;

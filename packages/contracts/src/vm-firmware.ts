@@ -13,12 +13,15 @@ export const VmUuidSchema = z.string().regex(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9
 const FirmwareFileSchema = z.object({
   kind: z.enum(["nvram", "tpm1.2", "tpm2"]),
   path: z.string(),
-  /** The path, with `*` for the VM's name where libvirt has derived it from that. A rename does not change it. */
+  /**
+   * The path, with `*` in place of the VM's name if libvirt derived the path from it. Renaming the VM does not change
+   * it.
+   */
   slot: z.string(),
 });
 export type FirmwareFile = z.infer<typeof FirmwareFileSchema>;
 
-/** A secret: it is never logged, recorded or shown. */
+/** The content is secret, and is never logged, recorded or shown. */
 const FirmwareContentSchema = FirmwareFileSchema.extend({
   /** The SHA-256 of the uncompressed content. */
   digest: z.string(),
@@ -33,14 +36,14 @@ export const FirmwareContentsSchema = z.array(FirmwareContentSchema).max(3);
 export const FirmwareVersionSchema = z.object({
   placement: PlacementNameSchema,
   sequence: z.int().min(0),
-  /** The host that wrote it. */
+  /** The host that wrote this version. */
   node: NodeIdSchema,
 });
 export type FirmwareVersion = z.infer<typeof FirmwareVersionSchema>;
 
 const FirmwareEntrySchema = z.object({
   uuid: VmUuidSchema,
-  /** The VM's name when its files were read. Null: they come from a backup. */
+  /** The VM's name when its files were read, or null if they come from a backup. */
   vm: VmIdSchema.nullable(),
   version: FirmwareVersionSchema,
 });
@@ -59,11 +62,14 @@ export const FirmwareIndexSchema = z.object({
 });
 export type FirmwareIndex = z.infer<typeof FirmwareIndexSchema>;
 
-/** On a host's disk: whose the files in libvirt's directories are, and what they held when they were last installed or read. */
+/**
+ * A host stores this to remember which VM owns the files in libvirt's directories, and their digests when they were
+ * last installed or read.
+ */
 export const FirmwareClaimSchema = z.object({
   uuid: VmUuidSchema,
   vm: VmIdSchema,
-  /** Null: the VM has not been started with them. */
+  /** Null if the VM has not been started with these files. */
   placement: PlacementNameSchema.nullable(),
   /** A VM that was adopted while it ran has no placement yet. Its versions continue those stored under this one. */
   continues: PlacementNameSchema.optional(),

@@ -1,4 +1,7 @@
-/** What hosts report about live migrations and about their processors. See docs/adr/0049-live-migration-is-safe-and-ends.md. */
+/**
+ * What hosts report about live migrations and about their processors. See
+ * docs/adr/0049-live-migration-is-safe-and-ends.md.
+ */
 import { z } from "zod";
 
 /** The largest bandwidth limit, in MiB/s. It is more than any network carries. */
@@ -32,8 +35,9 @@ export const ProcessorSchema = z.object({
 export type Processor = z.infer<typeof ProcessorSchema>;
 
 /**
- * Why a running guest that was given `source` as it is (`host-passthrough`, `maximum`) cannot continue on `target`; null if
- * it can. The target may have more features, because a kernel update adds some, and hosts are updated one by one.
+ * Explains why a running guest that uses the processor `source` unchanged (`host-passthrough`, `maximum`) cannot
+ * continue on `target`, or returns null if it can. The target may have more features, because a kernel update adds
+ * some, and hosts are updated one by one.
  */
 export function processorDifference(source: Processor, target: Processor): string | null {
   if (source.name === target.name) return null;

@@ -11,7 +11,7 @@ export function joinVmNames(names: readonly string[]): string {
 /** Blanks, commas and semicolons separate names, except between a pair of quotes. A quote without a partner is ignored. */
 export function splitVmNames(text: string): string[] {
   return [...text.matchAll(/"([^"]*)"|'([^']*)'|[^\s,;"']+/g)]
-    .flatMap(([word, double, single]) => (double ?? single ?? word).split(/[,;]/))
+    .flatMap(([bare, double, single]) => (double ?? single ?? bare).split(/[,;]/))
     .map((name) => name.trim())
     .filter((name) => name !== "");
 }

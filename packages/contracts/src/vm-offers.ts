@@ -1,31 +1,34 @@
-/** What hosts have of the things that VMs need. See docs/adr/0050-hosts-report-what-they-offer.md. */
+/** Offers: which of the things that VMs need each host provides. See docs/adr/0050-hosts-report-what-they-offer.md. */
 import { z } from "zod";
 import { NodeIdSchema } from "./cluster-config.ts";
 
-const LACK = {
+const UNMET_REQUIREMENT_FIELDS = {
   kind: z.string().describe("Such as `bridge`, `secret` or `emulator`."),
   what: z.string().describe("Such as `the bridge br20`."),
   remedy: z.string().describe("What to do on a host that lacks it."),
 };
 
-/** One host's verdicts, by the keys of requirements. It has not checked a key that is in neither list. */
+/** The requirements that one host meets and lacks, by key. A key in neither list has not been checked. */
 export const HostOfferSchema = z.object({
   /** Changes with the content. The host's report carries it, and the others fetch the offer when it is new. */
   digest: z.string(),
   has: z.array(z.string()),
-  lacks: z.array(z.object({ key: z.string(), ...LACK })),
+  lacks: z.array(z.object({ key: z.string(), ...UNMET_REQUIREMENT_FIELDS })),
   /** The bridge that each libvirt network uses on this host. */
   bridges: z.array(z.object({ network: z.string(), bridge: z.string() })).optional(),
 });
 export type HostOffer = z.infer<typeof HostOfferSchema>;
 
 /** Something that a VM needs, and the hosts that lack it. */
-export const HostLackSchema = z.object({ ...LACK, nodes: z.array(NodeIdSchema) });
+export const HostLackSchema = z.object({ ...UNMET_REQUIREMENT_FIELDS, nodes: z.array(NodeIdSchema) });
 export type HostLack = z.infer<typeof HostLackSchema>;
 
 /** Which hosts could start which VMs. It is grouped, because thousands of VMs may need the same bridge. */
 export const OfferSummarySchema = z.object({
-  /** The members that take VMs. Each has all that a VM needs, unless one of the lists says otherwise. */
+  /**
+   * The members that accept VMs. Each meets all requirements of a VM, unless `lacking` or `unchecked` lists it for that
+   * VM.
+   */
   hosts: z.array(NodeIdSchema),
   lacking: z.array(HostLackSchema.extend({ vms: z.array(z.string()) })),
   /** Hosts of an older version, and those that have not checked yet or cannot. */

@@ -1,7 +1,10 @@
-/** What hosts report and show about storage portals that nothing names. */
+/** Storage portals that a VM uses although neither its definition nor the configuration names them. */
 import { z } from "zod";
 
-/** An iSCSI portal that a target has redirected a VM to. The address goes into a command that is typed, so it is checked. */
+/**
+ * An iSCSI portal that a target has redirected a VM to. The address is validated because it appears in a suggested
+ * command.
+ */
 export const UnnamedPortalSchema = z.object({
   vm: z.string(),
   address: z.string().regex(/^[\da-f.:]+$/i),
@@ -13,7 +16,7 @@ export const FencingNoteSchema = z.object({
   vm: z.string(),
   message: z.string(),
   remedy: z.string(),
-  /** The VM's host does not cut it off from every address, so a failover may not be safe. */
+  /** The VM's host does not cut the VM off from every address, so a failover may not be safe. */
   isUnconfined: z.boolean().optional(),
 });
 export type FencingNote = z.infer<typeof FencingNoteSchema>;

@@ -1,7 +1,9 @@
 import { z } from "zod";
 import { type ClusterConfig, NodeIdSchema } from "./cluster-config.ts";
 
-/** What the quorum-evaluator needs of a configuration: who votes with how much, who leads, and the token. */
+/**
+ * The part of the configuration that the quorum-evaluator needs: the voters, their votes and priorities, and the token.
+ */
 export const VotersSchema = z.object({
   tokenMs: z.int().min(1),
   /** max(expected_votes, sum of the nodes' votes). */

@@ -25,7 +25,7 @@ const fourish = fc
   })
   .map((parts) => parts.join("."));
 
-test("it takes what the platform takes as an address, and nothing else", () => {
+test("parseAddress accepts exactly the addresses that Node accepts, except for zones", () => {
   fc.assert(
     fc.property(fc.oneof(sixish, fourish, fc.ipV4(), fc.ipV6(), fc.string()), (text) => {
       expect(parseAddress(text)?.family ?? 0).toBe(text.includes("%") ? 0 : isIP(text));
@@ -34,7 +34,7 @@ test("it takes what the platform takes as an address, and nothing else", () => {
   );
 });
 
-test("an IPv6 address has one spelling, that of the URL standard", () => {
+test("an IPv6 address is normalised as the URL standard does it", () => {
   fc.assert(
     fc.property(fc.oneof(sixish, fc.ipV6()), (text) => {
       fc.pre(isIP(text) === 6 && !text.includes("%"));
@@ -125,7 +125,7 @@ test.each([
   expect(isInNetwork(address, network)).toBe(expected);
 });
 
-test("an address has its bytes in the order of the network", () => {
+test("addressBytes returns the bytes in network order", () => {
   expect([...addressBytes("10.0.9.255")]).toEqual([10, 0, 9, 255]);
   expect(addressBytes("fd00::1:2").toString("hex")).toBe(`fd00${"0".repeat(20)}00010002`);
 });

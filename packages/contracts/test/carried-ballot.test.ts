@@ -29,15 +29,15 @@ const VOTER_STATE: VoterState = {
   echoes: [],
 };
 
-describe("a carried ballot", () => {
-  it("is read as it was given", () => {
+describe("a carried voter state", () => {
+  it("survives a round trip through JSON", () => {
     const carried = carryVoterState(VOTER_STATE);
     expect(readVoterState(CarriedVoterStateSchema.parse(JSON.parse(JSON.stringify(carried))))).toEqual(
       VOTER_STATE,
     );
   });
 
-  it("says in the open whose it is: its text cannot claim otherwise", () => {
+  it("takes its node and name from the clear fields, whatever its text claims", () => {
     const carried = carryVoterState(VOTER_STATE);
     const { stored: _stored, ...foreign } = VOTER_STATE;
     const forged = {
@@ -47,7 +47,7 @@ describe("a carried ballot", () => {
     expect(readVoterState(forged)).toEqual(VOTER_STATE);
   });
 
-  it("is refused when its text has not the form", () => {
+  it("is rejected if its text does not match the schema", () => {
     const carried = carryVoterState(VOTER_STATE);
     for (const text of ["", "{", "null", "[]", "7", "{}", carried.text.replace('"term":3', '"term":-3')]) {
       expect(readVoterState({ ...carried, text })).toBe(null);

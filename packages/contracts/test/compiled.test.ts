@@ -10,7 +10,7 @@ const voterState = {
 };
 const heard = { stampUs: 1, receivedAtUs: 1, from: 2, ballot: voterState };
 
-it("compiles a form once it is used often, and then takes and refuses the same", () => {
+it("compiles a schema once it is used often, and then accepts and rejects the same values", () => {
   expect(compiled(HeardMessageSchema)).toBe(HeardMessageSchema);
   const [often, later] = Array.from({ length: 40 }, () => compiled(HeardMessageSchema)).slice(-2);
   expect(often).not.toBe(HeardMessageSchema);

@@ -11,7 +11,7 @@ import {
 
 const root = join(import.meta.dirname, "../../..");
 
-/** Where the reasons of a process come from. */
+/** The source files in which each service records its reasons. */
 const SOURCES: Record<string, string[]> = {
   membership: ["packages/core-membership/src/*.ts", "services/membership/src/**/*.ts"],
   "quorum-evaluator": ["packages/core-quorum/src/*.ts", "services/quorum-evaluator/src/*.ts"],
@@ -21,7 +21,7 @@ const SOURCES: Record<string, string[]> = {
   journal: ["services/journal/src/**/*.ts"],
 };
 
-/** Said to whoever asked, or shown by `status`: no decision of the process. */
+/** Codes that a service only returns to a caller or shows in `status`. They are not decisions, so they need no rule. */
 const NO_DECISIONS: Record<string, string[]> = {
   membership: [],
   "quorum-evaluator": [
@@ -33,12 +33,13 @@ const NO_DECISIONS: Record<string, string[]> = {
     "JOINT",
     "MASTER_UNABLE",
     "NOT_COMMITTED",
-    // The word of an actuator, which the rehearsal plays.
+    // The warm-up uses this code in a simulated report of the actuator.
     "OK",
-    // An actuator's too, which is looked for.
+    // The evaluator only compares against this code of the actuator.
     "GATE_LATE",
   ],
-  // What a host reports of a machine that ended (the decision itself is VM_ENDED), and errors that are looked for.
+  // A host reports VM_SHUT_DOWN for a VM that ended, but the decision is VM_ENDED. The others are errors that are only
+  // compared against.
   "failover-actuator": [
     "VM_SHUT_DOWN",
     "BUS_UNREACHABLE",
@@ -55,7 +56,8 @@ const NO_DECISIONS: Record<string, string[]> = {
   journal: ["LOGIN_REFUSED", "ALREADY_RUNNING", "MACHINES_OFF", "USAGE"],
 };
 
-const CODE = /\bcode(?::|\s*=|\s*===)\s*"([A-Za-z_-]+)"|\b(?:say|release|no|add)\(\s*"([A-Za-z_-]+)"/g;
+const CODE =
+  /\bcode(?::|\s*=|\s*===)\s*"([A-Za-z_-]+)"|\b(?:say|recordReason|release|no|add)\(\s*"([A-Za-z_-]+)"/g;
 
 function codesIn(patterns: readonly string[]): Set<string> {
   const found = new Set<string>();
@@ -63,41 +65,45 @@ function codesIn(patterns: readonly string[]): Set<string> {
     for (const file of globSync(pattern, { cwd: root })) {
       const text = readFileSync(join(root, file), "utf8");
       for (const match of text.matchAll(CODE)) found.add(match[1] ?? match[2] ?? "");
-      // Codes that are chosen: every quoted word of that shape in an expression after `code`.
+      // Finds codes that are selected conditionally: every quoted upper-case name in a ternary after `code`.
       for (const match of text.matchAll(/\bcode(?::| =)\s*([^;\n]*\?[^;\n]*)/g)) {
-        for (const word of (match[1] ?? "").matchAll(/"([A-Z][A-Z_]+)"/g)) found.add(word[1] ?? "");
+        for (const quoted of (match[1] ?? "").matchAll(/"([A-Z][A-Z_]+)"/g)) found.add(quoted[1] ?? "");
       }
     }
   }
   return found;
 }
 
-describe("rules of decisions", () => {
+describe("the decision rules", () => {
   for (const [service, patterns] of Object.entries(SOURCES)) {
-    it(`are there for every code that ${service} gives`, () => {
+    it(`cover every code that ${service} records`, () => {
       const excused = NO_DECISIONS[service] ?? [];
       const missing = [...codesIn(patterns)].filter(
-        // Words of the operating system are looked for, not given.
+        // errno codes such as ENOENT are only compared against.
         (code) => !excused.includes(code) && !/^E[A-Z]+$/.test(code) && decisionRule(service, code) === null,
       );
       expect(missing.toSorted((left, right) => left.localeCompare(right))).toEqual([]);
     });
 
-    it(`are there for nothing that ${service} does not give`, () => {
+    it(`include no code that ${service} never records`, () => {
       const everything = patterns
         .flatMap((pattern) => globSync(pattern, { cwd: root }))
         .map((file) => readFileSync(join(root, file), "utf8"))
         .join("\n");
-      const passedOn =
-        service === "quorum-evaluator" ? abilityCodes() : service === "config-distributor" ? ordered() : [];
-      const idle = Object.keys(DECISION_RULES[service] ?? {}).filter(
-        (code) => !everything.includes(`"${code}"`) && !passedOn.includes(code),
+      const forwarded =
+        service === "quorum-evaluator"
+          ? eligibilityCodes()
+          : service === "config-distributor"
+            ? operatorCodes()
+            : [];
+      const unused = Object.keys(DECISION_RULES[service] ?? {}).filter(
+        (code) => !everything.includes(`"${code}"`) && !forwarded.includes(code),
       );
-      expect(idle).toEqual([]);
+      expect(unused).toEqual([]);
     });
   }
 
-  it("shared ones are given by somebody", () => {
+  it("include no shared code that is unused", () => {
     const everything = ["packages/{core-*,runtime,host,contracts}/src/**/*.ts", "services/*/src/**/*.ts"]
       .flatMap((pattern) => globSync(pattern, { cwd: root }))
       .filter((file) => !file.includes("decision-rules"))
@@ -106,7 +112,7 @@ describe("rules of decisions", () => {
     expect(Object.keys(SHARED_DECISIONS).filter((code) => !everything.includes(`"${code}"`))).toEqual([]);
   });
 
-  it("of what status finds are there for nothing that it does not find", () => {
+  it("include no status finding that is never reported", () => {
     const sources = ["degradation", "status-machines", "vm-offers"]
       .map((name) => `packages/answers/src/${name}.ts`)
       .concat("packages/core-quorum/src/outgoing.ts");
@@ -125,7 +131,7 @@ describe("rules of decisions", () => {
     }
   });
 
-  it("weigh an event as much as the heavier of code and event", () => {
+  it("weigh a decision by the higher of its code and its event", () => {
     expect(decisionWeight("quorum-evaluator", "STANDING", null)).toBe("detail");
     expect(decisionWeight("quorum-evaluator", "SLAVE", "quorum.role_changed")).toBe("important");
     expect(decisionWeight("failover-actuator", "LEASE", "failover.gate_opened")).toBe("important");
@@ -133,12 +139,12 @@ describe("rules of decisions", () => {
   });
 });
 
-/** The evaluator passes the actuator's word on why this node cannot serve. */
-function abilityCodes(): string[] {
+/** The evaluator forwards the actuator's reason why this node is not eligible. */
+function eligibilityCodes(): string[] {
   return Object.keys(DECISION_RULES["failover-actuator"] ?? {});
 }
 
-/** The distributor passes on why an operator proposed something. */
-function ordered(): string[] {
+/** The distributor forwards the CLI's reason for a proposed change. */
+function operatorCodes(): string[] {
   return [...codesIn(["packages/cli/src/commands/*.ts"])];
 }

@@ -6,12 +6,12 @@ import { errorsMarkdown } from "../src/errors-documents.ts";
 
 const page = readFileSync(join(import.meta.dirname, "../../../docs/reference/errors.md"), "utf8");
 
-describe("the table of errors", () => {
-  it("is what docs/reference/errors.md says (else: npm run generate in packages/contracts)", () => {
+describe("the error table", () => {
+  it("matches docs/reference/errors.md (if not, run npm run generate in packages/contracts)", () => {
     expect(page).toBe(errorsMarkdown());
   });
 
-  it("and the manual name the same codes with the same exit codes", () => {
+  it("has the same codes and exit codes as the reference", () => {
     const rows = [...page.matchAll(/^\| `([A-Z_]+)` \| (\d+) \|/gm)];
     const documented = Object.fromEntries(rows.map(([, code, exit]) => [code, Number(exit)]));
     const known = Object.fromEntries(Object.entries(ERROR_TABLE).map(([code, { exit }]) => [code, exit]));

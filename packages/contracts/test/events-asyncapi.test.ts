@@ -11,12 +11,12 @@ describe("the AsyncAPI document of the events", () => {
   const document = JSON.parse(eventsAsyncApi()) as Document;
   const ajv = new Ajv({ strict: false, validateFormats: false });
 
-  it("is valid by AsyncAPI's own schema of version 3", () => {
+  it("is valid against the AsyncAPI 3 schema", () => {
     const isValid = ajv.validate(specs.schemasWithoutId["3.0.0"] as object, document);
     expect([isValid, ajv.errors]).toEqual([true, null]);
   });
 
-  it("takes an event for what its type says", () => {
+  it("validates an event against the schema of its type", () => {
     ajv.addSchema(document, "events");
     const check = ajv.getSchema("events#/components/messages/membership.link_state_changed/payload");
     const event = {

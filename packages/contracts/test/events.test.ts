@@ -6,15 +6,15 @@ import { eventsJsonSchema, eventsMarkdown } from "../src/events-documents.ts";
 
 const docs = join(import.meta.dirname, "../../../docs");
 
-describe("the registry of events", () => {
+describe("the event registry", () => {
   it.each([
     ["reference/events.md", eventsMarkdown()],
     ["schemas/events.json", eventsJsonSchema()],
-  ])("is what docs/%s says (else: npm run generate in packages/contracts)", (name, expected) => {
+  ])("matches docs/%s (if not, run npm run generate in packages/contracts)", (name, expected) => {
     expect(readFileSync(join(docs, name), "utf8")).toBe(expected);
   });
 
-  it("holds no event that nobody publishes", () => {
+  it("contains no event that is never published", () => {
     const root = join(import.meta.dirname, "../../..");
     const files = globSync(["packages/*/src/**/*.ts", "services/*/src/**/*.ts"], { cwd: root });
     const sources = files

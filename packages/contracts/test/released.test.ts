@@ -16,7 +16,7 @@ it.each(["998cd12", "7f31c106"])("every exit code of %s is there, and every erro
 
 it("every event can be read by the schema of 998cd12", () => {
   const released = surface("998cd12", "events.schema.json");
-  // CloudEvents has no greater whole numbers: the few nodes whose id is above are named by a string since.
+  // CloudEvents has no larger integers, so since that release the few nodes with a higher id are named by a string.
   released.properties.nodeid = { anyOf: [{ type: "integer", minimum: 1, maximum: 2_147_483_647 }] };
   expect(brokenPromises(released, schema("events.json"), SENTENCES)).toEqual([]);
 });
@@ -25,22 +25,22 @@ it.each(["events.json", "asyncapi.json"])("every event can be read by %s of 7f31
   expect(brokenPromises(surface("7f31c106", name), schema(name), SENTENCES)).toEqual([]);
 });
 
-describe("a promise is broken", () => {
+describe("the compatibility check", () => {
   const old = { id: 4, state: "joined", sinceMs: 12, note: null, peers: [{ id: 2 }, { id: 8 }] };
-  const told = (now: object) => brokenPromises(old, { ...old, ...now }, new Set(["sinceMs", "note"]));
+  const changesWith = (now: object) => brokenPromises(old, { ...old, ...now }, new Set(["sinceMs", "note"]));
 
-  it("by a value, a type, a key or an element that is gone", () => {
-    expect(told({ state: "alive" })).toEqual(['state was "joined" and is "alive"']);
-    expect(told({ sinceMs: "12" })).toEqual(["sinceMs was a number and is a string"]);
-    expect(told({ note: undefined })).toEqual(["note is gone"]);
-    expect(told({ peers: [{ id: 8 }] })).toEqual(["peers[0].id was 2 and is 8"]);
-    expect(told({ peers: [] })).toEqual(["peers[0] is gone", "peers[1] is gone"]);
-    expect(told({ peers: { 2: {} } })).toEqual(["peers is no list any more"]);
+  it("reports a changed value or type, and a missing key or element", () => {
+    expect(changesWith({ state: "alive" })).toEqual(['state was "joined" and is "alive"']);
+    expect(changesWith({ sinceMs: "12" })).toEqual(["sinceMs was a number and is a string"]);
+    expect(changesWith({ note: undefined })).toEqual(["note is gone"]);
+    expect(changesWith({ peers: [{ id: 8 }] })).toEqual(["peers[0].id was 2 and is 8"]);
+    expect(changesWith({ peers: [] })).toEqual(["peers[0] is gone", "peers[1] is gone"]);
+    expect(changesWith({ peers: { 2: {} } })).toEqual(["peers is no list any more"]);
   });
 
-  it("by nothing that is new, by no other order, and by no other value where values change", () => {
+  it("ignores additions, reordering, and new values of keys that may vary", () => {
     expect(
-      told({ sinceMs: 99, note: "said", name: "a", peers: [{ id: 8 }, { id: 1 }, { id: 2, up: 1 }] }),
+      changesWith({ sinceMs: 99, note: "said", name: "a", peers: [{ id: 8 }, { id: 1 }, { id: 2, up: 1 }] }),
     ).toEqual([]);
   });
 });

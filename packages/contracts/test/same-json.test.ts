@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
 import { isSameJson } from "../src/index.ts";
 
-it("is the same when it would be written the same, in whatever order", () => {
-  const said = { able: { ok: true, code: "OK" }, nodes: [1, 2], view: null };
-  expect(isSameJson(said, structuredClone(said))).toBe(true);
-  expect(isSameJson(said, { view: null, nodes: [1, 2], able: { code: "OK", ok: true } })).toBe(true);
+it("treats equal JSON values as the same, whatever the order of their keys", () => {
+  const value = { able: { ok: true, code: "OK" }, nodes: [1, 2], view: null };
+  expect(isSameJson(value, structuredClone(value))).toBe(true);
+  expect(isSameJson(value, { view: null, nodes: [1, 2], able: { code: "OK", ok: true } })).toBe(true);
 });
 
 it.each([
