@@ -5,9 +5,9 @@ import { QuorateError } from "@quorate/contracts";
 const run = promisify(execFile);
 
 /**
- * Resets the nats-server's route connections to and from one peer, so that it dials anew: a dead route heals
- * within 1 s instead of about 7. To be called when membership hears a peer again that was gone. Answers how
- * many sockets were reset (0 is fine). Needs root, and a kernel with INET_DIAG_DESTROY.
+ * Resets the nats-server's route connections to and from one peer, so that it reconnects within 1 s instead of about 7
+ * s. Call it when membership hears a failed peer again. Returns the number of sockets that were reset, which may be 0.
+ * It needs root, and a kernel with INET_DIAG_DESTROY.
  */
 export async function breakRoute(address: string, routePort: number): Promise<number> {
   const peer = address.includes(":") ? `[${address}]` : address;

@@ -3,19 +3,19 @@ import type { z } from "zod";
 
 type Requests = typeof REQUESTS;
 export type Verb<Service extends ServiceName> = keyof Requests[Service] & string;
-type Form<Service extends ServiceName, Name extends Verb<Service>> = Requests[Service][Name] extends {
+type VerbTypes<Service extends ServiceName, Name extends Verb<Service>> = Requests[Service][Name] extends {
   request: infer Request extends z.ZodType;
   answer: infer Answer extends z.ZodType;
 }
   ? { request: z.output<Request>; answer: z.output<Answer> }
   : never;
-export type RequestBody<Service extends ServiceName, Name extends Verb<Service>> = Form<
+export type RequestBody<Service extends ServiceName, Name extends Verb<Service>> = VerbTypes<
   Service,
   Name
 >["request"];
-/** The answer of success; failures are thrown as QuorateError. */
+/** A successful answer. Failures are thrown as QuorateError. */
 export type Answer<Service extends ServiceName, Name extends Verb<Service>> = Extract<
-  Form<Service, Name>["answer"],
+  VerbTypes<Service, Name>["answer"],
   { ok: true }
 >;
 
@@ -25,16 +25,16 @@ export interface FailureBody {
   hint: string;
 }
 
-export function formOf(service: ServiceName, verb: string): { request: z.ZodType; answer: z.ZodType } {
-  const forms: Record<string, { request: z.ZodType; answer: z.ZodType }> = REQUESTS[service];
-  const form = forms[verb];
-  if (form === undefined) throw new Error(`no such request: ${service} ${verb}`);
-  return form;
+export function schemasOf(service: ServiceName, verb: string): { request: z.ZodType; answer: z.ZodType } {
+  const verbs: Record<string, { request: z.ZodType; answer: z.ZodType }> = REQUESTS[service];
+  const schemas = verbs[verb];
+  if (schemas === undefined) throw new Error(`no such request: ${service} ${verb}`);
+  return schemas;
 }
 
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
-/** Undefined for anything that is not JSON in UTF-8. */
+/** Returns undefined for anything that is not JSON in UTF-8. */
 export function parseJson(data: Uint8Array): unknown {
   try {
     return JSON.parse(decoder.decode(data));
@@ -43,12 +43,17 @@ export function parseJson(data: Uint8Array): unknown {
   }
 }
 
-export function requestFailure(who: string, verb: string, timeoutMs: number, error: unknown): QuorateError {
+export function requestFailure(
+  target: string,
+  verb: string,
+  timeoutMs: number,
+  error: unknown,
+): QuorateError {
   const text = error instanceof Error ? `${error.name} ${error.message}` : String(error);
   if (/no responders/i.test(text)) {
     return new QuorateError(
       "BUS_UNREACHABLE",
-      `${who} does not answer: it is down, or cannot be reached yet.`,
+      `${target} does not answer: it is down, or cannot be reached yet.`,
       "After a network failure, wait a few seconds. Otherwise run `quorate status` on that node.",
       { cause: error },
     );
@@ -56,7 +61,7 @@ export function requestFailure(who: string, verb: string, timeoutMs: number, err
   if (/timeout/i.test(text)) {
     return new QuorateError(
       "REQUEST_TIMEOUT",
-      `${who} did not answer ${verb} within ${timeoutMs} ms.`,
+      `${target} did not answer ${verb} within ${timeoutMs} ms.`,
       "It is not known whether it was done. Check with `quorate status`, then try again.",
       { cause: error },
     );
@@ -64,14 +69,14 @@ export function requestFailure(who: string, verb: string, timeoutMs: number, err
   if (/max_payload/i.test(text)) {
     return new QuorateError(
       "MESSAGE_INVALID",
-      `The request ${verb} to ${who} is too large for the bus, and was not sent.`,
+      `The request ${verb} to ${target} is too large for the bus, and was not sent.`,
       "A message may have 8 MiB at most.",
       { cause: error },
     );
   }
   return new QuorateError(
     "BUS_UNREACHABLE",
-    `Asking ${who} failed: ${text}.`,
+    `Asking ${target} failed: ${text}.`,
     "See log/nats-server.log in the state folder.",
     { cause: error },
   );

@@ -12,7 +12,7 @@ import type { z } from "zod";
 import {
   type Answer,
   type FailureBody,
-  formOf,
+  schemasOf,
   parseJson,
   type RequestBody,
   requestFailure,
@@ -29,7 +29,7 @@ export interface BusOptions {
   credentials: BusCredentials;
   clusterName: string;
   nodeId: NodeId;
-  /** Shown by the server's monitoring: which of our processes it is. */
+  /** The name under which this process appears in the server's monitoring. */
   name: string;
   logger: Logger;
   metrics?: Metrics;
@@ -42,43 +42,43 @@ export interface BusSubscription {
 export interface BusCounters {
   sent: number;
   received: number;
-  /** Not sent because the server was away. */
+  /** Messages that were not sent because the server was unreachable. */
   droppedAway: number;
-  /** Came in, or would have gone out, in a form that nobody agreed to. */
+  /** Incoming or outgoing messages that were dropped as invalid. */
   invalid: number;
-  /** Always 0, for the cores judge a message's age; the metric has had it since the first release. */
+  /** Always 0, because the cores check a message's age themselves. It remains because the first release exported it. */
   stale: number;
   reconnects: number;
 }
 
-interface Entry {
+interface SubjectEntry {
   readonly subject: string;
   readonly receivers: Set<(message: Msg) => void>;
   active: Subscription | undefined;
 }
 
-/** Larger messages are counted and dropped unread; the server's own limit is 8 MiB. */
+/** Larger messages are counted and dropped unparsed. The server has the same limit. */
 const MESSAGE_LIMIT_BYTES = 8 * 1024 * 1024;
 
-/** A stopped server is noticed after 6 to 9 s. */
-const LOOK_AT_SILENCE_MS = 3000;
-const SILENT_LOOKS = 2;
-/** The longest that a timer can wait. */
+/** With these values, a frozen server is detected after 6 to 9 s. */
+const SILENCE_CHECK_INTERVAL_MS = 3000;
+const MAX_SILENT_CHECKS = 2;
+/** The longest delay that a timer supports. */
 const NEVER_MS = 2 ** 31 - 1;
 
 /**
- * The node's bus: connects to the local nats-server only and retries for ever; never throws or waits because
- * the server is away. What is published meanwhile is DROPPED, never kept and flushed later: local messages
- * are repeated statements of present knowledge, and an old grant that comes late is worse than none.
+ * The node's message bus. It connects only to the local nats-server and reconnects forever. Publishing never throws or
+ * blocks while the server is down: the message is DROPPED, not buffered. Local messages carry the sender's current
+ * state and are repeated, and a stale grant that arrives late is worse than none.
  */
 export class Bus {
   readonly clusterName: string;
   readonly nodeId: NodeId;
   readonly #options: BusOptions;
   readonly #localSubjects = new Map<LocalTopic, string>();
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new Map<string, SubjectEntry>();
   readonly #listeners = new Set<(connected: boolean) => void>();
-  readonly #complaints = new RateLimit(5000);
+  readonly #warningLimit = new RateLimit(5000);
   readonly #counters: BusCounters = {
     sent: 0,
     received: 0,
@@ -98,20 +98,20 @@ export class Bus {
     this.clusterName = options.clusterName;
     this.nodeId = options.nodeId;
     this.#exportMetrics(options.metrics);
-    void this.#connectForEver();
+    void this.#connectForever();
   }
 
-  /** True while the local server can be reached as far as is known. */
+  /** Whether the local server is believed to be reachable. */
   get connected(): boolean {
     return this.#connected;
   }
 
-  /** Counts since the start: what went out, came in, and was dropped, and why. */
+  /** Message counts since the process started. */
   get counters(): Readonly<BusCounters> {
     return this.#counters;
   }
 
-  /** Calls back on every change, and at once when the bus is connected already. */
+  /** Calls `listener` on every change, and immediately if the bus is already connected. */
   onConnection(listener: (connected: boolean) => void): BusSubscription {
     this.#listeners.add(listener);
     if (this.#connected) listener(true);
@@ -119,8 +119,8 @@ export class Bus {
   }
 
   /**
-   * Sends without waiting. False when it was dropped: the server is away, or the message has not the form
-   * (counted and logged: a programming mistake). True promises only that it was handed to the socket.
+   * Sends a message without waiting. Returns false if it was dropped, because the server is down or because the message
+   * does not match the schema (a bug, which is counted and logged). True only means that it was handed to the socket.
    */
   publish<Schema extends z.ZodType>(subject: string, schema: Schema, message: z.input<Schema>): boolean {
     if (!this.#connected || this.#connection === undefined) {
@@ -129,15 +129,15 @@ export class Bus {
     }
     const parsed = schema.safeParse(message);
     if (!parsed.success) {
-      this.#refuse(`own message on ${subject} not sent`, parsed.error.issues[0]);
+      this.#dropInvalid(`own message on ${subject} not sent`, parsed.error.issues[0]);
       return false;
     }
     return this.#send(subject, JSON.stringify(message));
   }
 
   /**
-   * Sends on this node's local topic, without waiting; false when it was dropped. The types answer for the
-   * form, the receiver checks it at its door: these messages go tens of times a second.
+   * Sends a message on a local topic without waiting, and returns false if it was dropped. These messages are sent tens
+   * of times a second, so only the receiver validates them. The sender relies on the type checker.
    */
   publishLocal<Topic extends LocalTopic>(topic: Topic, message: LocalMessage<Topic>): boolean {
     if (!this.#connected || this.#connection === undefined) {
@@ -148,8 +148,8 @@ export class Bus {
   }
 
   /**
-   * Resolves true once every message that reached the local server before this call has been handed in here,
-   * false when the server went away meanwhile.
+   * Resolves to true once every message that reached the local server before this call has been delivered to this
+   * process, or to false if the connection is lost first.
    */
   async barrier(): Promise<boolean> {
     const connection = this.#connection;
@@ -163,8 +163,9 @@ export class Bus {
   }
 
   /**
-   * Calls `handler` with every message of the agreed form; others are counted, dropped and logged now and
-   * then. Survives reconnects. A handler that throws ends the process: a broken invariant is not hidden.
+   * Calls `handler` for every message that matches the schema. Others are counted, dropped and logged at a limited
+   * rate. The subscription survives reconnects. A handler that throws ends the process, so that a broken invariant is
+   * not hidden.
    */
   subscribe<Schema extends z.ZodType>(
     subject: string,
@@ -177,7 +178,7 @@ export class Bus {
     });
   }
 
-  /** `subscribe` for what is mostly the same as the last time. The handler must not change it. */
+  /** Like `subscribe`, for messages that usually repeat the previous one. The handler must not modify the message. */
   subscribeRepeated<Message extends object>(
     subject: string,
     schema: z.ZodType<Message>,
@@ -194,7 +195,7 @@ export class Bus {
     });
   }
 
-  /** `subscribe` on this node's local topic. Several handlers are given the same message, and must not change it. */
+  /** Like `subscribe`, for a local topic. All handlers receive the same object, and must not modify it. */
   subscribeLocal<Topic extends LocalTopic>(
     topic: Topic,
     handler: (message: LocalMessage<Topic>) => void,
@@ -209,8 +210,8 @@ export class Bus {
   }
 
   /**
-   * Asks one service of one node. Throws QuorateError: the one answered, BUS_UNREACHABLE when the local
-   * server or that service is away, REQUEST_TIMEOUT, MESSAGE_INVALID when the answer has not the form.
+   * Sends a request to one service of one node. Throws QuorateError: the service's own error, BUS_UNREACHABLE if the
+   * local server or that service is down, REQUEST_TIMEOUT, or MESSAGE_INVALID if the answer does not match the schema.
    */
   async request<Service extends ServiceName, Name extends Verb<Service>>(
     service: Service,
@@ -219,11 +220,11 @@ export class Bus {
     body: RequestBody<Service, Name>,
     timeoutMs: number,
   ): Promise<Answer<Service, Name>> {
-    const who = `${service} of node ${node}`;
+    const target = `${service} of node ${node}`;
     if (!this.#connected || this.#connection === undefined) {
       throw new QuorateError(
         "BUS_UNREACHABLE",
-        `Cannot ask ${who}: the local NATS server at ${this.#options.credentials.url} does not answer.`,
+        `Cannot ask ${target}: the local NATS server at ${this.#options.credentials.url} does not answer.`,
         "`quorate status` says whether the node runs. If it does, see log/nats-server.log in the state folder.",
       );
     }
@@ -235,14 +236,14 @@ export class Bus {
         { timeout: timeoutMs },
       );
     } catch (error) {
-      throw requestFailure(who, verb, timeoutMs, error);
+      throw requestFailure(target, verb, timeoutMs, error);
     }
-    const form = formOf(service, verb);
-    const parsed = form.answer.safeParse(parseJson(message.data));
+    const schemas = schemasOf(service, verb);
+    const parsed = schemas.answer.safeParse(parseJson(message.data));
     if (!parsed.success) {
       throw new QuorateError(
         "MESSAGE_INVALID",
-        `${who} gave an answer to ${verb} that this version does not understand.`,
+        `${target} gave an answer to ${verb} that this version does not understand.`,
         "Check that all nodes have the same version: quorate --version",
       );
     }
@@ -252,8 +253,8 @@ export class Bus {
   }
 
   /**
-   * Answers requests of this node's service. A QuorateError thrown by `handler` is the answer of failure;
-   * any other error ends the process, as everywhere.
+   * Handles one verb of a service on this node. A QuorateError from `handler` is sent as the answer. Any other error
+   * ends the process.
    */
   serve<Service extends ServiceName, Name extends Verb<Service>>(
     service: Service,
@@ -262,7 +263,7 @@ export class Bus {
       body: RequestBody<Service, Name>,
     ) => Omit<Answer<Service, Name>, "ok"> | Promise<Omit<Answer<Service, Name>, "ok">>,
   ): BusSubscription {
-    const form = formOf(service, verb);
+    const schemas = schemasOf(service, verb);
     const reply = (message: Msg, answer: unknown) => {
       if (message.reply !== undefined && message.reply !== "" && this.#connected) {
         this.#send(message.reply, JSON.stringify(answer));
@@ -281,7 +282,7 @@ export class Bus {
       }
     };
     return this.#add(requestSubject(this.clusterName, this.nodeId, service, verb), (message) => {
-      const body = this.#read(message, form.request);
+      const body = this.#read(message, schemas.request);
       if (body !== undefined) void answer(message, body.data);
       else {
         const hint = "Check that all nodes have the same version: quorate --version";
@@ -291,7 +292,7 @@ export class Bus {
     });
   }
 
-  /** Waits until the server has seen everything sent so far (at most `limitMs`), then disconnects for good. */
+  /** Waits up to `limitMs` until the server has received everything sent so far, then disconnects permanently. */
   async close(limitMs = 200): Promise<void> {
     this.#closed = true;
     const connection = this.#connection;
@@ -308,7 +309,7 @@ export class Bus {
     await connection.close();
   }
 
-  /** Put together once: local messages go tens of times a second. */
+  /** Subjects are cached, because local messages are sent tens of times a second. */
   #localSubjectOf(topic: LocalTopic): string {
     let subject = this.#localSubjects.get(topic);
     if (subject === undefined) {
@@ -320,16 +321,16 @@ export class Bus {
 
   #send(subject: string, text: string): boolean {
     if (text.length > MESSAGE_LIMIT_BYTES || this.#connection === undefined) {
-      this.#refuse(`own message on ${subject} is too large and was not sent`, undefined);
+      this.#dropInvalid(`own message on ${subject} is too large and was not sent`, undefined);
       return false;
     }
-    // From Node's pool: the client would take new memory from outside of the heap for each text.
+    // Buffer.from uses Node's pool. Given a string, the client would allocate off-heap memory for every message.
     this.#connection.publish(subject, Buffer.from(text));
     this.#counters.sent += 1;
     return true;
   }
 
-  /** The server sends a message once, however many in this process want it. */
+  /** Receivers of one subject share a subscription, so the server sends each message to this process only once. */
   #add(subject: string, receive: (message: Msg) => void): BusSubscription {
     const entry = this.#entries.get(subject) ?? { subject, receivers: new Set(), active: undefined };
     if (entry.receivers.size === 0 && this.#connection !== undefined) this.#activate(entry, this.#connection);
@@ -344,18 +345,18 @@ export class Bus {
     };
   }
 
-  #activate(entry: Entry, connection: NatsConnection): void {
+  #activate(entry: SubjectEntry, connection: NatsConnection): void {
     entry.active = connection.subscribe(entry.subject, {
       callback: (error, message) => {
         if (error !== null) {
-          this.#refuse(`subscription ${entry.subject} was refused: ${error.message}`, undefined);
+          this.#dropInvalid(`subscription ${entry.subject} was refused: ${error.message}`, undefined);
           return;
         }
         this.#counters.received += 1;
         try {
           for (const receive of entry.receivers) receive(message);
         } catch (thrown) {
-          // Thrown here it would only break the client's reader.
+          // An exception thrown from this callback would only break the client's read loop.
           crash(thrown);
         }
       },
@@ -366,19 +367,19 @@ export class Bus {
     const value = message.data.length > MESSAGE_LIMIT_BYTES ? undefined : parseJson(message.data);
     const parsed = schema.safeParse(value);
     if (parsed.success) return { data: parsed.data };
-    this.#refuse(`message on ${message.subject} dropped`, parsed.error.issues[0]);
+    this.#dropInvalid(`message on ${message.subject} dropped`, parsed.error.issues[0]);
     return undefined;
   }
 
-  #refuse(what: string, issue: { path: PropertyKey[]; message: string } | undefined): void {
+  #dropInvalid(what: string, issue: { path: PropertyKey[]; message: string } | undefined): void {
     this.#counters.invalid += 1;
-    const suppressed = this.#complaints.pass();
+    const suppressed = this.#warningLimit.pass();
     if (suppressed === null) return;
     const problem = issue === undefined ? undefined : `${issue.path.map(String).join(".")}: ${issue.message}`;
     this.#options.logger.warn({ problem, suppressed }, what);
   }
 
-  async #connectForEver(): Promise<void> {
+  async #connectForever(): Promise<void> {
     const { credentials, name } = this.#options;
     while (!this.#closed) {
       let connection: NatsConnection;
@@ -396,7 +397,7 @@ export class Bus {
           noRandomize: true,
           noAsyncTraces: true,
           timeout: 2000,
-          // The client would ask however much it hears: #watchSilence does instead.
+          // The client would ping even while messages arrive, so #watchSilence does the pinging instead.
           pingInterval: NEVER_MS,
         });
       } catch (error) {
@@ -429,24 +430,24 @@ export class Bus {
   }
 
   /**
-   * A server that is stopped (SIGSTOP) keeps the socket open: only its silence shows it. One that delivers messages is not
-   * asked whether it lives, which would wake it and this process once more.
+   * Detects a frozen server (SIGSTOP), whose socket stays open. The server is pinged only when no messages arrive,
+   * because a ping costs both processes a wake-up.
    */
   #watchSilence(connection: NatsConnection): NodeJS.Timeout {
     let received = this.#counters.received;
-    let silentLooks = 0;
-    const judge = () => {
-      if (!this.#connected || received !== this.#counters.received) silentLooks = 0;
+    let silentChecks = 0;
+    const check = () => {
+      if (!this.#connected || received !== this.#counters.received) silentChecks = 0;
       received = this.#counters.received;
-      silentLooks += 1;
-      if (silentLooks > SILENT_LOOKS) connection.reconnect().catch(() => undefined);
-      else if (silentLooks > 1) void this.barrier().then(() => (silentLooks = 0));
+      silentChecks += 1;
+      if (silentChecks > MAX_SILENT_CHECKS) connection.reconnect().catch(() => undefined);
+      else if (silentChecks > 1) void this.barrier().then(() => (silentChecks = 0));
     };
-    // After the socket was read: this process may be the one that stood still.
-    return setInterval(() => setImmediate(judge), LOOK_AT_SILENCE_MS);
+    // setImmediate runs the check after the socket has been read, in case it was this process that stalled.
+    return setInterval(() => setImmediate(check), SILENCE_CHECK_INTERVAL_MS);
   }
 
-  /** Fast while the supervisor is probably restarting the server, cheap when it stays away. */
+  /** Retries quickly while the supervisor is probably restarting the server, and less often if it stays down. */
   #reconnectDelayMs(): number {
     return performance.now() - this.#lostAtMs < 3000 ? 20 : 100;
   }
@@ -467,8 +468,8 @@ export class Bus {
       "quorate_bus_messages_total",
       "Messages of the local bus by what became of them",
       ["outcome"],
-      (say) => {
-        for (const [outcome, count] of Object.entries(this.#counters)) say({ outcome }, count);
+      (report) => {
+        for (const [outcome, count] of Object.entries(this.#counters)) report({ outcome }, count);
       },
     );
     metrics.gauge("quorate_bus_connected", "1 while the local NATS server answers", [], (gauge) =>
@@ -477,7 +478,7 @@ export class Bus {
   }
 }
 
-/** Outside of every promise and callback of the client, where runService sees it. */
+/** Rethrows the error outside the client's promises and callbacks, so that it reaches the handler in `runService`. */
 function crash(error: unknown): void {
   setImmediate(() => {
     throw error;

@@ -9,18 +9,30 @@ import {
   sign,
 } from "node:crypto";
 import { addressBytes } from "@quorate/contracts/addresses";
-import { bits, explicit, implicit, integer, octets, oid, sequence, set, text, time, yes } from "./der.ts";
+import {
+  bits,
+  explicit,
+  implicit,
+  integer,
+  octets,
+  oid,
+  sequence,
+  set,
+  text,
+  time,
+  booleanTrue,
+} from "./der.ts";
 
-/*
- * A cluster must not stop because a clock is wrong or a date has passed: the certificates are valid from the day on which
- * a clock without a battery begins, and those that nobody renews by himself have, in the words of RFC 5280, no well-defined
- * expiration date.
+/**
+ * A cluster must not stop because a clock is wrong or a date has passed. So certificates are valid from 1970, where a
+ * clock without a battery starts, and those that are not renewed automatically have "no well-defined expiration date"
+ * (RFC 5280).
  */
 const NOT_BEFORE = "19700101000000Z";
 const NOT_AFTER = "99991231235959Z";
 
-/** The first bytes of an Ed25519 key in PKCS #8; its 32 own ones follow. */
-const ED25519 = Buffer.from("302e020100300506032b657004220420", "hex");
+/** The PKCS #8 prefix of an Ed25519 private key. The key's 32 bytes follow it. */
+const ED25519_PKCS8_PREFIX = Buffer.from("302e020100300506032b657004220420", "hex");
 
 export interface ClusterCertificate {
   caPem: string;
@@ -35,8 +47,8 @@ interface Extension {
 }
 
 /**
- * A new authority and one certificate of it for all nodes, for both ends of a connection. The authority's key
- * is thrown away, so nobody can issue a second certificate with it.
+ * Creates a CA and one certificate that all nodes use, both as client and as server. The CA's key is discarded, so
+ * nobody can issue a second certificate.
  */
 export function createClusterCertificate(
   clusterName: string,
@@ -68,7 +80,7 @@ export function createClusterCertificate(
 
 function authorityExtensions(key: KeyObject): Extension[] {
   return [
-    { id: "2.5.29.19", critical: true, value: sequence(yes()) },
+    { id: "2.5.29.19", critical: true, value: sequence(booleanTrue()) },
     // keyCertSign and cRLSign
     { id: "2.5.29.15", critical: true, value: bits(Buffer.from([0x06]), 1) },
     { id: "2.5.29.14", critical: false, value: octets(keyIdentifier(key)) },
@@ -91,18 +103,25 @@ function nodeExtensions(authority: KeyObject, addresses: readonly string[]): Ext
   ];
 }
 
-/** Of a cluster, for nats-server, which takes no certificate without one. It says nothing of who may come in. */
+/**
+ * The cluster's CA. It exists because nats-server accepts no certificate without one, and plays no part in access
+ * control.
+ */
 export interface Authority {
   readonly name: Buffer;
   readonly key: KeyObject;
-  /** The same on all hosts. */
+  /** The CA's certificate, which is identical on all hosts. */
   readonly certificatePem: string;
 }
 
-/** Made of what all hosts have: none has to be given it, and none has to keep it. */
+/** Derives the CA from a secret that all hosts share, so it needs to be neither distributed nor stored. */
 export function clusterAuthority(clusterName: string, secret: string): Authority {
   const seed = Buffer.from(hkdfSync("sha256", secret, "", "quorate authority", 32));
-  const key = createPrivateKey({ key: Buffer.concat([ED25519, seed]), format: "der", type: "pkcs8" });
+  const key = createPrivateKey({
+    key: Buffer.concat([ED25519_PKCS8_PREFIX, seed]),
+    format: "der",
+    type: "pkcs8",
+  });
   const name = distinguishedName(`${clusterName} hosts`);
   const publicKey = createPublicKey(key);
   const certificatePem = certificate({
@@ -116,7 +135,7 @@ export function clusterAuthority(clusterName: string, secret: string): Authority
   return { name, key, certificatePem };
 }
 
-/** Of one host, for both ends of a connection. `until`: in seconds since 1970. */
+/** Creates one host's certificate, for use as client and as server. `until` is its expiry in seconds since 1970. */
 export function createHostCertificate(
   authority: Authority,
   host: { name: string; key: KeyObject; until: number },
@@ -132,7 +151,7 @@ export function createHostCertificate(
   });
 }
 
-/** nats-server checks a route that it dials by address against the name `localhost`. */
+/** When nats-server dials a route by address, it verifies the peer's certificate against the name `localhost`. */
 function alternativeNames(addresses: readonly string[]): Uint8Array[] {
   const unique = [...new Set(addresses)].sort();
   return [implicit(2, Buffer.from("localhost")), ...unique.map((each) => implicit(7, addressBytes(each)))];
@@ -161,7 +180,7 @@ function certificate(options: {
   const isEd25519 = options.signer.asymmetricKeyType === "ed25519";
   const algorithm = sequence(oid(isEd25519 ? "1.3.101.112" : "1.2.840.10045.4.3.2"));
   const serial = Buffer.from(options.serial ?? randomBytes(16));
-  // Neither negative nor shorter.
+  // These bits keep the serial number positive and its first byte non-zero, so its DER encoding has a fixed length.
   serial[0] = ((serial[0] ?? 0) & 0x7f) | 0x40;
   const body = sequence(
     explicit(0, integer(Buffer.from([2]))),
@@ -175,7 +194,7 @@ function certificate(options: {
       3,
       sequence(
         ...options.extensions.map(({ id, critical, value }) =>
-          sequence(oid(id), ...(critical ? [yes()] : []), octets(value)),
+          sequence(oid(id), ...(critical ? [booleanTrue()] : []), octets(value)),
         ),
       ),
     ),

@@ -1,23 +1,26 @@
 import { openSync, readFileSync, readSync } from "node:fs";
 
-/** CLOCK_MONOTONIC of this host in whole microseconds; all processes of a host share it. */
+/** Returns this host's CLOCK_MONOTONIC in whole microseconds. All processes of a host share it. */
 export function monotonicUs(): number {
-  // Not as a bigint: to divide one takes several times as long as to read the clock.
+  // hrtime.bigint() is avoided, because dividing a bigint takes several times as long as reading the clock.
   const time = process.hrtime();
   return time[0] * 1_000_000 + Math.floor(time[1] / 1000);
 }
 
 let cachedBootId: string | undefined;
 
-/** The kernel's boot id, its first 16 hex digits: another one means that the host was rebooted. */
+/** Returns the first 16 hex digits of the kernel's boot id, which changes when the host reboots. */
 export function bootId(): string {
   cachedBootId ??= readFileSync("/proc/sys/kernel/random/boot_id", "utf8").replaceAll("-", "").slice(0, 16);
   return cachedBootId;
 }
 
-/** CLOCK_BOOTTIME in microseconds, in steps of 10 ms: it goes on while the host is suspended. */
+/**
+ * Returns CLOCK_BOOTTIME in microseconds, with a resolution of 10 ms. That clock keeps running while the host is
+ * suspended.
+ */
 function boottimeUs(): number {
-  // Kept open: the kernel writes it anew for each reading from its beginning.
+  // The file stays open, because the kernel regenerates its content for every read at offset 0.
   uptimeFile ??= openSync("/proc/uptime", "r");
   const length = readSync(uptimeFile, uptimeText, 0, uptimeText.length, 0);
   return Math.round(Number.parseFloat(uptimeText.toString("latin1", 0, length)) * 1_000_000);
@@ -26,26 +29,29 @@ function boottimeUs(): number {
 let uptimeFile: number | undefined;
 const uptimeText = Buffer.alloc(64);
 
-/** Steps of /proc/uptime plus what a busy scheduler adds; anything beyond is a pause of the kernel. */
+/**
+ * This allows for the resolution of /proc/uptime and for scheduling delays. A larger jump means that the kernel was
+ * suspended.
+ */
 export const BOOTTIME_JUMP_LIMIT_US = 50_000;
 
 /**
- * Notices that the kernel itself was paused (suspend to RAM): CLOCK_BOOTTIME ran on, CLOCK_MONOTONIC did
- * not, so every lease counted on the latter is void. A paused virtual machine whose clocks both stand still
- * is NOT noticed: that needs a hardware watchdog or a fence agent.
+ * Detects that the kernel was suspended (to RAM): CLOCK_BOOTTIME advanced and CLOCK_MONOTONIC did not, so every lease
+ * measured on the latter is void. It does NOT detect a host that is itself a paused VM, where both clocks stop. That
+ * needs a hardware watchdog or a fence agent.
  */
 export class BoottimeJumpDetector {
   #differenceUs: number | undefined;
 
   /**
-   * Microseconds for which the kernel was paused since the first call or the last pause told; 0 below 50 ms.
-   * Call it on every tick (about 20 microseconds).
+   * Returns for how many microseconds the kernel was suspended since the first call or the last reported suspend, or 0
+   * if that is below 50 ms. Call it on every tick; it takes about 20 microseconds.
    */
   check(): number {
     for (let attempt = 0; attempt < 3; attempt++) {
       const beforeUs = monotonicUs();
       const differenceUs = boottimeUs() - beforeUs;
-      // A process stopped between the two readings would look like a pause of the kernel: read again.
+      // If the process was descheduled between the two readings, that would look like a suspend, so read again.
       if (monotonicUs() - beforeUs > 5_000) continue;
       this.#differenceUs ??= differenceUs;
       const jumpUs = differenceUs - this.#differenceUs;

@@ -5,27 +5,30 @@ import { readRunFile, writeRunFileSync } from "./run-file.ts";
 
 const FILE = "console.json";
 
-/** Where the master serves the console: who serves it reads no configuration for that. */
-const ConsolePlaceSchema = z.object({
-  /** 0: nowhere. */
+/**
+ * The addresses and port on which the master serves the console. With this file, the journal need not parse the
+ * configuration.
+ */
+const ConsoleEndpointsSchema = z.object({
+  /** Port 0 means that the console is not served on the cluster addresses. */
   port: z.int().min(0).max(65_535),
   addresses: z.array(z.string()),
 });
-type ConsolePlace = z.infer<typeof ConsolePlaceSchema>;
+type ConsoleEndpoints = z.infer<typeof ConsoleEndpointsSchema>;
 
-/** Level-triggered: call it as often as you like. Throws QuorateError DISK_FULL. */
+/** Writes the file unless it is already current, so repeated calls are harmless. Throws QuorateError DISK_FULL. */
 export function writeConsolePlace(runDir: string, { console, clusterIps }: ClusterConfig): void {
-  const place: ConsolePlace = {
+  const endpoints: ConsoleEndpoints = {
     port: console?.port ?? 0,
     addresses: clusterIps.map(({ address }) => address),
   };
-  writeRunFileSync(join(runDir, FILE), place, 0o600);
+  writeRunFileSync(join(runDir, FILE), endpoints, 0o600);
 }
 
-/** Nowhere, where nothing good was written yet. */
-export function readConsolePlace(runDir: string): ConsolePlace {
+/** Returns port 0 and no addresses if the file is missing or invalid. */
+export function readConsolePlace(runDir: string): ConsoleEndpoints {
   try {
-    return readRunFile(join(runDir, FILE), ConsolePlaceSchema);
+    return readRunFile(join(runDir, FILE), ConsoleEndpointsSchema);
   } catch {
     return { port: 0, addresses: [] };
   }

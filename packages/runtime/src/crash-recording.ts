@@ -1,16 +1,19 @@
 /**
- * What a process with a core leaves behind when it ends by an error that nobody expected: its recording, as
- * `quorate replay` reads it. Processes without a core (journal, supervisor) have nothing that could be replayed: their
- * log has the stack, and that is all there is. A process that is killed leaves nothing.
+ * When a process with a core dies of an unexpected error, it saves its recording for `quorate replay`. The journal and
+ * the supervisor have no core and nothing to replay, so they only log the stack. A process that is killed saves
+ * nothing.
  */
 import { mkdirSync, readdirSync, statSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
 import { sweepTemporaries, writeFileDurablySync } from "./durable-file.ts";
-import { lastWordsOfAll } from "./input-recorder.ts";
+import { dumpAllRecordersSync } from "./input-recorder.ts";
 import { sealRecording } from "./sealed-recording.ts";
 
-/** Of one service: the first ones, which may have the cause, and the newest. Each is a few hundred KB at most. */
-export const CRASH_RECORDINGS_KEPT = 4;
+/**
+ * The number of recordings retained per service: the first ones, which may show the cause, and the newest. Each has a
+ * few hundred KB at most.
+ */
+export const MAX_CRASH_RECORDINGS = 4;
 
 const SUFFIX = ".recording.gz";
 
@@ -24,7 +27,7 @@ export interface CrashRecording {
   atMs: number;
 }
 
-/** All that lie there, by service, oldest first. A folder that cannot be read holds none. */
+/** Lists the crash recordings by service, oldest first. An unreadable directory counts as empty. */
 export function crashRecordings(stateDir: string): CrashRecording[] {
   const directory = crashDirectory(stateDir);
   let names: string[];
@@ -39,30 +42,30 @@ export function crashRecordings(stateDir: string): CrashRecording[] {
     try {
       return service === undefined ? [] : [{ service, path, atMs: statSync(path).mtimeMs }];
     } catch {
-      // Removed while we looked.
+      // The file was removed after the directory was read.
       return [];
     }
   });
 }
 
 /**
- * Writes the recording of this process, whole or not at all, and answers its path; null when there is none, with
- * `problem` when it could not be kept. Takes as long as a replacement of this process has to wait: about a tenth of a
- * second when the ring is full. Never throws.
+ * Writes this process's recording atomically and returns its path. The path is null if nothing was recorded, or if the
+ * write failed, which `problem` then explains. With a full buffer it delays the restart by about 100 ms. It never
+ * throws.
  */
-export function keepCrashRecording(of: { service: string; cluster: string; stateDir: string }): {
+export function saveCrashRecording(of: { service: string; cluster: string; stateDir: string }): {
   path: string | null;
   problem: string | null;
 } {
   const { service, cluster, stateDir } = of;
   try {
-    const lines = lastWordsOfAll();
+    const lines = dumpAllRecordersSync();
     if (lines === "") return { path: null, problem: null };
     const directory = crashDirectory(stateDir);
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     sweepTemporaries(directory);
     const known = crashRecordings(stateDir).filter((one) => one.service === service);
-    for (const { path } of known.slice(CRASH_RECORDINGS_KEPT - 1)) unlinkSync(path);
+    for (const { path } of known.slice(MAX_CRASH_RECORDINGS - 1)) unlinkSync(path);
     const recordedAt = new Date().toISOString();
     const path = join(directory, `${service}-${recordedAt.replaceAll(/[:.]/g, "-")}${SUFFIX}`);
     writeFileDurablySync(path, sealRecording({ cluster, recordedAt, missing: [] }, [lines]));

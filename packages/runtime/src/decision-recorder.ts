@@ -9,21 +9,23 @@ import {
   type ToJournal,
 } from "@quorate/contracts";
 import type { Bus } from "./bus.ts";
-import { dateOfWhatIsTold } from "./afterwards.ts";
+import { reportTime } from "./afterwards.ts";
 import { bootId } from "./clock.ts";
 import { identifyProcess } from "./pid-file.ts";
 
-/** Decisions that a process remembers for a journal that is away: an hour of trouble, or days of peace. */
+/**
+ * How many decisions a process buffers while the journal is down. That lasts an hour under faults, and days otherwise.
+ */
 export const REMEMBERED_DECISIONS = 1024;
 const RETRY_FIRST_MS = 200;
 const RETRY_LIMIT_MS = 5000;
-/** A journal that does not read: what waits stays in the ring and is sent when it reads again. */
+/** If the journal leaves this much unread, further decisions stay in the ring buffer until the socket drains. */
 const UNREAD_LIMIT_BYTES = 256 * 1024;
-/** The same sentence again within this time is counted, not kept: a storm must not drive history out. */
+/** A repeated message within this time is only counted, so that a burst does not push older decisions out. */
 const REPEAT_MS = 1000;
-const REPEATS_LIMIT = 64;
+const MAX_TRACKED_REPEATS = 64;
 
-/** What is known of the cluster where the decision is made. */
+/** The term, view and config version under which a decision is made. */
 export interface DecisionContext {
   term?: number;
   view?: string;
@@ -32,14 +34,14 @@ export interface DecisionContext {
 
 export interface DecisionInput {
   reason: Reason;
-  /** When it is published as an event too. */
+  /** Set if the decision is also published as an event. */
   event?: { name: string; id: string; old: unknown; new: unknown; causeId: string | null };
 }
 
 /**
- * Remembers this process's newest decisions and tells them to the node's journal. Recording costs microseconds, never
- * waits, never fails: a journal that is down, slow or frozen is told when it is back. What falls out of memory before
- * that is lost, and the journal says so.
+ * Buffers this process's newest decisions and sends them to the node's journal. Recording takes microseconds, and never
+ * blocks or fails. A journal that is down, slow or frozen receives them when it recovers. Decisions that fall out of
+ * the buffer before then are lost, and the journal records the gap.
  */
 export class DecisionRecorder {
   readonly run: string;
@@ -49,12 +51,12 @@ export class DecisionRecorder {
   readonly #ring: Decision[] = [];
   readonly #repeats = new Map<string, { untilMs: number; count: number }>();
   #seq = 0;
-  /** All up to this number were written to the present connection. */
+  /** All decisions up to this number have been written to the current connection. */
   #sentSeq = 0;
   #context: DecisionContext = {};
   #socket: Socket | null = null;
-  #isTold = false;
-  #heard = "";
+  #isHandshakeDone = false;
+  #received = "";
   #isFlushDue = false;
   #retryMs = RETRY_FIRST_MS;
   #timer: NodeJS.Timeout | undefined;
@@ -68,16 +70,19 @@ export class DecisionRecorder {
     this.#path = join(options.runDir, JOURNAL_SOCKET);
   }
 
-  /** Stamped on every later decision. */
+  /** Updates the context that is attached to every later decision. */
   know(context: DecisionContext): void {
     this.#context = { ...this.#context, ...context };
   }
 
-  /** Keeps one decision. A reason that is told as an event in the same turn is one decision, not two. */
+  /**
+   * Records one decision. If the same reason is published as an event before the next flush, the two are merged into
+   * one.
+   */
   record(input: DecisionInput): void {
     const { reason, event } = input;
-    if (event !== undefined && this.#joinEvent(reason, event)) return;
-    // What is told as an event is never left out: role changes that follow each other fast are the story.
+    if (event !== undefined && this.#mergeWithEvent(reason, event)) return;
+    // Events are never suppressed as repeats, because rapid role changes are exactly what explains an incident.
     const repeats = event === undefined ? this.#countRepeat(reason) : 0;
     if (repeats === null) return;
     this.#seq += 1;
@@ -87,7 +92,7 @@ export class DecisionRecorder {
       service: this.#service,
       node: this.#node,
       bootId: bootId(),
-      ...dateOfWhatIsTold(),
+      ...reportTime(),
       code: reason.code,
       message: reason.message.slice(0, 4000),
       facts: repeats === 0 ? { ...reason.facts } : { ...reason.facts, notKept: repeats },
@@ -109,7 +114,7 @@ export class DecisionRecorder {
     });
   }
 
-  /** Hands what is left to the kernel, and ends the connection. The last words of a clean stop. */
+  /** Writes the remaining decisions to the socket and closes it. A process calls this just before it exits. */
   close(): void {
     this.#flush();
     this.#isClosed = true;
@@ -117,15 +122,16 @@ export class DecisionRecorder {
     this.#socket?.end();
   }
 
-  #joinEvent(reason: Reason, event: NonNullable<DecisionInput["event"]>): boolean {
+  #mergeWithEvent(reason: Reason, event: NonNullable<DecisionInput["event"]>): boolean {
     if (!this.#isFlushDue) return false;
     for (let index = this.#ring.length - 1; index >= 0; index--) {
-      const known = this.#ring[index];
-      if (known === undefined || known.seq <= this.#sentSeq) return false;
-      if (known.event !== null || known.code !== reason.code || known.message !== reason.message) continue;
+      const earlier = this.#ring[index];
+      if (earlier === undefined || earlier.seq <= this.#sentSeq) return false;
+      if (earlier.event !== null || earlier.code !== reason.code || earlier.message !== reason.message)
+        continue;
       this.#ring[index] = {
-        ...known,
-        facts: { ...known.facts, ...reason.facts },
+        ...earlier,
+        facts: { ...earlier.facts, ...reason.facts },
         event: event.name,
         old: event.old,
         new: event.new,
@@ -137,22 +143,25 @@ export class DecisionRecorder {
     return false;
   }
 
-  /** Null: said a moment ago, only counted. Else how often it was said and not kept since it was last kept. */
+  /**
+   * Returns null if the reason was recorded a moment ago and is only counted. Otherwise returns how many repeats were
+   * suppressed since it was last recorded.
+   */
   #countRepeat(reason: Reason): number | null {
     const key = `${reason.code} ${reason.message}`;
     const nowMs = performance.now();
-    const known = this.#repeats.get(key);
-    if (known !== undefined && nowMs < known.untilMs) {
-      known.count += 1;
+    const earlier = this.#repeats.get(key);
+    if (earlier !== undefined && nowMs < earlier.untilMs) {
+      earlier.count += 1;
       return null;
     }
     this.#repeats.delete(key);
     this.#repeats.set(key, { untilMs: nowMs + REPEAT_MS, count: 0 });
-    if (this.#repeats.size > REPEATS_LIMIT) {
+    if (this.#repeats.size > MAX_TRACKED_REPEATS) {
       const [oldest] = this.#repeats.keys();
       if (oldest !== undefined) this.#repeats.delete(oldest);
     }
-    return known?.count ?? 0;
+    return earlier?.count ?? 0;
   }
 
   #flush(): void {
@@ -160,29 +169,29 @@ export class DecisionRecorder {
       if (this.#timer === undefined && !this.#isClosed) this.#connect();
       return;
     }
-    if (!this.#isTold) return;
+    if (!this.#isHandshakeDone) return;
     const oldest = this.#ring[0]?.seq ?? this.#seq + 1;
     for (let index = Math.max(0, this.#sentSeq + 1 - oldest); index < this.#ring.length; index++) {
       const decision = this.#ring[index];
       if (decision === undefined || this.#socket.writableLength > UNREAD_LIMIT_BYTES) return;
-      this.#say({ kind: "decision", decision });
+      this.#send({ kind: "decision", decision });
       this.#sentSeq = decision.seq;
     }
   }
 
-  #say(line: ToJournal): void {
+  #send(line: ToJournal): void {
     this.#socket?.write(`${JSON.stringify(line)}\n`);
   }
 
   #connect(): void {
     const socket = connect(this.#path);
     this.#socket = socket;
-    this.#isTold = false;
-    this.#heard = "";
+    this.#isHandshakeDone = false;
+    this.#received = "";
     socket.unref();
     socket.setEncoding("utf8");
     socket.on("connect", () => {
-      this.#say({
+      this.#send({
         kind: "hello",
         run: this.run,
         service: this.#service,
@@ -190,40 +199,42 @@ export class DecisionRecorder {
         newest: this.#seq,
       });
     });
-    socket.on("data", (text: string) => this.#hear(text));
+    socket.on("data", (text: string) => this.#onData(text));
     socket.on("drain", () => this.#flush());
-    // What went wrong does not matter: "close" follows.
+    // The cause does not matter, because a "close" event follows.
     socket.on("error", () => undefined);
-    socket.on("close", () => this.#lost(socket));
+    socket.on("close", () => this.#onClose(socket));
   }
 
-  #hear(text: string): void {
-    this.#heard = (this.#heard + text).slice(-4096);
-    const end = this.#heard.indexOf("\n");
+  #onData(text: string): void {
+    this.#received = (this.#received + text).slice(-4096);
+    const end = this.#received.indexOf("\n");
     if (end < 0) return;
     let line: unknown = null;
     try {
-      line = JSON.parse(this.#heard.slice(0, end));
+      line = JSON.parse(this.#received.slice(0, end));
     } catch {
-      // Not the journal: dropped like any other form that is not agreed.
+      // The journal never sends invalid JSON. The check below treats it like any other invalid message.
     }
-    this.#heard = this.#heard.slice(end + 1);
+    this.#received = this.#received.slice(end + 1);
     const parsed = FromJournalSchema.safeParse(line);
     if (!parsed.success || parsed.data.kind !== "after") {
       this.#socket?.destroy();
       return;
     }
     this.#sentSeq = parsed.data.seq;
-    this.#isTold = true;
+    this.#isHandshakeDone = true;
     this.#retryMs = RETRY_FIRST_MS;
     this.#flush();
   }
 
-  /** It may have died before it wrote down what it was sent: connect again, and be asked. */
-  #lost(socket: Socket): void {
+  /**
+   * Reconnects later. The journal may have died before it stored what it was sent, so it will tell us where to resume.
+   */
+  #onClose(socket: Socket): void {
     if (this.#socket !== socket) return;
     this.#socket = null;
-    this.#isTold = false;
+    this.#isHandshakeDone = false;
     if (this.#isClosed) return;
     this.#timer = setTimeout(() => {
       this.#timer = undefined;
@@ -234,7 +245,7 @@ export class DecisionRecorder {
   }
 }
 
-/** Records that the local bus went away and came back; not that it was there from the start. */
+/** Records each loss and recovery of the local bus, but not the first connection. */
 export function recordBus(bus: Bus, decisions: DecisionRecorder | undefined): void {
   let awaySinceMs: number | null = null;
   bus.onConnection((connected) => {

@@ -1,4 +1,4 @@
-/** Just enough DER to write a certificate. */
+/** A minimal DER encoder, sufficient to write X.509 certificates. */
 
 function der(tag: number, ...parts: Uint8Array[]): Buffer {
   const content = Buffer.concat(parts);
@@ -12,14 +12,14 @@ export const sequence = (...parts: Uint8Array[]) => der(0x30, ...parts);
 export const set = (...parts: Uint8Array[]) => der(0x31, ...parts);
 export const octets = (...parts: Uint8Array[]) => der(0x04, ...parts);
 export const bits = (content: Uint8Array, unused = 0) => der(0x03, Buffer.from([unused]), content);
-export const yes = () => der(0x01, Buffer.from([0xff]));
+export const booleanTrue = () => der(0x01, Buffer.from([0xff]));
 export const text = (value: string) => der(0x0c, Buffer.from(value));
-/** Context tag around something: `[number] EXPLICIT`. */
+/** Wraps a value in a context tag: `[number] EXPLICIT`. */
 export const explicit = (number: number, ...parts: Uint8Array[]) => der(0xa0 | number, ...parts);
-/** Context tag instead of the type's own: `[number] IMPLICIT`, primitive. */
+/** Replaces a primitive value's own tag with a context tag: `[number] IMPLICIT`. */
 export const implicit = (number: number, content: Uint8Array) => der(0x80 | number, content);
 
-/** A positive integer from its big-endian bytes. */
+/** Encodes a positive integer from its big-endian bytes. */
 export function integer(bytes: Uint8Array): Buffer {
   return der(0x02, (bytes[0] ?? 0) >= 0x80 ? Buffer.concat([Buffer.from([0]), bytes]) : bytes);
 }
@@ -35,7 +35,7 @@ export function oid(dotted: string): Buffer {
   return der(0x06, Buffer.from(bytes));
 }
 
-/** `YYYYMMDDHHMMSSZ`; years before 2050 are written as UTCTime, as X.509 wants. */
+/** Encodes a time given as `YYYYMMDDHHMMSSZ`. X.509 requires UTCTime for years before 2050. */
 export function time(value: string): Buffer {
   return value < "2050" ? der(0x17, Buffer.from(value.slice(2))) : der(0x18, Buffer.from(value));
 }

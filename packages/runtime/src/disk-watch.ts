@@ -3,14 +3,14 @@ import { join } from "node:path";
 import { writeFailure } from "./durable-file.ts";
 import { LITTLE_ROOM_BYTES, roomInBytes } from "./room.ts";
 
-const LOOK_MS = 1000;
-/** While something is wrong, so that its end is known soon. */
-const LOOK_AGAIN_MS = 250;
-/** So many good answers in a row end a trouble. */
-const GOOD_ANSWERS = 3;
+const PROBE_INTERVAL_MS = 1000;
+/** The interval while the disk is unhealthy. It is shorter, so that a recovery is noticed soon. */
+const UNHEALTHY_PROBE_INTERVAL_MS = 250;
+/** The disk counts as healthy again after this many good probes in a row. */
+const GOOD_PROBES_TO_RECOVER = 3;
 const BLOCK = Buffer.alloc(512, "quorate tries its disk\n");
-/** Flushed by the write itself: each call more wakes a thread, and then this one again. */
-const WRITE_OVER = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW | constants.O_DSYNC;
+/** O_DSYNC makes the write itself flush. A separate fsync would wake a worker thread, and then this one, once more. */
+const OVERWRITE_FLAGS = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW | constants.O_DSYNC;
 
 export type DiskAnswer =
   | { kind: "well" }
@@ -19,29 +19,29 @@ export type DiskAnswer =
   | { kind: "refused"; error: Error };
 
 /**
- * Tries the disk from time to time as a vote would need it: one block written over and flushed, in a thread of its own, so
- * that a disk that hangs holds up nobody. A full one still takes that.
+ * Probes the disk periodically with the I/O that a vote needs: it overwrites and flushes one block, which succeeds even
+ * on a full disk. The write runs on a worker thread, so a disk that hangs does not block the event loop.
  */
 export class DiskWatch {
   readonly #directory: string;
   readonly #path: string;
   readonly #slowMs: () => number;
-  readonly #tell: (answer: DiskAnswer) => void;
+  readonly #onResult: (result: DiskAnswer) => void;
   #timer: NodeJS.Timeout | undefined;
-  #askedAtMs: number | null = null;
-  #lookDueMs = Number.POSITIVE_INFINITY;
-  /** Since it was asked. */
-  #stoodStillMs = 0;
-  #good = GOOD_ANSWERS;
+  #probeStartedAtMs: number | null = null;
+  #tickDueMs = Number.POSITIVE_INFINITY;
+  /** How long this process has stalled since the current probe started. */
+  #stalledMs = 0;
+  #goodProbes = GOOD_PROBES_TO_RECOVER;
   #stopped = false;
 
-  /** `tell` hears every answer that is sure. */
-  constructor(directory: string, slowMs: () => number, tell: (answer: DiskAnswer) => void) {
+  /** `onResult` receives every bad result, and good results once the disk counts as healthy. */
+  constructor(directory: string, slowMs: () => number, onResult: (result: DiskAnswer) => void) {
     this.#directory = directory;
     this.#path = join(directory, "disk-watch");
     this.#slowMs = slowMs;
-    this.#tell = tell;
-    this.#look();
+    this.#onResult = onResult;
+    this.#tick();
   }
 
   stop(): void {
@@ -49,56 +49,58 @@ export class DiskWatch {
     clearTimeout(this.#timer);
   }
 
-  #look(): void {
+  #tick(): void {
     if (this.#stopped) return;
-    this.#stoodStillMs += this.#lateMs();
-    this.#lookDueMs = Number.POSITIVE_INFINITY;
-    const forMs = this.#askedAtMs === null ? 0 : this.#askedForMs(this.#askedAtMs);
-    if (this.#askedAtMs === null) void this.#ask();
-    else if (forMs > this.#slowMs()) this.#judge({ kind: "slow", forMs });
-    const waitMs = this.#good < GOOD_ANSWERS ? LOOK_AGAIN_MS : LOOK_MS;
-    this.#lookDueMs = performance.now() + waitMs;
-    this.#timer = setTimeout(() => this.#look(), waitMs);
+    this.#stalledMs += this.#lateMs();
+    this.#tickDueMs = Number.POSITIVE_INFINITY;
+    const forMs = this.#probeStartedAtMs === null ? 0 : this.#probeDurationMs(this.#probeStartedAtMs);
+    if (this.#probeStartedAtMs === null) void this.#probe();
+    else if (forMs > this.#slowMs()) this.#evaluate({ kind: "slow", forMs });
+    const waitMs =
+      this.#goodProbes < GOOD_PROBES_TO_RECOVER ? UNHEALTHY_PROBE_INTERVAL_MS : PROBE_INTERVAL_MS;
+    this.#tickDueMs = performance.now() + waitMs;
+    this.#timer = setTimeout(() => this.#tick(), waitMs);
   }
 
-  /** A process that was frozen, or got no processor, must not blame the disk. */
-  #askedForMs(askedAtMs: number): number {
-    return performance.now() - askedAtMs - this.#stoodStillMs - this.#lateMs();
+  /** Subtracts this process's own stalls, so that a freeze or a lack of CPU is not blamed on the disk. */
+  #probeDurationMs(startedAtMs: number): number {
+    return performance.now() - startedAtMs - this.#stalledMs - this.#lateMs();
   }
 
   #lateMs(): number {
-    return Math.max(0, performance.now() - this.#lookDueMs);
+    return Math.max(0, performance.now() - this.#tickDueMs);
   }
 
-  async #ask(): Promise<void> {
-    const askedAtMs = performance.now();
-    this.#askedAtMs = askedAtMs;
-    this.#stoodStillMs = 0;
+  async #probe(): Promise<void> {
+    const startedAtMs = performance.now();
+    this.#probeStartedAtMs = startedAtMs;
+    this.#stalledMs = 0;
     const error = await this.#write();
-    this.#askedAtMs = null;
+    this.#probeStartedAtMs = null;
     if (this.#stopped) return;
-    const forMs = this.#askedForMs(askedAtMs);
+    const forMs = this.#probeDurationMs(startedAtMs);
     const roomBytes = roomInBytes(this.#directory) ?? LITTLE_ROOM_BYTES;
-    if (error !== null) this.#judge({ kind: "refused", error });
-    else if (forMs > this.#slowMs()) this.#judge({ kind: "slow", forMs });
-    else if (roomBytes < LITTLE_ROOM_BYTES) this.#judge({ kind: "full", roomBytes });
-    else this.#judge({ kind: "well" });
+    if (error !== null) this.#evaluate({ kind: "refused", error });
+    else if (forMs > this.#slowMs()) this.#evaluate({ kind: "slow", forMs });
+    else if (roomBytes < LITTLE_ROOM_BYTES) this.#evaluate({ kind: "full", roomBytes });
+    else this.#evaluate({ kind: "well" });
   }
 
   #write(): Promise<Error | null> {
     return new Promise((resolve) => {
-      // Node takes flags as a number here too; its types don't say so.
-      const flag = WRITE_OVER as unknown as string;
+      // Node also accepts numeric flags here, although its types do not declare that.
+      const flag = OVERWRITE_FLAGS as unknown as string;
       writeFile(this.#path, BLOCK, { flag, mode: 0o600 }, (error) => {
-        // Its first block finds no room on a full disk. Votes have theirs.
+        // ENOSPC is not a failure: the probe's first block may not fit on a full disk, but the votes' blocks are
+        // already allocated.
         resolve(error === null || error.code === "ENOSPC" ? null : writeFailure(this.#path, error));
       });
     });
   }
 
-  /** One good answer is no proof: a disk that fails does so now and then. */
-  #judge(answer: DiskAnswer): void {
-    this.#good = answer.kind === "well" ? this.#good + 1 : 0;
-    if (answer.kind !== "well" || this.#good >= GOOD_ANSWERS) this.#tell(answer);
+  /** One good probe proves nothing, because disks often fail intermittently. */
+  #evaluate(result: DiskAnswer): void {
+    this.#goodProbes = result.kind === "well" ? this.#goodProbes + 1 : 0;
+    if (result.kind !== "well" || this.#goodProbes >= GOOD_PROBES_TO_RECOVER) this.#onResult(result);
   }
 }

@@ -5,7 +5,7 @@ import { type ConfigRef, ConfigHistoryEntrySchema, QuorateError } from "@quorate
 import { z } from "zod";
 import { readStateFile } from "./state-file.ts";
 
-/** One file of the state folder's `config/history`: a document with all that this node knows of it. */
+/** One file of `config/history` in the state directory: a config revision with this node's metadata about it. */
 const DocumentEntrySchema = ConfigHistoryEntrySchema.extend({ stickinessDue: z.boolean(), text: z.string() });
 export type DocumentEntry = z.output<typeof DocumentEntrySchema>;
 
@@ -16,8 +16,9 @@ export function documentEntryName(ref: ConfigRef): string {
 }
 
 /**
- * The documents that this node has had, oldest first, one at a time: together they may be large. `encodeText` is that
- * of corosync-conf. An entry that cannot be read goes to `refuse`. Throws what reading the folder throws.
+ * Yields the config revisions that this node has stored, oldest first. It reads one at a time, because together they
+ * may be large. `encodeText` comes from corosync-conf. An unreadable entry is passed to `refuse`, and an error from
+ * reading the directory is thrown.
  */
 export function* readDocumentHistory(
   stateDir: string,

@@ -13,7 +13,7 @@ import { basename, dirname, join } from "node:path";
 import { QuorateError } from "@quorate/contracts";
 
 export interface DurableFileOptions {
-  /** Permission bits of the new file; 0600 unless told otherwise. */
+  /** The permission bits of the new file. The default is 0600. */
   mode?: number;
 }
 
@@ -25,8 +25,8 @@ function temporaryPath(path: string): string {
 }
 
 /**
- * Removes what writers of files of this folder left that were killed in the middle: on a small disk it would add up.
- * What a living process writes stays. Never throws.
+ * Removes the temporary files that killed writers left in the directory, which would add up on a small disk. Files of
+ * running processes are left alone. It never throws.
  */
 export function sweepTemporaries(directory: string): void {
   try {
@@ -35,7 +35,7 @@ export function sweepTemporaries(directory: string): void {
       if (pid !== undefined && !existsSync(`/proc/${pid}`)) unlinkSync(join(directory, name));
     }
   } catch {
-    // Read-only, or somebody else tidies too.
+    // The file system is read-only, or another process is cleaning up too.
   }
 }
 
@@ -50,9 +50,9 @@ export function writeFailure(path: string, error: unknown): QuorateError {
 }
 
 /**
- * Replaces a file's content so that after the promise every crash, of the process or of the host, leaves the
- * new content, and before it the old or the new one, never a mixture.
- * Throws QuorateError DISK_FULL when the content could not be made durable.
+ * Replaces a file atomically and durably. Once the promise resolves, the new content survives any crash of the process
+ * or the host. A crash before that leaves the old or the new content, never a mixture. Throws QuorateError DISK_FULL if
+ * the content could not be made durable.
  */
 export async function writeFileDurably(
   path: string,
@@ -82,7 +82,7 @@ export async function writeFileDurably(
   }
 }
 
-/** As `writeFileDurably`, blocking (about 1.5 ms): for state that must be down before a message leaves. */
+/** Like `writeFileDurably`, but blocking (about 1.5 ms), for state that must be on disk before a message is sent. */
 export function writeFileDurablySync(
   path: string,
   content: string | Uint8Array,
@@ -109,7 +109,7 @@ export function writeFileDurablySync(
     try {
       unlinkSync(temporary);
     } catch {
-      // It was never made, or has been renamed: nothing to tidy.
+      // The temporary file was never created or is already renamed, so there is nothing to remove.
     }
     throw writeFailure(path, error);
   }

@@ -14,14 +14,14 @@ import {
 } from "@quorate/contracts";
 import type { z } from "zod";
 import type { Bus } from "./bus.ts";
-import { dateOfWhatIsTold } from "./afterwards.ts";
+import { reportTime } from "./afterwards.ts";
 import { bootId } from "./clock.ts";
 import type { DecisionRecorder } from "./decision-recorder.ts";
 import type { Logger } from "./logger.ts";
 
 /**
- * A counter shared by all processes of a node without a lock: each draw appends one byte to a file, and the
- * kernel says where that byte landed. Starts anew with the run directory (that is, with the boot).
+ * A lock-free counter that all processes of a node share. Each increment appends one byte to a file, and the resulting
+ * file offset is the value. The file is in the run directory, so the count restarts with each boot.
  */
 export class SharedSequence {
   readonly #file: number;
@@ -32,8 +32,8 @@ export class SharedSequence {
   }
 
   /**
-   * The next number, from 1; no two calls on this node get the same. While the run directory is full it goes on from
-   * the last one by itself, and two processes may then say the same: an event must end no service.
+   * Returns the next number, starting at 1 and unique on this node. While the file cannot be written, each process
+   * counts on by itself and numbers may repeat, because publishing an event must never crash a service.
    */
   next(): number {
     try {
@@ -59,19 +59,21 @@ export class SharedSequence {
 export interface EventInput<Domain extends EventDomain, Name extends EventName<Domain>> {
   old: EventData<Domain, Name> extends { old: infer Old } ? Old : never;
   new: EventData<Domain, Name> extends { new: infer New } ? New : never;
-  /** Becomes `reason`, `message` and, merged with `facts`, the facts. */
+  /** Supplies the event's `reason` and `message`. Its facts are merged with `facts`. */
   reason: Reason;
   facts: EventData<Domain, Name> extends { facts: infer Facts } ? Facts : never;
-  /** Id of the event that brought this one about. */
+  /** The id of the event that caused this one. */
   causeId?: string;
 }
 
-/** Events kept while the bus is away; the oldest go first. A gap in the sequence shows it. */
-const WAITING_LIMIT = 256;
+/**
+ * How many events are buffered while the bus is down. The oldest are dropped first, which leaves a gap in the sequence.
+ */
+const MAX_BUFFERED_EVENTS = 256;
 
 /**
- * Publishes this node's events: logged always, sent when the bus is there. Unlike local messages an event is
- * not repeated, so up to 256 wait for the bus; delivery is at most once.
+ * Publishes this node's events. Each is always logged, and is sent once the bus is connected. Unlike local messages,
+ * events are not repeated, so up to 256 are buffered while the bus is down. Delivery is at most once.
  */
 export class EventPublisher {
   readonly #bus: Bus;
@@ -79,14 +81,14 @@ export class EventPublisher {
   readonly #source: string;
   readonly #sequence: SharedSequence;
   readonly #decisions: DecisionRecorder | undefined;
-  readonly #waiting: Array<{ subject: string; envelope: EventEnvelope }> = [];
+  readonly #buffered: Array<{ subject: string; envelope: EventEnvelope }> = [];
 
   constructor(options: {
     bus: Bus;
     service: string;
     runDir: string;
     logger: Logger;
-    /** Each event is kept for the node's journal too. */
+    /** If this is set, each event is also recorded in the node's journal. */
     decisions?: DecisionRecorder | undefined;
   }) {
     this.#bus = options.bus;
@@ -101,7 +103,9 @@ export class EventPublisher {
     });
   }
 
-  /** Answers the event's id, to be given as `causeId` of what follows from it. Throws on a wrong form. */
+  /**
+   * Returns the event's id, for use as the `causeId` of later events. Throws if the input does not match the schema.
+   */
   publish<Domain extends EventDomain, Name extends EventName<Domain>>(
     domain: Domain,
     name: Name,
@@ -124,16 +128,16 @@ export class EventPublisher {
       },
     });
     const subject = eventSubject(this.#bus.clusterName, this.#bus.nodeId, domain, name);
-    if (this.#waiting.length > 0 || !this.#bus.publish(subject, EventEnvelopeSchema, envelope)) {
-      this.#waiting.push({ subject, envelope });
-      if (this.#waiting.length > WAITING_LIMIT) this.#waiting.shift();
+    if (this.#buffered.length > 0 || !this.#bus.publish(subject, EventEnvelopeSchema, envelope)) {
+      this.#buffered.push({ subject, envelope });
+      if (this.#buffered.length > MAX_BUFFERED_EVENTS) this.#buffered.shift();
     }
     return envelope.id;
   }
 
   /**
-   * Puts an event together and tells nobody: a form is compiled when it is first looked at, which took 26 ms for what
-   * an evaluator has to tell of its first hand-over.
+   * Builds and validates an event without publishing it. A schema is compiled on first use, which took 26 ms for the
+   * events of an evaluator's first handover.
    */
   warmUp<Domain extends EventDomain, Name extends EventName<Domain>>(
     domain: Domain,
@@ -150,9 +154,9 @@ export class EventPublisher {
     sequence: number,
   ): EventEnvelope {
     const registered: Record<string, { data: z.ZodType }> = EVENTS[domain];
-    const form = registered[name];
-    invariant(form !== undefined, `event ${domain}.${name} is registered`);
-    const data = form.data.parse({
+    const eventType = registered[name];
+    invariant(eventType !== undefined, `event ${domain}.${name} is registered`);
+    const data = eventType.data.parse({
       old: input.old,
       new: input.new,
       reason: input.reason.code,
@@ -164,7 +168,7 @@ export class EventPublisher {
       id: `${this.#bus.nodeId}-${bootId()}-${sequence}`,
       source: this.#source,
       type: `quorate.v1.${domain}.${name}`,
-      time: new Date(dateOfWhatIsTold().wallMs).toISOString(),
+      time: new Date(reportTime().wallMs).toISOString(),
       datacontenttype: "application/json",
       nodeid: eventNodeId(this.#bus.nodeId),
       bootid: bootId(),
@@ -176,9 +180,9 @@ export class EventPublisher {
 
   #flush(): void {
     for (;;) {
-      const next = this.#waiting[0];
+      const next = this.#buffered[0];
       if (next === undefined || !this.#bus.publish(next.subject, EventEnvelopeSchema, next.envelope)) return;
-      this.#waiting.shift();
+      this.#buffered.shift();
     }
   }
 }

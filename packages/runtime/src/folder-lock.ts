@@ -3,9 +3,9 @@ import { createServer } from "node:net";
 import { QuorateError } from "@quorate/contracts";
 
 /**
- * Holds a folder for this process alone: two evaluators on one state would vote twice under one name. The
- * kernel lets go of it when the process ends, however it ends: an abstract socket named by the folder itself.
- * Throws QuorateError ALREADY_RUNNING. Not promised across network namespaces or hosts that share a disk.
+ * Locks a directory for this process, because two evaluators on one state directory would vote twice as one node. The
+ * lock is an abstract socket named after the directory's inode, so the kernel releases it however the process ends. It
+ * does not work across network namespaces, or between hosts that share a disk. Throws QuorateError ALREADY_RUNNING.
  */
 export async function holdDirectory(path: string): Promise<{ release(): void }> {
   const { dev, ino } = statSync(path);

@@ -1,7 +1,6 @@
 /**
- * Each service says itself how it is, on a socket of its own in the run directory. The journal has the HTTP ports on which
- * people and probes ask: a server for that takes as much memory as the rest of a service, and the time of one that has leases to
- * renew.
+ * Each service reports its health on its own Unix socket in the run directory, and the journal serves the HTTP health
+ * ports of all. An HTTP server in each service would double its memory and compete with the renewal of leases.
  */
 import { rmSync } from "node:fs";
 import { connect, createServer } from "node:net";
@@ -12,7 +11,7 @@ import type { Metrics } from "./metrics.ts";
 import type { ServiceContext } from "./service-context.ts";
 import { QUORATE_VERSION } from "./version.ts";
 
-/** An answer with its reason; `facts` are shown as they are. */
+/** The result of a readiness check, with its reason. `facts` are passed through unchanged. */
 const HealthAnswerSchema = z.object({
   ok: z.boolean(),
   message: z.string(),
@@ -22,17 +21,19 @@ export type HealthAnswer = z.infer<typeof HealthAnswerSchema>;
 
 const HealthSchema = z.object({
   version: z.string(),
-  /** Of Node. */
+  /** The version of Node.js. */
   runtime: z.string(),
   readiness: HealthAnswerSchema,
-  /** As Prometheus reads them. */
+  /** The metrics in the Prometheus text format. */
   metrics: z.string(),
 });
 export type Health = z.infer<typeof HealthSchema>;
 
 export interface HealthSource {
   metrics: Metrics;
-  /** Bus connected and the service's own condition. Losing quorum is a state, NOT unreadiness. */
+  /**
+   * Ready means that the bus is connected and the service's own condition holds. A node without quorum is still READY.
+   */
   readiness: () => HealthAnswer;
 }
 
@@ -48,22 +49,24 @@ export function healthOf({ metrics, readiness }: HealthSource): Health {
 const ANSWER_LIMIT_MS = 1000;
 const ANSWER_LIMIT_BYTES = 4_000_000;
 
-function socketOf(runDir: string, service: ServiceName): string {
+function socketPath(runDir: string, service: ServiceName): string {
   return join(runDir, `health-${service}.sock`);
 }
 
-/** Answers whoever connects, once. The file that a killed predecessor has left is replaced. */
+/**
+ * Sends the service's health to each client that connects, then closes the connection. It replaces a stale socket file.
+ */
 export async function tellHealth(
   { service, runDir, logger }: Pick<ServiceContext, "service" | "runDir" | "logger">,
   source: HealthSource,
 ): Promise<{ close(): void }> {
-  const path = socketOf(runDir, service);
+  const path = socketPath(runDir, service);
   const server = createServer((socket) => {
     socket.on("error", () => undefined);
     try {
       socket.end(JSON.stringify(healthOf(source)));
     } catch (error) {
-      // Who only asks must not end what keeps a lease.
+      // A health query must never crash a process that renews leases.
       logger.warn(
         { error: (error as Error).message },
         "a question for this service's health came to nothing",
@@ -82,34 +85,34 @@ export async function tellHealth(
   return { close: () => server.close() };
 }
 
-/** Throws QuorateError REQUEST_TIMEOUT when it does not run, hangs, or says something else. */
+/** Throws QuorateError REQUEST_TIMEOUT if the service is not running, hangs or sends an invalid answer. */
 export async function askHealth(runDir: string, service: ServiceName): Promise<Health> {
   const text = await new Promise<string>((resolve, reject) => {
-    const socket = connect(socketOf(runDir, service));
+    const socket = connect(socketPath(runDir, service));
     const fail = (why: string) => {
       clearTimeout(limit);
       socket.destroy();
-      reject(silent(service, why));
+      reject(noAnswer(service, why));
     };
     const limit = setTimeout(() => fail("it does not answer"), ANSWER_LIMIT_MS);
-    let said = "";
+    let received = "";
     socket.setEncoding("utf8");
     socket.on("data", (part: string) => {
-      said += part;
-      if (said.length > ANSWER_LIMIT_BYTES) fail("its answer is too long");
+      received += part;
+      if (received.length > ANSWER_LIMIT_BYTES) fail("its answer is too long");
     });
     socket.on("error", () => fail("it does not run"));
     socket.on("end", () => {
       clearTimeout(limit);
-      resolve(said);
+      resolve(received);
     });
   });
   const parsed = HealthSchema.safeParse(parse(text));
-  if (!parsed.success) throw silent(service, "its answer has an unexpected format");
+  if (!parsed.success) throw noAnswer(service, "its answer has an unexpected format");
   return parsed.data;
 }
 
-function silent(service: ServiceName, why: string): QuorateError {
+function noAnswer(service: ServiceName, why: string): QuorateError {
   return new QuorateError("REQUEST_TIMEOUT", `${service}: ${why}.`, `See: quorate log ${service}`);
 }
 

@@ -9,9 +9,9 @@ export interface HostAddress {
   readonly prefixLength: number;
 }
 
-/*
- * `os.networkInterfaces` leaves out what has no carrier. A host that boots before its switch, or with one of its cables
- * out, still has its addresses, so the kernel is asked by `ip`.
+/**
+ * `os.networkInterfaces` omits interfaces without carrier. A host that boots before its switch, or has a cable
+ * unplugged, still has its addresses, so this module uses `ip` instead.
  */
 const COMMAND = ["-json", "address", "show"];
 const LIMIT_MS = 2000;
@@ -21,7 +21,7 @@ interface Link {
   addr_info?: { family: string; local?: string; prefixlen?: number }[];
 }
 
-/** What `ip -json address show` printed. */
+/** Parses the output of `ip -json address show`. */
 export function parseAddresses(text: string): HostAddress[] {
   const links = JSON.parse(text) as Link[];
   return links.flatMap(({ ifname, addr_info: infos = [] }) =>
@@ -40,13 +40,13 @@ export function parseAddresses(text: string): HostAddress[] {
   );
 }
 
-/** All addresses, those of interfaces without carrier too. Throws when `ip` cannot be run. */
+/** Lists all addresses, including those of interfaces without carrier. Throws if `ip` cannot be run. */
 export async function allAddresses(): Promise<HostAddress[]> {
   const { stdout } = await promisify(execFile)("ip", COMMAND, { timeout: LIMIT_MS });
   return parseAddresses(stdout);
 }
 
-/** The same, holding everything up meanwhile: for commands. */
+/** Like `allAddresses`, but blocking. It is meant for CLI commands. */
 export function allAddressesSync(): HostAddress[] {
   return parseAddresses(execFileSync("ip", COMMAND, { encoding: "utf8", timeout: LIMIT_MS }));
 }

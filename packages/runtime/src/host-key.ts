@@ -1,6 +1,6 @@
 /**
- * A host's own keys. The private halves are made on the host and stay there; the public half stands in the node list, from
- * where all others know it.
+ * Per-host key pairs. A private key is generated on its host and never leaves it. The public key is in the node list,
+ * from which the other nodes learn it.
  */
 import {
   createHash,
@@ -18,23 +18,26 @@ import { COMMON_KEY, type NodeId, QuorateError, type Speaker } from "@quorate/co
 import { writeFileDurablySync } from "./durable-file.ts";
 
 const CURVE = "prime256v1";
-/** A host that was away during so many changes, less one, is still understood when it comes back. */
-const KEPT = 4;
-const BLOCK = /^# (\S+) (\S+)\n(-----BEGIN PRIVATE KEY-----\n[^-]+-----END PRIVATE KEY-----\n)/gm;
+/** How many keys a host retains. It can still talk to a peer that has missed up to three key rotations. */
+const MAX_RETAINED_KEYS = 4;
+const KEY_BLOCK = /^# (\S+) (\S+)\n(-----BEGIN PRIVATE KEY-----\n[^-]+-----END PRIVATE KEY-----\n)/gm;
 
 export interface HostKey {
-  /** The public half, as the node list has it. */
+  /** The public key, as it appears in the node list. */
   readonly name: string;
   readonly sinceMs: number;
   readonly pem: string;
 }
 
-/** A copied folder may hold another host's: the name says whose it is. */
+/** The file name includes the node id, because a copied keys directory may contain another host's keys. */
 function hostKeyPath(keysDir: string, node: NodeId): string {
   return join(keysDir, `node-${node}.key`);
 }
 
-/** Oldest first; none: this host has not made any. Throws QuorateError KEY_MODE or KEY_INVALID. */
+/**
+ * Returns the host's keys, oldest first, or none if it has not generated any. Throws QuorateError KEY_MODE or
+ * KEY_INVALID.
+ */
 export function readHostKeys(keysDir: string, node: NodeId): HostKey[] {
   const path = hostKeyPath(keysDir, node);
   const status = statSync(path, { throwIfNoEntry: false });
@@ -46,7 +49,7 @@ export function readHostKeys(keysDir: string, node: NodeId): HostKey[] {
       `chmod go= ${path}; if others may have read it: quorate keys rotate`,
     );
   }
-  const keys = [...readFileSync(path, "utf8").matchAll(BLOCK)].map(
+  const keys = [...readFileSync(path, "utf8").matchAll(KEY_BLOCK)].map(
     ([, name = "", since = "", pem = ""]): HostKey => ({ name, sinceMs: Date.parse(since), pem }),
   );
   if (keys.length > 0) return keys;
@@ -57,7 +60,10 @@ export function readHostKeys(keysDir: string, node: NodeId): HostKey[] {
   );
 }
 
-/** Those that can be used: what is wrong with the others is said when the node starts, and ends nothing that runs. */
+/**
+ * Like `readHostKeys`, but returns no keys on an error. The node reports that at its start, and it must not crash a
+ * running process.
+ */
 export function usableHostKeys(keysDir: string, node: NodeId): HostKey[] {
   try {
     return readHostKeys(keysDir, node);
@@ -66,14 +72,14 @@ export function usableHostKeys(keysDir: string, node: NodeId): HostKey[] {
   }
 }
 
-/** A new one beside those that are there. Throws QuorateError. */
+/** Generates a key and stores it with the newest existing ones. Throws QuorateError. */
 export function makeHostKey(keysDir: string, node: NodeId): HostKey {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: CURVE });
   const sinceMs = Math.floor(Date.now() / 1000) * 1000;
   const pem = privateKey.export({ type: "pkcs8", format: "pem" });
   const key: HostKey = { name: nameOf(privateKey), sinceMs, pem };
-  const kept = [...readHostKeys(keysDir, node), key].slice(-KEPT);
-  const text = kept.map((each) => `# ${each.name} ${new Date(each.sinceMs).toISOString()}\n${each.pem}`);
+  const retained = [...readHostKeys(keysDir, node), key].slice(-MAX_RETAINED_KEYS);
+  const text = retained.map((each) => `# ${each.name} ${new Date(each.sinceMs).toISOString()}\n${each.pem}`);
   mkdirSync(keysDir, { recursive: true, mode: 0o700 });
   writeFileDurablySync(hostKeyPath(keysDir, node), text.join(""), { mode: 0o600 });
   return key;
@@ -85,7 +91,7 @@ function nameOf(key: KeyObject): string {
   return ECDH.convertKey(point, CURVE, undefined, "base64url", "compressed");
 }
 
-/** Null for a name that was mistyped: half of all are points of the curve. */
+/** Returns null if the name is not a point on the curve, which is the case for about half of all typos. */
 function publicKeyOf(name: string): KeyObject | null {
   let point: Buffer;
   try {
@@ -98,8 +104,8 @@ function publicKeyOf(name: string): KeyObject | null {
 }
 
 /**
- * What two hosts, and nobody else, can both reckon: the one's private half with the other's public one. Null: the other
- * name is no key.
+ * Derives the secret that only two hosts share, by ECDH of this host's private key and the other's public key. Returns
+ * null if `other` is not a valid key.
  */
 export function sharedSecret(own: HostKey, other: string): Buffer | null {
   const publicKey = publicKeyOf(other);
@@ -109,21 +115,24 @@ export function sharedSecret(own: HostKey, other: string): Buffer | null {
   return Buffer.from(hkdfSync("sha256", secret, "", `quorate hosts ${both}`, 128));
 }
 
-/** The same wherever everybody is known by the same keys. */
+/** Returns a short digest of the node list's keys. It is equal on all nodes that know the same keys for every node. */
 export function keyTableName(nodes: readonly Speaker[]): string {
   const listed = nodes.map(({ id, keys = [COMMON_KEY] }): [NodeId, string[]] => [id, keys]);
   const text = JSON.stringify(listed.sort(([left], [right]) => left - right));
   return createHash("sha256").update(text).digest("hex").slice(0, 8);
 }
 
-/** Whether it can be one at all: half of all that are mistyped cannot. */
+/** Whether the text is a valid public key. This catches about half of all typos. */
 export function isHostKey(name: string): boolean {
   return /^A[\w-]{43}$/.test(name) && publicKeyOf(name) !== null;
 }
 
 const pins = new Map<string, string>();
 
-/** By what nats-server knows a public key; of what is no key it is that of nobody. */
+/**
+ * Returns the fingerprint of a public key for nats-server's `pinned_certs`. An invalid key yields one that matches
+ * nothing.
+ */
 export function pinOf(name: string): string {
   let pin = pins.get(name);
   if (pin === undefined) {

@@ -1,4 +1,4 @@
-// A service from its start to its end: its files, its clock, what waits until it is at rest.
+// The life cycle of a service: start, stop, context, clocks and deferred work.
 export { type Lifecycle, runService } from "./lifecycle.ts";
 export {
   DEFAULT_CONFIG_FILE,
@@ -19,14 +19,14 @@ export { Afterwards } from "./afterwards.ts";
 export { SUCCESSOR_VARIABLE, SUCCESSOR_WAITS, type SuccessorTurn } from "./successor.ts";
 export { QUORATE_VERSION } from "./version.ts";
 
-// The bus: this host's message server, what goes over it, and who may.
+// The bus: the connection to the local nats-server, its credentials, and events.
 export { Bus, type BusSubscription } from "./bus.ts";
 export type { Answer } from "./bus-requests.ts";
 export { BusCredentialsSchema, readBusCredentials } from "./bus-credentials.ts";
 export { breakRoute } from "./break-route.ts";
 export { type EventInput, EventPublisher } from "./event-publisher.ts";
 
-// How the message server is run, and the keys of the cluster and its hosts.
+// The nats-server's configuration, and the keys of the cluster and its hosts.
 export { applyNatsServerConf, readRoutePassword, reloadNatsServer } from "./nats-server.ts";
 export { createClusterCertificate } from "./certificate.ts";
 export { KEY_FILES } from "./key-files.ts";
@@ -41,7 +41,7 @@ export {
 } from "./host-key.ts";
 export { certificateEnd } from "./message-identity.ts";
 
-// What outlives a process: on the disk, or until the next boot.
+// State that outlives a process, on disk or in the run directory.
 export {
   type RefusedFile,
   readStateFile,
@@ -70,7 +70,7 @@ export { holdDirectory } from "./folder-lock.ts";
 export { type DiskAnswer, DiskWatch } from "./disk-watch.ts";
 export { LITTLE_ROOM_BYTES, roomInBytes } from "./room.ts";
 
-// What people and their monitoring see.
+// Logs, metrics, health and the journal.
 export { createLogger, type Logger } from "./logger.ts";
 export { Metrics } from "./metrics.ts";
 export {
@@ -83,7 +83,7 @@ export {
 } from "./health.ts";
 export { DecisionRecorder, REMEMBERED_DECISIONS, recordBus } from "./decision-recorder.ts";
 
-// What the cores were given and decided, to be replayed.
+// Recordings of the cores' inputs and results, for replay.
 export { InputRecorder, programDigest } from "./input-recorder.ts";
 export {
   MACHINE_CORES,
@@ -99,5 +99,5 @@ export { decodeTagged, encodeTagged } from "./tagged-json.ts";
 // This host's addresses.
 export { allAddresses, allAddressesSync, type HostAddress } from "./host-addresses.ts";
 
-// Who is behind a process, and who has sent a signal.
+// Identifying the person behind a process or a signal.
 export { issuerBehind, issuerGiven, personBehind, processFacts } from "./people.ts";

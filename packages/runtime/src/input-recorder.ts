@@ -7,16 +7,16 @@ import { RECORDING_FORMAT } from "./sealed-recording.ts";
 import { encodeTagged } from "./tagged-json.ts";
 import { QUORATE_VERSION } from "./version.ts";
 
-/** What one segment may hold; two are kept. With three nodes a segment is 20 seconds or more. */
+/** The limits of one segment, of which two are retained. With three nodes, a segment covers 20 seconds or more. */
 const SEGMENT_STEPS = 1024;
 const SEGMENT_BYTES = 700_000;
-/** Steps written between two turns of the event loop while a recording is made. */
+/** While a dump is made, the recorder yields to the event loop after this many lines. */
 const WRITE_BATCH = 32;
 
 type Step = readonly [input: unknown, decided: unknown];
 
 interface Segment<Steps = PackedList<Step>> {
-  /** Before the first step. */
+  /** The state before the segment's first step. */
   state: unknown;
   steps: Steps;
 }
@@ -24,33 +24,33 @@ interface Segment<Steps = PackedList<Step>> {
 export interface RecordingSource {
   service: string;
   node: number;
-  /** Where a service has more than one core: which. */
+  /** The name of the core, if the service has more than one. */
   core?: string;
 }
 
-/** Of this process: what they have is written down when it ends by an error that nobody expected. */
-const recorders = new Set<{ lastWords(): string }>();
+/** All recorders of this process. Their content is saved if it dies of an unexpected error. */
+const recorders = new Set<{ dumpSync(): string }>();
 
-/** Everything that the cores of this process were given, as lines; empty when they were given nothing. */
-export function lastWordsOfAll(): string {
-  return [...recorders].map((recorder) => recorder.lastWords()).join("");
+/** Returns the recordings of all cores in this process as JSON lines, or an empty string if none has taken a step. */
+export function dumpAllRecordersSync(): string {
+  return [...recorders].map((recorder) => recorder.dumpSync()).join("");
 }
 
 /**
- * Keeps what a core was given and what it decided, so that the same core can be asked again (`quorate replay`).
- * States, inputs and decisions are plain data that nobody changes, and steps are kept as their text. Bounded in steps
- * and in bytes: the older of two segments is dropped when the younger is full.
- * Holds nothing but what cores see; no key and no password is among that.
+ * Records a core's inputs and results, so that `quorate replay` can run them again. States, inputs and results are
+ * immutable plain data, and steps are stored as text. Memory is bounded in steps and bytes: when the newer of two
+ * segments is full, the older one is dropped. A recording holds only what cores see, which includes no keys or
+ * passwords.
  */
 export class InputRecorder<State, Input> {
   readonly #source: RecordingSource;
   readonly #limits: { steps: number; bytes: number };
   #failure: string | null = null;
   #older: Segment | null = null;
-  #younger: Segment | null = null;
-  #last: State | null = null;
+  #newer: Segment | null = null;
+  #lastState: State | null = null;
 
-  /** `limits`: what one segment may hold. */
+  /** `limits` overrides the size of one segment. */
   constructor(source: RecordingSource, limits: { steps?: number; bytes?: number } = {}) {
     this.#source = source;
     this.#limits = { steps: SEGMENT_STEPS, bytes: SEGMENT_BYTES, ...limits };
@@ -58,37 +58,37 @@ export class InputRecorder<State, Input> {
   }
 
   /**
-   * Takes `step`, which applies `input` to `state`, and answers what it answers; an error is recorded and thrown on.
-   * Recording itself never throws: `dump` says what could not be recorded.
+   * Runs `step`, which applies `input` to `state`, and returns its result. An error from the step is recorded and
+   * rethrown. Recording itself never throws; `dump` reports a failure to record.
    */
   run<Result extends { state: State }>(state: State, input: Input, step: () => Result): Result {
     if (this.#failure !== null) return step();
-    this.#last = state;
+    this.#lastState = state;
     try {
       const result = step();
-      this.#last = result.state;
-      // What is undefined is not written; a rest pattern would cost more than many a step.
-      this.#keep(state, [input, { ...result, state: undefined }]);
+      this.#lastState = result.state;
+      // Undefined members are not encoded. A rest pattern would cost more than many steps do.
+      this.#append(state, [input, { ...result, state: undefined }]);
       return result;
     } catch (error) {
-      this.#keep(state, [input, { thrown: String(error) }]);
+      this.#append(state, [input, { thrown: String(error) }]);
       throw error;
     }
   }
 
-  /** Steps that are kept at present. */
+  /** The number of steps that are currently retained. */
   get steps(): number {
-    return (this.#older?.steps.length ?? 0) + (this.#younger?.steps.length ?? 0);
+    return (this.#older?.steps.length ?? 0) + (this.#newer?.steps.length ?? 0);
   }
 
-  /** The core is gone, and nobody will ask for what it did. */
+  /** Excludes this recorder from crash recordings. Call it when the core is discarded. */
   forget(): void {
     recorders.delete(this);
   }
 
   /**
-   * The recording up to now, compressed. Written in small pieces, so that the service goes on meanwhile. Throws QuorateError
-   * RECORDING_INVALID when something could not be recorded.
+   * Returns the recording so far, gzipped. It yields to the event loop between batches, so the service keeps running.
+   * Throws QuorateError RECORDING_INVALID if something could not be recorded.
    */
   async dump(): Promise<Uint8Array> {
     const lines: string[] = [];
@@ -96,25 +96,28 @@ export class InputRecorder<State, Input> {
       lines.push(line);
       if (lines.length % WRITE_BATCH === 0) await new Promise((resolve) => setImmediate(resolve));
     }
-    // Loaded only now: most processes are never asked.
+    // zlib is loaded lazily, because most processes are never asked for a dump.
     const { gzip } = process.getBuiltinModule("node:zlib");
     return promisify(gzip)(`${lines.join("\n")}\n`, { level: 1 });
   }
 
-  /** The same lines at once, for a process that is about to end. Throws as `dump`; empty when there was no step. */
-  lastWords(): string {
-    return this.#last === null ? "" : `${[...this.#lines()].join("\n")}\n`;
+  /**
+   * Like `dump`, but synchronous and uncompressed, for a process that is about to exit. It is empty if there was no
+   * step.
+   */
+  dumpSync(): string {
+    return this.#lastState === null ? "" : `${[...this.#lines()].join("\n")}\n`;
   }
 
-  /** What was given until now; steps taken while the lines are read are not among them. */
+  /** Yields a snapshot of the recording. Steps that are taken while the lines are being read are not included. */
   *#lines(): Generator<string> {
     if (this.#failure !== null) throw this.#invalid(this.#failure);
-    const segments = [this.#older, this.#younger].flatMap((segment) =>
+    const segments = [this.#older, this.#newer].flatMap((segment) =>
       segment === null ? [] : [{ state: segment.state, steps: segment.steps.snapshot() }],
     );
     try {
-      // After the last step, or before it when that one threw.
-      yield* linesOf(this.#source, segments, this.#last);
+      // The final state is the one after the last step, or before it if that step threw.
+      yield* linesOf(this.#source, segments, this.#lastState);
     } catch (error) {
       throw this.#invalid(String(error));
     }
@@ -126,7 +129,7 @@ export class InputRecorder<State, Input> {
     return new QuorateError("RECORDING_INVALID", what, "Please report it; nothing else is affected.");
   }
 
-  #keep(before: State, step: Step): void {
+  #append(before: State, step: Step): void {
     try {
       this.#segmentFor(before).steps.push(step);
     } catch (error) {
@@ -135,15 +138,14 @@ export class InputRecorder<State, Input> {
   }
 
   #segmentFor(state: State): Segment {
-    const younger = this.#younger;
+    const newer = this.#newer;
     const limits = this.#limits;
-    if (younger !== null && younger.steps.length < limits.steps && younger.steps.bytes < limits.bytes)
-      return younger;
+    if (newer !== null && newer.steps.length < limits.steps && newer.steps.bytes < limits.bytes) return newer;
     const steps = this.#older?.steps ?? new PackedList<Step>(limits.bytes);
     steps.clear();
-    this.#older = younger;
-    this.#younger = { state, steps };
-    return this.#younger;
+    this.#older = newer;
+    this.#newer = { state, steps };
+    return this.#newer;
   }
 }
 
@@ -175,7 +177,10 @@ function* linesOf(
   yield `{"kind":"end","steps":${steps},"decisions":"${digest.digest("hex")}","state":${encodeTagged(last)}}`;
 }
 
-/** Tells two builds of one version apart: the digest of a program's one file; "unknown" when it cannot be read. */
+/**
+ * Returns a digest of a bundled program, which tells two builds of one version apart, or "unknown" if it cannot be
+ * read.
+ */
 export function programDigest(path: string): string {
   try {
     return createHash("sha256").update(readFileSync(path)).digest("hex").slice(0, 12);

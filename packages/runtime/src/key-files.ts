@@ -1,4 +1,4 @@
-/** Files of the keys folder; written by `quorate init`, the same on all nodes. */
+/** The files in the keys directory. `quorate init` writes them, and they are the same on all nodes. */
 export const KEY_FILES = {
   authkey: "authkey",
   certificate: "cluster.crt",

@@ -1,43 +1,49 @@
 import { flushCompileCache } from "node:module";
 import { QuorateError, type ServiceName } from "@quorate/contracts";
 import { Afterwards } from "./afterwards.ts";
-import { keepCrashRecording } from "./crash-recording.ts";
+import { saveCrashRecording } from "./crash-recording.ts";
 import { LOCAL_SCHEMAS } from "./local-topics.ts";
 import { loadServiceContext, readNodeFile, type ServiceContext } from "./service-context.ts";
 import { waitForTurn } from "./successor.ts";
 
-/** What a service hands over to be ended with; run in reverse order of registration. */
+/** Lets a service register its shutdown hooks, which run in reverse order of registration. */
 export interface Lifecycle {
-  /** `stop` gets its part of the time that a clean stop may take; what is not done by then is left. */
+  /**
+   * Registers a hook for a clean stop. All hooks share one time limit, and whatever is unfinished by then is abandoned.
+   */
   onStop(name: string, stop: () => Promise<void> | void): void;
-  /** `moment` resolves when a successor can best take over; it is not waited for longer than a moment. */
+  /** `moment` resolves at the best time for a successor to take over. The process waits for it only briefly. */
   onSuccession(moment: () => Promise<void>): void;
-  /** True from SIGTERM on. */
+  /** True once SIGTERM or SIGINT has arrived. */
   readonly stopping: boolean;
 }
 
-/** A clean stop takes no longer, if the service does not ask for more; nobody may depend on it (crash-only). */
+/** The default time limit of a clean stop. The services are crash-only, so nothing may depend on a clean stop. */
 export const STOP_LIMIT_MS = 3000;
 
-/** Of the time that its supervisor leaves it. */
-const MOMENT_LIMIT_MS = 300;
+/**
+ * How long a process waits for the best time to yield to its successor. It is a part of the time that the supervisor
+ * allows.
+ */
+const SUCCESSION_WAIT_LIMIT_MS = 300;
 
-/** By then a service has used what it needs at a start, rehearsals included. */
-const COMPILED_AFTER_MS = 5000;
+/** By this time a service has run all of its start-up code, including the warm-up. */
+const FLUSH_COMPILE_CACHE_AFTER_MS = 5000;
 
 export interface ServiceOptions<Ready> {
   stopLimitMs?: number;
   /**
-   * What this service reads first. A successor does it while its predecessor works: again, it takes a fraction of the time.
-   * What it answers is given to the service when its turn has come.
+   * Performs the service's first reads in advance. A successor calls it while its predecessor still runs, so that
+   * repeating them takes a fraction of the time. Its result is passed to `main` when the successor takes over.
    */
   warmUp?(context: ServiceContext): Promise<Ready>;
 }
 
 /**
- * Runs a service: context from the command line, SIGTERM or SIGINT stops cleanly (exit 0), SIGUSR2 ends it for a successor
- * that goes on from what is stored, whatever nobody caught is logged with its remedy and ends the process (exit code of
- * the QuorateError, else 1).
+ * Runs a service with the context from its command line.
+ * - SIGTERM or SIGINT stops it cleanly, with exit code 0.
+ * - SIGUSR2 ends it in favour of a successor, which continues from the stored state.
+ * - An uncaught error is logged with its remedy, and ends the process with the QuorateError's exit code, or else 1.
  */
 export async function runService<Ready = never>(
   service: ServiceName,
@@ -46,10 +52,10 @@ export async function runService<Ready = never>(
 ): Promise<void> {
   let context: ServiceContext | undefined;
   const fail = (error: unknown): never => {
-    tellWhatWasDone();
+    flushReports();
     const known = error instanceof QuorateError ? error : undefined;
     const message = error instanceof Error ? error.message : String(error);
-    const recording = context === undefined || known !== undefined ? null : recordingOf(context);
+    const recording = context === undefined || known !== undefined ? null : saveRecording(context);
     if (context !== undefined) {
       context.logger.fatal(
         known === undefined
@@ -94,13 +100,13 @@ export async function runService<Ready = never>(
   process.on("SIGTERM", () => void stopAll("SIGTERM"));
   process.on("SIGINT", () => void stopAll("SIGINT"));
   let moment = (): Promise<void> => Promise.resolve();
-  // As a crash, but for what is still to be told: nothing is released, left or taken down.
+  // This is like a crash, except that pending reports are flushed. The service releases nothing and takes nothing down.
   process.on("SIGUSR2", () => {
-    const late = new Promise<void>((resolve) => setTimeout(resolve, MOMENT_LIMIT_MS));
+    const late = new Promise<void>((resolve) => setTimeout(resolve, SUCCESSION_WAIT_LIMIT_MS));
     void Promise.race([moment(), late]).finally(() => {
-      tellWhatWasDone();
+      flushReports();
       context?.decisions?.close();
-      // Sockets write when a turn ends.
+      // Sockets flush their writes at the end of the event loop iteration.
       setImmediate(() => process.exit(0));
     });
   });
@@ -122,38 +128,42 @@ export async function runService<Ready = never>(
   } catch (error) {
     fail(error);
   }
-  // Node writes it at a clean exit only, and who is killed has to be back sooner than anybody.
-  setTimeout(flushCompileCache, COMPILED_AFTER_MS).unref();
+  // Node writes the compile cache only on a clean exit, but it is a killed process that must restart fastest.
+  setTimeout(flushCompileCache, FLUSH_COMPILE_CACHE_AFTER_MS).unref();
 }
 
-/** What a successor can do of its start beforehand: reading and throwing away costs it nothing but time that it has. */
+/**
+ * Runs the part of a start that has no side effects. A successor is idle anyway, so reading things twice costs nothing.
+ */
 async function warmUpStart<Ready>(
   service: ServiceName,
   { warmUp }: ServiceOptions<Ready>,
 ): Promise<Ready | undefined> {
   const context = loadServiceContext(service);
-  // A form is compiled when it first looks at something.
+  // zod compiles a schema on its first use.
   for (const schema of Object.values(LOCAL_SCHEMAS)) schema.safeParse({});
   return warmUp?.(context);
 }
 
-function tellWhatWasDone(): void {
+function flushReports(): void {
   try {
     Afterwards.flushAll();
   } catch {
-    // The error that ends the process is the one to tell.
+    // A failure here must not hide the error that is ending the process.
   }
 }
 
-/** Where the recording of this process lies now; why it does not lie anywhere; null when it has none. */
-function recordingOf(context: ServiceContext): string | null {
+/**
+ * Saves the crash recording and returns its path, or why it could not be saved. Returns null if nothing was recorded.
+ */
+function saveRecording(context: ServiceContext): string | null {
   const { service, stateDir, runDir } = context;
   let cluster = "unknown";
   try {
     cluster = readNodeFile(runDir).clusterName;
   } catch {
-    // The recording is worth keeping without its name.
+    // The recording is worth saving even without the cluster's name.
   }
-  const { path, problem } = keepCrashRecording({ service, cluster, stateDir });
+  const { path, problem } = saveCrashRecording({ service, cluster, stateDir });
   return path ?? (problem === null ? null : `not kept: ${problem}`);
 }

@@ -12,7 +12,7 @@ import {
 } from "@quorate/contracts";
 import type { z } from "zod";
 
-/** The form of every local topic. */
+/** The message schema of each local topic. */
 export const LOCAL_SCHEMAS = {
   ballot: VoterStateMessageSchema,
   bridges: BridgesMessageSchema,

@@ -1,7 +1,7 @@
 import { fstatSync } from "node:fs";
 import type { NodeId } from "@quorate/contracts";
 import { type Logger, pino } from "pino";
-import { dateOfWhatIsTold } from "./afterwards.ts";
+import { reportTime } from "./afterwards.ts";
 import { LogOutput } from "./log-output.ts";
 
 export type { Logger } from "pino";
@@ -10,9 +10,9 @@ export const LOG_LEVELS = ["trace", "debug", "info", "warn", "error", "fatal", "
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
 /**
- * JSON lines to stdout: `level` (word), `time` (ISO 8601 UTC), `service`, `node`, `message`, further fields.
- * A line that was logged before the process ends by itself is there. A line that cannot be written is given up, and
- * said with the next one that can.
+ * Creates a logger that writes JSON lines to stdout, with `level` (as a label), `time` (ISO 8601, UTC), `service`,
+ * `node`, `message` and further fields. Buffered lines are flushed when the process exits by itself. A line that cannot
+ * be written is dropped, and the loss is reported with the next line that can.
  */
 export function createLogger(options: { service: string; node: NodeId; level?: LogLevel }): Logger {
   const base = { service: options.service, node: options.node };
@@ -25,14 +25,14 @@ export function createLogger(options: { service: string; node: NodeId; level?: L
       level: options.level ?? "info",
       base,
       messageKey: "message",
-      timestamp: () => `,"time":"${new Date(dateOfWhatIsTold().wallMs).toISOString()}"`,
+      timestamp: () => `,"time":"${new Date(reportTime().wallMs).toISOString()}"`,
       formatters: { level: (label) => ({ level: label }) },
     },
     destinationOf(new LogOutput(1, lostLine)),
   );
 }
 
-/** A file is on a disk, which may hang. */
+/** If stdout is a file, it is written asynchronously, because its disk may hang. */
 function destinationOf(output: LogOutput): { write(line: string): void } {
   if (!fstatSync(1).isFile()) return output;
   let isUsed = false;
@@ -40,12 +40,12 @@ function destinationOf(output: LogOutput): { write(line: string): void } {
     write(line) {
       if (!isUsed) process.once("exit", () => output.flush());
       isUsed = true;
-      output.writeAside(line);
+      output.writeAsync(line);
     },
   };
 }
 
-/** Lets one in `perMs` through and counts the rest: for what a stranger can cause as often as he likes. */
+/** Allows one log line per `perMs` and counts the rest. It is for messages that an outsider can trigger at will. */
 export class RateLimit {
   readonly #perMs: number;
   #nextMs = 0;
@@ -55,7 +55,9 @@ export class RateLimit {
     this.#perMs = perMs;
   }
 
-  /** Null: say nothing now. A number: speak, and so many were kept back since last time. */
+  /**
+   * Returns null if the caller should not log now. Otherwise returns how many lines were suppressed since the last one.
+   */
   pass(): number | null {
     const nowMs = performance.now();
     if (nowMs < this.#nextMs) {

@@ -14,15 +14,15 @@ const READ_BYTES = 64 * 1024;
 type Read = IteratorResult<Uint8Array, undefined>;
 const END: Read = { done: true, value: undefined };
 
-/** The client's `connect` for a server on this host: by address, without TLS. */
+/** Replaces the NATS client's `connect` for a server on this host. It connects by IP address, without TLS. */
 export function connectOverLoopback(options: ConnectionOptions): Promise<NatsConnection> {
   setTransportFactory({ factory: () => new LoopbackTransport() });
   return NatsConnectionImpl.connect(options);
 }
 
 /**
- * The client's own transport loads TLS and the resolver, and takes each message through a readable stream, a generator and
- * several promises. Here what was read goes to the client's parser in one step.
+ * A minimal transport that passes what it reads directly to the client's parser. The client's own transport loads TLS
+ * and the resolver, and passes each message through a readable stream, a generator and several promises.
  */
 class LoopbackTransport implements Transport {
   readonly lang = "quorate";
@@ -35,17 +35,19 @@ class LoopbackTransport implements Transport {
   #socket: Socket | undefined;
   #isGreeted = false;
 
-  /** Resolves when the server has spoken: the kernel accepts connections for one that is stopped too. */
+  /**
+   * Resolves once the server has sent its greeting, because the kernel also accepts connections for a frozen server.
+   */
   connect({ hostname, port }: Server): Promise<void> {
     return new Promise((resolve, reject) => {
       const buffer = Buffer.allocUnsafeSlow(READ_BYTES);
       const callback = (length: number) => {
         if (!this.#isGreeted) resolve();
         this.#isGreeted = true;
-        // A copy, for the client's messages point into it.
+        // The bytes are copied, because the client's messages keep pointing into them.
         const bytes = Buffer.allocUnsafe(length);
         buffer.copy(bytes, 0, 0, length);
-        if (!this.#handOver({ done: false, value: bytes })) this.#unread.push(bytes);
+        if (!this.#deliver({ done: false, value: bytes })) this.#unread.push(bytes);
         return true;
       };
       const socket = connect({ host: hostname, port, noDelay: true, onread: { buffer, callback } });
@@ -86,7 +88,10 @@ class LoopbackTransport implements Transport {
     return Promise.resolve();
   }
 
-  /** The client dials again when it hears of this. Of an attempt that failed it knows already. */
+  /**
+   * Resolving `closed` makes the client reconnect. That is skipped after a failed attempt, which the client already
+   * knows about.
+   */
   disconnect(): void {
     if (this.isClosed) return;
     this.discard();
@@ -96,14 +101,14 @@ class LoopbackTransport implements Transport {
   discard(): void {
     this.isClosed = true;
     this.#socket?.destroy();
-    this.#handOver(END);
+    this.#deliver(END);
   }
 
   closed(): Promise<undefined | Error> {
     return this.#closed.promise;
   }
 
-  #handOver(read: Read): boolean {
+  #deliver(read: Read): boolean {
     const reader = this.#reader;
     this.#reader = undefined;
     reader?.(read);

@@ -1,9 +1,9 @@
 /**
- * With what a host's message server proves who it is, and whom it lets in.
+ * The TLS identity of a host's nats-server, and the peers that it accepts.
  *
- * nats-server wants certificates, and an authority for them. Each host makes both by itself: the authority of what all hosts
- * have, a certificate of the host's own key, and a new one long before that ends. Neither lets anybody in; the keys of the
- * node list do (`pinned_certs`).
+ * nats-server requires certificates and a CA. Each host creates both itself: it derives the CA from a secret that all
+ * hosts share, issues a certificate for its own key, and renews that long before it expires. Access is controlled not
+ * by the CA but by the keys in the node list (`pinned_certs`).
  */
 import { createPrivateKey } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -14,44 +14,47 @@ import { writeFileDurablySync } from "./durable-file.ts";
 import { type HostKey, pinOf, usableHostKeys } from "./host-key.ts";
 import { KEY_FILES } from "./key-files.ts";
 
-/** A clock that is ahead by less than nine years harms nobody. */
+/** A certificate always has at least nine years left, so a clock that is ahead by less does no harm. */
 const YEAR_S = 365.25 * 24 * 3600;
 const VALID_S = 10 * YEAR_S;
-const RENEWED_BEFORE_S = 9 * YEAR_S;
+const RENEW_BEFORE_EXPIRY_S = 9 * YEAR_S;
 
 const IDENTITY = "identity.pem";
 
 export interface MessageIdentity {
   certificateFile: string;
   keyFile: string;
-  /** Of whose certificates are taken at all. */
+  /** The file with the trusted CAs. */
   caFile: string;
-  /** Fingerprints of the keys that are let in; null: whoever has a certificate, as long as a node has the common one. */
+  /**
+   * The fingerprints of the accepted keys. It is null while any node uses the shared key: then any trusted certificate
+   * is accepted.
+   */
   pins: readonly string[] | null;
-  /** When the own certificate ends; null: it is the common one. */
+  /** When the host's own certificate expires, or null if it uses the shared certificate. */
   until: string | null;
 }
 
-/** `told`: keys that nodes have named themselves, which the node list here does not have yet. Throws QuorateError. */
+/** `announced` holds keys that nodes have presented but that the local node list lacks so far. Throws QuorateError. */
 export function messageIdentity(
   { runDir, keysDir, nodeId }: { runDir: string; keysDir: string; nodeId: NodeId },
   { clusterName, nodes }: ClusterConfig,
   routePassword: string,
-  told: ReadonlyMap<NodeId, string> = new Map(),
+  announced: ReadonlyMap<NodeId, string> = new Map(),
   nowS: number = Date.now() / 1000,
 ): MessageIdentity {
   const authority = authorityOf(clusterName, routePassword);
   const caFile = join(runDir, "authorities.crt");
-  keep(caFile, `${authority.certificatePem}${readText(join(keysDir, KEY_FILES.ca))}`);
+  writeIfChanged(caFile, `${authority.certificatePem}${readText(join(keysDir, KEY_FILES.ca))}`);
   const keysOf = nodes.map(({ id, keys = [COMMON_KEY] }) => [
     ...keys,
-    ...(told.has(id) ? [told.get(id) ?? ""] : []),
+    ...(announced.has(id) ? [announced.get(id) ?? ""] : []),
   ]);
   const pins = haveOwnKeys(nodes) ? [...new Set(keysOf.flat())].sort().map(pinOf) : null;
   const held = usableHostKeys(keysDir, nodeId);
   const names = nodes.find(({ id }) => id === nodeId)?.keys ?? [];
   const [listed] = names.flatMap((name) => held.find((key) => key.name === name) ?? []);
-  // Who has lost his key is known by his newest to those who have a later list than he.
+  // A host that has lost its listed key uses its newest one, which peers with a newer node list may know.
   const own = listed ?? (names.length === 0 || names.includes(COMMON_KEY) ? undefined : held.at(-1));
   if (own === undefined) {
     const [certificateFile, keyFile] = [KEY_FILES.certificate, KEY_FILES.key].map((file) =>
@@ -62,9 +65,9 @@ export function messageIdentity(
   const path = join(runDir, IDENTITY);
   const known = new RegExp(`^# ${own.name} (\\d+)$`, "m").exec(readText(path))?.[1];
   let until = Number(known ?? 0);
-  if (until < nowS + RENEWED_BEFORE_S) {
+  if (until < nowS + RENEW_BEFORE_EXPIRY_S) {
     until = Math.floor(nowS + VALID_S);
-    keep(path, identityText(own, until, clusterName, nodeId));
+    writeIfChanged(path, identityText(own, until, clusterName, nodeId));
   }
   return { certificateFile: path, keyFile: path, caFile, pins, until: new Date(until * 1000).toISOString() };
 
@@ -74,22 +77,24 @@ export function messageIdentity(
   }
 }
 
-/** When the certificate ends that this host has made of its own key; null: it has made none. */
+/** Returns when the certificate for this host's own key expires, or null if it has not created one. */
 export function certificateEnd(runDir: string): string | null {
   const until = /^# \S+ (\d+)$/m.exec(readText(join(runDir, IDENTITY)))?.[1];
   return until === undefined ? null : new Date(Number(until) * 1000).toISOString();
 }
 
-let made: { clusterName: string; secret: string; authority: ReturnType<typeof clusterAuthority> } | undefined;
+let cachedAuthority:
+  | { clusterName: string; secret: string; authority: ReturnType<typeof clusterAuthority> }
+  | undefined;
 
-/** It is asked for every few seconds, and to make it takes a key and a signature. */
+/** The CA is cached, because it is needed every few seconds and creating it takes a key derivation and a signature. */
 function authorityOf(clusterName: string, secret: string): ReturnType<typeof clusterAuthority> {
-  if (made?.clusterName !== clusterName || made.secret !== secret)
-    made = { clusterName, secret, authority: clusterAuthority(clusterName, secret) };
-  return made.authority;
+  if (cachedAuthority?.clusterName !== clusterName || cachedAuthority.secret !== secret)
+    cachedAuthority = { clusterName, secret, authority: clusterAuthority(clusterName, secret) };
+  return cachedAuthority.authority;
 }
 
-function keep(path: string, text: string): void {
+function writeIfChanged(path: string, text: string): void {
   if (readText(path) !== text) writeFileDurablySync(path, text, { mode: 0o600 });
 }
 

@@ -1,12 +1,12 @@
 /**
- * Counters and gauges as Prometheus reads them. A library would cost each process more memory than all that the process
- * keeps: the format is a dozen lines.
+ * Counters, gauges and histograms in the Prometheus text format. The format takes a dozen lines of code, whereas a
+ * client library would cost each process more memory than all of its own state.
  */
 import type { NodeId, ServiceName } from "@quorate/contracts";
 
 type Labels<Label extends string> = Partial<Record<Label, string>>;
 
-/** Values by their labels, in the order in which they came. */
+/** A metric's values by label set, in insertion order. */
 class Series<Label extends string> {
   readonly #values = new Map<string, number>();
 
@@ -59,7 +59,7 @@ export class Histogram {
     this.#count += 1;
   }
 
-  /** By what is added to the metric's name. */
+  /** The samples, each as the suffix of the metric's name, its labels and its value. */
   get lines(): (readonly [string, string, number])[] {
     const buckets = this.#limits.map(
       (limit, index) => ["_bucket", `le="${limit}"`, this.#counts[index] ?? 0] as const,
@@ -77,22 +77,22 @@ interface Metric {
   name: string;
   help: string;
   type: "counter" | "gauge" | "histogram";
-  /** Read when scraped. */
+  /** This is called on every scrape. */
   lines(): Iterable<readonly [string, string, number]>;
 }
 
 /**
- * One registry per process, every series labelled with service and node. Names: `quorate_` + what + unit,
- * counters end in `_total`, as Prometheus asks.
+ * The process's metrics registry. Every series is labelled with service and node. Names follow the Prometheus
+ * conventions: `quorate_`, the quantity and its unit, and `_total` for counters.
  */
 export class Metrics {
   static readonly contentType = "text/plain; version=0.0.4; charset=utf-8";
   readonly #metrics: Metric[] = [];
-  readonly #own: string;
+  readonly #commonLabels: string;
 
   constructor(service: ServiceName | string, node: NodeId) {
-    this.#own = labelText({ service, node: String(node) });
-    // node_exporter has the two names without a prefix itself, and drops ours unless the descriptions are exactly its own.
+    this.#commonLabels = labelText({ service, node: String(node) });
+    // node_exporter exports the two unprefixed names too, and drops ours unless the help texts are exactly the same.
     for (const name of ["quorate_process_resident_memory_bytes", "process_resident_memory_bytes"])
       this.gauge(name, "Resident memory size in bytes.", [], (gauge) => gauge.set(process.memoryUsage.rss()));
     for (const name of ["quorate_process_cpu_seconds_total", "process_cpu_seconds_total"])
@@ -112,12 +112,12 @@ export class Metrics {
     return counter;
   }
 
-  /** A count that is kept elsewhere: `collect` is called when the metric is scraped, and says all of it anew. */
+  /** Registers a counter whose values are maintained elsewhere. `collect` reports all of them on every scrape. */
   total<Label extends string = never>(
     name: string,
     help: string,
     _labels: readonly Label[],
-    collect: (say: (labelled: Labels<Label>, count: number) => void) => void,
+    collect: (report: (labelled: Labels<Label>, count: number) => void) => void,
   ): void {
     const lines = () => {
       const counter = new Counter<Label>();
@@ -154,9 +154,9 @@ export class Metrics {
     return this.#metrics
       .map(({ name, help, type, lines }) => {
         const head = `# HELP ${name} ${help.replaceAll("\\", "\\\\").replaceAll("\n", "\\n")}\n# TYPE ${name} ${type}\n`;
-        const samples = [...lines()].map(([more, labels, value]) => {
-          const all = labels === "" ? this.#own : `${labels},${this.#own}`;
-          return `${name}${more}{${all}} ${value}\n`;
+        const samples = [...lines()].map(([suffix, labels, value]) => {
+          const all = labels === "" ? this.#commonLabels : `${labels},${this.#commonLabels}`;
+          return `${name}${suffix}{${all}} ${value}\n`;
         });
         return head + samples.join("");
       })

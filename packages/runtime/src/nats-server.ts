@@ -19,15 +19,15 @@ interface UserPassword {
 }
 
 export interface NatsServerCredentials {
-  /** Our own services: everything. */
+  /** The account of Quorate's own services, which has all permissions. */
   service: UserPassword;
-  /** Integrators: events, nothing else, and never sends. */
+  /** The account for integrations. It may subscribe to events only, and may not publish. */
   reader: UserPassword;
-  /** Between the nats-servers of the cluster; the same on all nodes. */
+  /** The account for the routes between the cluster's nats-servers. It is the same on all nodes. */
   route: UserPassword;
 }
 
-/** As nats-server's configuration needs it, with a check that no quote can end a string early. */
+/** Quotes a string for nats-server's configuration, with escapes so that no quote can end it early. */
 function quoted(text: string): string {
   return JSON.stringify(text);
 }
@@ -37,19 +37,19 @@ function hostPort(address: string, port: number): string {
 }
 
 /**
- * Where others reach it: at its one address, or at all of this host's where it has one on several rings. A nats-server
- * listens at one place only.
+ * Returns the address on which the server listens for routes. A nats-server has only one such listener, so a host with
+ * several rings uses the wildcard address.
  */
-function listensAt(addresses: readonly string[]): string {
+function routeListenAddress(addresses: readonly string[]): string {
   const [only = ""] = addresses;
   if (addresses.length < 2) return only;
   return addresses.some((address) => address.includes(":")) ? "::" : "0.0.0.0";
 }
 
 /**
- * The local nats-server's configuration. Clients on loopback only; routes to every other node of the list, over the ring
- * that `ringTo` says, by mutual TLS with the cluster certificate and the route password.
- * The same input gives the same text. Throws QuorateError NODE_UNKNOWN.
+ * Renders the local nats-server's configuration. Clients connect on loopback only. There is a route to every other
+ * node, over the ring that `ringTo` selects, protected by mutual TLS and the route password. The output is
+ * deterministic. Throws QuorateError NODE_UNKNOWN.
  */
 export function renderNatsServerConf(
   config: ClusterConfig,
@@ -103,7 +103,7 @@ authorization {
 
 cluster {
   name: ${quoted(subjectToken(config.clusterName))}
-  listen: ${quoted(hostPort(listensAt(self.addresses), config.routePort))}
+  listen: ${quoted(hostPort(routeListenAddress(self.addresses), config.routePort))}
   no_advertise: true
   authorization {
     user: ${quoted(credentials.route.user)}, password: ${quoted(credentials.route.password)}, timeout: 5
@@ -126,7 +126,7 @@ ${routes.join("\n")}
 `;
 }
 
-/** Throws QuorateError KEY_INVALID when `quorate init` has not made the route password. */
+/** Throws QuorateError KEY_INVALID if the route password that `quorate init` creates is missing or malformed. */
 export function readRoutePassword(keysDir: string): string {
   const path = join(keysDir, KEY_FILES.routePassword);
   let text = "";
@@ -153,15 +153,15 @@ export function readRoutePassword(keysDir: string): string {
 const ROUTES_LISTEN = /^ {2}listen: .*$/m;
 
 /**
- * Writes `<run-dir>/nats-server.conf` for this configuration and has the running server reload it. Answers
- * true when the text changed. Level-triggered: call it as often as you like. With `ringTo` it is for the server that runs:
- * one refuses every change when it is told to listen elsewhere, so that waits for the next start.
+ * Writes `<run-dir>/nats-server.conf` and makes the running server reload it. It is idempotent, and returns true if the
+ * file changed. A caller that passes `ringTo` is updating a running server. Such a server rejects the whole reload if
+ * its listen address changes, so that line is left as it is until the next start.
  */
 export async function applyNatsServerConf(
   where: { runDir: string; keysDir: string; nodeId: NodeId },
   config: ClusterConfig,
   ringTo?: (node: NodeId) => number,
-  told?: ReadonlyMap<NodeId, string>,
+  announced?: ReadonlyMap<NodeId, string>,
 ): Promise<boolean> {
   const routePassword = readRoutePassword(where.keysDir);
   const service = readBusCredentials(where.runDir);
@@ -180,7 +180,7 @@ export async function applyNatsServerConf(
       reader: readBusCredentials(where.runDir, "reader.json"),
       route: { user: "route", password: routePassword },
     },
-    messageIdentity(where, config, routePassword, told),
+    messageIdentity(where, config, routePassword, announced),
     Number(new URL(service.url).port),
     ringTo ?? ((node) => ringDialled(config, node, current)),
   );
@@ -192,7 +192,10 @@ export async function applyNatsServerConf(
   return true;
 }
 
-/** A new supervisor knows nothing of the rings yet, and leaves the routes as they are. */
+/**
+ * Finds the ring that the existing file uses for a node. A new supervisor does not know the rings' state yet, so it
+ * keeps the routes.
+ */
 function ringDialled(config: ClusterConfig, node: NodeId, conf = ""): number {
   const addresses = config.nodes.find(({ id }) => id === node)?.addresses ?? [];
   return Math.max(
@@ -201,7 +204,10 @@ function ringDialled(config: ClusterConfig, node: NodeId, conf = ""): number {
   );
 }
 
-/** SIGHUP to the server named by its pid file. False when none runs: it reads the file when it starts. */
+/**
+ * Sends SIGHUP to the nats-server in the pid file. Returns false if none is running; a server reads the file when it
+ * starts.
+ */
 export function reloadNatsServer(runDir: string): boolean {
   const server = readPidFile(pidFilePath(runDir, "nats-server"));
   if (server === null) return false;

@@ -1,24 +1,24 @@
 import { decodeTagged, encodeTagged } from "./tagged-json.ts";
 
-/** Few enough to be packed before the garbage collector takes them for long-lived. */
+/** Batches are small, so that items are packed before the garbage collector promotes them to the old generation. */
 const BATCH = 8;
-/** After a larger batch each item is packed alone: whoever pushes waits for it. */
+/** After a batch larger than this, items are packed one at a time, because `push` blocks while it packs. */
 const LARGE_BYTES = 32_000;
 
 /**
- * A list of plain data that is kept as bytes, outside of V8's heap. What lives there for a minute is copied twice by the
- * garbage collector, and then lies as garbage among the old objects until a full collection. Not by `v8.serialize`: its
- * serializer holds on to all that it was given until such a collection.
+ * A list of plain data that is stored as bytes outside V8's heap. Objects that live on the heap for a minute are copied
+ * twice by the garbage collector, and then stay in the old generation until a full collection. It does not use
+ * `v8.serialize`, whose serializer retains its input until such a collection.
  */
 export class PackedList<Item> {
   #memory: Buffer;
-  /** Where each batch ends in it. */
+  /** The end offset of each batch in `#memory`. */
   #ends: number[] = [];
-  #loose: Item[] = [];
+  #pending: Item[] = [];
   #length = 0;
   #batch = 1;
 
-  /** Of `bytes` only what is written to takes memory. The list grows beyond them if it must. */
+  /** Reserves `bytes`, of which only the pages that are written use memory. The list grows beyond that if necessary. */
   constructor(bytes: number) {
     this.#memory = Buffer.allocUnsafeSlow(bytes);
   }
@@ -27,16 +27,16 @@ export class PackedList<Item> {
     return this.#length;
   }
 
-  /** Without the newest few. */
+  /** The size of the packed items. The newest few may not be packed yet. */
   get bytes(): number {
     return this.#ends.at(-1) ?? 0;
   }
 
-  /** Throws when this item, or one of the few before it, is no plain data. */
+  /** Throws if this item, or an earlier one in its batch, is not plain data. */
   push(item: Item): void {
     this.#length += 1;
-    if (this.#loose.push(item) < this.#batch) return;
-    const batch = encodeTagged(this.#loose.splice(0));
+    if (this.#pending.push(item) < this.#batch) return;
+    const batch = encodeTagged(this.#pending.splice(0));
     this.#batch = batch.length > LARGE_BYTES ? 1 : Math.min(BATCH, 2 * this.#batch);
     const end = this.bytes + Buffer.byteLength(batch);
     if (end > this.#memory.length) this.#memory = Buffer.concat([this.#memory], end);
@@ -44,22 +44,22 @@ export class PackedList<Item> {
     this.#ends.push(end);
   }
 
-  /** Its memory is used again. */
+  /** Empties the list and reuses its buffer. */
   clear(): void {
     this.#ends = [];
-    this.#loose = [];
+    this.#pending = [];
     this.#length = 0;
   }
 
-  /** The items of now, whatever becomes of the list. They are unpacked as they are read. */
+  /** Returns a snapshot of the current items, which are unpacked lazily. */
   snapshot(): Iterable<Item> {
     const memory = Buffer.from(this.#memory.subarray(0, this.bytes));
-    return unpacked(memory, [...this.#ends], [...this.#loose]);
+    return unpacked(memory, [...this.#ends], [...this.#pending]);
   }
 }
 
-function* unpacked<Item>(memory: Buffer, ends: readonly number[], loose: readonly Item[]): Generator<Item> {
+function* unpacked<Item>(memory: Buffer, ends: readonly number[], pending: readonly Item[]): Generator<Item> {
   for (const [index, end] of ends.entries())
     yield* decodeTagged(memory.toString("utf8", ends[index - 1] ?? 0, end)) as Item[];
-  yield* loose;
+  yield* pending;
 }

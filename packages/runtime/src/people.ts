@@ -1,33 +1,33 @@
-/** Who is behind a process: root by `sudo` or `su` is somebody, too. */
+/** Finds the person behind a process, even if it runs as root through `sudo` or `su`. */
 import { readFileSync } from "node:fs";
 import { type Issuer, ISSUER_VARIABLE, issuerOf, IssuerSchema } from "@quorate/contracts";
 
-/** The kernel's word for who never logged in: a service, or something that one started. */
+/** The kernel's loginuid for a process without a login session, such as a service or its children. */
 const NO_LOGIN = "4294967295";
-/** Their arguments are told; those of others may hold a password. */
-const TOLD_IN_FULL: readonly string[] = [
+/** Programs whose arguments are recorded. The arguments of other programs may contain a password. */
+const PROGRAMS_WITH_SAFE_ARGUMENTS: readonly string[] = [
   ...["systemctl", "service", "deb-systemd-invoke", "reboot", "poweroff", "halt", "shutdown"],
   ...["apt", "apt-get", "aptitude", "dpkg", "unattended-upgrade", "unattended-upgrades"],
   ...["kill", "pkill", "killall", "docker", "podman", "virsh", "needrestart"],
 ];
-/** What people type in, and by what they come. */
+/** Shells and the programs that start a session. They are skipped in the search for the command that was typed. */
 const SHELLS = /^(?:ba|da|z|k|fi|c|tc)?sh$|^(?:sudo|su|login|sshd(?:-\w+)?|systemd|tmux|screen|init)$/i;
-const SCRIPTS = /^(?:perl|python[\d.]*|sh|bash|dash)$/;
+const INTERPRETERS = /^(?:perl|python[\d.]*|sh|bash|dash)$/;
 const ANCESTORS_MAX = 20;
 
 export interface ProcessFacts {
   parent: number;
-  /** The login that it descends from; null: none, or the kernel doesn't say. */
+  /** The user of the process's login session, or null if there is none or the kernel does not record it. */
   login: string | null;
-  /** The account that it runs as. */
+  /** The account that the process runs as. */
   account: string;
   arguments: readonly string[];
   environment: Readonly<Record<string, string | undefined>>;
 }
 
-export type LookAtProcess = (pid: number | "self") => ProcessFacts | null;
+export type ProcessReader = (pid: number | "self") => ProcessFacts | null;
 
-/** Null: it is gone. What root alone may read is missing for others. */
+/** Reads a process's details from /proc, or returns null if it is gone. Without root, some of them may be empty. */
 export function processFacts(pid: number | "self"): ProcessFacts | null {
   const status = read(`/proc/${pid}/status`);
   if (status === null) return null;
@@ -56,7 +56,7 @@ export function personBehind({
   return login ?? account;
 }
 
-/** For whom a command says that it is run; null where it says nothing. */
+/** Returns the issuer that the environment names, or null if it names no valid one. */
 export function issuerGiven(environment: ProcessFacts["environment"]): Issuer | null {
   try {
     return IssuerSchema.parse(JSON.parse(environment[ISSUER_VARIABLE] ?? ""));
@@ -66,11 +66,15 @@ export function issuerGiven(environment: ProcessFacts["environment"]): Issuer | 
 }
 
 /**
- * Whose doing it is that this process does what it does, and by which command: what was typed, or what some service began with.
- * Null: it is gone.
+ * Finds who caused a process to run, and by which command: the one that was typed, or the one with which a service
+ * started. Returns null if the process is gone.
  */
-export function issuerBehind(pid: number, host: string, look: LookAtProcess = processFacts): Issuer | null {
-  const first = look(pid);
+export function issuerBehind(
+  pid: number,
+  host: string,
+  readProcess: ProcessReader = processFacts,
+): Issuer | null {
+  const first = readProcess(pid);
   if (first === null) return null;
   let command = commandOf(first);
   let next: ProcessFacts | null = first;
@@ -78,20 +82,25 @@ export function issuerBehind(pid: number, host: string, look: LookAtProcess = pr
     const given = issuerGiven(next.environment);
     if (given !== null) return given;
     if (!SHELLS.test(programOf(next.arguments).name)) command = commandOf(next);
-    next = next.parent > 1 ? look(next.parent) : null;
+    next = next.parent > 1 ? readProcess(next.parent) : null;
   }
   return issuerOf({ user: personBehind(first), host, command });
 }
 
-function commandOf({ arguments: words }: ProcessFacts): string {
-  const { name, rest } = programOf(words);
-  return TOLD_IN_FULL.includes(name) ? [name, ...rest].join(" ") : name;
+function commandOf({ arguments: argv }: ProcessFacts): string {
+  const { name, rest } = programOf(argv);
+  return PROGRAMS_WITH_SAFE_ARGUMENTS.includes(name) ? [name, ...rest].join(" ") : name;
 }
 
-/** Of a script its own name. Services write other things than a path there: `sshd: anna@pts/0`. */
+/**
+ * Returns the program's name, or for an interpreter the script's. argv[0] may be a title, such as `sshd: anna@pts/0`.
+ */
 function programOf([first = "", ...rest]: readonly string[]): { name: string; rest: readonly string[] } {
   const program = lastPart(first.replace(/^-/, "").replace(/[: ].*$/s, ""));
-  const at = SCRIPTS.test(program) && rest[0] !== "-c" ? rest.findIndex((word) => !word.startsWith("-")) : -1;
+  const at =
+    INTERPRETERS.test(program) && rest[0] !== "-c"
+      ? rest.findIndex((argument) => !argument.startsWith("-"))
+      : -1;
   return at < 0 ? { name: program, rest } : { name: lastPart(rest[at] ?? ""), rest: rest.slice(at + 1) };
 }
 

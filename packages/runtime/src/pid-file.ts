@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** A process named for ever on this boot: the start time tells it from a later one with the same number. */
+/** Identifies a process within one boot. The start time distinguishes it from a later process with the same pid. */
 export interface ProcessIdentity {
   pid: number;
-  /** Clock ticks since boot at which it started: field 22 of /proc/PID/stat. */
+  /** The start time in clock ticks since boot: field 22 of /proc/PID/stat. */
   startTime: string;
 }
 
@@ -15,12 +15,12 @@ function readStat(pid: number): { state: string; startTime: string } | null {
   } catch {
     return null;
   }
-  // The name in parentheses may itself hold blanks and parentheses.
+  // The command name in parentheses may itself contain blanks and parentheses.
   const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
   return { state: fields[0] ?? "", startTime: fields[19] ?? "" };
 }
 
-/** Start time of a living process; null when there is none of that number, or it is a zombie. */
+/** Returns the start time of a running process, or null if the pid does not exist or is a zombie. */
 export function processStartTime(pid: number): string | null {
   const stat = readStat(pid);
   return stat === null || stat.state === "Z" || stat.state === "X" ? null : stat.startTime;
@@ -36,8 +36,8 @@ export function isAlive(process: ProcessIdentity): boolean {
 }
 
 /**
- * True when nothing of the process is left that could act or hold a socket. Not the same as not being alive: its first
- * thread may be a zombie while others are still ending.
+ * Whether nothing is left of the process that could act or hold a socket. This is stricter than `!isAlive`, because the
+ * main thread may be a zombie while other threads are still exiting.
  */
 export function isGone({ pid, startTime }: ProcessIdentity): boolean {
   const stat = readStat(pid);
@@ -59,8 +59,8 @@ function formatPidFile(process: ProcessIdentity): string {
 }
 
 /**
- * Written in one step and not made durable: it ends with the boot. Best effort; without it the process is known again
- * by its arguments.
+ * Writes a pid file atomically but not durably, because it is only valid until the next boot. A failure is ignored,
+ * because the process can also be recognised by its arguments.
  */
 export function writePidFile(path: string, process: ProcessIdentity): void {
   try {
@@ -68,11 +68,11 @@ export function writePidFile(path: string, process: ProcessIdentity): void {
     writeFileSync(temporary, formatPidFile(process));
     renameSync(temporary, path);
   } catch {
-    // A full run directory must end no supervisor.
+    // A full run directory must not crash the supervisor.
   }
 }
 
-/** The process a pid file names, if it is alive; null for a missing, broken or outdated file. */
+/** Returns the process that a pid file names if it is alive, or null if the file is missing, malformed or stale. */
 export function readPidFile(path: string): ProcessIdentity | null {
   let text: string;
   try {

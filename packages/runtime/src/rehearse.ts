@@ -3,7 +3,7 @@ import type { Lifecycle } from "./lifecycle.ts";
 const WARM_UP_AFTER_MS = 1_500;
 const SLICE_EVERY_MS = 5;
 
-/** Plays a rehearsal slice by slice. Not at once: a restarted service has a lease to save first. */
+/** Runs a warm-up in small slices. It starts after a delay, because a restarted service must renew its lease first. */
 export function warmUpWhenSettled(lifecycle: Lifecycle, warmUp: Iterator<void, unknown>): void {
   const slice = () => {
     if (warmUp.next().done !== true) timer = setTimeout(slice, SLICE_EVERY_MS);

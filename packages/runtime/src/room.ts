@@ -1,11 +1,11 @@
 import { accessSync, constants, statfsSync } from "node:fs";
 
-/** Less than this is as good as full: what a node writes at once is smaller. */
+/** A file system with less free space counts as full. Each single write of a node is smaller than this. */
 export const LITTLE_ROOM_BYTES = 1024 * 1024;
 
 /**
- * Bytes that the file system of a folder still takes, none when it is mounted read-only, as the kernel does after an
- * error of the disk; null when that cannot be known. Never throws.
+ * Returns the free space of a directory's file system, or null if it cannot be determined. A read-only mount, which the
+ * kernel falls back to after a disk error, has 0 bytes. It never throws.
  */
 export function roomInBytes(directory: string): number | null {
   if (isReadOnly(directory)) return 0;

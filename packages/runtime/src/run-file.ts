@@ -4,9 +4,9 @@ import { QuorateError } from "@quorate/contracts";
 import { z } from "zod";
 import { writeFileDurablySync } from "./durable-file.ts";
 
-/*
- * Files of the run directory that other programs read too: plain JSON, with the digest of the rest as one more member
- * that who does not know it ignores. A file without a digest was written by somebody else, and is believed.
+/**
+ * Files in the run directory that other programs read too. They are plain JSON, with a digest of the content as an
+ * extra member that other readers can ignore. A file without a digest was written by another program, and is trusted.
  */
 const WithDigestSchema = z.looseObject({ digest: z.string().optional() });
 
@@ -14,18 +14,20 @@ function digestOf(content: unknown): string {
   return createHash("sha256").update(JSON.stringify(content)).digest("hex");
 }
 
-/** Replaces the file in one step, unless it says the same already. Throws QuorateError DISK_FULL. */
+/** Replaces the file atomically, unless it already has this content. Throws QuorateError DISK_FULL. */
 export function writeRunFileSync(path: string, content: object, mode: number): void {
   const text = `${JSON.stringify({ ...content, digest: digestOf(content) }, null, 2)}\n`;
   try {
     if (readFileSync(path, "utf8") === text) return;
   } catch {
-    // Not there, or not readable: it is written.
+    // The file is missing or unreadable, so it is written.
   }
   writeFileDurablySync(path, text, { mode });
 }
 
-/** Throws QuorateError BUS_UNREACHABLE (not there), STATE_TORN, STATE_CORRUPT or MESSAGE_INVALID (other form). */
+/**
+ * Throws QuorateError BUS_UNREACHABLE (missing file), STATE_TORN, STATE_CORRUPT or MESSAGE_INVALID (schema mismatch).
+ */
 export function readRunFile<Schema extends z.ZodType>(path: string, schema: Schema): z.output<Schema> {
   const again = "Restart the node, which writes it again. While the node runs, that happens automatically.";
   let text: string;

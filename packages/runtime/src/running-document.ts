@@ -5,34 +5,37 @@ import { type ConfigRef, ConfigRefSchema, QuorateError } from "@quorate/contract
 import { z } from "zod";
 import { readStateFile } from "./state-file.ts";
 
-/** Where the running document may be read from. */
+/** The locations from which the running config revision can be read. */
 export interface DocumentPaths {
   stateDir: string;
-  /** The operator's file: the last resort. */
+  /** The operator's file, which is the last resort. */
   configFile: string;
-  /** The bytes of a text as the history keeps it: `encodeText` of corosync-conf. */
+  /** Converts a text from the history to its original bytes. This is `encodeText` of corosync-conf. */
   encodeText(text: string): Uint8Array;
 }
 
 /**
- * Who vouches for the document: `running.json`, which lies beside it; the history, of which it is the newest whole
- * entry; the evaluator, which promised its digest; nobody, as for a file that was placed here by hand where nothing
- * else is; or nobody, and it is the operator's file.
+ * The evidence that the bytes are the running revision.
+ * - `running.json`: that file, next to running.conf, has their digest.
+ * - `history`: they are the newest intact entry of the history.
+ * - `evaluator`: the evaluator's state has their digest as the stored revision.
+ * - `placed by hand`: there is no evidence, and running.conf is the only file of the config store.
+ * - `operator's file`: everything else is lost, so the operator's file is used.
  */
-type DocumentWitness = "running.json" | "history" | "evaluator" | "placed by hand" | "operator's file";
+type RevisionSource = "running.json" | "history" | "evaluator" | "placed by hand" | "operator's file";
 
 export interface RunningDocument {
   bytes: Uint8Array;
-  witness: DocumentWitness;
-  /** What it is known as; null when only its own `config_version` says. */
+  witness: RevisionSource;
+  /** The revision's identity, or null if only the `config_version` in its text is known. */
   ref: ConfigRef | null;
-  /** Why an earlier witness did not do; null when nothing was wrong. */
+  /** Why a preferred source was rejected, or null if none was. */
   refused: QuorateError | null;
 }
 
 const RunningSchema = ConfigRefSchema;
 const EntrySchema = z.object({ ref: ConfigRefSchema, text: z.string() });
-const PromiseSchema = z.object({ stored: ConfigRefSchema });
+const EvaluatorStoredSchema = z.object({ stored: ConfigRefSchema });
 const ENTRY_NAME = /^\d{12,}-\d{12,}\.json$/;
 
 function sha256(bytes: Uint8Array): string {
@@ -57,7 +60,7 @@ function readBytes(path: string): Uint8Array | null {
   }
 }
 
-/** Names of the history's entries, newest first; none when there is no history. */
+/** Lists the file names of the history's entries, newest first. The list is empty if there is no history. */
 function entryNames(directory: string): string[] {
   try {
     return readdirSync(directory)
@@ -70,23 +73,23 @@ function entryNames(directory: string): string[] {
 }
 
 /**
- * The document this node runs on, with the witness that it is the one: no service acts upon bytes that nobody vouches
- * for while somebody could. The document of `running.conf` is good when `running.json` has its digest. A crash between
- * the two, or a damaged disk, leaves the newest whole entry of the history, or the evaluator's promise of this
- * digest. When all of that is lost, the operator's file says where the other nodes are, and the register is
- * fetched from them before it counts.
- * Throws QuorateError STATE_MISSING or STATE_CORRUPT when there is nothing to start from.
+ * Reads the config revision that this node runs with, and the evidence for it. A service never uses unverified bytes
+ * while a verified copy exists. running.conf is valid if running.json has its digest. After a crash between those two
+ * writes, or disk damage, the fallback is the newest intact history entry, and then running.conf if the evaluator's
+ * state has its digest. If all of that is lost, the operator's file tells the node where its peers are, and it fetches
+ * the revision from them before that counts as stored.
+ * Throws QuorateError STATE_MISSING or STATE_CORRUPT if there is nothing to start from.
  */
-export function readRunningDocument(places: DocumentPaths): RunningDocument {
-  const directory = join(places.stateDir, "config");
+export function readRunningDocument(paths: DocumentPaths): RunningDocument {
+  const directory = join(paths.stateDir, "config");
   const conf = join(directory, "running.conf");
   let refused: QuorateError | null = null;
   const note = (error: QuorateError) => {
     refused ??= error;
   };
-  const found = (bytes: Uint8Array, witness: DocumentWitness, ref: ConfigRef | null): RunningDocument => ({
+  const found = (bytes: Uint8Array, source: RevisionSource, ref: ConfigRef | null): RunningDocument => ({
     bytes,
-    witness,
+    witness: source,
     ref,
     refused,
   });
@@ -117,24 +120,28 @@ export function readRunningDocument(places: DocumentPaths): RunningDocument {
   for (const name of names) {
     const entry = attempt(() => readStateFile(join(directory, "history", name), EntrySchema), note);
     if (entry === null) continue;
-    const text = places.encodeText(entry.text);
+    const text = paths.encodeText(entry.text);
     if (sha256(text) === entry.ref.digest) return found(text, "history", entry.ref);
   }
-  const promised = attempt(() => readStateFile(join(places.stateDir, "evaluator.json"), PromiseSchema), note);
-  if (bytes !== null && promised !== null && promised.stored.digest === digest) {
-    return found(bytes, "evaluator", promised.stored);
+  const evaluatorState = attempt(
+    () => readStateFile(join(paths.stateDir, "evaluator.json"), EvaluatorStoredSchema),
+    note,
+  );
+  if (bytes !== null && evaluatorState !== null && evaluatorState.stored.digest === digest) {
+    return found(bytes, "evaluator", evaluatorState.stored);
   }
   if (bytes !== null && running === null && !jsonRefused && names.length === 0) {
     return found(bytes, "placed by hand", null);
   }
-  // Without any trace of a state this would be a new node, and a new node is made by `quorate init`.
-  const hadState = bytes !== null || running !== null || jsonRefused || names.length > 0 || promised !== null;
-  const operators = hadState ? readBytes(places.configFile) : null;
-  if (operators !== null) {
-    const isPromised = promised !== null && promised.stored.digest === sha256(operators);
-    return found(operators, "operator's file", isPromised ? promised.stored : null);
+  // Without any trace of earlier state this would be a new node, which only `quorate init` may create.
+  const hadState =
+    bytes !== null || running !== null || jsonRefused || names.length > 0 || evaluatorState !== null;
+  const operatorFile = hadState ? readBytes(paths.configFile) : null;
+  if (operatorFile !== null) {
+    const isStoredRevision = evaluatorState !== null && evaluatorState.stored.digest === sha256(operatorFile);
+    return found(operatorFile, "operator's file", isStoredRevision ? evaluatorState.stored : null);
   }
-  throw nothingToStartFrom(places.stateDir, conf, refused);
+  throw nothingToStartFrom(paths.stateDir, conf, refused);
 }
 
 function nothingToStartFrom(stateDir: string, conf: string, refused: QuorateError | null): QuorateError {

@@ -10,53 +10,56 @@ export const RECORDED_SERVICES = [
 ] as const;
 export type RecordedService = (typeof RECORDED_SERVICES)[number];
 
-/** Of the failover-actuator, beside the one that cares for the address. */
+/** The failover-actuator's cores for VMs. It has another core for the cluster address. */
 export const MACHINE_CORES = ["vm-host", "vm-master", "vm-storage"] as const;
 export type VmCore = (typeof MACHINE_CORES)[number];
 
-/** Far below what the bus carries in one message. */
+/** This is far below the bus's limit for one message. */
 const PART_BYTES = 512 * 1024;
-const KEPT_MS = 60_000;
+const RETENTION_MS = 60_000;
 
 interface Recorder {
   dump(): Promise<Uint8Array>;
 }
 
-/** Answers `recording`: makes one when asked, hands it out in parts, forgets it after a minute. One at a time. */
+/**
+ * Serves the `recording` verb. It creates a dump on request, returns it in parts, and retains only the newest one, for
+ * a minute.
+ */
 export function serveRecording(
   bus: Bus,
   service: RecordedService,
   recorders: () => readonly Recorder[],
 ): void {
   let counter = 0;
-  let kept: { dump: number; data: Promise<Uint8Array> } | null = null;
+  let retained: { dump: number; data: Promise<Uint8Array> } | null = null;
   const begin = () => {
     counter += 1;
-    const made = { dump: counter, data: dumpAll(recorders()) };
-    kept = made;
+    const created = { dump: counter, data: dumpAll(recorders()) };
+    retained = created;
     setTimeout(() => {
-      if (kept === made) kept = null;
-    }, KEPT_MS).unref();
-    return made;
+      if (retained === created) retained = null;
+    }, RETENTION_MS).unref();
+    return created;
   };
   bus.serve(service, "recording", async ({ dump, part }) => {
-    const asked = dump === null ? begin() : kept;
-    if (asked === null || (dump !== null && asked.dump !== dump)) throw forgotten();
-    const data = await asked.data;
+    const requested = dump === null ? begin() : retained;
+    if (requested === null || (dump !== null && requested.dump !== dump)) throw dumpExpired();
+    const data = await requested.data;
     const parts = Math.max(1, Math.ceil(data.length / PART_BYTES));
     const piece = Buffer.from(data).subarray(part * PART_BYTES, (part + 1) * PART_BYTES);
-    return { dump: asked.dump, parts, data: piece.toString("base64") };
+    return { dump: requested.dump, parts, data: piece.toString("base64") };
   });
 }
 
-/** One behind the other: so does gzip take them. */
+/** Concatenates the recorders' dumps, which is valid because a gzip file may consist of several members. */
 async function dumpAll(recorders: readonly Recorder[]): Promise<Uint8Array> {
   const dumps: Uint8Array[] = [];
   for (const recorder of recorders) dumps.push(await recorder.dump());
   return Buffer.concat(dumps);
 }
 
-function forgotten(): QuorateError {
+function dumpExpired(): QuorateError {
   return new QuorateError(
     "RECORDING_INVALID",
     "That recording no longer exists.",

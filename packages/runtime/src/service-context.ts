@@ -9,21 +9,21 @@ import { readRunFile } from "./run-file.ts";
 import { readRunningDocument } from "./running-document.ts";
 import { type BusCredentials, readBusCredentials } from "./bus-credentials.ts";
 
-/** `<run-dir>/node.json`, written by `quorate node run`: how this node was started. */
+/** The content of `<run-dir>/node.json`, in which `quorate node run` records how this node was started. */
 export const NodeFileSchema = z.object({
   nodeId: NodeIdSchema,
   clusterName: z.string(),
   stateDir: z.string(),
   runDir: z.string(),
   keysDir: z.string(),
-  /** The operator's file. What runs is `<state-dir>/config/running.conf`. */
+  /** The operator's file. The running configuration is `<state-dir>/config/running.conf`. */
   configFile: z.string(),
   busPort: z.int(),
   healthBase: z.int(),
 });
 export type NodeFile = z.infer<typeof NodeFileSchema>;
 
-/** Everything a service is given from outside. */
+/** The paths, settings and shared objects that a service receives at its start. */
 export interface ServiceContext {
   service: ServiceName;
   nodeId: NodeId;
@@ -36,11 +36,11 @@ export interface ServiceContext {
   runningConfFile: string;
   /** `<keys-dir>/authkey`. */
   authkeyFile: string;
-  /** From which the ports of all services follow; 0: any. */
+  /** The base from which every service's health port is derived. With 0, any free ports are used. */
   healthBase: number;
   credentials: BusCredentials;
   logger: Logger;
-  /** For the node's journal; without it nothing is kept. */
+  /** Sends decisions to the node's journal. Without it they are not recorded. */
   decisions?: DecisionRecorder;
 }
 
@@ -50,15 +50,17 @@ export const DEFAULT_KEYS_DIR = "/etc/quorate";
 export const DEFAULT_CONFIG_FILE = "/etc/quorate/cluster.conf";
 export const DEFAULT_HEALTH_BASE = 7400;
 
-/** Throws QuorateError BUS_UNREACHABLE when the node was never started here, and as `readRunFile`. */
+/**
+ * Throws what `readRunFile` throws, such as QuorateError BUS_UNREACHABLE if the node was never started on this host.
+ */
 export function readNodeFile(runDir: string): NodeFile {
   return readRunFile(join(runDir, "node.json"), NodeFileSchema);
 }
 
 /**
- * The document this node runs on, as bytes: `decodeText` of corosync-conf makes the text of them that has the
- * right digest. What `readRunningDocument` had to refuse is logged. Throws QuorateError STATE_MISSING (an empty folder
- * is not a new node) or STATE_CORRUPT.
+ * Returns the bytes of the running config revision. `decodeText` of corosync-conf converts them to a text with the same
+ * digest. A copy that had to be rejected is logged. Throws QuorateError STATE_MISSING (an empty directory is not
+ * treated as a new node) or STATE_CORRUPT.
  */
 export function readRunningConf(
   context: Pick<ServiceContext, "stateDir" | "configFile" | "logger">,

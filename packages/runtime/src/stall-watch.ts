@@ -2,52 +2,57 @@ import { readFileSync } from "node:fs";
 import type { Reason } from "@quorate/contracts";
 import { monotonicUs } from "./clock.ts";
 
-/** Shorter lateness is everyday life on a busy host. */
+/** Shorter delays are normal on a busy host, and are not reported as stalls. */
 const STALL_US = 250_000;
-/** Waits for a CPU are counted from here on: many of them cost a lease as well as a long one. */
+/** Waits for a CPU are counted from this length, because many short ones can cost a lease just as a long one can. */
 const WAIT_US = 100_000;
-/** The figures of the scheduler are read so often, to know what they were before a stall. */
+/** The scheduler's statistics are sampled at this interval, to have a baseline from before a stall. */
 const READING_EVERY_US = 1_000_000;
-/** One of two explanations has to cover this part of the stall. */
-const EXPLAINS = 0.5;
+/** The fraction of a stall that waiting for a CPU, or running, must cover to count as its cause. */
+const CAUSE_FRACTION = 0.5;
 
 interface Reading {
   atUs: number;
-  /** Time on a CPU, and time spent waiting for one, since the process began. */
+  /** The time that the process has spent on a CPU, and waiting for one, since it started. */
   ranUs: number;
   waitedUs: number;
 }
 
 /**
- * Notices that this process was not run when it should have been, and tells from the scheduler's figures whether it
- * waited for a CPU, was busy itself, or was neither: then it was stopped (SIGSTOP, a frozen cgroup, a debugger), or
- * blocked in the kernel (a disk that hangs), or the host was. Which of these, it cannot know.
+ * Detects that this process ran late, and uses the scheduler's statistics to tell whether it waited for a CPU or was
+ * busy. If it did neither, it or its host was stopped (SIGSTOP, a frozen cgroup, a debugger) or blocked in the kernel
+ * (a disk that hangs). Those cases cannot be told apart.
  */
 export class StallWatch {
   readonly #onStall: (reason: Reason) => void;
   readonly #onWait: ((forUs: number) => void) | undefined;
-  #before: Reading | null = read();
+  #baseline: Reading | null = read();
 
-  /** `onWait` hears of every wait for a CPU, also of those that are too short to be told. */
+  /**
+   * `onWait` receives every wait for a CPU of at least `WAIT_US`, including those too short to be reported as stalls.
+   */
   constructor(onStall: (reason: Reason) => void, onWait?: (forUs: number) => void) {
     this.#onWait = onWait;
     this.#onStall = onStall;
   }
 
-  /** To be called where a timer fires, with the instant at which it should have. Costs nothing but once a second. */
+  /**
+   * Call this when a timer fires, with the instant at which it was due. Unless it is late, it reads /proc only once a
+   * second.
+   */
   woke(dueUs: number): void {
     this.stalled(monotonicUs() - dueUs);
   }
 
-  /** A stall that was noticed in another way. */
+  /** Handles a delay that the caller has measured itself. */
   stalled(lateUs: number): void {
     if (lateUs < WAIT_US) return this.breathe();
-    const before = this.#before;
+    const before = this.#baseline;
     const now = read();
-    this.#before = now;
+    this.#baseline = now;
     const waitedUs = before === null || now === null ? 0 : now.waitedUs - before.waitedUs;
     const ranUs = before === null || now === null ? 0 : now.ranUs - before.ranUs;
-    const hasWaited = waitedUs >= lateUs * EXPLAINS;
+    const hasWaited = waitedUs >= lateUs * CAUSE_FRACTION;
     if (hasWaited) this.#onWait?.(lateUs);
     if (lateUs < STALL_US) return;
     const seconds = (us: number) => `${(us / 1e6).toFixed(1)} s`;
@@ -55,7 +60,7 @@ export class StallWatch {
     if (hasWaited) {
       const message = `This process did not run for ${seconds(lateUs)}: it waited for a CPU; the host is overloaded.`;
       this.#onStall({ code: "PROCESS_STARVED", message, facts });
-    } else if (ranUs >= lateUs * EXPLAINS) {
+    } else if (ranUs >= lateUs * CAUSE_FRACTION) {
       const message = `This process was busy with one task for ${seconds(lateUs)} and did nothing else.`;
       this.#onStall({ code: "PROCESS_BUSY", message, facts });
     } else {
@@ -64,13 +69,16 @@ export class StallWatch {
     }
   }
 
-  /** To be called every second or so where no timer tells. */
+  /** Refreshes the baseline. A caller without a regular timer should call this about once a second. */
   breathe(): void {
-    if (monotonicUs() - (this.#before?.atUs ?? 0) >= READING_EVERY_US) this.#before = read();
+    if (monotonicUs() - (this.#baseline?.atUs ?? 0) >= READING_EVERY_US) this.#baseline = read();
   }
 }
 
-/** Of the main thread, which is the one that decides. Null on a kernel without scheduler statistics. */
+/**
+ * Reads the statistics of the main thread, which runs the cores. Returns null if the kernel has no scheduler
+ * statistics.
+ */
 function read(): Reading | null {
   try {
     const [ran, waited] = readFileSync("/proc/self/schedstat", "utf8").split(" ").map(Number);
@@ -81,7 +89,10 @@ function read(): Reading | null {
   }
 }
 
-/** Share of the last ten seconds in which somebody on this host waited for it, in percent. */
+/**
+ * Reads the kernel's pressure stall information: the percentage of the last ten seconds in which some task waited for
+ * each resource.
+ */
 function pressures(): Record<string, number> {
   const facts: Record<string, number> = {};
   for (const what of ["cpu", "memory", "io"]) {
@@ -89,7 +100,7 @@ function pressures(): Record<string, number> {
       const match = /^some avg10=([\d.]+)/.exec(readFileSync(`/proc/pressure/${what}`, "utf8"));
       if (match !== null) facts[`${what}PressurePercent`] = Number(match[1]);
     } catch {
-      // A kernel without pressure figures.
+      // This kernel has no pressure stall information.
     }
   }
   return facts;

@@ -6,11 +6,10 @@ import type { z } from "zod";
 import { sweepTemporaries, writeFileDurably, writeFileDurablySync } from "./durable-file.ts";
 import { isInSlots, readSlots } from "./state-slots.ts";
 
-/*
- * A state file is one header line and one line of JSON:
- *   quorate-state 1 sha256=<hex of everything after this line>
- * The digest tells a torn or edited file from a good one; a rename alone does not survive every file system, and a
- * disk may give back other bytes than it was given.
+/**
+ * A state file consists of the header line `quorate-state 1 sha256=<hex>` and one line of JSON. The digest covers
+ * everything after the header, and detects a torn or edited file. It is needed because a rename is not crash-safe on
+ * every file system, and because a disk may return other bytes than were written.
  */
 const HEADER = /^quorate-state 1 sha256=([0-9a-f]{64})\n/;
 const HEADER_BYTES = "quorate-state 1 sha256=".length + 64 + 1;
@@ -47,7 +46,7 @@ function foreign(path: string, what: string): QuorateError {
   );
 }
 
-/** What a state file's bytes hold. Throws QuorateError STATE_TORN, STATE_CORRUPT or STATE_FOREIGN. */
+/** Decodes a state file of either format. Throws QuorateError STATE_TORN, STATE_CORRUPT or STATE_FOREIGN. */
 function decode(path: string, bytes: Buffer): unknown {
   if (isInSlots(bytes)) {
     const read = readSlots(bytes);
@@ -56,17 +55,17 @@ function decode(path: string, bytes: Buffer): unknown {
     return read.state;
   }
   const header = HEADER.exec(bytes.subarray(0, HEADER_BYTES).toString("latin1"));
-  // JSON has no line break of its own, so what was cut off anywhere has lost the one at the end.
-  const isCut = bytes.length <= HEADER_BYTES || bytes.at(-1) !== 0x0a;
+  // The JSON contains no newline, so a truncated file lacks the final one.
+  const isTruncated = bytes.length <= HEADER_BYTES || bytes.at(-1) !== 0x0a;
   if (header === null) {
     const other = OTHER_FORMAT.exec(bytes.subarray(0, HEADER_BYTES).toString("latin1"))?.[1];
     if (other !== undefined && other !== "1" && bytes.at(-1) === 0x0a)
       throw foreign(path, `it has format ${other}`);
-    throw isCut ? torn(path) : corrupt(path, "the header line is missing or broken");
+    throw isTruncated ? torn(path) : corrupt(path, "the header line is missing or broken");
   }
   const body = bytes.subarray(HEADER_BYTES);
   if (sha256(body) !== header[1]) {
-    throw isCut ? torn(path) : corrupt(path, "its checksum is wrong");
+    throw isTruncated ? torn(path) : corrupt(path, "its checksum is wrong");
   }
   try {
     return JSON.parse(body.toString("utf8"));
@@ -84,7 +83,10 @@ function readBytes(path: string): Buffer | null {
   }
 }
 
-/** Slots may be written over while we read: what has changed since is read again. */
+/**
+ * A slot may be overwritten during the read, so a file that fails to decode is read again until its bytes stop
+ * changing.
+ */
 function readSettled(path: string): { state: unknown } | null {
   let bytes = readBytes(path);
   while (bytes !== null) {
@@ -100,8 +102,8 @@ function readSettled(path: string): { state: unknown } | null {
 }
 
 /**
- * The state last written, or null when there is no such file. Throws QuorateError STATE_TORN (cut off), STATE_CORRUPT
- * (other bytes than were written), or STATE_FOREIGN (whole, but of a form that this version does not know).
+ * Returns the last state written, or null if the file does not exist. Throws QuorateError STATE_TORN (truncated),
+ * STATE_CORRUPT (altered) or STATE_FOREIGN (intact, but in a format that this version does not know).
  */
 export function readStateFile<Schema extends z.ZodType>(
   path: string,
@@ -118,22 +120,22 @@ export function readStateFile<Schema extends z.ZodType>(
   );
 }
 
-interface TakenState<State> {
-  /** Null when there is no file, or it was refused. */
+interface LoadedState<State> {
+  /** Null if the file does not exist or was rejected. */
   state: State | null;
-  /** Why it was refused. The caller then starts as if it had never known, whatever that means for it. */
+  /** Why the file was rejected. The caller then starts as if it had lost that state. */
   refused: QuorateError | null;
 }
 
 /**
- * Reads a state file for the process that owns it, at its start. A file that is refused is moved to
- * `<path>.refused`, where `quorate status` finds it: no later start stumbles over it again. Also removes what
- * a writer that was killed has left. Never throws for what it finds on the disk.
+ * Loads a state file when its owning process starts. A rejected file is moved to `<path>.refused`, where `quorate
+ * status` reports it and later starts do not trip over it. Temporary files of killed writers are removed. It never
+ * throws because of what is on disk.
  */
 export function takeStateFile<Schema extends z.ZodType>(
   path: string,
   schema: Schema,
-): TakenState<z.output<Schema>> {
+): LoadedState<z.output<Schema>> {
   sweepTemporaries(dirname(path));
   try {
     return { state: readStateFile(path, schema), refused: null };
@@ -143,13 +145,13 @@ export function takeStateFile<Schema extends z.ZodType>(
   }
 }
 
-/** Moves a refused file to `<path>.refused` and answers the refusal with its new place. Never throws. */
+/** Moves a rejected file to `<path>.refused`, and returns the error with the new path added. It never throws. */
 export function setAside(path: string, error: QuorateError): QuorateError {
   const aside = `${path}${REFUSED_SUFFIX}`;
   try {
     renameSync(path, aside);
   } catch (cause) {
-    // It is written over as soon as the disk takes writes again; until then it is refused again.
+    // The file is overwritten once the disk accepts writes again. Until then every start rejects it.
     return new QuorateError(error.code, `${error.message} It could not be moved away.`, error.hint, {
       cause,
     });
@@ -163,11 +165,11 @@ export interface RefusedFile {
   path: string;
   code: QuorateError["code"];
   message: string;
-  /** Wall clock, when it was moved away. */
+  /** The wall-clock time at which the file was moved aside. */
   atMs: number;
 }
 
-/** The files of a folder that were once refused and still lie there, by name. Unreadable folders hold none. */
+/** Lists a directory's rejected state files, sorted by name. An unreadable directory counts as empty. */
 export function refusedStateFiles(directory: string): RefusedFile[] {
   let names: string[];
   try {
@@ -182,7 +184,7 @@ export function refusedStateFiles(directory: string): RefusedFile[] {
       const { code, message } = whyRefused(original, readFileSync(path));
       return [{ path, code, message, atMs: statSync(path).ctimeMs }];
     } catch {
-      // Removed while we looked.
+      // The file was removed after the directory was read.
       return [];
     }
   });
@@ -203,7 +205,10 @@ export async function writeStateFile(path: string, state: unknown): Promise<void
   await writeFileDurably(path, encode(state), { mode: 0o600 });
 }
 
-/** Makes `state` durable before it returns (about 1.5 ms): persist, then send. Throws QuorateError DISK_FULL. */
+/**
+ * Makes `state` durable before it returns (about 1.5 ms), so that a message may rely on it. Throws QuorateError
+ * DISK_FULL.
+ */
 export function writeStateFileSync(path: string, state: unknown): void {
   writeFileDurablySync(path, encode(state), { mode: 0o600 });
 }

@@ -2,15 +2,16 @@ import { createHash } from "node:crypto";
 import { closeSync, constants, fdatasyncSync, fstatSync, openSync, writeSync } from "node:fs";
 import { writeFailure, writeFileDurablySync } from "./durable-file.ts";
 
-/*
- * A state file in two slots of the same size, written in turn, so that a crash in the middle of a write leaves the
- * other one whole. A slot is lines of one sector each, and all of them carry the write's number and a digest:
- *   quorate-state 2 <number> <a part of the JSON, padded with blanks> <first half of the line's SHA-256>
- * Disks write whole sectors. So lines that are right but of different writes are a write that was cut short, which
- * nobody was told of, and the other slot counts; a line that is wrong is a damaged disk, and nothing counts.
+/**
+ * A state file with two slots of equal size that are written alternately, so that a crash during a write leaves the
+ * other slot intact. A slot consists of lines of one sector each, and every line carries the write's number and a
+ * digest:
+ * `quorate-state 2 <number> <a part of the JSON, padded with blanks> <first half of the line's SHA-256>`
+ * Disks write sectors atomically. So valid lines with different numbers are an interrupted write, which was never
+ * acknowledged, and the other slot is used. An invalid line means disk damage, and the whole file is rejected.
  */
 const SECTOR_BYTES = 512;
-/** A slot begins and ends with a block, so that writing one never touches the other. */
+/** Slots are aligned to 4 KiB blocks, so that writing one never touches the other. */
 const BLOCK_SECTORS = 8;
 const MARK = "quorate-state 2 ";
 const NUMBER_DIGITS = 15;
@@ -23,7 +24,7 @@ export function isInSlots(bytes: Buffer): boolean {
   return bytes.subarray(0, MARK.length).toString("latin1") === MARK;
 }
 
-/** The newest state that was written to its end. */
+/** Returns the newest state that was written completely. */
 export function readSlots(bytes: Buffer): ReadSlots {
   const slotBytes = bytes.length / 2;
   if (slotBytes === 0 || slotBytes % (BLOCK_SECTORS * SECTOR_BYTES) !== 0) return { kind: "torn" };
@@ -45,7 +46,7 @@ export function readSlots(bytes: Buffer): ReadSlots {
   try {
     return { kind: "whole", state: JSON.parse(newest.json) };
   } catch {
-    // No slot is whole, or the file was cut to where its half looks like a slot.
+    // No slot is complete, or the file was truncated to a size at which each half looks like a slot.
     return { kind: "torn" };
   }
 }
@@ -70,9 +71,9 @@ function escaped(character: string): string {
 }
 
 /**
- * A state that others wait for while it is made durable. Writing over blocks that a file has already is one write and
- * one flush. Making a new file and renaming it is three times that, and waits for workers of the kernel that know
- * nothing of our haste (docs/adr/0028). `readStateFile` reads it. One process may write it.
+ * Writes state that other nodes wait for, such as a vote, with low latency. Overwriting a file's existing blocks takes
+ * one write and one flush. Creating and renaming a file takes three times that, and waits for kernel workers that do
+ * not have this process's priority (docs/adr/0028). `readStateFile` reads the file. Only one process may write it.
  */
 export class StateInSlots {
   readonly #path: string;
@@ -83,21 +84,23 @@ export class StateInSlots {
     this.#path = path;
   }
 
-  /** Durable when it returns. Throws QuorateError DISK_FULL; what was written before is kept then. */
+  /**
+   * The state is durable when this returns. Throws QuorateError DISK_FULL, in which case the previous state is intact.
+   */
   write(state: unknown): void {
     const number = this.#number + 1;
     const bytes = slot(number, state);
     const slotBytes = this.#slotBytes;
-    // Whatever fails leaves a slot of which we know nothing: then the next goes into a new file.
+    // A failed write leaves its slot in an unknown state, so the next write then creates a new file.
     this.#slotBytes = 0;
-    // And so do our first, one that needs larger slots, and one whose file was taken away.
-    if (bytes.length !== slotBytes || !this.#writeOver(number % 2, bytes))
+    // A new file is also created for the first write, when the slot size changes, and when the file was removed.
+    if (bytes.length !== slotBytes || !this.#overwrite(number % 2, bytes))
       writeFileDurablySync(this.#path, Buffer.concat([bytes, bytes]));
     this.#slotBytes = bytes.length;
     this.#number = number;
   }
 
-  #writeOver(index: number, bytes: Buffer): boolean {
+  #overwrite(index: number, bytes: Buffer): boolean {
     try {
       const file = openSync(this.#path, constants.O_WRONLY | constants.O_NOFOLLOW);
       try {

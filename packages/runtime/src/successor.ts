@@ -1,31 +1,31 @@
 import { isGone, type ProcessIdentity } from "./pid-file.ts";
 
-/** In the environment of a service that is to wait until its predecessor is gone. */
+/** The supervisor sets this environment variable for a successor, which must wait until its predecessor is gone. */
 export const SUCCESSOR_VARIABLE = "QUORATE_SUCCESSOR";
 
-/** What a successor says when its program is loaded and all that is left is to begin. */
+/** The IPC message by which a successor reports that it has loaded its program and is ready to take over. */
 export const SUCCESSOR_WAITS = "waiting";
 
-/** What it is told then. */
+/** The IPC message by which the supervisor tells a successor to take over from the process `after`. */
 export interface SuccessorTurn {
   after: ProcessIdentity;
 }
 
 /**
- * Returns at once in a service that was started to begin at once. A successor is started while its predecessor works: it
- * loads its program, which is most of a start, and waits here: it may have read, and started tools that read, and has
- * written, held and opened nothing. It ends when its supervisor does: then nobody can say any more that its turn has come.
- * Answers with what it has made ready.
+ * Makes a successor wait until it may take over, and returns the result of `warmUp`. In any other process it returns at
+ * once. A successor starts while its predecessor still runs, so that loading the program, which is most of a start, is
+ * already done. Until this returns, it may read and run read-only tools, but must not write, lock or open anything. It
+ * exits if its supervisor does, because nothing could then tell it to take over.
  */
 export async function waitForTurn<Ready>(warmUp: () => Promise<Ready>): Promise<Ready | undefined> {
   if (process.env[SUCCESSOR_VARIABLE] === undefined || process.send === undefined) return undefined;
   delete process.env[SUCCESSOR_VARIABLE];
   const abandoned = () => process.exit(0);
   process.once("disconnect", abandoned);
-  const turn = new Promise<SuccessorTurn>((resolve) => process.once("message", resolve));
+  const takeover = new Promise<SuccessorTurn>((resolve) => process.once("message", resolve));
   const ready = await warmUp();
   process.send?.(SUCCESSOR_WAITS);
-  const { after } = await turn;
+  const { after } = await takeover;
   process.off("disconnect", abandoned);
   process.disconnect?.();
   if (!isGone(after)) throw new Error(`process ${after.pid} is to be succeeded and still lives`);

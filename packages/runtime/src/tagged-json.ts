@@ -1,8 +1,9 @@
 /**
- * JSON for the cores' states and inputs: also Map, Set, bigint, undefined in lists, and the numbers that JSON has not.
- * A tag is an object with the one key `$map`, `$set`, `$bigint`, `$number` or `$undefined`; an object of the data that
- * has a key with `$` at its start is written as `$object`. The same value gives the same text: that is how decisions
- * are compared. Members that are undefined are left out, as JSON does. Throws TypeError for what is no plain data.
+ * Encodes the cores' states and inputs as JSON, extended with Map, Set, bigint, undefined in arrays, and the numbers
+ * that JSON lacks. A tag is an object whose only key is `$map`, `$set`, `$bigint`, `$number` or `$undefined`. An
+ * ordinary object with a key that starts with `$` is written as `$object`. The encoding is deterministic, which replay
+ * relies on to compare results. Undefined members are omitted, as in JSON. Throws TypeError for anything that is not
+ * plain data.
  */
 export function encodeTagged(value: unknown): string {
   return JSON.stringify(tagged(value));
@@ -10,7 +11,7 @@ export function encodeTagged(value: unknown): string {
 
 const UNDEFINED = { $undefined: true };
 
-/** Copies only what has a tag within. As a replacer of JSON.stringify this takes three times as long. */
+/** Copies only the containers that need a tag inside. A replacer for JSON.stringify would take three times as long. */
 function tagged(value: unknown): unknown {
   switch (typeof value) {
     case "bigint":
@@ -57,7 +58,7 @@ function taggedObject(value: object): unknown {
   return copy ?? value;
 }
 
-/** The value whose text this is. Throws SyntaxError when it is not JSON, TypeError when a tag is not known. */
+/** Reverses `encodeTagged`. Throws SyntaxError for invalid JSON, and TypeError for an unknown tag. */
 export function decodeTagged(text: string): unknown {
   return untag(JSON.parse(text));
 }

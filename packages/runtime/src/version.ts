@@ -1,2 +1,2 @@
-/** The product's version, as /version and `quorate --version` say it. */
+/** The product's version, as /version and `quorate --version` report it. */
 export const QUORATE_VERSION = "0.1.0";

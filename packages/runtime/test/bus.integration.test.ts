@@ -48,7 +48,7 @@ async function connected(nodeId = 2): Promise<Bus> {
 }
 
 describe("bus", () => {
-  it("gives a message to all its handlers, read once, and to none that has left", async () => {
+  it("parses a message once for all handlers, and skips those that have unsubscribed", async () => {
     const [sender, receiver] = [await connected(), await connected()];
     const got: PeersMessage[][] = [[], []];
     const [first] = got.map((list) => receiver.subscribeLocal("peers", (message) => list.push(message)));
@@ -64,7 +64,7 @@ describe("bus", () => {
     expect(receiver.counters.received).toBe(2);
   });
 
-  it("refuses to send a message without the form, and counts it", async () => {
+  it("refuses to send an invalid message, and counts it", async () => {
     const bus = await connected();
     const message = { ...peersMessage(1), incarnation: 1.5 };
     expect(bus.publish("quorate.v1.x", PeersMessageSchema, message)).toBe(false);
@@ -97,7 +97,7 @@ describe("bus", () => {
     await until("connected", () => bus.connected);
   });
 
-  it("notices a server that is stopped though its socket stays open", async () => {
+  it("detects a frozen server whose socket stays open", async () => {
     const bus = await connected();
     server.signal("SIGSTOP");
     await until("noticed", () => !bus.connected);
@@ -105,74 +105,74 @@ describe("bus", () => {
     await until("back", () => bus.connected);
   });
 
-  it("asks a silent server whether it lives, and none that delivers", async () => {
+  it("pings a silent server, but not one that delivers messages", async () => {
     vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
     onTestFinished(() => void vi.useRealTimers());
     const bus = await connected();
-    const asked = vi.spyOn(bus, "barrier");
-    const look = async () => {
+    const pings = vi.spyOn(bus, "barrier");
+    const advanceToCheck = async () => {
       vi.advanceTimersByTime(3000);
       await new Promise((resolve) => setImmediate(resolve));
-      await asked.mock.results.at(-1)?.value;
+      await pings.mock.results.at(-1)?.value;
     };
     bus.subscribeLocal("peers", () => {});
     for (let count = 1; count <= 4; count++) {
       bus.publishLocal("peers", peersMessage(count));
       await until("delivered", () => bus.counters.received === count);
-      await look();
+      await advanceToCheck();
     }
-    expect(asked).not.toHaveBeenCalled();
-    for (let count = 1; count <= 6; count++) await look();
-    expect(asked).toHaveBeenCalledTimes(3);
+    expect(pings).not.toHaveBeenCalled();
+    for (let count = 1; count <= 6; count++) await advanceToCheck();
+    expect(pings).toHaveBeenCalledTimes(3);
     expect([bus.connected, bus.counters.reconnects]).toEqual([true, 0]);
   });
 
-  it("carries messages that take many reads, each whole", async () => {
+  it("delivers messages intact that span many reads", async () => {
     const bus = await connected();
     const texts = ["a", "ü", "c"].map((letter) => letter.repeat(300_000));
-    const heard: string[] = [];
-    bus.subscribeLocal("config", ({ text }) => heard.push(text));
+    const received: string[] = [];
+    bus.subscribeLocal("config", ({ text }) => received.push(text));
     const ref = { term: 1, version: 1, digest: "0".repeat(64) };
     for (const text of texts) bus.publishLocal("config", { stampUs: 1, ref, text });
-    await until("all heard", () => heard.length === texts.length);
-    expect(heard.map((text, index) => text === texts[index])).toEqual([true, true, true]);
+    await until("all heard", () => received.length === texts.length);
+    expect(received.map((text, index) => text === texts[index])).toEqual([true, true, true]);
   });
 
-  it("asks and answers across nodes; failures come back as they were thrown", async () => {
-    const [asker, answerer] = [await connected(2), await connected(4)];
-    answerer.serve("quorum-evaluator", "move", (body) => {
+  it("sends requests across nodes, and returns errors as they were thrown", async () => {
+    const [client, responder] = [await connected(2), await connected(4)];
+    responder.serve("quorum-evaluator", "move", (body) => {
       if (body.target === 9) throw new QuorateError("NODE_UNKNOWN", "No node 9.", "Look at the list.");
       return { term: body.target };
     });
-    await receiverReady(answerer);
-    const answer = await asker.request("quorum-evaluator", "move", 4, { target: 8 }, 1000);
+    await receiverReady(responder);
+    const answer = await client.request("quorum-evaluator", "move", 4, { target: 8 }, 1000);
     expect(answer.term).toBe(8);
-    await expect(asker.request("quorum-evaluator", "move", 4, { target: 9 }, 1000)).rejects.toMatchObject({
+    await expect(client.request("quorum-evaluator", "move", 4, { target: 9 }, 1000)).rejects.toMatchObject({
       code: "NODE_UNKNOWN",
       hint: "Look at the list.",
     });
-    await expect(asker.request("quorum-evaluator", "move", 5, { target: 9 }, 1000)).rejects.toMatchObject({
+    await expect(client.request("quorum-evaluator", "move", 5, { target: 9 }, 1000)).rejects.toMatchObject({
       code: "BUS_UNREACHABLE",
     });
-    await expect(asker.request("quorum-evaluator", "move", 4, { target: -1 }, 1000)).rejects.toMatchObject({
+    await expect(client.request("quorum-evaluator", "move", 4, { target: -1 }, 1000)).rejects.toMatchObject({
       code: "MESSAGE_INVALID",
     });
     const definition = { xml: "x".repeat(9 * 1024 ** 2), prio: null, wanted: null };
     await expect(
-      asker.request("failover-actuator", "machine-define", 4, definition, 1000),
+      client.request("failover-actuator", "machine-define", 4, definition, 1000),
     ).rejects.toMatchObject({
       code: "MESSAGE_INVALID",
       message:
         "The request machine-define to failover-actuator of node 4 is too large for the bus, and was not sent.",
     });
-    answerer.serve("quorum-evaluator", "status", () => new Promise(() => undefined));
-    await receiverReady(answerer);
-    await expect(asker.request("quorum-evaluator", "status", 4, {}, 50)).rejects.toMatchObject({
+    responder.serve("quorum-evaluator", "status", () => new Promise(() => undefined));
+    await receiverReady(responder);
+    await expect(client.request("quorum-evaluator", "status", 4, {}, 50)).rejects.toMatchObject({
       code: "REQUEST_TIMEOUT",
     });
   });
 
-  it("drops and counts whatever comes through the door without the form (fuzz)", async () => {
+  it("drops and counts every invalid incoming message (fuzz)", async () => {
     const bus = await connected();
     let handled = 0;
     bus.subscribeLocal("peers", () => {
@@ -225,7 +225,7 @@ describe("bus", () => {
   });
 });
 
-/** A round trip: what was subscribed before it is known to the server. */
+/** Makes a round trip, after which the server knows all earlier subscriptions. */
 async function receiverReady(bus: Bus): Promise<void> {
   await bus.request("membership", "status", 4_000_000_000, {}, 1000).catch(() => undefined);
 }

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { CRASH_RECORDINGS_KEPT, keepCrashRecording } from "../src/crash-recording.ts";
+import { MAX_CRASH_RECORDINGS, saveCrashRecording } from "../src/crash-recording.ts";
 import { crashRecordings, InputRecorder } from "../src/index.ts";
 
 let directory: string;
@@ -19,39 +19,39 @@ function stepped(): InputRecorder<{ sum: number }, number> {
   return recorder;
 }
 
-describe("what a crashed process leaves", () => {
-  it("is nothing when its core was given nothing", () => {
+describe("a crash recording", () => {
+  it("is not written if the core has taken no step", () => {
     expect(new InputRecorder({ service: "membership", node: 4 }).steps).toBe(0);
-    expect(keepCrashRecording(of(directory))).toEqual({ path: null, problem: null });
+    expect(saveCrashRecording(of(directory))).toEqual({ path: null, problem: null });
     expect(readdirSync(directory)).toEqual([]);
   });
 
-  it("is bounded: the first ones and the newest, of each service", () => {
+  it("is retained only for the first crashes and the newest one of each service", () => {
     stepped();
     const crash = join(directory, "crash");
     mkdirSync(crash);
     const old = (service: string, day: number) => `${service}-2026-01-0${day}T00-00-00-000Z.recording.gz`;
-    for (let day = 1; day <= CRASH_RECORDINGS_KEPT + 2; day++) {
+    for (let day = 1; day <= MAX_CRASH_RECORDINGS + 2; day++) {
       for (const service of ["membership", "quorum-evaluator"])
         writeFileSync(join(crash, old(service, day)), "x");
     }
-    // A writer that was killed left this.
+    // This is the leftover of a writer that was killed.
     writeFileSync(join(crash, ".membership.999999999.1.tmp"), "half");
-    const { path } = keepCrashRecording(of(directory));
+    const { path } = saveCrashRecording(of(directory));
     const left = crashRecordings(directory).filter(({ service }) => service === "membership");
     expect(left.map((one) => one.path)).toEqual([
       ...[1, 2, 3].map((day) => join(crash, old("membership", day))),
       path,
     ]);
-    expect(crashRecordings(directory)).toHaveLength(left.length + CRASH_RECORDINGS_KEPT + 2);
+    expect(crashRecordings(directory)).toHaveLength(left.length + MAX_CRASH_RECORDINGS + 2);
     expect(readdirSync(crash).filter((name) => name.endsWith(".tmp"))).toEqual([]);
   });
 
-  it("says why it is nothing when the disk does not take it, and never throws", () => {
+  it("reports a write failure instead of throwing", () => {
     stepped();
     const file = join(directory, "file");
     writeFileSync(file, "");
-    const { path, problem } = keepCrashRecording(of(file));
+    const { path, problem } = saveCrashRecording(of(file));
     expect(path).toBeNull();
     expect(problem).toMatch(/ENOTDIR/);
     expect(crashRecordings(file)).toEqual([]);

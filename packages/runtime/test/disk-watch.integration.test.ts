@@ -13,43 +13,43 @@ beforeEach(() => {
 });
 afterEach(() => {
   watch?.stop();
-  // A try that is under way may make its file meanwhile.
+  // A probe that is still in flight may create its file during the removal.
   rmSync(parent, { recursive: true, force: true, maxRetries: 3 });
 });
 
-it("tells at once that writes are refused, and when they are taken again", async () => {
+it("reports refused writes at once, and reports the recovery", async () => {
   const directory = join(parent, "state");
-  const told: DiskAnswer["kind"][] = [];
+  const reported: DiskAnswer["kind"][] = [];
   watch = new DiskWatch(
     directory,
     () => 60_000,
-    ({ kind }) => told.push(kind),
+    ({ kind }) => reported.push(kind),
   );
-  await until("it is refused", () => told.length > 0);
-  expect(told[0]).toBe("refused");
+  await until("it is refused", () => reported.length > 0);
+  expect(reported[0]).toBe("refused");
   mkdirSync(directory);
-  await until("it is well", () => told.includes("well"));
+  await until("it is well", () => reported.includes("well"));
 });
 
-it("calls a disk slow that takes longer than it may", async () => {
-  const told: DiskAnswer["kind"][] = [];
+it("reports a disk as slow if a write exceeds the limit", async () => {
+  const reported: DiskAnswer["kind"][] = [];
   watch = new DiskWatch(
     parent,
     () => 0,
-    ({ kind }) => told.push(kind),
+    ({ kind }) => reported.push(kind),
   );
-  await until("it is slow", () => told.includes("slow"));
+  await until("it is slow", () => reported.includes("slow"));
 });
 
-it("does not blame the disk for the time in which the process itself stood still", async () => {
-  const told: DiskAnswer["kind"][] = [];
+it("does not blame the disk for a stall of the process itself", async () => {
+  const reported: DiskAnswer["kind"][] = [];
   watch = new DiskWatch(
     parent,
     () => 1500,
-    ({ kind }) => told.push(kind),
+    ({ kind }) => reported.push(kind),
   );
   const endMs = performance.now() + 3000;
   while (performance.now() < endMs);
-  await until("it has judged", () => told.length > 0);
-  expect(told[0]).toBe("well");
+  await until("it has judged", () => reported.length > 0);
+  expect(reported[0]).toBe("well");
 });

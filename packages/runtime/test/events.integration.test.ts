@@ -36,14 +36,14 @@ afterEach(async () => {
 
 const logger = createLogger({ service: "test", node: 2, level: "silent" });
 
-it("a full run directory ends no service: numbers go on", () => {
+it("the sequence keeps counting when the run directory is full", () => {
   const sequence = new SharedSequence("/dev/full");
   expect([sequence.next(), sequence.next(), sequence.next()]).toEqual([1, 2, 3]);
   sequence.close();
 });
 
 describe("events", () => {
-  it("are CloudEvents of the registered form; what waits for the bus is sent when it comes", async () => {
+  it("are CloudEvents that match their schema, and are buffered until the bus connects", async () => {
     const sender = makeBus(port);
     buses.push(sender);
     const publisher = new EventPublisher({
@@ -68,7 +68,7 @@ describe("events", () => {
     }
     await server.start();
     await until("both connected", () => sender.connected && reader.connected);
-    // Connected is not yet subscribed: a round trip on the reader's own connection is.
+    // A connection does not yet mean that the subscription is active. A round trip on the reader's connection does.
     await reader.barrier();
     publisher.publish("quorum", "role_changed", {
       old: "slave",
@@ -90,7 +90,7 @@ describe("events", () => {
     for (const event of got) expect(eventDataSchema(event.type)?.safeParse(event.data).success).toBe(true);
   });
 
-  it("are valid of any cluster and node: a URI reference as the source, no whole number beyond 32 bits", async () => {
+  it("are valid for any cluster name and node id: the source is a URI reference, and integers fit in 32 bits", async () => {
     await server.start();
     const cluster = "Büro Süd";
     const [sender, reader] = ["sender", "reader"].map((name) => makeBus(port, 3_232_235_777, name, cluster));
@@ -119,7 +119,7 @@ describe("events", () => {
     });
   });
 
-  it("of a form that is not registered are not published", () => {
+  it("are not published if they do not match their schema", () => {
     const bus = makeBus(port);
     buses.push(bus);
     const publisher = new EventPublisher({ bus, service: "x", runDir: directory, logger });
@@ -136,7 +136,7 @@ describe("events", () => {
     expect(Object.keys(EVENTS).sort()).toEqual([...EVENT_DOMAINS].sort());
   });
 
-  it("draw their numbers from one sequence over all processes of the node", async () => {
+  it("are numbered from one sequence across all processes of the node", async () => {
     const script = join(directory, "draw.ts");
     const kit = join(import.meta.dirname, "../src/event-publisher.ts");
     writeFileSync(

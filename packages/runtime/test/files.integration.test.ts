@@ -64,7 +64,7 @@ describe("durable files", () => {
 });
 
 describe("state files", () => {
-  it("give back what was written, null when there is none", async () => {
+  it("return what was written, or null if the file is missing", async () => {
     const path = join(directory, "state.json");
     expect(readStateFile(path, StateSchema)).toBeNull();
     await writeStateFile(path, { term: 1, note: "äöü\n" });
@@ -74,7 +74,7 @@ describe("state files", () => {
     chmodSync(path, 0o600);
   });
 
-  it("are refused whatever is cut off or flipped: each length, each bit", () => {
+  it("are rejected after truncation to any length or a flip of any bit", () => {
     const path = join(directory, "state.json");
     writeStateFileSync(path, { term: 7, note: "a note of some length, with \ufffd and ä" });
     const good = readFileSync(path);
@@ -100,7 +100,7 @@ describe("state files", () => {
     );
   });
 
-  it("that are refused are moved aside once, named, and stumbled over no more", () => {
+  it("are moved aside and reported once they are rejected, and do not affect the next start", () => {
     const path = join(directory, "state.json");
     writeFileSync(path, "quorate-state 1 sha");
     writeFileSync(join(directory, `.state.json.${2 ** 22 + 1}.1.tmp`), "left by a writer that was killed");
@@ -117,7 +117,7 @@ describe("state files", () => {
     expect(refusedStateFiles(join(directory, "none"))).toEqual([]);
   });
 
-  it("are refused when whole but of another form", () => {
+  it("are rejected if they are intact but do not match the schema", () => {
     const path = join(directory, "state.json");
     writeStateFileSync(path, { term: "seven", note: "" });
     expect(() => readStateFile(path, StateSchema)).toThrow(
@@ -127,7 +127,7 @@ describe("state files", () => {
 });
 
 describe("pid files", () => {
-  it("name a process for ever: a later one with the same number is another", () => {
+  it("distinguish a process from a later one with the same pid", () => {
     const self = identifyProcess(process.pid);
     expect(self).not.toBeNull();
     if (self === null) return;
@@ -145,10 +145,10 @@ describe("pid files", () => {
   });
 });
 
-describe("a state in slots", () => {
+describe("a state file with two slots", () => {
   const long = { term: 3, note: "x".repeat(9_000) };
 
-  it("gives back what was written last: first, in turn, larger, after another format, and after the file was lost", () => {
+  it("returns the last write: the first, later and larger ones, after the other format, and after the file was removed", () => {
     const path = join(directory, "state.json");
     writeStateFileSync(path, { term: 1, note: "" });
     const file = new StateInSlots(path);
@@ -170,7 +170,7 @@ describe("a state in slots", () => {
     expect(readdirSync(directory)).toEqual(["state.json"]);
   });
 
-  it("is written over in place", () => {
+  it("is overwritten in place", () => {
     const path = join(directory, "state.json");
     const file = new StateInSlots(path);
     file.write({ term: 1, note: "" });
@@ -181,7 +181,7 @@ describe("a state in slots", () => {
     expect(() => new StateInSlots(join(directory, "target")).write({})).toThrow(/Cannot write/);
   });
 
-  it("is the old one when the next write was cut short: whichever sectors of it had reached the disk", () => {
+  it("returns the old state after an interrupted write, whichever sectors reached the disk", () => {
     const path = join(directory, "state.json");
     const file = new StateInSlots(path);
     const old = { term: 1, note: "the old one".padEnd(2_000, ".") };
@@ -204,13 +204,13 @@ describe("a state in slots", () => {
     }
   });
 
-  it("is refused whatever is cut off, and whichever byte is wrong", { timeout: 240_000 }, () => {
+  it("is rejected after any truncation or any wrong byte", { timeout: 240_000 }, () => {
     const path = join(directory, "state.json");
     new StateInSlots(path).write(long);
     const good = readFileSync(path);
     const lengths: number[] = [];
     for (let length = 0; length < good.length; length += length % 512 === 511 ? 1 : 73) lengths.push(length);
-    // In place: ext4 waits for the disk when a file is emptied and written anew.
+    // The file is truncated in place, because ext4 waits for the disk when a file is emptied and rewritten.
     for (const length of lengths.toReversed()) {
       truncateSync(path, length);
       expect(() => readStateFile(path, StateSchema)).toThrow(expect.objectContaining({ code: "STATE_TORN" }));
@@ -228,7 +228,7 @@ describe("a state in slots", () => {
     expect(readStateFile(path, StateSchema)).toEqual(long);
   });
 
-  it("goes into a new file after a write that failed: nobody knows what that one left", () => {
+  it("is recreated after a failed write, which leaves its slot in an unknown state", () => {
     const path = join(directory, "state.json");
     const file = new StateInSlots(path);
     file.write({ term: 1, note: "" });

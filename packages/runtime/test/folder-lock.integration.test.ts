@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { holdDirectory } from "../src/folder-lock.ts";
 
-test("a folder is held by one process at a time, under whatever path", async () => {
+test("a directory can be locked only once at a time, under any path", async () => {
   const directory = mkdtempSync(join(tmpdir(), "quorate-lock-"));
   try {
     const first = await holdDirectory(directory);

@@ -8,9 +8,9 @@ const WORKERS = 20;
 const handedOut = new Set<number>();
 
 /**
- * A port of 127.0.0.1 that is free now, is handed out once per process, and by no other worker of this test run:
- * between the asking and the listening nothing else may take it, and nats-server says that its route port is taken
- * only after "ready". Below the range (32768 and up) from which the kernel takes ports for outgoing connections.
+ * Returns a free port of 127.0.0.1. Nothing may take it before the caller listens, because nats-server reports a taken
+ * route port only after "ready". So each port is handed out once per process, each test worker has its own range, and
+ * all ranges lie below the kernel's ephemeral ports (32768 and up).
  */
 export async function freePort(): Promise<number> {
   const worker = Number(process.env["VITEST_POOL_ID"] ?? 0) % WORKERS;

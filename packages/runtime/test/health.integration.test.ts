@@ -20,7 +20,7 @@ describe("a service's health", () => {
   });
   afterEach(() => rmSync(runDir, { recursive: true }));
 
-  it("is what it says of itself; a successor takes the place of one that was killed", async () => {
+  it("is read from its socket, which a successor takes over from a killed process", async () => {
     const logger = createLogger({ service: "membership", node: 2 });
     const context = { service: "membership", runDir, logger } as const;
     const metrics = new Metrics("membership", 2);
@@ -38,13 +38,13 @@ describe("a service's health", () => {
     for (const server of [killed, successor]) server.close();
   });
 
-  it("is that it does not run, where nobody says anything", async () => {
+  it("is reported as not running if nothing listens", async () => {
     await expect(askHealth(runDir, "journal")).rejects.toThrow("journal: it does not run.");
   });
 });
 
 describe("metrics", () => {
-  it("are what Prometheus reads, labels and text escaped", () => {
+  it("use the Prometheus text format, with labels and help texts escaped", () => {
     const metrics = new Metrics("membership", 2);
     metrics.counter("quorate_datagrams_total", "Datagrams", ["result"]).inc({ result: 'a"b\\c\nd' });
     metrics.gauge("quorate_term", "The term\nof this node").set(7);
@@ -57,10 +57,10 @@ describe("metrics", () => {
     );
   });
 
-  it("have a counter for what ends in _total, as Prometheus asks, and say it as it is at each scrape", () => {
+  it("export every _total as a counter, and collect its current value on each scrape", () => {
     const metrics = new Metrics("membership", 2);
     let lost = 3;
-    metrics.total("quorate_lost_total", "Lost", ["what"], (say) => say({ what: "frames" }, lost));
+    metrics.total("quorate_lost_total", "Lost", ["what"], (report) => report({ what: "frames" }, lost));
     metrics.text();
     lost = 5;
     const text = metrics.text();
@@ -69,7 +69,7 @@ describe("metrics", () => {
     expect(types).toEqual(["counter", "counter", "counter"]);
   });
 
-  it("count what was observed in each limit that it is below", () => {
+  it("count an observation in every bucket whose limit it does not exceed", () => {
     const metrics = new Metrics("s", 2);
     const took = metrics.histogram("took_seconds", "Took", [0.1, 1]);
     for (const seconds of [0.05, 0.5, 5]) took.observe(seconds);
@@ -85,7 +85,7 @@ describe("metrics", () => {
 });
 
 describe("clock", () => {
-  it("is whole microseconds and never goes back; the boot has a name", () => {
+  it("counts whole microseconds and never goes back, and the boot has an id", () => {
     const first = monotonicUs();
     const second = monotonicUs();
     expect(Number.isSafeInteger(first)).toBe(true);
@@ -93,12 +93,12 @@ describe("clock", () => {
     expect(bootId()).toMatch(/^[0-9a-f]{16}$/);
   });
 
-  it("sees no pause of the kernel where there was none", () => {
+  it("reports no suspend of the kernel if there was none", () => {
     const detector = new BoottimeJumpDetector();
     for (let index = 0; index < 200; index++) expect(detector.check()).toBe(0);
   });
 
-  it("lets through one in a while and counts the rest", () => {
+  it("RateLimit allows one call per interval and suppresses the rest", () => {
     const limit = new RateLimit(60_000);
     expect(limit.pass()).toBe(0);
     expect(limit.pass()).toBeNull();

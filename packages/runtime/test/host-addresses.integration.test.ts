@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { allAddresses } from "../src/index.ts";
 import { parseAddresses } from "../src/host-addresses.ts";
 
-it("an address on an interface without carrier is this host's all the same", () => {
+it("lists the addresses of an interface without carrier", () => {
   const printed = [
     {
       ifname: "eth1",
@@ -22,7 +22,7 @@ it("an address on an interface without carrier is this host's all the same", () 
   ]);
 });
 
-it("the real `ip` is understood", async () => {
+it("parses the output of the real `ip`", async () => {
   const loopback = { interfaceName: "lo", family: 4, address: "127.0.0.1", prefixLength: 8 };
   expect(await allAddresses()).toContainEqual(loopback);
 });

@@ -22,7 +22,7 @@ const { value } = fc.letrec((tie) => ({
   ),
 }));
 
-/** As JSON does: members that are undefined are not there. */
+/** Removes undefined members, as JSON does. */
 function withoutUndefined(of: unknown): unknown {
   if (of instanceof Map) return new Map([...of].map(([name, member]) => [name, withoutUndefined(member)]));
   if (of instanceof Set) return of;
@@ -33,7 +33,7 @@ function withoutUndefined(of: unknown): unknown {
 }
 
 describe("tagged JSON", () => {
-  it("gives back what was written, also what JSON has not", () => {
+  it("round-trips values, including those that JSON lacks", () => {
     fc.assert(
       fc.property(value, (of) => {
         const wanted = withoutUndefined(of);
@@ -46,7 +46,7 @@ describe("tagged JSON", () => {
     );
   });
 
-  it("refuses what is no plain data, and tags that it does not know", () => {
+  it("rejects anything but plain data, and unknown tags", () => {
     expect(() => encodeTagged({ act: () => 1 })).toThrow(TypeError);
     expect(() => encodeTagged({ key: Buffer.from("secret") })).toThrow(TypeError);
     expect(() => decodeTagged('{"$what":1}')).toThrow(/\$what is not known/);
@@ -64,7 +64,7 @@ const SOURCE = { service: "test", node: 1 };
 function count({ sum, seen }: Counted, add: number) {
   if (add < 0) throw new Error("invariant broken: never less");
   const state: Counted = { sum: sum + add, seen: new Map([...seen, [add, (seen.get(add) ?? 0) + 1]]) };
-  return { state, effects: [{ say: state.sum }] };
+  return { state, effects: [{ emit: state.sum }] };
 }
 
 describe("the recorder", () => {
@@ -87,12 +87,12 @@ describe("the recorder", () => {
     expect(lines.filter(({ kind }) => kind === "step")[0]).toEqual({
       kind: "step",
       input: 20,
-      decided: { effects: [{ say: 210 }] },
+      decided: { effects: [{ emit: 210 }] },
     });
     expect(lines.at(-1)).toMatchObject({ kind: "end", steps: 15, state: { sum: 595, seen: state.seen } });
   });
 
-  it("writes what there was when it was asked, while steps go on and use its memory again", async () => {
+  it("dumps a snapshot, while further steps reuse the buffer", async () => {
     const recorder = new InputRecorder<Counted, number>(SOURCE, { steps: 100 });
     const take = (adds: number[]) => adds.map((add) => recorder.run(NONE, add, () => count(NONE, add)));
     const before = [...Array(190).keys()];
@@ -118,7 +118,7 @@ describe("the recorder", () => {
   });
 
   it.each([Buffer.from("secret"), () => 1])(
-    "says when %s cannot be recorded, and does no harm",
+    "reports that %s cannot be recorded, without disturbing the core",
     async (odd) => {
       const recorder = new InputRecorder<object, unknown>(SOURCE);
       const state = {};
@@ -130,7 +130,7 @@ describe("the recorder", () => {
     },
   );
 
-  it("records the step that failed, and throws on", async () => {
+  it("records a step that throws, and rethrows the error", async () => {
     const recorder = new InputRecorder<Counted, number>(SOURCE);
     expect(() => recorder.run(NONE, -1, () => count(NONE, -1))).toThrow("never less");
     const lines = await linesOf(recorder);

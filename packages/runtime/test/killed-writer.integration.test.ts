@@ -52,10 +52,10 @@ it.each([
       expect(refused).toBeNull();
       expect([OLD, NEW]).toContainEqual(state);
       left.push(state?.term ?? 0);
-      // What the killed writer had begun is swept away.
+      // The killed writer's temporary file has been removed.
       expect(readdirSync(directory)).toEqual(["state.json"]);
     }
-    // Old up to one step, new from there on.
+    // The state is the old one up to some step, and the new one from then on.
     expect(left).toEqual(left.toSorted((one, other) => one - other));
     expect(left).toContain(1);
     expect(left).toContain(2);

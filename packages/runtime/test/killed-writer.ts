@@ -1,6 +1,7 @@
 /**
- * Writes a file durably and kills itself before one call to the kernel: `killed-writer.ts PATH CONTENT KIND CALL`. With
- * `half` for CALL it dies in the middle of the write: not of one in slots, which the kernel takes a block at a time. Prints how many calls there are.
+ * Writes a file durably, and kills itself before system call number CALL: `killed-writer.ts PATH CONTENT KIND CALL`.
+ * With `half` as CALL it dies in the middle of the write. That does not apply to slots, which the kernel writes a block
+ * at a time. If it survives, it prints the number of calls.
  */
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";

@@ -33,8 +33,8 @@ function writeRunFiles(): void {
   writeFileSync(join(directory, "run", "bus.json"), JSON.stringify(bus));
 }
 
-/** A service of a few lines, started as the supervisor does. */
-function start(body: string): { child: ChildProcess; said: () => string } {
+/** Starts a minimal service in the way that the supervisor does. */
+function start(body: string): { child: ChildProcess; output: () => string } {
   const kit = join(import.meta.dirname, "../src/index.ts");
   const script = join(directory, "main.ts");
   writeFileSync(
@@ -52,30 +52,30 @@ function start(body: string): { child: ChildProcess; said: () => string } {
       text += part;
     });
   }
-  return { child, said: () => text };
+  return { child, output: () => text };
 }
 
-describe("a service's life", () => {
-  it("ends at SIGTERM with what it registered, last first, exit 0", async () => {
+describe("a service", () => {
+  it("runs its stop hooks in reverse order on SIGTERM, and exits with 0", async () => {
     writeRunFiles();
-    const { child, said } = start(`
+    const { child, output } = start(`
       lifecycle.onStop("first", () => console.log("stop first"));
       lifecycle.onStop("second", async () => console.log("stop second"));
       setInterval(() => {}, 1000);
       console.log("up", context.nodeId, context.authkeyFile);`);
-    await until("up", () => said().includes("up 2"));
+    await until("up", () => output().includes("up 2"));
     child.kill("SIGTERM");
     expect(await once(child, "exit")).toEqual([0, null]);
-    expect(said()).toMatch(/stop second\nstop first/);
+    expect(output()).toMatch(/stop second\nstop first/);
   });
 
-  it("is cut short when a part does not stop", async () => {
+  it("exits anyway if a stop hook hangs", async () => {
     writeRunFiles();
-    const { child, said } = start(`
+    const { child, output } = start(`
       lifecycle.onStop("stuck", () => new Promise(() => {}));
       setInterval(() => {}, 1000);
       console.log("up");`);
-    await until("up", () => said().includes("up"));
+    await until("up", () => output().includes("up"));
     child.kill("SIGTERM");
     expect(await once(child, "exit")).toEqual([0, null]);
   });
@@ -83,39 +83,39 @@ describe("a service's life", () => {
   it.each([
     ["when the moment has come", "setTimeout(() => { console.log('come'); resolve(); }, 50)", "up\ncome\n"],
     ["also when it does not come", "", "up\n"],
-  ])("ends for a successor %s, and stops nothing", async (_, moment, wanted) => {
+  ])("exits for a successor %s, without running its stop hooks", async (_, moment, wanted) => {
     writeRunFiles();
-    const { child, said } = start(`
+    const { child, output } = start(`
       lifecycle.onStop("all", () => console.log("stopped"));
       lifecycle.onSuccession(() => new Promise((resolve) => { ${moment} }));
       setInterval(() => {}, 1000);
       console.log("up");`);
-    await until("up", () => said().includes("up"));
+    await until("up", () => output().includes("up"));
     child.kill("SIGUSR2");
     expect(await once(child, "exit")).toEqual([0, null]);
-    expect(said().slice(said().indexOf("up"))).toBe(wanted);
+    expect(output().slice(output().indexOf("up"))).toBe(wanted);
   });
 
-  it("ends with the error's code and remedy in the log, whoever threw it", async () => {
+  it("logs the code and remedy of an uncaught QuorateError, and exits with its code", async () => {
     writeRunFiles();
-    const { child, said } = start(`
+    const { child, output } = start(`
       setTimeout(() => { throw new QuorateError("KEY_MODE", "The key is open.", "chmod it."); }, 1);`);
     expect(await once(child, "exit")).toEqual([78, null]);
-    expect(said()).toContain('"code":"KEY_MODE","hint":"chmod it.","message":"The key is open."');
+    expect(output()).toContain('"code":"KEY_MODE","hint":"chmod it.","message":"The key is open."');
   });
 
-  it("ends with 1 and the stack when a promise fails that nobody watches", async () => {
+  it("logs the stack of an unhandled rejection, and exits with 1", async () => {
     writeRunFiles();
-    const { child, said } = start(
+    const { child, output } = start(
       `void Promise.reject(new Error("a broken invariant")); setInterval(() => {}, 1000);`,
     );
     expect(await once(child, "exit")).toEqual([1, null]);
-    expect(said()).toContain("a broken invariant");
+    expect(output()).toContain("a broken invariant");
   });
 
-  it("says what to do when the node was never started here", async () => {
-    const { child, said } = start("");
+  it("prints a remedy if the node was never started on this host", async () => {
+    const { child, output } = start("");
     expect(await once(child, "exit")).toEqual([69, null]);
-    expect(said()).toContain("systemctl start quorate");
+    expect(output()).toContain("systemctl start quorate");
   });
 });

@@ -27,14 +27,14 @@ describe("a log line that cannot be written", () => {
     expect(await new Promise((resolve) => child.once("exit", resolve))).toBe(5);
   });
 
-  it("is counted, and said as soon as one goes out again", () => {
+  it("is counted, and reported with the next line that can", () => {
     const path = join(directory, "log");
-    const said: string[] = [];
+    const causes: string[] = [];
     const lostLine = (count: number, why: string) => {
-      said.push(why);
+      causes.push(why);
       return `lost ${count}\n`;
     };
-    // A descriptor that is open for reading alone refuses, and takes writes once it is another file's.
+    // A read-only descriptor refuses writes. It accepts them once its number is reused for a writable file.
     writeFileSync(path, "");
     const descriptor = openSync(path, "r");
     const output = new LogOutput(descriptor, lostLine);
@@ -46,12 +46,12 @@ describe("a log line that cannot be written", () => {
     output.write("four\n");
     closeSync(descriptor);
     expect(readFileSync(path, "utf8")).toBe("lost 2\nthree\nfour\n");
-    expect(new Set(said)).toEqual(new Set(["EBADF"]));
+    expect(new Set(causes)).toEqual(new Set(["EBADF"]));
   });
 });
 
 describe("a log in a file", () => {
-  it("is not written by the thread that logs, and is whole and in order when the process has ended", async () => {
+  it("is written by another thread, and is complete and in order once the process has exited", async () => {
     const script = `
       import { fstatSync } from "node:fs";
       import { createLogger } from ${JSON.stringify(join(import.meta.dirname, "../src/logger.ts"))};
@@ -77,12 +77,12 @@ describe("a log in a file", () => {
     ]);
   });
 
-  it("keeps a megabyte for a disk that takes nothing, and counts the rest", () => {
+  it("buffers a megabyte while the disk hangs, and counts the lines beyond that", () => {
     const path = join(directory, "log");
     const file = openSync(path, "a");
     const output = new LogOutput(file, (count) => `lost ${count}\n`);
     const line = `${"x".repeat(1023)}\n`;
-    for (let count = 0; count < 1030; count += 1) output.writeAside(line);
+    for (let count = 0; count < 1030; count += 1) output.writeAsync(line);
     output.flush();
     closeSync(file);
     expect(readFileSync(path, "utf8").slice(1024 * line.length)).toBe("lost 6\n");

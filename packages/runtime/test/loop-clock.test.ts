@@ -6,20 +6,20 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-it("tells once of a timer that was overdue when a message made the loop set the next", async () => {
-  const told: number[] = [];
-  const clock = new LoopClock((dueUs) => told.push(clock.nowUs() - dueUs));
+it("reports an overdue timer once when it is replaced before it fires", async () => {
+  const reported: number[] = [];
+  const clock = new LoopClock((dueUs) => reported.push(clock.nowUs() - dueUs));
   clock.wakeAfter(1000, () => {});
-  // The stall.
+  // This blocks the thread to simulate a stall.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
   await new Promise<void>((woke) => clock.wakeAfter(1000, woke));
   clock.wakeAfter(1000, () => {});
   clock.stop();
-  expect(told).toHaveLength(2);
-  expect(told[0]).toBeGreaterThan(15_000);
+  expect(reported).toHaveLength(2);
+  expect(reported[0]).toBeGreaterThan(15_000);
 });
 
-it("keeps its timer while the same instant is asked for, and wakes who asked last", () => {
+it("reuses its timer for the same instant, and calls only the latest callback", () => {
   vi.useFakeTimers();
   const timers = vi.spyOn(globalThis, "setTimeout");
   const woken: string[] = [];

@@ -12,15 +12,15 @@ export function temporaryDirectory(): string {
   return mkdtempSync(join(tmpdir(), "quorate-runtime-"));
 }
 
-/** A real nats-server in the foreground, ended by `stop`. */
+/** A real nats-server that runs as a child process until `stop`. */
 export class NatsFixture {
-  readonly folder = temporaryDirectory();
+  readonly directory = temporaryDirectory();
   readonly #confFile: string;
   #child: ChildProcess | undefined;
   log = "";
 
   constructor(conf: string) {
-    this.#confFile = join(this.folder, "nats-server.conf");
+    this.#confFile = join(this.directory, "nats-server.conf");
     writeFileSync(this.#confFile, conf);
   }
 
@@ -54,7 +54,7 @@ export class NatsFixture {
 
   async remove(): Promise<void> {
     await this.stop();
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }
 

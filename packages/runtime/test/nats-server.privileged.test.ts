@@ -17,7 +17,7 @@ const secrets: NatsServerCredentials = {
   route: { user: "route", password: "secret-3" },
 };
 
-/** A cluster certificate as `quorate init` makes one, by the stock tool. */
+/** Creates a cluster certificate like that of `quorate init`, but with openssl. */
 function makeCertificate(): MessageIdentity {
   const directory = temporaryDirectory();
   directories.push(directory);
@@ -87,7 +87,7 @@ async function startPair(pathsOf: (index: number) => MessageIdentity): Promise<n
   return routePort;
 }
 
-describe("nats-server of a node", () => {
+describe("a node's nats-server", () => {
   it("joins its peers by mutual TLS; a stock client reads events of all nodes and nothing else", async () => {
     const paths = makeCertificate();
     await startPair(() => paths);
@@ -140,7 +140,7 @@ describe("nats-server of a node", () => {
     expect(got).toBe(0);
   });
 
-  it("dials again at once when a route is broken by us", async () => {
+  it("reconnects at once after breakRoute", async () => {
     const paths = makeCertificate();
     const routePort = await startPair(() => paths);
     const created = () =>
@@ -150,17 +150,17 @@ describe("nats-server of a node", () => {
         .split("Route connection created").length - 1;
     await until("joined", () => created() >= 2);
     const before = created();
-    // On loopback the one that dialled speaks from 127.0.0.1, and either may have dialled.
+    // On loopback, the server that dialled has the source address 127.0.0.1, and either server may have dialled.
     const broken = await Promise.all(["127.0.0.1", "127.0.0.3"].map((peer) => breakRoute(peer, routePort)));
     expect(Math.max(...broken)).toBeGreaterThan(0);
     await until("joined again", () => created() > before);
   });
 
-  it("lets in the keys of the node list, each host with its own", async () => {
+  it("accepts exactly the per-host keys of the node list, across a key rotation", async () => {
     const directory = temporaryDirectory();
     directories.push(directory);
     const routePort = await freePort();
-    const places = [1, 2].map((nodeId) => ({
+    const hosts = [1, 2].map((nodeId) => ({
       nodeId,
       runDir: mkdtempSync(join(directory, "run-")),
       keysDir: directory,
@@ -169,16 +169,16 @@ describe("nats-server of a node", () => {
       const config = makeConfig(routePort, addresses);
       return { ...config, nodes: config.nodes.map((node, index) => ({ ...node, keys: keys[index] ?? [] })) };
     };
-    const first = places.map(({ nodeId }) => makeHostKey(directory, nodeId).name);
+    const first = hosts.map(({ nodeId }) => makeHostKey(directory, nodeId).name);
     const confOf = (index: number, keys: readonly string[][]) => {
-      const place = places[index];
-      if (place === undefined) throw new Error("two nodes");
+      const host = hosts[index];
+      if (host === undefined) throw new Error("two nodes");
       const config = withKeys(keys);
       return renderNatsServerConf(
         config,
         index + 1,
         secrets,
-        messageIdentity(place, config, "x"),
+        messageIdentity(host, config, "x"),
         ports[index],
       );
     };
@@ -205,7 +205,7 @@ describe("nats-server of a node", () => {
       });
     };
     await crosses("joined");
-    const second = places.map(({ nodeId }) => makeHostKey(directory, nodeId).name);
+    const second = hosts.map(({ nodeId }) => makeHostKey(directory, nodeId).name);
     const both = second.map((key, index) => [key, first[index] ?? ""]);
     for (const index of [0, 1]) servers[index]?.rewrite(confOf(index, both));
     await crosses("with both");
@@ -219,11 +219,11 @@ describe("nats-server of a node", () => {
     await crosses("with the new ones");
     const stranger = makeHostKey(mkdtempSync(join(directory, "other-")), 1).name;
     servers[1]?.rewrite(confOf(1, [[stranger], [second[1] ?? ""]]));
-    // Whose key is not in the list any more is cut off at once, and not let in again.
+    // A peer whose key is no longer in the list is disconnected at once, and cannot reconnect.
     await until("refused", () => servers[1]?.log.includes("certificate not pinned") === true);
   });
 
-  it("takes a new node list on SIGHUP without losing its clients", async () => {
+  it("loads a new node list on SIGHUP without losing its clients", async () => {
     const paths = makeCertificate();
     const routePort = await freePort();
     const alone = makeConfig(routePort, addresses.slice(0, 1));
@@ -252,13 +252,13 @@ describe("nats-server of a node", () => {
   });
 });
 
-it("writes the authority anew when the route password or the cluster's name is another", () => {
+it("rewrites the CA when the route password or the cluster's name changes", () => {
   const directory = temporaryDirectory();
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const config = makeConfig(1, ["127.0.0.1"]);
   const authority = (clusterName: string, password: string) => {
-    const place = { runDir: directory, keysDir: directory, nodeId: 1 };
-    return readFileSync(messageIdentity(place, { ...config, clusterName }, password).caFile, "utf8");
+    const host = { runDir: directory, keysDir: directory, nodeId: 1 };
+    return readFileSync(messageIdentity(host, { ...config, clusterName }, password).caFile, "utf8");
   };
   const all = [authority("a", "x"), authority("a", "y"), authority("b", "y"), authority("a", "x")];
   expect(all.map((text) => all.indexOf(text))).toEqual([0, 1, 2, 0]);

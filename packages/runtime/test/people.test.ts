@@ -4,7 +4,7 @@ import { issuerBehind, type ProcessFacts, processFacts } from "../src/people.ts"
 
 const NOBODY = { login: null, account: "root", environment: {} };
 
-/** Each the child of the next one. */
+/** Builds a fake process table in which each process is the child of the next. */
 function chain(...processes: (Partial<ProcessFacts> & { arguments: string[] })[]) {
   return (pid: number | "self"): ProcessFacts | null => {
     const facts = processes[Number(pid) - 10];
@@ -14,7 +14,7 @@ function chain(...processes: (Partial<ProcessFacts> & { arguments: string[] })[]
 
 const SHELL = [{ arguments: ["sudo", "-i"] }, { arguments: ["-bash"] }, { arguments: ["sshd: anna@pts/0"] }];
 
-it("names who logged in, and what was typed", () => {
+it("names the logged-in user and the typed command", () => {
   const typed = chain({ arguments: ["/usr/bin/systemctl", "stop", "quorate"], login: "anna" }, ...SHELL);
   expect(issuerBehind(10, "alpha", typed)).toEqual({
     user: "anna",
@@ -23,7 +23,7 @@ it("names who logged in, and what was typed", () => {
   });
 });
 
-it("names what a package's installation was begun with, and of other programs no arguments", () => {
+it("names the command that started a package installation, and omits the arguments of unknown programs", () => {
   const postinst = { arguments: ["/bin/sh", "/var/lib/dpkg/info/quorate.postinst", "configure"] };
   const restart = { arguments: ["systemctl", "restart", "quorate"] };
   const upgrade = { arguments: ["/usr/bin/python3", "/usr/bin/unattended-upgrade", "--download-only"] };
@@ -35,14 +35,14 @@ it("names what a package's installation was begun with, and of other programs no
   expect(issuerBehind(10, "a", chain(restart, tool, ...SHELL))?.command).toBe("deploy");
 });
 
-it("believes a command that says for whom it is run", () => {
+it("uses the issuer from an ancestor's environment", () => {
   const given = issuerOf({ user: "bob", host: "beta", command: "quorate upgrade new.deb" });
   const environment = { QUORATE_ISSUER: JSON.stringify(given) };
   const restart = { arguments: ["systemctl", "restart", "quorate"], login: "root" };
   expect(issuerBehind(10, "a", chain(restart, { arguments: ["apt-get"], environment }))).toEqual(given);
 });
 
-it("invents nobody for a process that is gone", () => {
+it("returns null for a process that is gone", () => {
   expect(issuerBehind(10, "a", () => null)).toBeNull();
   expect(processFacts(2 ** 30)).toBeNull();
   expect(processFacts("self")).toMatchObject({

@@ -21,17 +21,17 @@ function parsed(text: string): object | undefined {
   }
 }
 
-it("reads once what differs only in its sequence, for each subject", () => {
+it("parses only once the messages of a subject that differ only in their sequence", () => {
   const { take, read } = reader();
-  const said = (node: number, sequence: number) => JSON.stringify({ node, records: ["a"], sequence });
+  const message = (node: number, sequence: number) => JSON.stringify({ node, records: ["a"], sequence });
   for (const sequence of [9, 10, 11])
     for (const node of [2, 4])
-      expect(take(`report.${node}`, said(node, sequence))).toEqual({ node, records: ["a"], sequence });
+      expect(take(`report.${node}`, message(node, sequence))).toEqual({ node, records: ["a"], sequence });
   expect(take("statement", '{"number":1}')).toBe(take("statement", '{"number":1}'));
-  expect(read).toEqual([said(2, 9), said(4, 9), '{"number":1}']);
+  expect(read).toEqual([message(2, 9), message(4, 9), '{"number":1}']);
 });
 
-it("answers as if it had read everything", () => {
+it("returns the same results as parsing every message", () => {
   const heads = fc.constantFrom('{"a":1', '{"a":2', '{"a":1}', '{"a":{"b":1', '{"a":"\\', '{"sequence":5');
   const ends = fc.constantFrom(
     "",

@@ -1,4 +1,4 @@
-// Makes the calls fail by which a test would start a process, open a socket or need root.
+// Makes every call fail that would start a process, open a socket or need root in a pure test.
 import childProcess from "node:child_process";
 import dgram from "node:dgram";
 import fs from "node:fs";

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 export type UntilOptions = {
-  /** Ends a test that hangs. It says nothing about speed, so the default is generous. */
+  /** This only ends a test that hangs. It is not an assertion about speed, so the default is generous. */
   readonly timeoutMs?: number | undefined;
   readonly intervalMs?: number;
   /** Added to the error after a timeout, for example a server's log. */
