@@ -1,24 +1,24 @@
 import { existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 import { type Decision, decisionWeight, QuorateError } from "@quorate/contracts";
-import { JOURNAL_FORMAT, type JournalRow, knownCode, rowOf } from "./schema.ts";
+import { JOURNAL_FORMAT, type JournalRow, asReasonCode, rowOf } from "./schema.ts";
 
 export interface JournalQuery {
-  /** Wall clock, milliseconds since 1970. */
+  /** The time range on the wall clock, in milliseconds since 1970. */
   fromMs?: number;
   untilMs?: number;
-  /** The newest so many. */
+  /** The maximum number of rows. The newest ones are returned. */
   limit: number;
-  /** Only what came after that row. */
+  /** Selects only rows with a higher id. */
   afterId?: number;
   services?: readonly string[];
-  /** Without details. */
+  /** Omits rows of the weight `detail`. */
   notableOnly?: boolean;
 }
 
 /**
- * The rows of the journal that fit, oldest first. Reads the file, whether or not the node runs; changes nothing.
- * Throws QuorateError JOURNAL_MISSING, JOURNAL_UNREADABLE.
+ * Returns the matching rows of the journal, oldest first. It opens the file read-only, and works whether or not the
+ * node is running. Throws QuorateError JOURNAL_MISSING or JOURNAL_UNREADABLE.
  */
 export function readJournal(path: string, query: JournalQuery): JournalRow[] {
   if (!existsSync(path)) {
@@ -70,7 +70,7 @@ function select(database: DatabaseSync, query: JournalQuery): JournalRow[] {
   return inOrder(stored.map(rowOf).filter((row) => row !== null));
 }
 
-/** By boot as they were first seen, then by the clock that all processes of a host share. */
+/** Sorts rows by boot, in the order of first appearance, and then by the host's monotonic clock. */
 export function inOrder(rows: readonly JournalRow[]): JournalRow[] {
   const firstOfBoot = new Map<string, number>();
   for (const row of rows) {
@@ -82,7 +82,9 @@ export function inOrder(rows: readonly JournalRow[]): JournalRow[] {
   );
 }
 
-/** Decisions that the journal service has not written yet, as rows after those of the file. */
+/**
+ * Converts decisions that are not on disk yet to rows. It skips those in `known`, and numbers the others after them.
+ */
 export function asRows(decisions: readonly Decision[], known: readonly JournalRow[]): JournalRow[] {
   const names = new Set(known.map(({ run, seq }) => `${run} ${seq}`));
   const newest = Math.max(0, ...known.map(({ id }) => id));
@@ -90,7 +92,7 @@ export function asRows(decisions: readonly Decision[], known: readonly JournalRo
     .filter(({ run, seq }) => !names.has(`${run} ${seq}`))
     .map((decision, index) => ({
       ...decision,
-      code: knownCode(decision.code),
+      code: asReasonCode(decision.code),
       id: newest + 1 + index,
       weight: decisionWeight(decision.service, decision.code, decision.event),
     }));

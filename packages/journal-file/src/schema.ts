@@ -1,7 +1,7 @@
 import { type Decision, DecisionSchema, type ReasonCode } from "@quorate/contracts";
 import { z } from "zod";
 
-/** Of the file; another one is set aside as if it were broken. */
+/** The version of the file format. A file of another version is set aside as if it were corrupt. */
 export const JOURNAL_FORMAT = 1;
 
 export const CREATE_TABLES = `
@@ -33,11 +33,11 @@ CREATE INDEX IF NOT EXISTS decision_weight ON decision (weight, id);
 PRAGMA user_version = ${JOURNAL_FORMAT};
 `;
 
-/** A decision as the journal gives it back. */
+/** A decision as it is read from the journal. */
 export interface JournalRow extends Decision {
-  /** As far as this version knows it; one of another version stands here as it is. */
+  /** A code from another version is passed through unchanged, although the type does not list it. */
   code: ReasonCode;
-  /** In the order in which the journal learnt of them. */
+  /** Ids follow the order in which the journal received the decisions. */
   id: number;
   weight: "detail" | "notable" | "important";
 }
@@ -65,11 +65,11 @@ const StoredSchema = z.object({
   weight: z.enum(["detail", "notable", "important"]),
 });
 
-export function knownCode(code: string): ReasonCode {
+export function asReasonCode(code: string): ReasonCode {
   return code as ReasonCode;
 }
 
-/** Null for a row that has not the agreed form: the file was edited, or its pages are damaged. */
+/** Returns null for a row that does not match the schema, which means that the file was edited or is damaged. */
 export function rowOf(stored: unknown): JournalRow | null {
   const parsed = StoredSchema.safeParse(stored);
   if (!parsed.success) return null;
@@ -98,7 +98,7 @@ export function rowOf(stored: unknown): JournalRow | null {
       eventId: event_id,
       causeId: cause_id,
     });
-    return decision.success ? { ...decision.data, code: knownCode(decision.data.code), id, weight } : null;
+    return decision.success ? { ...decision.data, code: asReasonCode(decision.data.code), id, weight } : null;
   } catch {
     return null;
   }

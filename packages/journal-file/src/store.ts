@@ -5,31 +5,33 @@ import { type Decision, decisionWeight } from "@quorate/contracts";
 import { CREATE_TABLES, JOURNAL_FORMAT, type JournalRow, rowOf } from "./schema.ts";
 
 export interface JournalBounds {
-  /** Rows that say how something came about go first; what is important has room of its own. */
+  /** Rows of the weight `detail` have their own limit, so they never displace notable or important ones. */
   detailRows: number;
   importantRows: number;
   ageMs: number;
 }
 
-/** About 12 MB. */
+/** These bounds keep the file at about 12 MB. */
 export const JOURNAL_BOUNDS: JournalBounds = {
   detailRows: 20_000,
   importantRows: 10_000,
   ageMs: 180 * 24 * 3600 * 1000,
 };
 
-/** Of SQLite's kinds of errors (the low byte of its code) those that pass: rights, busy, memory, disk, full, open. */
-const PASSING_KINDS: readonly number[] = [3, 5, 6, 7, 8, 10, 13, 14];
+/**
+ * SQLite's primary result codes for transient errors: PERM, BUSY, LOCKED, NOMEM, READONLY, IOERR, FULL and CANTOPEN.
+ */
+const TRANSIENT_ERROR_CODES: readonly number[] = [3, 5, 6, 7, 8, 10, 13, 14];
 
-/** Whether what SQLite says can only come of a damaged file: its pages, or the tables that they describe. */
+/** Whether an SQLite error can only be caused by a damaged file, in its pages or in its tables. */
 export function isCorruption(error: unknown): boolean {
   const code = (error as { errcode?: unknown }).errcode;
-  return typeof code === "number" && !PASSING_KINDS.includes(code & 0xff);
+  return typeof code === "number" && !TRANSIENT_ERROR_CODES.includes(code & 0xff);
 }
 
 /**
- * The node's journal for writing. One writer at a time (the journal service); readers do not disturb it.
- * A commit is in the kernel's page cache and survives every end of the process; `sync` makes it survive a power cut.
+ * Write access to the node's journal. Only the journal service writes, and readers do not block it. A commit reaches
+ * the kernel's page cache, so it survives a crash of the process. `sync` makes it survive a power cut.
  */
 export class JournalStore {
   readonly path: string;
@@ -51,16 +53,17 @@ export class JournalStore {
   }
 
   /**
-   * Opens the journal, or begins one. A file that cannot be trusted is set aside as `<path>.corrupt` (one is kept) and
-   * a new one begun: `setAside` says why. `distrust`: it is known to be damaged, whatever the check finds. Throws what SQLite throws when no journal can be had at all (disk full).
+   * Opens or creates the journal. A damaged file is renamed to `<path>.corrupt`, replacing any earlier one, and a new
+   * journal is created; `setAside` then gives the reason. A non-null `knownDamage` forces that, whatever the integrity
+   * check would find. Throws SQLite's error if no journal can be created at all, as on a full disk.
    */
   static open(
     path: string,
     bounds: JournalBounds = JOURNAL_BOUNDS,
-    distrust: string | null = null,
+    knownDamage: string | null = null,
   ): { store: JournalStore; setAside: string | null } {
     try {
-      if (distrust !== null) throw new Corrupt(distrust);
+      if (knownDamage !== null) throw new Corrupt(knownDamage);
       return { store: JournalStore.#try(path, bounds), setAside: null };
     } catch (error) {
       if (!isCorruption(error) && !(error instanceof UnknownFormat)) throw error;
@@ -71,7 +74,7 @@ export class JournalStore {
 
   static #try(path: string, bounds: JournalBounds): JournalStore {
     const database = new DatabaseSync(path, { timeout: 1000 });
-    // SQLite gives the files beside it the same mode.
+    // SQLite gives its -wal and -shm files the same mode.
     chmodSync(path, 0o600);
     try {
       database.exec(
@@ -96,7 +99,7 @@ export class JournalStore {
     }
   }
 
-  /** All or none. What is known already (run and number) stays as it was. */
+  /** Inserts the decisions in one transaction. One whose run and sequence number are already stored is ignored. */
   insert(decisions: readonly Decision[]): void {
     this.#database.exec("BEGIN IMMEDIATE");
     try {
@@ -130,7 +133,7 @@ export class JournalStore {
     }
   }
 
-  /** The newest number of each run of the boot. */
+  /** Returns the highest sequence number of each run in that boot. */
   newestByRun(bootId: string): Map<string, number> {
     const rows = this.#database
       .prepare("SELECT run, max(seq) AS newest FROM decision WHERE boot = ? GROUP BY run")
@@ -138,7 +141,7 @@ export class JournalStore {
     return new Map(rows.map(({ run, newest }) => [run, newest]));
   }
 
-  /** The last decision of that process that is kept, or of any when none is named. */
+  /** Returns the newest stored decision of `service`, or of any service if none is given. */
   last(service?: string): JournalRow | null {
     const row =
       service === undefined
@@ -149,7 +152,7 @@ export class JournalStore {
     return row === undefined ? null : rowOf(row);
   }
 
-  /** Takes out what is too old or too much. Answers how many rows went. Writes nothing when none has to go. */
+  /** Deletes the rows that exceed the bounds, and returns their number. It writes nothing if there are none. */
   prune(nowMs: number): number {
     const { detailRows, importantRows, ageMs } = this.#bounds;
     const remove = (sql: string, ...values: number[]) =>
@@ -161,7 +164,7 @@ export class JournalStore {
         rows,
       );
     return (
-      // A wall clock that was far ahead for a while left rows of the future: they go by their number alone.
+      // Rows from a time when the wall clock was far ahead are dated in the future. Only the row limits remove those.
       remove("DELETE FROM decision WHERE wall_ms < ?", nowMs - ageMs) +
       beyond("'detail'", detailRows) +
       beyond("'notable', 'important'", importantRows)
@@ -173,7 +176,7 @@ export class JournalStore {
       .count;
   }
 
-  /** Makes what was committed survive a power cut. Does not hold up whoever else runs in this process. */
+  /** Makes the committed rows survive a power cut, without blocking the event loop. */
   async sync(): Promise<void> {
     for (const path of [`${this.path}-wal`, this.path]) {
       if (!existsSync(path)) continue;
@@ -186,7 +189,7 @@ export class JournalStore {
     }
   }
 
-  /** False when somebody removed or replaced the file: what is written goes where nobody reads it. */
+  /** Returns false if the file was removed or replaced, in which case no reader would see further writes. */
   isInPlace(): boolean {
     try {
       return statSync(this.path).ino === this.#inode;

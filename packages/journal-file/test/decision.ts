@@ -2,7 +2,7 @@ import type { Decision } from "@quorate/contracts";
 
 const BOOT = "0123456789abcdef";
 
-/** A decision as any test may need it: node 4's word, of no event, but for what is given. */
+/** Builds a decision for tests. By default it comes from node 4's membership service and has no event. */
 export function decisionOf(given: Partial<Decision> & { seq: number }): Decision {
   return {
     run: `${BOOT}/membership/7-1`,

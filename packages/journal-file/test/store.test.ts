@@ -42,8 +42,8 @@ function decision(seq: number, change: Partial<Decision> = {}): Decision {
 
 const all = { limit: 1_000_000 };
 
-describe("the journal's file", () => {
-  it("gives back what was put in, once, in order, and over a reopening", () => {
+describe("the journal file", () => {
+  it("returns each inserted decision once and in order, also after it is reopened", () => {
     const { store, setAside } = JournalStore.open(path);
     expect(setAside).toBeNull();
     store.insert([decision(2), decision(1), decision(2, { message: "again" })]);
@@ -58,7 +58,7 @@ describe("the journal's file", () => {
     again.close();
   });
 
-  it("orders by boot, then by the clock that does not jump", () => {
+  it("orders by boot, then by the monotonic clock", () => {
     const { store } = JournalStore.open(path);
     const late = { bootId: "1111111111111111", run: "b", wallMs: 5 };
     store.insert([
@@ -70,7 +70,7 @@ describe("the journal's file", () => {
     store.close();
   });
 
-  it("is bounded by rows, details first, and by age", () => {
+  it("prunes by age and by separate row limits for details and important rows", () => {
     const { store } = JournalStore.open(path, { detailRows: 20, importantRows: 10, ageMs: 1_000_000 });
     const nowMs = 1_700_000_000_000;
     for (let seq = 1; seq <= 100; seq++) {
@@ -93,7 +93,7 @@ describe("the journal's file", () => {
     store.close();
   });
 
-  it("sets a file aside that is none, is torn, or is of another format, and begins anew", () => {
+  it("sets aside a file that is not a database, is truncated or has another format, and creates a new one", () => {
     writeFileSync(path, "this is no database, and long enough to be taken for one ".repeat(40));
     const first = JournalStore.open(path);
     expect(first.setAside).toMatch(/not a database/);
@@ -113,7 +113,7 @@ describe("the journal's file", () => {
     third.store.close();
   });
 
-  it("whatever bytes are damaged: opens, or is set aside; never lies about the form of a row", () => {
+  it("opens or sets aside a file with random damage, and never returns a malformed row", () => {
     const { store } = JournalStore.open(path);
     store.insert(Array.from({ length: 60 }, (_, index) => decision(index + 1)));
     store.close();
@@ -130,7 +130,7 @@ describe("the journal's file", () => {
           try {
             opened.insert([decision(1000)]);
           } catch (error) {
-            // What no check finds is found when it is used.
+            // Damage that the integrity check misses shows up when the file is used.
             expect(isCorruption(error)).toBe(true);
             opened.close();
             opened = JournalStore.open(path, JOURNAL_BOUNDS, "it broke").store;
@@ -144,7 +144,7 @@ describe("the journal's file", () => {
     );
   });
 
-  it("can be read while it is written, after a writer was killed, and not at all when it is not there", () => {
+  it("can be read while it is open for writing, and notices when the file is removed", () => {
     const { store } = JournalStore.open(path);
     store.insert([decision(1)]);
     expect(readJournal(path, all)).toHaveLength(1);
@@ -155,7 +155,7 @@ describe("the journal's file", () => {
     store.close();
   });
 
-  it("filters by time, process, weight, place", () => {
+  it("filters by time, service, weight and row id", () => {
     const { store } = JournalStore.open(path);
     store.insert([
       decision(1, { wallMs: 100 }),
@@ -172,7 +172,7 @@ describe("the journal's file", () => {
     store.close();
   });
 
-  it("adds what is not written yet, once", () => {
+  it("converts unwritten decisions to rows without duplicating stored ones", () => {
     const { store } = JournalStore.open(path);
     store.insert([decision(1)]);
     const rows = readJournal(path, all);

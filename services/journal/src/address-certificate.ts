@@ -3,46 +3,49 @@ import { join } from "node:path";
 import { createSecureContext } from "node:tls";
 import { KEY_FILES } from "@quorate/runtime";
 
-/** An operator's own: browsers know who signed it. */
-const OWN = { certificate: "console.crt", key: "console.key" };
+/** The files of a certificate that the operator supplies, signed by a CA that browsers trust. */
+const OPERATOR_FILES = { certificate: "console.crt", key: "console.key" };
 
 export interface KeyPair {
   readonly cert: Buffer;
   readonly key: Buffer;
 }
 
-/** What the console shows of itself on the cluster addresses: the operator's own certificate, else the cluster's. */
+/** The console's TLS certificate on the cluster addresses: the operator's if there is one, or else the cluster's. */
 export class AddressCertificate {
   readonly #keysDir: string;
   readonly #onProblem: (problem: string) => void;
-  #shown: KeyPair | null = null;
+  #current: KeyPair | null = null;
   #problem = "";
 
-  /** `onProblem`: once for each reason for which files that are there cannot be used. */
+  /** `onProblem` is called once for each new reason why the certificate files cannot be used. */
   constructor(keysDir: string, onProblem: (problem: string) => void) {
     this.#keysDir = keysDir;
     this.#onProblem = onProblem;
   }
 
-  /** The same object as long as the files say the same. Null: none can be used, and none ever could. */
-  look(): KeyPair | null {
+  /**
+   * Returns the key pair, which stays the same object while the files are unchanged. Returns null if none has ever been
+   * usable.
+   */
+  load(): KeyPair | null {
     const problems: string[] = [];
-    const hasOwn = Object.values(OWN).some((name) => existsSync(join(this.#keysDir, name)));
-    const own = hasOwn ? this.#read(OWN, problems) : null;
-    // Between the copying of its two files the one before is still good.
-    const before = hasOwn ? this.#shown : null;
-    this.#shown = own ?? before ?? this.#read(KEY_FILES, problems) ?? this.#shown;
+    const hasOwn = Object.values(OPERATOR_FILES).some((name) => existsSync(join(this.#keysDir, name)));
+    const own = hasOwn ? this.#read(OPERATOR_FILES, problems) : null;
+    // While the operator is replacing the two files they do not match, so the previous pair stays in use.
+    const before = hasOwn ? this.#current : null;
+    this.#current = own ?? before ?? this.#read(KEY_FILES, problems) ?? this.#current;
     const problem = problems.join("; ");
     if (problem !== "" && problem !== this.#problem) this.#onProblem(problem);
     this.#problem = problem;
-    return this.#shown;
+    return this.#current;
   }
 
   #read(names: { certificate: string; key: string }, problems: string[]): KeyPair | null {
     try {
       const cert = readFileSync(join(this.#keysDir, names.certificate));
       const key = readFileSync(join(this.#keysDir, names.key));
-      if (this.#shown?.cert.equals(cert) === true && this.#shown.key.equals(key)) return this.#shown;
+      if (this.#current?.cert.equals(cert) === true && this.#current.key.equals(key)) return this.#current;
       createSecureContext({ cert, key });
       return { cert, key };
     } catch (error) {

@@ -3,79 +3,79 @@ import { networkInterfaces } from "node:os";
 import { type Logger, readConsolePlace } from "@quorate/runtime";
 import type { FastifyInstance } from "fastify";
 import { AddressCertificate, type KeyPair } from "./address-certificate.ts";
-import type { ConsoleDoor } from "./console-door.ts";
+import type { ConsoleLoader } from "./console-door.ts";
 import { httpServer } from "./http-server.ts";
 
-/** The console on the cluster addresses, on whichever host holds them: by HTTPS, for who is logged in. */
-export class AddressDoor {
+/** Serves the console over HTTPS on the cluster addresses that this host holds. Its API requires a login there. */
+export class AddressListener {
   readonly #runDir: string;
   readonly #certificate: AddressCertificate;
-  readonly #console: ConsoleDoor;
+  readonly #console: ConsoleLoader;
   readonly #logger: Logger;
   readonly #servers = new Map<string, FastifyInstance>();
-  #shown: KeyPair | null = null;
-  #looking: Promise<void> | null = null;
+  #current: KeyPair | null = null;
+  #inFlight: Promise<void> | null = null;
   #problem = "";
 
-  constructor(places: { runDir: string; keysDir: string }, console: ConsoleDoor, logger: Logger) {
-    this.#runDir = places.runDir;
-    this.#certificate = new AddressCertificate(places.keysDir, (problem) =>
+  constructor(paths: { runDir: string; keysDir: string }, console: ConsoleLoader, logger: Logger) {
+    this.#runDir = paths.runDir;
+    this.#certificate = new AddressCertificate(paths.keysDir, (problem) =>
       logger.warn({ problem }, "a certificate cannot be shown as it is; its files are looked at again"),
     );
     this.#console = console;
     this.#logger = logger;
   }
 
-  /** Level-triggered: what should be served and is not is begun, and the other way round. */
-  look(): void {
-    this.#looking ??= this.#compare().finally(() => {
-      this.#looking = null;
+  /** Opens and closes listeners to match the addresses that this host holds. It is idempotent. */
+  reconcile(): void {
+    this.#inFlight ??= this.#reconcileOnce().finally(() => {
+      this.#inFlight = null;
     });
   }
 
   async close(): Promise<void> {
-    await this.#looking;
+    await this.#inFlight;
     await Promise.all([...this.#servers.values()].map((server) => server.close()));
   }
 
-  async #compare(): Promise<void> {
+  async #reconcileOnce(): Promise<void> {
     const { port, addresses } = readConsolePlace(this.#runDir);
-    const here = port === 0 ? [] : Object.values(networkInterfaces()).flatMap((each) => each ?? []);
-    const held = new Set(here.map(({ address }) => address));
+    const localAddresses = port === 0 ? [] : Object.values(networkInterfaces()).flatMap((each) => each ?? []);
+    const held = new Set(localAddresses.map(({ address }) => address));
     const wanted = new Set(addresses.filter((each) => held.has(each)).map((each) => `${each} ${port}`));
-    for (const [place, server] of this.#servers) {
-      if (wanted.has(place)) continue;
-      this.#servers.delete(place);
+    for (const [endpoint, server] of this.#servers) {
+      if (wanted.has(endpoint)) continue;
+      this.#servers.delete(endpoint);
       await server.close();
     }
-    // A node that holds none of them reads no files for it.
-    const pair = wanted.size === 0 ? null : this.#certificate.look();
+    // A node that holds no cluster address does not read the certificate files.
+    const pair = wanted.size === 0 ? null : this.#certificate.load();
     if (pair === null) return;
-    if (pair !== this.#shown) this.#renew(pair);
-    for (const place of wanted) {
-      if (!this.#servers.has(place)) await this.#open(place, pair);
+    if (pair !== this.#current) this.#renew(pair);
+    for (const endpoint of wanted) {
+      if (!this.#servers.has(endpoint)) await this.#open(endpoint, pair);
     }
   }
 
-  /** Who is connected stays so; who comes is shown the new certificate. */
+  /** Switches to the new certificate for new connections. Existing connections stay open. */
   #renew(pair: KeyPair): void {
-    this.#shown = pair;
+    this.#current = pair;
     for (const { server } of this.#servers.values()) {
       if (server instanceof Server) server.setSecureContext(pair);
     }
   }
 
-  async #open(place: string, pair: KeyPair): Promise<void> {
-    const [host = "", port] = place.split(" ");
+  async #open(endpoint: string, pair: KeyPair): Promise<void> {
+    const [host = "", port] = endpoint.split(" ");
     try {
       const server = httpServer(pair);
-      this.#console.open(server, "address");
+      this.#console.mount(server, "address");
       await server.listen({ host, port: Number(port) });
-      this.#servers.set(place, server);
+      this.#servers.set(endpoint, server);
       this.#problem = "";
     } catch (error) {
-      // It is tried again at the next look; an address that has just come may not be ready.
-      const problem = `${place}: ${(error as Error).message}`;
+      // The next call retries, because an address that was just added may not be usable yet.
+      const problem = `${endpoint}: ${(error as Error).message}`;
       if (problem !== this.#problem) this.#logger.warn({ problem }, "the console cannot be served there yet");
       this.#problem = problem;
     }

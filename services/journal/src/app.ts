@@ -14,20 +14,23 @@ import {
   type ServiceContext,
 } from "@quorate/runtime";
 import type { FastifyInstance } from "fastify";
-import { AddressDoor } from "./address-door.ts";
-import { ConsoleDoor } from "./console-door.ts";
-import { Door } from "./door.ts";
+import { AddressListener } from "./address-door.ts";
+import { ConsoleLoader } from "./console-door.ts";
+import { JournalSocket } from "./door.ts";
 import { HealthPorts } from "./health-ports.ts";
 import { Intake } from "./intake.ts";
-import { ClockWatch, RoomWatch, SupervisorWatch } from "./look-around.ts";
+import { ClockWatch, FreeSpaceWatch, SupervisorWatch } from "./look-around.ts";
 import { previousEnd } from "./previous-end.ts";
 
-/** A wall clock that was set and set back within this may be missed. Costs a few ten microseconds. */
-const LOOK_EVERY_MS = 2000;
+/**
+ * The interval of the periodic checks, which take some tens of microseconds. A clock step that is undone within it may
+ * be missed.
+ */
+const POLL_INTERVAL_MS = 2000;
 
 /**
- * Keeps the node's journal: takes what the processes of this node decided, writes it down, answers nobody's safety
- * depends on it. Not on the bus: it has to hear what happens while the bus is down.
+ * Runs the journal service, which receives the decisions of this node's processes and stores them. No safety property
+ * depends on it. It does not use the bus for that, because it must record what happens while the bus is down.
  */
 export async function runJournal(context: ServiceContext, lifecycle: Lifecycle): Promise<void> {
   const { logger, nodeId, bootId, stateDir, runDir } = context;
@@ -36,16 +39,16 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
   const run = `${bootId}/journal/${process.pid}-${self?.startTime ?? "0"}`;
   let seq = 0;
   let intake: Intake | null = null;
-  const held: Decision[] = [];
+  const pending: Decision[] = [];
   const record = (reason: Reason) => {
     seq += 1;
     logger.info({ code: reason.code, ...reason.facts }, reason.message);
     const decision = ownDecision(context, run, seq, reason);
-    if (intake === null) held.push(decision);
+    if (intake === null) pending.push(decision);
     else intake.take(decision);
   };
-  const open = (distrust: string | null): JournalStore => {
-    const { store, setAside } = JournalStore.open(path, JOURNAL_BOUNDS, distrust);
+  const open = (knownDamage: string | null): JournalStore => {
+    const { store, setAside } = JournalStore.open(path, JOURNAL_BOUNDS, knownDamage);
     if (setAside !== null) {
       record({
         code: "JOURNAL_SET_ASIDE",
@@ -62,7 +65,7 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
       return null;
     }
   };
-  // The state folder itself is held by the quorum-evaluator.
+  // The journal locks the log directory, because the quorum-evaluator locks the state directory itself.
   mkdirSync(join(stateDir, "log"), { recursive: true });
   await holdDirectory(join(stateDir, "log"));
   const store = firstOpen();
@@ -93,71 +96,71 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
         facts: { of, service, first, last },
       }),
   });
-  for (const decision of held.splice(0)) intake.take(decision);
-  const keeper = intake;
-  lifecycle.onStop("journal", () => keeper.close());
-  const door = new Door(intake, logger);
-  await door.listen(join(runDir, JOURNAL_SOCKET));
-  lifecycle.onStop("door", () => door.close());
+  for (const decision of pending.splice(0)) intake.take(decision);
+  const activeIntake = intake;
+  lifecycle.onStop("journal", () => activeIntake.close());
+  const socket = new JournalSocket(intake, logger);
+  await socket.listen(join(runDir, JOURNAL_SOCKET));
+  lifecycle.onStop("door", () => socket.close());
 
-  const consoleDoor = new ConsoleDoor({ runDir, stateDir, authkeyFile: context.authkeyFile, record });
-  const addressDoor = new AddressDoor(context, consoleDoor, logger);
-  keeper.onTaken((decision) => {
-    consoleDoor.hear(decision);
-    // An address may have come or gone.
-    if (decision.service === "failover-actuator") addressDoor.look();
+  const consoleLoader = new ConsoleLoader({ runDir, stateDir, authkeyFile: context.authkeyFile, record });
+  const addressListener = new AddressListener(context, consoleLoader, logger);
+  activeIntake.onReceived((decision) => {
+    consoleLoader.onDecision(decision);
+    // The actuator may have added or removed a cluster address.
+    if (decision.service === "failover-actuator") addressListener.reconcile();
   });
   lifecycle.onStop("console", async () => {
-    await addressDoor.close();
-    await consoleDoor.close();
+    await addressListener.close();
+    await consoleLoader.close();
   });
 
   const clock = new ClockWatch();
   const supervisor = new SupervisorWatch();
   const pidFile = pidFilePath(runDir, "supervisor");
-  const room = new RoomWatch(stateDir);
-  const look = () => {
+  const freeSpace = new FreeSpaceWatch(stateDir);
+  const runChecks = () => {
     const all = [
-      clock.look(Date.now(), performance.now()),
-      supervisor.look(readPidFile(pidFile)?.pid ?? null, !existsSync(pidFile)),
-      room.look(roomInBytes(stateDir)),
+      clock.check(Date.now(), performance.now()),
+      supervisor.check(readPidFile(pidFile)?.pid ?? null, !existsSync(pidFile)),
+      freeSpace.check(roomInBytes(stateDir)),
     ];
-    for (const seen of all) {
-      if (seen !== null) record(seen);
+    for (const finding of all) {
+      if (finding !== null) record(finding);
     }
-    keeper.look();
+    activeIntake.maintain();
   };
-  look();
+  runChecks();
   const metrics = new Metrics("journal", nodeId);
   metrics.total(
     "quorate_journal_decisions_total",
     "Decisions since the start of this process",
     ["what"],
-    (say) => {
-      const { given, written } = keeper.counters;
-      say({ what: "given" }, given);
-      say({ what: "written" }, written);
-      say({ what: "refused" }, door.refused);
+    (report) => {
+      const { given, written } = activeIntake.counters;
+      report({ what: "given" }, given);
+      report({ what: "written" }, written);
+      report({ what: "refused" }, socket.refused);
     },
   );
   metrics.gauge("quorate_journal_waiting", "Decisions that the disk has not taken yet", [], (gauge) =>
-    gauge.set(keeper.waiting.length),
+    gauge.set(activeIntake.waiting.length),
   );
   const readiness = () =>
-    keeper.problem === null
+    activeIntake.problem === null
       ? { ok: true, message: "decisions are written down" }
-      : { ok: false, message: `the disk refuses the journal: ${keeper.problem}` };
-  const extend = (server: FastifyInstance) => consoleDoor.open(server, "loopback");
+      : { ok: false, message: `the disk refuses the journal: ${activeIntake.problem}` };
+  const extend = (server: FastifyInstance) => consoleLoader.mount(server, "loopback");
   const { healthBase } = context;
   const ports = new HealthPorts({ runDir, healthBase, own: { metrics, readiness }, extend }, logger);
-  await ports.look();
+  await ports.reconcile();
   lifecycle.onStop("health", () => ports.close());
 
   const timer = setInterval(() => {
-    look();
-    addressDoor.look();
-    void ports.look();
-  }, LOOK_EVERY_MS);
+    runChecks();
+    addressListener.reconcile();
+    void ports.reconcile();
+  }, POLL_INTERVAL_MS);
   lifecycle.onStop("clock", () => clearInterval(timer));
 }
 

@@ -3,33 +3,33 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { type Decision, DEFINITION_LIMIT_BYTES } from "@quorate/contracts";
 import type { FastifyInstance } from "fastify";
-import type { Way } from "./console/actions.ts";
-import type { Console, ConsolePlaces } from "./console/main.ts";
+import type { ListenerKind } from "./console/actions.ts";
+import type { Console, ConsoleDeps } from "./console/main.ts";
 
-/** Beside the bundle; beside this file in a checkout that is not built. */
+/** The console's entry point, relative to this file: in the bundle, and in a checkout that is not built. */
 const PROGRAMS = ["console.js", "console/main.ts"];
 
-/** A VM's definition, each of whose characters may be written as two. */
+/** This fits a VM's definition even if JSON escapes each of its characters as two. */
 const BODY_BYTES_LIMIT = 2 * DEFINITION_LIMIT_BYTES + 1024;
 
-/** Until somebody looks at the console, a node has not even loaded it. */
-export class ConsoleDoor {
-  readonly #places: ConsolePlaces;
+/** Routes requests to the console, and loads the console's code only when the first one arrives. */
+export class ConsoleLoader {
+  readonly #deps: ConsoleDeps;
   #console: Console | null = null;
   #loading: Promise<Console> | null = null;
 
-  constructor(places: ConsolePlaces) {
-    this.#places = places;
+  constructor(deps: ConsoleDeps) {
+    this.#deps = deps;
   }
 
-  /** Whatever else the server is not asked for is the console's. */
-  open(server: FastifyInstance, way: Way): void {
+  /** Registers the console as the handler of every path that has no other route on the server. */
+  mount(server: FastifyInstance, listener: ListenerKind): void {
     server.route({
       url: "/*",
       method: ["GET", "POST", "DELETE"],
       exposeHeadRoute: false,
       bodyLimit: BODY_BYTES_LIMIT,
-      // What fastify refuses by itself: a body that is too large, or no JSON.
+      // This handles the requests that fastify itself rejects: a body that is too large or is not JSON.
       errorHandler: (error, _request, reply) => {
         const { statusCode: code = 500 } = error;
         if (code >= 500) return void reply.send(error);
@@ -39,11 +39,11 @@ export class ConsoleDoor {
             : "Send a smaller request, as JSON.";
         void reply.code(code).send({ error: { code: "USAGE", message: error.message, hint } });
       },
-      handler: async (request, reply) => (await this.#loaded()).answer(request, reply, way),
+      handler: async (request, reply) => (await this.#loaded()).answer(request, reply, listener),
     });
   }
 
-  hear(decision: Decision): void {
+  onDecision(decision: Decision): void {
     this.#console?.hear(decision);
   }
 
@@ -52,7 +52,7 @@ export class ConsoleDoor {
   }
 
   #loaded(): Promise<Console> {
-    // In the middle of an upgrade it may be missing for a moment.
+    // The file may be missing briefly during an upgrade, so a failed load is retried with the next request.
     this.#loading ??= this.#load().catch((error: unknown) => {
       this.#loading = null;
       throw error;
@@ -64,7 +64,7 @@ export class ConsoleDoor {
     const files = PROGRAMS.map((name) => join(import.meta.dirname, name));
     const file = files.find((path) => existsSync(path)) ?? files[0] ?? "";
     const program = (await import(pathToFileURL(file).href)) as { Console: typeof Console };
-    this.#console = new program.Console(this.#places);
+    this.#console = new program.Console(this.#deps);
     return this.#console;
   }
 }

@@ -10,11 +10,11 @@ import {
 import type { Logger } from "@quorate/runtime";
 import type { Intake } from "./intake.ts";
 
-/** Five processes of a node, a supervisor, and people who look. */
+/** This is ample for the node's services, the supervisor and CLI queries. */
 const CONNECTIONS_LIMIT = 64;
 
-/** The socket on which the node's processes tell what they decided; only who may enter the run directory gets in. */
-export class Door {
+/** The Unix socket on which the node's processes send their decisions. File permissions are its only access control. */
+export class JournalSocket {
   readonly #server: Server;
   readonly #intake: Intake;
   readonly #logger: Logger;
@@ -24,16 +24,19 @@ export class Door {
   constructor(intake: Intake, logger: Logger) {
     this.#intake = intake;
     this.#logger = logger;
-    this.#server = createServer((socket) => this.#enter(socket));
+    this.#server = createServer((socket) => this.#onConnection(socket));
     this.#server.maxConnections = CONNECTIONS_LIMIT;
   }
 
-  /** Lines that had not the agreed form. */
+  /** The number of invalid lines received. */
   get refused(): number {
     return this.#refused;
   }
 
-  /** A socket file that a killed predecessor left is replaced: the state folder is held, so there is no other. */
+  /**
+   * Replaces a stale socket file. That is safe because this process holds the journal's directory lock, so no other
+   * journal runs.
+   */
   async listen(path: string): Promise<void> {
     rmSync(path, { force: true });
     await new Promise<void>((resolve, reject) => {
@@ -48,7 +51,7 @@ export class Door {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #enter(socket: Socket): void {
+  #onConnection(socket: Socket): void {
     this.#sockets.add(socket);
     let rest = "";
     socket.setEncoding("utf8");
@@ -57,7 +60,7 @@ export class Door {
       for (let end = rest.indexOf("\n"); end >= 0; end = rest.indexOf("\n")) {
         const line = rest.slice(0, end);
         rest = rest.slice(end + 1);
-        if (!this.#take(socket, line)) return;
+        if (!this.#handleLine(socket, line)) return;
       }
       if (rest.length > JOURNAL_LINE_LIMIT_BYTES) this.#refuse(socket, "a line without end");
     });
@@ -65,12 +68,12 @@ export class Door {
     socket.on("close", () => this.#sockets.delete(socket));
   }
 
-  #take(socket: Socket, line: string): boolean {
+  #handleLine(socket: Socket, line: string): boolean {
     let value: unknown = null;
     try {
       value = JSON.parse(line);
     } catch {
-      // Refused below.
+      // The schema check below rejects the line.
     }
     const parsed = ToJournalSchema.safeParse(value);
     if (!parsed.success) {
@@ -81,14 +84,14 @@ export class Door {
     const { data } = parsed;
     switch (data.kind) {
       case "hello":
-        say(socket, { kind: "after", seq: this.#intake.greet(data.run, data.service, data.oldest) });
+        send(socket, { kind: "after", seq: this.#intake.handleHello(data.run, data.service, data.oldest) });
         return true;
       case "decision":
         this.#intake.take(data.decision);
         return true;
       case "ask":
-        for (const decision of this.#intake.waiting) say(socket, unwritten(decision));
-        say(socket, { kind: "end", problem: this.#intake.problem });
+        for (const decision of this.#intake.waiting) send(socket, unwritten(decision));
+        send(socket, { kind: "end", problem: this.#intake.problem });
         return true;
       default:
         return assertNever(data);
@@ -106,6 +109,6 @@ function unwritten(decision: Decision): FromJournal {
   return { kind: "unwritten", decision };
 }
 
-function say(socket: Socket, line: FromJournal): void {
+function send(socket: Socket, line: FromJournal): void {
   socket.write(`${JSON.stringify(line)}\n`);
 }

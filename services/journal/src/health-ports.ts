@@ -5,39 +5,42 @@ import { type HealthServer, startHealthServer } from "./health-server.ts";
 
 export interface HealthPortsOptions {
   runDir: string;
-  /** 0 takes any free ports. */
+  /** With 0, any free ports are used. */
   healthBase: number;
-  /** The journal's own. */
+  /** The journal's own health. */
   own: HealthSource;
   extend: (server: FastifyInstance) => void;
 }
 
-/** So many looks may find a port taken; then it is tried as rarely. */
-const PATIENCE = 15;
+/** A port that is taken is retried on each of this many calls, and after that only once in this many. */
+const FAST_RETRIES = 15;
 
-/** The ports of all services of this node. */
+/** Serves the HTTP health ports of all services of this node. */
 export class HealthPorts {
   readonly #options: HealthPortsOptions;
   readonly #logger: Logger;
   readonly #servers = new Map<ServiceName, HealthServer>();
   readonly #failures = new Map<ServiceName, number>();
-  #looking: Promise<void> | null = null;
+  #inFlight: Promise<void> | null = null;
 
   constructor(options: HealthPortsOptions, logger: Logger) {
     this.#options = options;
     this.#logger = logger;
   }
 
-  /** Opens what is not open yet. While a node is upgraded a service of the version before may still have its port. */
-  async look(): Promise<void> {
-    this.#looking ??= this.#open().finally(() => {
-      this.#looking = null;
+  /**
+   * Opens the ports that are not open yet. During an upgrade, a service of the previous version may still hold its
+   * port.
+   */
+  async reconcile(): Promise<void> {
+    this.#inFlight ??= this.#open().finally(() => {
+      this.#inFlight = null;
     });
-    await this.#looking;
+    await this.#inFlight;
   }
 
   async close(): Promise<void> {
-    await this.#looking;
+    await this.#inFlight;
     await Promise.all([...this.#servers.values()].map((server) => server.close()));
   }
 
@@ -46,7 +49,7 @@ export class HealthPorts {
     for (const service of SERVICES.filter((each) => !this.#servers.has(each))) {
       const failures = this.#failures.get(service) ?? 0;
       this.#failures.set(service, failures + 1);
-      if (failures > PATIENCE && failures % PATIENCE !== 0) continue;
+      if (failures > FAST_RETRIES && failures % FAST_RETRIES !== 0) continue;
       const port = healthBase === 0 ? 0 : HEALTH_PORTS[service] - DEFAULT_HEALTH_BASE + healthBase;
       const isOwn = service === "journal";
       const health = () => (isOwn ? healthOf(own) : askHealth(runDir, service));
@@ -54,9 +57,10 @@ export class HealthPorts {
         const server = await startHealthServer({ service, port, health, ...(isOwn ? { extend } : {}) });
         this.#servers.set(service, server);
       } catch (error) {
-        // It is tried again. Who still has it after an upgrade has had its time is somebody else.
+        // The port is retried. The warning waits until an upgrade has had time to finish, so that it points to a
+        // foreign program.
         const hint = error instanceof QuorateError ? error.hint : undefined;
-        if (failures === PATIENCE) this.#logger.warn({ service, hint }, (error as Error).message);
+        if (failures === FAST_RETRIES) this.#logger.warn({ service, hint }, (error as Error).message);
       }
     }
   }

@@ -5,11 +5,11 @@ import { httpServer } from "./http-server.ts";
 
 export interface HealthServerOptions {
   service: ServiceName;
-  /** 0 takes any free port. */
+  /** With 0, any free port is used. */
   port: number;
-  /** Throws where the service does not answer: then it does not live. */
+  /** Throws if the service does not answer, in which case it counts as not live. */
   health: () => Health | Promise<Health>;
-  /** What else is served on that port. */
+  /** Registers further routes on this port. */
   extend?: (server: FastifyInstance) => void;
 }
 

@@ -1,12 +1,12 @@
 import { fastify, type FastifyInstance } from "fastify";
 import type { KeyPair } from "./address-certificate.ts";
 
-/** Fastify's own compilers of schemas would take 2 MB of memory, and are left out of the bundle. */
+/** Fastify's schema compilers would take 2 MB of memory, so they are left out of the bundle. */
 function noCompiler(): never {
   throw new Error("routes have no schemas: what comes in is checked by zod");
 }
 
-/** With a key pair it speaks HTTPS. */
+/** Creates a fastify server, which uses HTTPS if a key pair is given. */
 export function httpServer(pair: KeyPair | null = null): FastifyInstance {
   return fastify({
     logger: false,

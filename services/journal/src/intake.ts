@@ -4,24 +4,30 @@ import { isCorruption, type JournalStore } from "@quorate/journal-file";
 export interface IntakeOptions {
   node: NodeId;
   bootId: string;
-  /** Opens the journal anew; throws while the disk does not let it. `distrust`: why the old file is to be set aside. */
-  open(distrust: string | null): JournalStore;
-  /** The disk refuses, or takes again (null). */
+  /**
+   * Reopens the journal, and throws if the disk does not allow it. A non-null `knownDamage` is the reason to set the
+   * old file aside.
+   */
+  open(knownDamage: string | null): JournalStore;
+  /** Called when the disk starts to refuse writes, and with null when it accepts them again. */
   onDisk(problem: string | null): void;
-  /** Decisions were lost: nobody remembers them. */
+  /** Called when decisions were lost and cannot be resent. */
   onGap(run: string, service: string, first: number, last: number): void;
 }
 
-/** What the disk does not take waits here; beyond that the oldest are given up and the hole is said. */
-export const WAITING_LIMIT = 5000;
-/** What comes together is written together. */
-const GATHER_MS = 20;
+/**
+ * How many decisions are buffered while the disk refuses writes. Beyond that the oldest are dropped, and the gap is
+ * recorded.
+ */
+export const MAX_BUFFERED_DECISIONS = 5000;
+/** Decisions that arrive within this time are written in one transaction. */
+const BATCH_DELAY_MS = 20;
 const RETRY_MS = 2000;
-/** How long after a commit it is made to survive a power cut: not while a failover needs the disk. */
+/** The delay from a commit to its fsync, which keeps the fsync away from a failover that needs the disk. */
 const SYNC_AFTER_MS = 1000;
 const PRUNE_EVERY_ROWS = 500;
 
-/** Takes decisions in, numbers seen, and writes them down. */
+/** Receives decisions, drops duplicates and detects gaps by their sequence numbers, and writes them in batches. */
 export class Intake {
   readonly #options: IntakeOptions;
   readonly #newest = new Map<string, number>();
@@ -29,25 +35,25 @@ export class Intake {
   #store: JournalStore | null;
   #timer: NodeJS.Timeout | undefined;
   #syncTimer: NodeJS.Timeout | undefined;
-  #sinceprune = 0;
+  #rowsSincePrune = 0;
   #problem: string | null = null;
-  /** The cluster as the evaluator last knew it: stamped on what others decide. */
+  /** The evaluator's last term, view and config version. They are added to decisions that lack them. */
   #context: Pick<Decision, "term" | "view" | "config"> = { term: null, view: null, config: null };
-  #tell: (decision: Decision) => void = () => undefined;
+  #listener: (decision: Decision) => void = () => undefined;
   #given = 0;
   #written = 0;
 
   constructor(store: JournalStore | null, options: IntakeOptions) {
     this.#store = store;
     this.#options = options;
-    this.#learn(store);
+    this.#loadSequenceNumbers(store);
   }
 
   get problem(): string | null {
     return this.#problem;
   }
 
-  /** Not on the disk yet, oldest first. */
+  /** The decisions that are not on disk yet, oldest first. */
   get waiting(): readonly Decision[] {
     return this.#waiting;
   }
@@ -56,18 +62,21 @@ export class Intake {
     return { given: this.#given, written: this.#written };
   }
 
-  /** The newest number of that run that is written or waits; 0 when it is new. */
+  /** Returns the highest sequence number of a run that is written or buffered, or 0 for a new run. */
   newestOf(run: string): number {
     return this.#newest.get(run) ?? 0;
   }
 
-  /** Whom to tell of each decision as it comes in. */
-  onTaken(tell: (decision: Decision) => void): void {
-    this.#tell = tell;
+  /** Sets the listener that is called for each decision as it arrives. */
+  onReceived(listener: (decision: Decision) => void): void {
+    this.#listener = listener;
   }
 
-  /** Begins a run's telling: what is older than its memory and was never heard is lost. */
-  greet(run: string, service: string, oldest: number): number {
+  /**
+   * Handles a run's `hello`, and returns the number after which it should send. Decisions that it no longer buffers and
+   * that never arrived are reported as lost.
+   */
+  handleHello(run: string, service: string, oldest: number): number {
     const known = this.newestOf(run);
     if (oldest > known + 1) {
       this.#options.onGap(run, service, known + 1, oldest - 1);
@@ -94,21 +103,21 @@ export class Intake {
       config: decision.config ?? this.#context.config,
     };
     this.#waiting.push(stamped);
-    this.#tell(stamped);
-    if (this.#waiting.length > WAITING_LIMIT) {
+    this.#listener(stamped);
+    if (this.#waiting.length > MAX_BUFFERED_DECISIONS) {
       const lost = this.#waiting.shift();
       if (lost !== undefined) this.#options.onGap(lost.run, lost.service, lost.seq, lost.seq);
     }
-    this.#schedule(this.#problem === null ? GATHER_MS : RETRY_MS);
+    this.#schedule(this.#problem === null ? BATCH_DELAY_MS : RETRY_MS);
   }
 
-  /** By the clock: has somebody removed the file, is it time to prune. */
-  look(): void {
+  /** Runs periodically. It reopens the journal if its file was removed, and retries buffered writes. */
+  maintain(): void {
     if (this.#store !== null && !this.#store.isInPlace()) this.#reopen();
     if (this.#waiting.length > 0) this.#write();
   }
 
-  /** Writes what waits, makes it durable, closes. */
+  /** Writes the buffered decisions, syncs the file and closes it. */
   async close(): Promise<void> {
     clearTimeout(this.#timer);
     clearTimeout(this.#syncTimer);
@@ -144,40 +153,40 @@ export class Intake {
     this.#waiting.splice(0, batch.length);
     this.#written += batch.length;
     this.#setProblem(null);
-    this.#pruneNowAndThen(store, batch.length);
+    this.#pruneIfDue(store, batch.length);
     this.#syncTimer ??= setTimeout(() => {
       this.#syncTimer = undefined;
       store.sync().catch((error: unknown) => this.#setProblem((error as Error).message));
     }, SYNC_AFTER_MS);
   }
 
-  #pruneNowAndThen(store: JournalStore, rows: number): void {
-    this.#sinceprune += rows;
-    if (this.#sinceprune < PRUNE_EVERY_ROWS) return;
-    this.#sinceprune = 0;
+  #pruneIfDue(store: JournalStore, rows: number): void {
+    this.#rowsSincePrune += rows;
+    if (this.#rowsSincePrune < PRUNE_EVERY_ROWS) return;
+    this.#rowsSincePrune = 0;
     try {
       store.prune(Date.now());
     } catch {
-      // The next time.
+      // Pruning is retried after the next `PRUNE_EVERY_ROWS` rows.
     }
   }
 
-  #reopen(distrust: string | null = null): void {
+  #reopen(knownDamage: string | null = null): void {
     try {
       this.#store?.close();
     } catch {
-      // It was broken.
+      // The old store is broken, and is replaced anyway.
     }
     try {
-      this.#store = this.#options.open(distrust);
+      this.#store = this.#options.open(knownDamage);
     } catch (error) {
       this.#store = null;
       this.#setProblem((error as Error).message);
     }
-    this.#learn(this.#store);
+    this.#loadSequenceNumbers(this.#store);
   }
 
-  #learn(store: JournalStore | null): void {
+  #loadSequenceNumbers(store: JournalStore | null): void {
     if (store === null) return;
     for (const [run, newest] of store.newestByRun(this.#options.bootId)) {
       this.#newest.set(run, Math.max(newest, this.newestOf(run)));
@@ -188,7 +197,7 @@ export class Intake {
     if (problem === this.#problem) return;
     const before = this.#problem;
     this.#problem = problem;
-    // One word for each way in, not for each wording of the trouble.
+    // Only a change between working and failing is reported, not each new error message.
     if ((before === null) !== (problem === null)) this.#options.onDisk(problem);
   }
 }

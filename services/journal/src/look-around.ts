@@ -1,65 +1,68 @@
 import type { Reason } from "@quorate/contracts";
 import { LITTLE_ROOM_BYTES } from "@quorate/runtime";
 
-/** Less than this is a clock being slewed, or this process being late between two readings. */
+/** A smaller difference is a clock being slewed, or this process running late between the two readings. */
 const STEP_LIMIT_MS = 500;
 
-/** Tells a step of the wall clock from time passing: by the difference to the monotonic clock. */
+/** Detects steps of the wall clock by comparing it with the monotonic clock. */
 export class ClockWatch {
   #offsetMs: number | null = null;
   #wallMs: number | null = null;
-  #stands = false;
+  #isStopped = false;
 
-  /** Null, or what the wall clock did since the last look. */
-  look(wallMs: number, monoMs: number): Reason | null {
+  /** Returns a reason if the wall clock was stepped or has stopped since the last check, or else null. */
+  check(wallMs: number, monoMs: number): Reason | null {
     const offsetMs = wallMs - monoMs;
     const before = this.#offsetMs;
     this.#offsetMs = offsetMs;
     const isStep = before !== null && Math.abs(offsetMs - before) >= STEP_LIMIT_MS;
-    const stood = this.#stands;
-    this.#stands = wallMs === this.#wallMs && (isStep || stood);
+    const wasStopped = this.#isStopped;
+    this.#isStopped = wallMs === this.#wallMs && (isStep || wasStopped);
     this.#wallMs = wallMs;
-    // One that stands still falls back at each look: that is said once.
-    if (!isStep || (stood && this.#stands)) return null;
+    // A stopped clock falls further behind at every check, but is reported only once.
+    if (!isStep || (wasStopped && this.#isStopped)) return null;
     const stepMs = Math.round(offsetMs - before);
-    const way = stepMs > 0 ? "forward" : "back";
+    const direction = stepMs > 0 ? "forward" : "back";
     return {
       code: "CLOCK_STEPPED",
-      message: this.#stands
+      message: this.#isStopped
         ? "The wall clock of this host stands still."
-        : `The wall clock of this host was set ${way} by ${inWords(Math.abs(stepMs))}.`,
+        : `The wall clock of this host was set ${direction} by ${formatDuration(Math.abs(stepMs))}.`,
       facts: { stepMs, wasMs: Math.round(wallMs - stepMs) },
     };
   }
 }
 
-export function inWords(durationMs: number): string {
+export function formatDuration(durationMs: number): string {
   if (durationMs < 60_000) return `${(durationMs / 1000).toFixed(1)} s`;
   if (durationMs < 3_600_000) return `${(durationMs / 60_000).toFixed(1)} min`;
   return `${(durationMs / 3_600_000).toFixed(2)} h`;
 }
 
-/** Tells that nobody restarts anything any more. Not by our parent: who was adopted has none that says anything. */
+/**
+ * Detects that the supervisor is gone, so that nothing restarts failed processes. It uses the pid file, because the
+ * supervisor of an adopted process is not its parent.
+ */
 export class SupervisorWatch {
   #pid: number | null = null;
   #isAway = false;
-  #isTold = false;
+  #isReported = false;
 
   /**
-   * `pid` of the one that lives, if any; `isLeft`: it has taken its pid file away, as for a restart, and another one is on
-   * its way.
+   * `pid` is that of the running supervisor, if any. `isPidFileRemoved` means that it left in an orderly way, as for a
+   * restart, so its replacement gets until the next check to appear.
    */
-  look(pid: number | null, isLeft: boolean): Reason | null {
+  check(pid: number | null, isPidFileRemoved: boolean): Reason | null {
     if (pid !== null) {
       this.#pid = pid;
       this.#isAway = false;
-      this.#isTold = false;
+      this.#isReported = false;
       return null;
     }
-    const isExpected = isLeft && !this.#isAway;
+    const isExpected = isPidFileRemoved && !this.#isAway;
     this.#isAway = true;
-    if (isExpected || this.#isTold || this.#pid === null) return null;
-    this.#isTold = true;
+    if (isExpected || this.#isReported || this.#pid === null) return null;
+    this.#isReported = true;
     return {
       code: "SUPERVISOR_GONE",
       message: `The supervisor (pid ${this.#pid}) has ended, but the node runs on. A process that ends now is not restarted until \`quorate node run\` is started again.`,
@@ -68,11 +71,11 @@ export class SupervisorWatch {
   }
 }
 
-/** Twice what is little: a disk on the edge is told once and not every two seconds. */
-const ROOM_AGAIN_BYTES = 2 * LITTLE_ROOM_BYTES;
+/** Recovery needs twice the threshold, so that a disk near the limit is reported once and not every two seconds. */
+const RECOVERED_BYTES = 2 * LITTLE_ROOM_BYTES;
 
-/** Tells that the state folder's file system is as good as full, and that it has room again. */
-export class RoomWatch {
+/** Detects that the state directory's file system is nearly full, and that it has free space again. */
+export class FreeSpaceWatch {
   readonly #directory: string;
   #isFull = false;
 
@@ -80,8 +83,8 @@ export class RoomWatch {
     this.#directory = directory;
   }
 
-  /** Null, or what changed since the last look. Room that cannot be known is no news. */
-  look(roomBytes: number | null): Reason | null {
+  /** Returns a reason if that has changed since the last check, or else null. Unknown free space changes nothing. */
+  check(roomBytes: number | null): Reason | null {
     if (roomBytes === null) return null;
     if (!this.#isFull && roomBytes < LITTLE_ROOM_BYTES) {
       this.#isFull = true;
@@ -91,7 +94,7 @@ export class RoomWatch {
         facts: { roomBytes },
       };
     }
-    if (!this.#isFull || roomBytes < ROOM_AGAIN_BYTES) return null;
+    if (!this.#isFull || roomBytes < RECOVERED_BYTES) return null;
     this.#isFull = false;
     return {
       code: "DISK_HAS_ROOM",

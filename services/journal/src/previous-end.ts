@@ -1,7 +1,10 @@
 import type { Reason } from "@quorate/contracts";
 import type { JournalStore } from "@quorate/journal-file";
 
-/** How this node ended before this boot, when it was not asked to; null when it was, or never ran, or runs on. */
+/**
+ * Returns a reason if the previous boot ended without a clean stop. Returns null after a clean stop, on the first
+ * start, and within the same boot.
+ */
 export function previousEnd(store: JournalStore, bootId: string): Reason | null {
   const last = store.last();
   if (last === null || last.bootId === bootId) return null;

@@ -5,12 +5,12 @@ import { connect } from "node:tls";
 import { createClusterCertificate, createLogger, KEY_FILES, writeRunFileSync } from "@quorate/runtime";
 import { freePort } from "@quorate/runtime/test/free-port";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { AddressDoor } from "../src/address-door.ts";
-import { ConsoleDoor } from "../src/console-door.ts";
+import { AddressListener } from "../src/address-door.ts";
+import { ConsoleLoader } from "../src/console-door.ts";
 
 const ADDRESS = "127.0.0.1";
-/** The first look loads the server. */
-const PATIENCE = { timeout: 20_000 };
+/** The timeout is long because the first reconciliation loads the server. */
+const POLL_OPTIONS = { timeout: 20_000 };
 const pairs = {
   cluster: createClusterCertificate("cluster", [ADDRESS]),
   bought: createClusterCertificate("bought", [ADDRESS]),
@@ -19,13 +19,16 @@ const pairs = {
 
 let directory: string;
 let port: number;
-let door: AddressDoor;
+let listener: AddressListener;
 
 function put(name: string, content: string): void {
   writeFileSync(join(directory, name), content);
 }
 
-/** Who signed the certificate that a client is shown, if he can trust any of them for that address. */
+/**
+ * Returns the issuer of the certificate that the server presents, or the error if no test CA verifies it for that
+ * address.
+ */
 function signer(): Promise<string> {
   const ca = Object.values(pairs).map(({ caPem }) => caPem);
   return new Promise((resolve) => {
@@ -37,9 +40,9 @@ function signer(): Promise<string> {
   });
 }
 
-/** After a look of the door. */
+/** Like `signer`, but triggers a reconciliation of the listeners first. */
 async function signerNow(): Promise<string> {
-  door.look();
+  listener.reconcile();
   return signer();
 }
 
@@ -52,37 +55,41 @@ beforeAll(async () => {
     { port, addresses: [ADDRESS, "10.255.0.1"] },
     0o600,
   );
-  const places = { runDir: join(directory, "run"), stateDir: directory, keysDir: directory };
-  const console = new ConsoleDoor({
-    ...places,
+  const paths = { runDir: join(directory, "run"), stateDir: directory, keysDir: directory };
+  const console = new ConsoleLoader({
+    ...paths,
     authkeyFile: join(directory, "authkey"),
     record: () => undefined,
   });
-  door = new AddressDoor(places, console, createLogger({ service: "journal", node: 4, level: "error" }));
+  listener = new AddressListener(
+    paths,
+    console,
+    createLogger({ service: "journal", node: 4, level: "error" }),
+  );
 });
 afterAll(async () => {
-  await door.close();
+  await listener.close();
   rmSync(directory, { recursive: true, force: true });
 });
 
-it("shows the operator's own certificate as soon as it is whole, and each renewal of it, without a restart", {
+it("presents the operator's certificate once both files match, and each renewal, without a restart", {
   timeout: 60_000,
 }, async () => {
   put(KEY_FILES.certificate, pairs.cluster.certificatePem);
   put(KEY_FILES.key, pairs.cluster.keyPem);
-  await expect.poll(signerNow, PATIENCE).toBe("cluster authority");
+  await expect.poll(signerNow, POLL_OPTIONS).toBe("cluster authority");
   put("console.crt", pairs.bought.certificatePem);
-  // Twice: the first look may have begun before the file was there.
+  // This runs twice, because the first reconciliation may have started before the file existed.
   await signerNow();
   expect(await signerNow()).toBe("cluster authority");
   put("console.key", pairs.bought.keyPem);
-  await expect.poll(signerNow, PATIENCE).toBe("bought authority");
+  await expect.poll(signerNow, POLL_OPTIONS).toBe("bought authority");
   put("console.key", pairs.renewed.keyPem);
   await signerNow();
   expect(await signerNow()).toBe("bought authority");
   put("console.crt", pairs.renewed.certificatePem);
-  await expect.poll(signerNow, PATIENCE).toBe("renewed authority");
+  await expect.poll(signerNow, POLL_OPTIONS).toBe("renewed authority");
   rmSync(join(directory, "console.crt"));
   rmSync(join(directory, "console.key"));
-  await expect.poll(signerNow, PATIENCE).toBe("cluster authority");
+  await expect.poll(signerNow, POLL_OPTIONS).toBe("cluster authority");
 });

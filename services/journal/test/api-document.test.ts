@@ -6,8 +6,8 @@ import { Ajv2020 } from "ajv/dist/2020.js";
 import { describe, expect, it } from "vitest";
 import { apiDocument } from "../src/console/api-document.ts";
 
-describe("the document of the console's API", () => {
-  it("is valid OpenAPI 3.1, and each of its forms can be checked against", async () => {
+describe("the console's OpenAPI document", () => {
+  it("is valid OpenAPI 3.1, and each of its schemas compiles", async () => {
     const document = apiDocument() as { components: { schemas: object } };
     expect(await new Validator().validate(structuredClone(document))).toEqual({ valid: true });
     const ajv = new Ajv2020({ strict: false, validateFormats: false });

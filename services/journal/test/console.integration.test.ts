@@ -8,7 +8,7 @@ import { offerLogin } from "@quorate/answers";
 import { JournalStore } from "@quorate/journal-file";
 import { healthOf, Metrics, writeRunFileSync } from "@quorate/runtime";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ConsoleDoor } from "../src/console-door.ts";
+import { ConsoleLoader } from "../src/console-door.ts";
 import { type HealthServer, startHealthServer } from "../src/health-server.ts";
 
 const CLUSTER = `totem {
@@ -36,9 +36,9 @@ nodeid: 2
 const NAME = "<img src=x onerror=alert(1)>";
 
 let directory: string;
-let door: ConsoleDoor;
+let loader: ConsoleLoader;
 let server: HealthServer;
-/** As on the cluster address. */
+/** A server that behaves like the listener on a cluster address. */
 let network: HealthServer;
 const recorded: Reason[] = [];
 
@@ -65,7 +65,7 @@ function decision(seq: number, message: string): Decision {
   };
 }
 
-/** Not by `fetch`: that lets nobody choose the Host header. */
+/** This does not use `fetch`, which does not let the caller set the Host header. */
 function ask(
   path: string,
   headers: Record<string, string> = {},
@@ -98,7 +98,7 @@ function post(path: string, content: object, headers: Record<string, string> = {
   return answer(path, given, "POST", JSON.stringify(content), port);
 }
 
-/** The stream's events up to the first of that name. */
+/** Reads the event stream up to the first event named `upTo`. */
 async function events(upTo: string, lastEventId = ""): Promise<{ id: string; text: string }> {
   const response = await ask("/api/v1/stream", lastEventId === "" ? {} : { "last-event-id": lastEventId });
   let text = "";
@@ -123,24 +123,29 @@ describe("the console of a node whose other services are down", () => {
     store.close();
     const authkeyFile = join(directory, "authkey");
     writeFileSync(authkeyFile, "k".repeat(128));
-    door = new ConsoleDoor({ runDir, stateDir, authkeyFile, record: (reason) => void recorded.push(reason) });
-    const serve = (way: "loopback" | "address") =>
+    loader = new ConsoleLoader({
+      runDir,
+      stateDir,
+      authkeyFile,
+      record: (reason) => void recorded.push(reason),
+    });
+    const serve = (listener: "loopback" | "address") =>
       startHealthServer({
         service: "journal",
         port: 0,
         health: () =>
           healthOf({ metrics: new Metrics("journal", 4), readiness: () => ({ ok: true, message: "" }) }),
-        extend: (on) => door.open(on, way),
+        extend: (on) => loader.mount(on, listener),
       });
     [server, network] = await Promise.all([serve("loopback"), serve("address")]);
   });
   afterAll(async () => {
-    await door.close();
+    await loader.close();
     await Promise.all([server.close(), network.close()]);
     rmSync(directory, { recursive: true, force: true });
   });
 
-  it("says what it knows, and what nobody says", async () => {
+  it("answers from the journal, and reports the rest as unknown or unreachable", async () => {
     const { code, text } = await answer("/api/v1/status");
     expect(code).toBe(200);
     expect(JSON.parse(text)).toMatchObject({ role: "unknown", quorate: "unknown", ages: { quorum: null } });
@@ -150,7 +155,7 @@ describe("the console of a node whose other services are down", () => {
     expect([plan.code, JSON.parse(plan.text)]).toMatchObject([503, { error: { code: "BUS_UNREACHABLE" } }]);
   });
 
-  it("refuses what it does not know, in the form of --json", async () => {
+  it("rejects unknown and invalid requests with errors in the format of --json", async () => {
     const codes = [
       ["/nothing", 404],
       ["/api/v1/why?about=term:99", 404],
@@ -172,7 +177,7 @@ describe("the console of a node whose other services are down", () => {
     }
   });
 
-  it("answers nobody whom another name led here, and lets a page load from here alone", async () => {
+  it("rejects a foreign Host header, and restricts the page to its own origin", async () => {
     const stranger = await answer("/api/v1/status", { host: "rebound.example:7405" });
     expect([stranger.code, stranger.text]).toEqual([421, expect.not.stringContaining('quorate":')]);
     expect((await answer("/api/v1/stream", { host: "127.0.0.1.example" })).code).toBe(421);
@@ -180,15 +185,15 @@ describe("the console of a node whose other services are down", () => {
     expect(own.code).toBe(200);
     expect(own.headers["content-security-policy"]).toMatch(/^default-src 'none'; script-src 'self';/);
     expect(own.headers["access-control-allow-origin"]).toBeUndefined();
-    // Of old, for Prometheus under whatever name.
+    // /metrics has always accepted any host name, which Prometheus needs.
     expect((await answer("/metrics", { host: "node-4:7405" })).code).toBe(200);
   });
 
-  it("tells a stream that was cut only what it lacks", async () => {
+  it("sends a client that reconnects only the decisions that it missed", async () => {
     const first = await events("decisions");
     expect(first.text).toContain(NAME);
     const second = decision(2, "Node 8 leads.");
-    door.hear(second);
+    loader.onDecision(second);
     const again = await events("decisions", first.id);
     expect(again.text).toContain("Node 8 leads.");
     expect(again.text).not.toContain(NAME);
@@ -196,7 +201,7 @@ describe("the console of a node whose other services are down", () => {
     expect((await events("status", again.id)).text).toContain('"quorate":"unknown"');
   });
 
-  it("lets who has a link change something, once, and writes down who did", async () => {
+  it("accepts a login link once, runs the user's commands, and records who gave them", async () => {
     const order = { action: "node.drain", node: 8, for: "1h" };
     expect((await post("/api/v1/actions", order)).code).toBe(403);
     const { secret } = offerLogin(join(directory, "run"), "anna");
@@ -215,14 +220,16 @@ describe("the console of a node whose other services are down", () => {
     expect((await post("/api/v1/actions", order, { cookie, origin: "http://127.0.0.1:9" })).code).toBe(403);
     expect((await post("/api/v1/actions", { ...order, node: "8; reboot" }, { cookie })).code).toBe(400);
     expect(recorded.map(({ code }) => code)).toEqual(["CONSOLE_LOGIN"]);
-    // The command itself runs, and says why it cannot: nobody is there to take it.
+    // The command runs, and fails because no service is there to receive its request.
     const refused = await post("/api/v1/actions", order, { cookie });
     expect([refused.code, JSON.parse(refused.text)]).toMatchObject([
       409,
       { error: { code: "BUS_UNREACHABLE" } },
     ]);
-    const told = await post("/api/v1/actions", order, { cookie, accept: "application/x-ndjson" });
-    const lines = told.text.split("\n").flatMap((line) => (line === "" ? [] : [JSON.parse(line) as object]));
+    const streamed = await post("/api/v1/actions", order, { cookie, accept: "application/x-ndjson" });
+    const lines = streamed.text
+      .split("\n")
+      .flatMap((line) => (line === "" ? [] : [JSON.parse(line) as object]));
     expect(lines).toEqual([
       { text: expect.stringMatching(/^quorate: .*\n {2}what to do: /) },
       { exitCode: 69 },
@@ -230,7 +237,7 @@ describe("the console of a node whose other services are down", () => {
     expect(recorded.at(-1)?.message).toMatch(/^anna .*: quorate node drain 8 --for 1h$/);
   });
 
-  it("says before an order what it would do", async () => {
+  it("previews what an action would do", async () => {
     const preview = await answer("/api/v1/actions?action=node.confirm-off&node=8");
     expect(JSON.parse(preview.text)).toMatchObject({
       command: "quorate node confirm-off 8 --yes",
@@ -242,12 +249,12 @@ describe("the console of a node whose other services are down", () => {
     expect((await answer("/api/v1/actions?action=vm.explode&vm=a")).code).toBe(400);
   });
 
-  it("hands a pasted definition to the command, and refuses one that is too large at once", async () => {
+  it("passes a pasted definition to the command, and rejects an oversized one without running it", async () => {
     const { secret } = offerLogin(join(directory, "run"), "anna");
     const login = await post("/api/v1/session", { secret });
     const cookie = login.headers["set-cookie"]?.[0]?.split(";")[0] ?? "";
     const define = (xml: string) => post("/api/v1/actions", { action: "vm.define", xml }, { cookie });
-    // The command has read it: it refuses what is no XML before it asks anybody.
+    // This shows that the command read the file: it rejects invalid XML before it contacts any service.
     const refused = await define("name=web");
     expect([refused.code, JSON.parse(refused.text)]).toMatchObject([
       409,
@@ -273,7 +280,7 @@ describe("the console of a node whose other services are down", () => {
     expect(JSON.parse(preview.text)).toMatchObject({ command: "quorate vm define definition.xml" });
   });
 
-  it("shows nothing over the network but to who has a token, and ends with it", async () => {
+  it("requires a token over the network, and ends the session when the token is removed", async () => {
     const configuration = join(directory, "state", "config", "running.conf");
     const token = (name: string, role: string) =>
       `token {\nname: ${name}\nrole: ${role}\nfingerprint: ${createHash("sha256").update(name).digest("hex")}\n}\n`;
@@ -297,7 +304,7 @@ describe("the console of a node whose other services are down", () => {
     expect([(await status(wall)).code, (await status(shift)).code]).toEqual([403, 200]);
   });
 
-  it("tires of who tries logins", async () => {
+  it("limits the rate of failed logins", async () => {
     const tries: string[] = [];
     for (let count = 0; count < 12; count += 1) {
       tries.push((await post("/api/v1/session", { secret: String(count) })).text);

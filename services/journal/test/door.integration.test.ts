@@ -7,7 +7,7 @@ import { JournalStore, readJournal } from "@quorate/journal-file";
 import { bootId, createLogger, DecisionRecorder, REMEMBERED_DECISIONS } from "@quorate/runtime";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { Door } from "../src/door.ts";
+import { JournalSocket } from "../src/door.ts";
 import { Intake } from "../src/intake.ts";
 
 let directory: string;
@@ -25,7 +25,11 @@ afterEach(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-async function openDoor(): Promise<{ door: Door; intake: Intake; close(): Promise<void> }> {
+async function openJournal(): Promise<{
+  journalSocket: JournalSocket;
+  intake: Intake;
+  close(): Promise<void>;
+}> {
   const intake = new Intake(JournalStore.open(path).store, {
     node: 4,
     bootId: bootId(),
@@ -33,13 +37,16 @@ async function openDoor(): Promise<{ door: Door; intake: Intake; close(): Promis
     onDisk: () => undefined,
     onGap: (_run, service, first, last) => gaps.push(`${service} ${first}-${last}`),
   });
-  const door = new Door(intake, createLogger({ service: "test", node: 4, level: "silent" }));
-  await door.listen(join(directory, JOURNAL_SOCKET));
+  const journalSocket = new JournalSocket(
+    intake,
+    createLogger({ service: "test", node: 4, level: "silent" }),
+  );
+  await journalSocket.listen(join(directory, JOURNAL_SOCKET));
   const close = async () => {
-    door.close();
+    journalSocket.close();
     await intake.close();
   };
-  return { door, intake, close };
+  return { journalSocket, intake, close };
 }
 
 function recorder(service = "membership"): DecisionRecorder {
@@ -48,12 +55,13 @@ function recorder(service = "membership"): DecisionRecorder {
   return made;
 }
 
-const say = (from: DecisionRecorder, message: string) => from.record({ reason: { code: "silent", message } });
+const record = (from: DecisionRecorder, message: string) =>
+  from.record({ reason: { code: "silent", message } });
 const messages = () => readJournal(path, { limit: 100_000 }).map(({ message }) => message);
 
-describe("from a process to its journal", () => {
-  it("what is decided is written, and a reason that is an event too is one decision", async () => {
-    const { close } = await openDoor();
+describe("sending decisions to the journal", () => {
+  it("writes a decision, and merges a reason with its event", async () => {
+    const { close } = await openJournal();
     const from = recorder();
     from.know({ term: 3 });
     const reason = { code: "silent", message: "Node 2 is silent.", facts: { node: 2 } };
@@ -72,43 +80,43 @@ describe("from a process to its journal", () => {
     await close();
   });
 
-  it("what was decided while the journal was away is told when it comes, nothing twice", async () => {
+  it("resends the decisions made while the journal was down, without duplicates", async () => {
     const from = recorder();
-    for (let count = 1; count <= 5; count++) say(from, `early ${count}`);
-    const first = await openDoor();
+    for (let count = 1; count <= 5; count++) record(from, `early ${count}`);
+    const first = await openJournal();
     await until("the journal has them", () => messages().length === 5);
     await first.close();
-    for (let count = 1; count <= 5; count++) say(from, `between ${count}`);
-    const second = await openDoor();
+    for (let count = 1; count <= 5; count++) record(from, `between ${count}`);
+    const second = await openJournal();
     await until("the journal has them", () => messages().length === 10);
-    say(from, "late");
+    record(from, "late");
     await until("the journal has them", () => messages().length === 11);
     expect(new Set(messages()).size).toBe(11);
     expect(gaps).toEqual([]);
     await second.close();
   });
 
-  it("what fell out of memory is said to be lost", async () => {
+  it("reports a gap for decisions that fell out of the buffer", async () => {
     const from = recorder();
-    for (let count = 1; count <= REMEMBERED_DECISIONS + 7; count++) say(from, `${count}`);
-    const { close } = await openDoor();
+    for (let count = 1; count <= REMEMBERED_DECISIONS + 7; count++) record(from, `${count}`);
+    const { close } = await openJournal();
     await until("the journal has them", () => messages().length === REMEMBERED_DECISIONS);
     expect(gaps).toEqual(["membership 1-7"]);
     await close();
   });
 
-  it("the same sentence in a storm is counted, not kept", async () => {
-    const { close } = await openDoor();
+  it("stores a burst of identical messages only once", async () => {
+    const { close } = await openJournal();
     const from = recorder();
-    for (let count = 0; count < 50; count++) say(from, "again and again");
-    say(from, "other");
+    for (let count = 0; count < 50; count++) record(from, "again and again");
+    record(from, "other");
     await until("the journal has them", () => messages().includes("other"));
     expect(messages()).toEqual(["again and again", "other"]);
     await close();
   });
 
-  it("whoever does not keep to the form is shown the door", async () => {
-    const { door, close } = await openDoor();
+  it("disconnects a client that sends an invalid line", async () => {
+    const { journalSocket, close } = await openJournal();
     for (const text of [
       "nonsense\n",
       '{"kind":"decision","decision":{}}\n',
@@ -121,13 +129,13 @@ describe("from a process to its journal", () => {
         socket.write(text);
       });
     }
-    expect(door.refused).toBe(3);
+    expect(journalSocket.refused).toBe(3);
     await close();
   });
 
-  it("a decider is not held up by a journal that does not read", () => {
+  it("does not block the sender when the journal does not read", () => {
     const from = recorder();
-    for (let count = 0; count < 20_000; count++) say(from, `${count}`);
+    for (let count = 0; count < 20_000; count++) record(from, `${count}`);
     expect(from.run).toContain("/membership/");
   });
 });

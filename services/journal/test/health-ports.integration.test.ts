@@ -14,8 +14,8 @@ afterEach(async () => {
 
 const metrics = new Metrics("membership", 2);
 
-describe("the port of a service", () => {
-  it("answers the four questions; unready is 503 with the reason, and so is a service that does not run", async () => {
+describe("a service's health port", () => {
+  it("serves the four endpoints, with 503 and a reason if the service is not ready or not running", async () => {
     const service = "membership";
     const server = await startHealthServer({ service, port: 0, health: () => askHealth(runDir, service) });
     open.push(server);
@@ -26,7 +26,7 @@ describe("the port of a service", () => {
     for (const path of ["/livez", "/readyz", "/metrics", "/version"])
       expect(await get(path)).toEqual([503, '{"ok":false,"message":"membership: it does not run."}']);
     let ok = false;
-    const told = await tellHealth(
+    const healthSocket = await tellHealth(
       { service, runDir, logger: createLogger({ service, node: 2 }) },
       { metrics, readiness: () => ({ ok, message: ok ? "serving" : "the bus is away" }) },
     );
@@ -39,10 +39,10 @@ describe("the port of a service", () => {
       expect.stringMatching(/^{"service":"membership","version":/),
     ]);
     expect(await get("/metrics")).toEqual([200, expect.stringContaining("process_resident_memory_bytes{")]);
-    told.close();
+    healthSocket.close();
   });
 
-  it("is named when it is taken, with the remedy", async () => {
+  it("is named in the error, with a remedy, if it is taken", async () => {
     const health = () => healthOf({ metrics, readiness: () => ({ ok: true, message: "" }) });
     const first = await startHealthServer({ service: "journal", port: 0, health });
     open.push(first);

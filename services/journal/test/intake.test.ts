@@ -5,7 +5,7 @@ import type { Decision } from "@quorate/contracts";
 import { JournalStore, readJournal } from "@quorate/journal-file";
 import { decisionOf } from "@quorate/journal-file/test/decision";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { Intake, WAITING_LIMIT } from "../src/intake.ts";
+import { Intake, MAX_BUFFERED_DECISIONS } from "../src/intake.ts";
 
 const BOOT = "0123456789abcdef";
 let directory: string;
@@ -42,13 +42,13 @@ function intakeOn(store: JournalStore | null, open: () => JournalStore = refuses
 const stored = () => readJournal(path, { limit: 100_000 }).map(({ run, seq }) => `${run} ${seq}`);
 
 describe("the journal's intake", () => {
-  it("asks for what it has not, takes nothing twice, and says what nobody remembers", async () => {
+  it("asks for missing decisions, ignores duplicates and reports gaps", async () => {
     const intake = intakeOn(JournalStore.open(path).store);
-    expect(intake.greet("a", "membership", 1)).toBe(0);
+    expect(intake.handleHello("a", "membership", 1)).toBe(0);
     for (const seq of [1, 2, 2, 1]) intake.take(decision("a", seq));
-    expect(intake.greet("a", "membership", 1)).toBe(2);
-    // Its ring has lost 3 and 4 while the journal was away.
-    expect(intake.greet("a", "membership", 5)).toBe(4);
+    expect(intake.handleHello("a", "membership", 1)).toBe(2);
+    // The sender's ring buffer lost 3 and 4 while the journal was down.
+    expect(intake.handleHello("a", "membership", 5)).toBe(4);
     intake.take(decision("a", 5));
     intake.take(decision("a", 8));
     expect(gaps).toEqual(["a 3-4", "a 6-7"]);
@@ -56,20 +56,20 @@ describe("the journal's intake", () => {
     expect(stored()).toEqual(["a 1", "a 2", "a 5", "a 8"]);
   });
 
-  it("knows after its own restart what it had, and is told the rest", async () => {
+  it("resumes from the stored sequence numbers after a restart", async () => {
     const first = intakeOn(JournalStore.open(path).store);
     first.take(decision("a", 1));
     first.take(decision("b", 1));
     await first.close();
     const second = intakeOn(JournalStore.open(path).store);
-    expect(second.greet("a", "membership", 1)).toBe(1);
+    expect(second.handleHello("a", "membership", 1)).toBe(1);
     second.take(decision("a", 2));
     await second.close();
     expect(gaps).toEqual([]);
     expect(stored().toSorted((left, right) => left.localeCompare(right))).toEqual(["a 1", "a 2", "b 1"]);
   });
 
-  it("stamps what others decide with the term that the evaluator last spoke of", async () => {
+  it("adds the evaluator's last term to other services' decisions", async () => {
     const intake = intakeOn(JournalStore.open(path).store);
     intake.take(decision("e", 1, { service: "quorum-evaluator", term: 7, view: "7.1", config: 3 }));
     intake.take(decision("a", 2));
@@ -77,24 +77,24 @@ describe("the journal's intake", () => {
     expect(readJournal(path, { limit: 9 }).map(({ term }) => term)).toEqual([7, 7]);
   });
 
-  it("keeps in memory what the disk refuses, within bounds, and writes it later", async () => {
+  it("buffers a bounded number of decisions while the disk refuses them, and writes them later", async () => {
     let allowed: JournalStore | null = null;
     const intake = intakeOn(null, () => allowed ?? refuses());
-    for (let seq = 1; seq <= WAITING_LIMIT + 3; seq++)
+    for (let seq = 1; seq <= MAX_BUFFERED_DECISIONS + 3; seq++)
       intake.take(decision("a", seq, { wallMs: Date.now() }));
-    intake.look();
-    expect(intake.waiting).toHaveLength(WAITING_LIMIT);
+    intake.maintain();
+    expect(intake.waiting).toHaveLength(MAX_BUFFERED_DECISIONS);
     expect(gaps).toEqual(["a 1-1", "a 2-2", "a 3-3"]);
     expect(disk).toEqual(["unable to open database file"]);
     allowed = JournalStore.open(path).store;
-    intake.look();
+    intake.maintain();
     expect(intake.waiting).toHaveLength(0);
     expect(intake.problem).toBeNull();
     await intake.close();
-    expect(stored()).toHaveLength(WAITING_LIMIT);
+    expect(stored()).toHaveLength(MAX_BUFFERED_DECISIONS);
   });
 
-  it("says that the disk refuses, once, and that it takes again", async () => {
+  it("reports a failing disk once, and reports its recovery", async () => {
     const { store } = JournalStore.open(path);
     const insert = store.insert.bind(store);
     let isFull = true;
@@ -104,24 +104,24 @@ describe("the journal's intake", () => {
     };
     const intake = intakeOn(store);
     intake.take(decision("a", 1));
-    intake.look();
+    intake.maintain();
     intake.take(decision("a", 2));
-    intake.look();
+    intake.maintain();
     expect(intake.problem).toMatch(/full/);
     isFull = false;
-    intake.look();
+    intake.maintain();
     expect(disk).toEqual(["database or disk is full", null]);
     await intake.close();
     expect(stored()).toEqual(["a 1", "a 2"]);
   });
 
-  it("begins a new file when somebody removed it", async () => {
+  it("creates a new file if the journal was removed", async () => {
     const intake = intakeOn(JournalStore.open(path).store, () => JournalStore.open(path).store);
     intake.take(decision("a", 1));
-    intake.look();
+    intake.maintain();
     for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
     intake.take(decision("a", 2));
-    intake.look();
+    intake.maintain();
     await intake.close();
     expect(stored()).toEqual(["a 2"]);
   });

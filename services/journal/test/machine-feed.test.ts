@@ -7,14 +7,14 @@ function list(...machines: [vm: string, node: number][]): VmList {
   return { machines: lines, hosts: [], masterKnown: true };
 }
 
-it("tells of all machines once, then of those that changed, came or went", () => {
+it("sends all VMs once, then only those that changed, appeared or disappeared", () => {
   const feed = new VmFeed();
-  expect(feed.take(null)).toBe(null);
-  expect(feed.take(list(["a", 1], ["b", 1]))).toMatchObject({
+  expect(feed.update(null)).toBe(null);
+  expect(feed.update(list(["a", 1], ["b", 1]))).toMatchObject({
     all: { machines: [{ vm: "a" }, { vm: "b" }] },
   });
-  expect(feed.take(list(["a", 1], ["b", 1]))).toBe(null);
-  expect(feed.take(list(["a", 1], ["b", 2], ["c", 1]))).toMatchObject({
+  expect(feed.update(list(["a", 1], ["b", 1]))).toBe(null);
+  expect(feed.update(list(["a", 1], ["b", 2], ["c", 1]))).toMatchObject({
     change: {
       machines: [
         { vm: "b", node: 2 },
@@ -23,10 +23,10 @@ it("tells of all machines once, then of those that changed, came or went", () =>
       gone: [],
     },
   });
-  expect(feed.take(list(["b", 2], ["c", 1]))).toMatchObject({ change: { machines: [], gone: ["a"] } });
-  expect(feed.take({ ...list(["b", 2], ["c", 1]), masterKnown: false })).toMatchObject({
+  expect(feed.update(list(["b", 2], ["c", 1]))).toMatchObject({ change: { machines: [], gone: ["a"] } });
+  expect(feed.update({ ...list(["b", 2], ["c", 1]), masterKnown: false })).toMatchObject({
     change: { machines: [], masterKnown: false },
   });
-  expect(feed.take(null)).toEqual({ all: null });
-  expect(feed.take(list(["b", 2]))).toMatchObject({ all: { machines: [{ vm: "b" }] } });
+  expect(feed.update(null)).toEqual({ all: null });
+  expect(feed.update(list(["b", 2]))).toMatchObject({ all: { machines: [{ vm: "b" }] } });
 });

@@ -8,53 +8,61 @@ import { parsed } from "./questions.ts";
 import { LoginSchema } from "./routes.ts";
 import type { Sessions } from "./sessions.ts";
 
-/** By which way a request comes: on this host, or over the network to a cluster address. */
-export type Way = "loopback" | "address";
+/** The listener on which a request arrived: on loopback, or on a cluster address. */
+export type ListenerKind = "loopback" | "address";
 
-/** One line of JSON each: `{"text"}` as the command says it, and `{"exitCode"}` when it has ended. */
-const LINES = "application/x-ndjson";
+/**
+ * The streaming format, with one JSON object per line: `{"text"}` for the command's output, and `{"exitCode"}` at its
+ * end.
+ */
+const NDJSON = "application/x-ndjson";
 
-interface Places {
+interface Deps {
   runDir: string;
   stateDir: string;
   record: (reason: Reason) => void;
 }
 
-/** What changes something: logging in and out, and the commands of an operator. */
+/** Handles the requests that change something: login, logout and operator commands. */
 export class Actions {
   readonly #sessions: Sessions;
   readonly #commands: Commands;
   readonly #record: (reason: Reason) => void;
 
-  constructor(places: Places, sessions: Sessions) {
+  constructor(deps: Deps, sessions: Sessions) {
     this.#sessions = sessions;
-    this.#commands = new Commands(places);
-    this.#record = places.record;
+    this.#commands = new Commands(deps);
+    this.#record = deps.record;
   }
 
-  /** False: that is not for it to answer. */
-  async answer(name: string, request: FastifyRequest, reply: FastifyReply, way: Way): Promise<boolean> {
+  /** Returns false if the request is not one of these. */
+  async answer(
+    name: string,
+    request: FastifyRequest,
+    reply: FastifyReply,
+    listener: ListenerKind,
+  ): Promise<boolean> {
     switch (`${request.method} ${name}`) {
       case "GET session":
         void reply.send({
           session: this.#sessions.read(request.headers.cookie),
-          isNeeded: way === "address",
+          isNeeded: listener === "address",
         });
         return true;
       case "POST session": {
-        refuseForeign(request);
+        assertSameOrigin(request);
         const { session, cookie } = this.#sessions.login(parsed(LoginSchema, request.body).secret);
         const message = `${session.by} logged in to the console of this node, from ${request.ip}.`;
         this.#record({ code: "CONSOLE_LOGIN", message, facts: { by: session.by, from: request.ip } });
-        void reply.header("set-cookie", sealed(cookie, way)).send(session);
+        void reply.header("set-cookie", withSecureFlag(cookie, listener)).send(session);
         return true;
       }
       case "DELETE session":
-        refuseForeign(request);
-        void reply.code(204).header("set-cookie", sealed(this.#sessions.logout(), way)).send();
+        assertSameOrigin(request);
+        void reply.code(204).header("set-cookie", withSecureFlag(this.#sessions.logout(), listener)).send();
         return true;
       case "POST actions":
-        refuseForeign(request);
+        assertSameOrigin(request);
         await this.#act(request, reply);
         return true;
       default:
@@ -72,11 +80,11 @@ export class Actions {
     const action = parsed(ActionSchema, request.body);
     const args = argumentsOf(action);
     const definition = action.action === "vm.define" ? (action.xml ?? null) : null;
-    this.#commands.refuseTooMany();
+    this.#commands.assertBelowLimit();
     const command = ["quorate", ...args.map(quotedForShell)].join(" ");
-    this.#tell(session, request.ip, command);
+    this.#recordCommand(session, request.ip, command);
     const by = issuerOf({ user: session.by, host: hostname(), via: "console", command });
-    if (!(request.headers.accept ?? "").includes(LINES)) {
+    if (!(request.headers.accept ?? "").includes(NDJSON)) {
       const { exitCode, stdout } = await this.#commands.run(args, by, "json", undefined, definition);
       void reply
         .code(exitCode === EXIT_CODES.ok ? 200 : 409)
@@ -85,24 +93,24 @@ export class Actions {
       return;
     }
     const lines = new PassThrough();
-    // Who asked is gone; the command goes on.
+    // If the client disconnects, the command keeps running.
     lines.on("error", () => undefined);
-    const say = (line: object) => void (lines.destroyed || lines.write(`${JSON.stringify(line)}\n`));
-    void reply.type(LINES).send(lines);
-    const { exitCode } = await this.#commands.run(args, by, "text", (text) => say({ text }), definition);
-    say({ exitCode });
+    const sendLine = (line: object) => void (lines.destroyed || lines.write(`${JSON.stringify(line)}\n`));
+    void reply.type(NDJSON).send(lines);
+    const { exitCode } = await this.#commands.run(args, by, "text", (text) => sendLine({ text }), definition);
+    sendLine({ exitCode });
     lines.end();
   }
 
-  #tell({ by }: Session, from: string, command: string): void {
+  #recordCommand({ by }: Session, from: string, command: string): void {
     const message = `${by} gave a command in the console, from ${from}: ${command}`;
     this.#record({ code: "CONSOLE_ORDER", message, facts: { by, from, command } });
   }
 }
 
-/** Over the network the cookie is for HTTPS alone. */
-function sealed(cookie: string, way: Way): string {
-  return way === "address" ? `${cookie}; Secure` : cookie;
+/** On a cluster address, the cookie is restricted to HTTPS. */
+function withSecureFlag(cookie: string, listener: ListenerKind): string {
+  return listener === "address" ? `${cookie}; Secure` : cookie;
 }
 
 export function notLoggedIn(): QuorateError {
@@ -110,8 +118,11 @@ export function notLoggedIn(): QuorateError {
   return new QuorateError("LOGIN_REFUSED", "You are not logged in.", hint);
 }
 
-/** A page from elsewhere, on another port of this host too, may send a form here, but nothing that says where it is from rightly. */
-function refuseForeign({ headers }: FastifyRequest): void {
+/**
+ * Protects against CSRF. A page of another origin, even another port of this host, can send a request but cannot forge
+ * `Origin`.
+ */
+function assertSameOrigin({ headers }: FastifyRequest): void {
   const { origin, host = "" } = headers;
   if (origin === undefined || origin.replace(/^https?:\/\//, "") === host) return;
   throw new QuorateError(

@@ -1,4 +1,7 @@
-/** The console's API as an OpenAPI 3.1 document. No node loads this: it is made beforehand and served as a file. */
+/**
+ * The console's API as an OpenAPI 3.1 document. It is generated at build time and served as a file, so no node loads
+ * this module.
+ */
 import {
   ActionPreviewSchema,
   ActionSchema,
@@ -15,9 +18,9 @@ import {
 } from "@quorate/answers";
 import { z } from "zod";
 import { createDocument, type ZodOpenApiOperationObject } from "zod-openapi";
-import { LoginSchema, type Question, QUESTIONS } from "./routes.ts";
+import { LoginSchema, type QueryName, QUERIES } from "./routes.ts";
 
-const ANSWERS = {
+const RESPONSES = {
   status: { schema: StatusSchema.meta({ id: "Status" }), as: "quorate status --json" },
   vms: { schema: MachineListSchema.meta({ id: "MachineList" }), as: "quorate vm list --json" },
   plan: {
@@ -47,9 +50,9 @@ const ANSWERS = {
     schema: ActionPreviewSchema.meta({ id: "ActionPreview" }),
     as: "what the action would do, and its command",
   },
-} satisfies Record<Question, { schema: z.ZodType; as: string }>;
-/** What the node answers has to be what the document says. */
-export type Said<Name extends Question> = z.output<(typeof ANSWERS)[Name]["schema"]>;
+} satisfies Record<QueryName, { schema: z.ZodType; as: string }>;
+/** The response type of a query. It makes the compiler check the handlers against the OpenAPI document. */
+export type QueryResponse<Name extends QueryName> = z.output<(typeof RESPONSES)[Name]["schema"]>;
 
 const json = <Schema>(schema: Schema) => ({ "application/json": { schema } });
 const RefusalSchema = z
@@ -70,13 +73,13 @@ const Action = ActionSchema.meta({ id: "Action" });
 const ACTION = { $ref: "#/components/schemas/Action" };
 const Session = SessionSchema.meta({ id: "Session" });
 
-function operationOf(name: Question): ZodOpenApiOperationObject {
-  const { schema, as }: { schema: z.ZodType; as: string } = ANSWERS[name];
-  const query = QUESTIONS[name];
+function operationOf(name: QueryName): ZodOpenApiOperationObject {
+  const { schema, as }: { schema: z.ZodType; as: string } = RESPONSES[name];
+  const query = QUERIES[name];
   return {
     operationId: `get-${name.replaceAll("/", "-")}`,
     summary: as,
-    // Each field is a parameter of its own.
+    // Each field becomes a query parameter of its own.
     ...(query instanceof z.ZodObject
       ? { requestParams: { query } }
       : { parameters: [{ name: "action", in: "query", required: true, explode: true, schema: ACTION }] }),
@@ -90,10 +93,10 @@ const STREAM = [
   "`machines-changed`: those that changed, and the names of those `gone`. `decisions`: as the hosts make them.",
 ].join("\n");
 
-/** Ready to be written into a file. */
+/** Returns the OpenAPI document as an object that can be serialised to JSON. */
 export function apiDocument(): object {
   const paths = Object.fromEntries(
-    Object.keys(QUESTIONS).map((name) => [`/${name}`, { get: operationOf(name as Question) }]),
+    Object.keys(QUERIES).map((name) => [`/${name}`, { get: operationOf(name as QueryName) }]),
   );
   return createDocument({
     openapi: "3.1.0",

@@ -4,50 +4,50 @@ import { dirname, join } from "node:path";
 import { DEFINITION_FILE } from "@quorate/answers";
 import { type Issuer, ISSUER_VARIABLE, QuorateError } from "@quorate/contracts";
 
-/** Each is a process of some 60 MB. */
-const AT_ONCE = 4;
+/** The limit on concurrent commands. Each is a process of about 60 MB. */
+const MAX_CONCURRENT_COMMANDS = 4;
 
-export interface CommandEnd {
+export interface CommandResult {
   exitCode: number;
   stdout: string;
 }
 
-/** Runs `quorate` on this node as somebody at its terminal would, so that what the console does is what is typed. */
+/** Runs the `quorate` CLI on this node, so that an action in the console does exactly what the typed command does. */
 export class Commands {
-  readonly #places: readonly string[];
+  readonly #pathOptions: readonly string[];
   readonly #runDir: string;
   #running = 0;
 
   constructor({ runDir, stateDir }: { runDir: string; stateDir: string }) {
     this.#runDir = runDir;
-    this.#places = ["--run-dir", runDir, "--state-dir", stateDir];
+    this.#pathOptions = ["--run-dir", runDir, "--state-dir", stateDir];
   }
 
-  /** Throws QuorateError ALREADY_RUNNING. */
-  refuseTooMany(): void {
-    if (this.#running < AT_ONCE) return;
+  /** Throws QuorateError ALREADY_RUNNING if too many commands are running. */
+  assertBelowLimit(): void {
+    if (this.#running < MAX_CONCURRENT_COMMANDS) return;
     const hint = "Wait until one of them has ended.";
     throw new QuorateError(
       "ALREADY_RUNNING",
-      `${AT_ONCE} commands of the console are running already.`,
+      `${MAX_CONCURRENT_COMMANDS} commands of the console are running already.`,
       hint,
     );
   }
 
   /**
-   * `onText`: whatever the command says, while it runs. It goes on when nobody listens any more. `definition`: in a file of
-   * the folder in which it runs.
+   * `onText` receives the command's stdout and stderr while it runs. The command continues if the client disconnects. A
+   * `definition` is written to a file in the command's temporary working directory.
    */
   async run(
     args: readonly string[],
     by: Issuer,
-    form: "json" | "text",
+    format: "json" | "text",
     onText: (text: string) => void = () => undefined,
     definition: string | null = null,
-  ): Promise<CommandEnd> {
+  ): Promise<CommandResult> {
     this.#running += 1;
     const directory = definition === null ? null : mkdtempSync(join(this.#runDir, "console-order-"));
-    const options = form === "json" ? [...this.#places, "--json"] : this.#places;
+    const options = format === "json" ? [...this.#pathOptions, "--json"] : this.#pathOptions;
     try {
       if (directory !== null)
         writeFileSync(join(directory, DEFINITION_FILE), definition ?? "", { mode: 0o600 });
@@ -73,13 +73,13 @@ export class Commands {
   }
 }
 
-/** Before a `--`, behind which only names stand. */
+/** Inserts the options before any `--`, after which only positional arguments may follow. */
 function withOptions(args: readonly string[], options: readonly string[]): string[] {
   const end = args.indexOf("--");
   return end < 0 ? [...args, ...options] : [...args.slice(0, end), ...options, ...args.slice(end)];
 }
 
-/** Beside the services, in a checkout as on a host. */
+/** Finds the CLI by searching upwards from this file, which works both in a checkout and on an installed host. */
 function program(): string {
   for (let directory = import.meta.dirname; ; directory = dirname(directory)) {
     const path = join(directory, "packages", "cli", "bin", "quorate");

@@ -2,38 +2,47 @@ import { join } from "node:path";
 import { peerLog } from "@quorate/answers";
 import { type Decision, JOURNAL_FILE, type NodeId } from "@quorate/contracts";
 import { readJournal } from "@quorate/journal-file";
-import { Timeline, type Told } from "./timeline.ts";
-import type { Watch } from "./watch.ts";
+import { Timeline, type TimelineUpdate } from "./timeline.ts";
+import type { ClusterPoller } from "./watch.ts";
 
-/** Of this node, when the first page is opened. */
+/** How many of this node's rows are loaded when the first client connects. */
 const OWN_ROWS = 300;
-/** Of the others: their journals are read for it. */
-const OTHERS_MS = 60 * 60_000;
-/** What a host tells in one go is asked for in one go. */
-const GATHER_MS = 300;
-/** Who did not answer is asked again after this, or when it says something. */
+/** How far back the other nodes' journals are read. */
+const PEER_HISTORY_MS = 60 * 60_000;
+/** A burst of events from one host within this time causes only one fetch. */
+const BATCH_DELAY_MS = 300;
+/** A node that did not answer is asked again after this time, or when it publishes an event. */
 const RETRY_MS = 10_000;
-/** Clocks differ, and what was late in a process' memory is dated earlier. */
+/**
+ * Fetches overlap, because clocks differ and because a decision that was buffered arrives with an earlier timestamp.
+ */
 const OVERLAP_MS = 5000;
 
-/** The decisions of all hosts: this node's as they are made, the others' when they say that something happened. */
+/**
+ * Collects the decisions of all hosts. This node's arrive as they are made, and a peer's are fetched when it publishes
+ * an event.
+ */
 export class History {
-  readonly #watch: Watch;
+  readonly #poller: ClusterPoller;
   readonly #own: { nodeId: NodeId; stateDir: string };
-  readonly #tell: (told: Told) => void;
-  readonly #asked = new Map<NodeId, number>();
+  readonly #emit: (update: TimelineUpdate) => void;
+  readonly #fetchedUntilMs = new Map<NodeId, number>();
   readonly #failedMs = new Map<NodeId, number>();
-  readonly #waiting = new Map<NodeId, NodeJS.Timeout>();
+  readonly #fetchTimers = new Map<NodeId, NodeJS.Timeout>();
   timeline: Timeline | null = null;
 
-  constructor(watch: Watch, own: { nodeId: NodeId; stateDir: string }, tell: (told: Told) => void) {
-    this.#watch = watch;
+  constructor(
+    poller: ClusterPoller,
+    own: { nodeId: NodeId; stateDir: string },
+    emit: (update: TimelineUpdate) => void,
+  ) {
+    this.#poller = poller;
     this.#own = own;
-    this.#tell = tell;
+    this.#emit = emit;
   }
 
-  /** Somebody looks: from now on it is kept. */
-  begin(): Timeline {
+  /** Starts collecting, when a client connects. */
+  start(): Timeline {
     if (this.timeline !== null) return this.timeline;
     const timeline = new Timeline();
     this.timeline = timeline;
@@ -41,54 +50,54 @@ export class History {
       const path = join(this.#own.stateDir, JOURNAL_FILE);
       timeline.add(readJournal(path, { limit: OWN_ROWS, notableOnly: true }));
     } catch {
-      // Damaged or not there yet: what comes is told all the same.
+      // The journal is damaged or does not exist yet. New decisions are still delivered.
     }
     return timeline;
   }
 
-  /** Nobody looks any more. */
-  end(): void {
+  /** Stops collecting and discards the timeline, when no client is left. */
+  stop(): void {
     this.timeline = null;
-    this.#asked.clear();
-    for (const timer of this.#waiting.values()) clearTimeout(timer);
-    this.#waiting.clear();
+    this.#fetchedUntilMs.clear();
+    for (const timer of this.#fetchTimers.values()) clearTimeout(timer);
+    this.#fetchTimers.clear();
   }
 
-  take(decisions: readonly Decision[]): void {
-    const told = this.timeline?.add(decisions);
-    if (told !== undefined && told.rows.length > 0) this.#tell(told);
+  add(decisions: readonly Decision[]): void {
+    const update = this.timeline?.add(decisions);
+    if (update !== undefined && update.rows.length > 0) this.#emit(update);
   }
 
-  /** Something happened on that node, or it is to be asked for the first time. */
-  ask(node: NodeId): void {
-    if (this.timeline === null || node === this.#own.nodeId || this.#waiting.has(node)) return;
+  /** Schedules a fetch of a peer's decisions, after an event from it or for the first time. */
+  scheduleFetch(node: NodeId): void {
+    if (this.timeline === null || node === this.#own.nodeId || this.#fetchTimers.has(node)) return;
     const later = () => {
-      this.#waiting.delete(node);
-      void this.#askNow(node);
+      this.#fetchTimers.delete(node);
+      void this.#fetchNow(node);
     };
-    this.#waiting.set(node, setTimeout(later, GATHER_MS));
+    this.#fetchTimers.set(node, setTimeout(later, BATCH_DELAY_MS));
   }
 
-  /** Of these, whom nobody has asked yet. */
-  askNew(nodes: readonly NodeId[]): void {
+  /** Schedules a fetch for each of these nodes whose decisions have not been fetched yet. */
+  fetchNew(nodes: readonly NodeId[]): void {
     const isDue = (node: NodeId) => (this.#failedMs.get(node) ?? 0) < Date.now() - RETRY_MS;
     for (const node of nodes) {
-      if (!this.#asked.has(node) && isDue(node)) this.ask(node);
+      if (!this.#fetchedUntilMs.has(node) && isDue(node)) this.scheduleFetch(node);
     }
   }
 
-  async #askNow(node: NodeId): Promise<void> {
-    // The node may be on its way down, without the files that say where its bus is.
-    const bus = await this.#watch.bus().catch(() => null);
+  async #fetchNow(node: NodeId): Promise<void> {
+    // The node may be shutting down, and may already have removed the bus credentials.
+    const bus = await this.#poller.bus().catch(() => null);
     if (bus === null) return;
     const nowMs = Date.now();
-    const fromMs = this.#asked.get(node) ?? nowMs - OTHERS_MS;
+    const fromMs = this.#fetchedUntilMs.get(node) ?? nowMs - PEER_HISTORY_MS;
     const { decisions, problem } = await peerLog(bus, node, { fromMs, untilMs: nowMs + OVERLAP_MS });
     if (problem !== null) {
       this.#failedMs.set(node, nowMs);
       return;
     }
-    this.#asked.set(node, nowMs - OVERLAP_MS);
-    this.take(decisions);
+    this.#fetchedUntilMs.set(node, nowMs - OVERLAP_MS);
+    this.add(decisions);
   }
 }

@@ -1,26 +1,26 @@
 import type { VmList } from "@quorate/answers";
 
-/** What became of machines since the last time: there are many, and few change. */
+/** The VMs that changed since the last update. Only these are sent, because there are many VMs and few change. */
 export interface VmChange extends VmList {
-  /** Not under care any more. */
+  /** The names of the VMs that are no longer managed. */
   gone: string[];
 }
 
-/** Everything once, then what has changed. */
+/** Turns successive VM lists into one full list followed by deltas. */
 export class VmFeed {
-  #told: VmList | null = null;
+  #lastSent: VmList | null = null;
   readonly #lines = new Map<string, string>();
   #rest = "";
 
-  /** As of the last `take`. */
+  /** The full list as of the last `update`. */
   get all(): VmList | null {
-    return this.#told;
+    return this.#lastSent;
   }
 
-  /** Null: nothing changed. `all`: it has to be told as a whole. */
-  take(now: VmList | null): { all: VmList | null } | { change: VmChange } | null {
-    const before = this.#told;
-    this.#told = now;
+  /** Returns the delta, or `all` if the whole list must be sent, or null if nothing changed. */
+  update(now: VmList | null): { all: VmList | null } | { change: VmChange } | null {
+    const before = this.#lastSent;
+    this.#lastSent = now;
     if (now === null) {
       this.#lines.clear();
       return before === null ? null : { all: null };

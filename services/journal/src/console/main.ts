@@ -1,15 +1,15 @@
-/** The console: a program of its own beside the journal's, which is loaded when somebody first asks for it. */
+/** The console's server. It is bundled separately from the journal, which loads it on the first request. */
 import { failureJson, locateNode } from "@quorate/answers";
 import { type Decision, EXIT_CODES, QuorateError, type Reason } from "@quorate/contracts";
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { Actions, notLoggedIn, type Way } from "./actions.ts";
+import { Actions, notLoggedIn, type ListenerKind } from "./actions.ts";
 import { pageFile } from "./page.ts";
-import { Questions } from "./questions.ts";
+import { QueryHandlers } from "./questions.ts";
 import { Sessions } from "./sessions.ts";
 import { Streams } from "./streams.ts";
-import { Watch } from "./watch.ts";
+import { ClusterPoller } from "./watch.ts";
 
-/** Nothing from elsewhere, nothing that a name could smuggle in. */
+/** These headers forbid content from other origins, and inline scripts that a crafted name could inject. */
 const HEADERS = {
   "content-security-policy":
     "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
@@ -20,92 +20,98 @@ const HEADERS = {
   "cache-control": "no-store",
 };
 
-/** A name that somebody else's DNS leads here is none of these. */
+/** The `Host` values that are accepted on loopback. Rejecting all others prevents DNS rebinding. */
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?$/i;
 
 const API = "/api/v1/";
 const STREAM_MS = 60_000;
 
-export interface ConsolePlaces {
+export interface ConsoleDeps {
   runDir: string;
   stateDir: string;
   authkeyFile: string;
-  /** Writes into this node's journal. */
+  /** Records a decision in this node's journal. */
   record: (reason: Reason) => void;
 }
 
 export class Console {
-  readonly #watch: Watch;
+  readonly #poller: ClusterPoller;
   readonly #streams: Streams;
-  readonly #questions: Questions;
+  readonly #queries: QueryHandlers;
   readonly #actions: Actions;
   readonly #sessions: Sessions;
 
-  constructor(places: ConsolePlaces) {
-    const where = locateNode(places);
-    this.#watch = new Watch(places);
-    this.#streams = new Streams(this.#watch, where);
-    this.#questions = new Questions(places, this.#watch);
-    this.#sessions = new Sessions({ ...places, cluster: where.clusterName });
-    this.#actions = new Actions(places, this.#sessions);
+  constructor(deps: ConsoleDeps) {
+    const where = locateNode(deps);
+    this.#poller = new ClusterPoller(deps);
+    this.#streams = new Streams(this.#poller, where);
+    this.#queries = new QueryHandlers(deps, this.#poller);
+    this.#sessions = new Sessions({ ...deps, cluster: where.clusterName });
+    this.#actions = new Actions(deps, this.#sessions);
   }
 
-  /** Answers whatever nobody else on this port does. */
-  async answer(request: FastifyRequest, reply: FastifyReply, way: Way): Promise<void> {
+  /** Handles every request that has no other route on this port. */
+  async answer(request: FastifyRequest, reply: FastifyReply, listener: ListenerKind): Promise<void> {
     const path = request.url.replace(/\?.*$/s, "");
     try {
-      const isMisled = way === "loopback" && !LOOPBACK.test(request.headers.host ?? "");
-      if (isMisled) return void reply.code(421).send(failureJson(misled()));
+      const isForeignHost = listener === "loopback" && !LOOPBACK.test(request.headers.host ?? "");
+      if (isForeignHost) return void reply.code(421).send(failureJson(foreignHostError()));
       void reply.headers(HEADERS);
-      if (path.startsWith(API)) return await this.#answerProgram(path.slice(API.length), request, reply, way);
+      if (path.startsWith(API))
+        return await this.#answerApi(path.slice(API.length), request, reply, listener);
       const file = request.method === "GET" ? pageFile(path) : null;
-      if (file === null) throw nowhere(`${request.method} ${path}`);
+      if (file === null) throw notFound(`${request.method} ${path}`);
       void reply.type(file.type).send(file.content);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      void reply.code(codeOf(error)).send(failureJson(error));
+      void reply.code(httpStatusOf(error)).send(failureJson(error));
     }
   }
 
-  /** This node has decided something. */
+  /** Receives each decision that this node records. A journal of an earlier version may call it by this name. */
   hear(decision: Decision): void {
-    this.#streams.hear(decision);
+    this.#streams.onDecision(decision);
   }
 
   async close(): Promise<void> {
     this.#streams.close();
-    await this.#watch.close();
+    await this.#poller.close();
   }
 
-  async #answerProgram(name: string, request: FastifyRequest, reply: FastifyReply, way: Way): Promise<void> {
-    if (await this.#actions.answer(name, request, reply, way)) return;
-    if (way === "address" && this.#sessions.read(request.headers.cookie) === null) throw notLoggedIn();
-    if (request.method === "GET" && name === "stream") return this.#stream(request, reply, way);
-    const answer = request.method === "GET" ? this.#questions.find(name) : null;
-    if (answer === null) throw nowhere(`${request.method} ${API}${name}`);
+  async #answerApi(
+    name: string,
+    request: FastifyRequest,
+    reply: FastifyReply,
+    listener: ListenerKind,
+  ): Promise<void> {
+    if (await this.#actions.answer(name, request, reply, listener)) return;
+    if (listener === "address" && this.#sessions.read(request.headers.cookie) === null) throw notLoggedIn();
+    if (request.method === "GET" && name === "stream") return this.#stream(request, reply, listener);
+    const answer = request.method === "GET" ? this.#queries.find(name) : null;
+    if (answer === null) throw notFound(`${request.method} ${API}${name}`);
     void reply.send(await answer(request.query));
   }
 
-  #stream(request: FastifyRequest, reply: FastifyReply, way: Way): void {
-    this.#streams.refuseTooMany();
+  #stream(request: FastifyRequest, reply: FastifyReply, listener: ListenerKind): void {
+    this.#streams.assertBelowLimit();
     reply.hijack();
     const head = { ...HEADERS, "content-type": "text/event-stream" };
     this.#streams.open(reply.raw.writeHead(200, head), String(request.headers["last-event-id"] ?? ""));
-    // A browser comes back by itself, and is asked then whether it is still logged in.
-    if (way === "address") setTimeout(() => reply.raw.end(), STREAM_MS).unref();
+    // The browser reconnects by itself, and its session is then checked again.
+    if (listener === "address") setTimeout(() => reply.raw.end(), STREAM_MS).unref();
   }
 }
 
-function misled(): QuorateError {
+function foreignHostError(): QuorateError {
   const hint = "Open the address that `quorate console` prints.";
   return new QuorateError("USAGE", "The console answers on this host's loopback address only.", hint);
 }
 
-function nowhere(what: string): QuorateError {
+function notFound(what: string): QuorateError {
   return new QuorateError("NOTHING_KNOWN", `There is no ${what} here.`, "See: /");
 }
 
-function codeOf({ exitCode, code }: QuorateError): number {
+function httpStatusOf({ exitCode, code }: QuorateError): number {
   if (code === "LOGIN_REFUSED") return 403;
   if (code === "ALREADY_RUNNING") return 429;
   if (exitCode === EXIT_CODES.usage) return 400;

@@ -4,7 +4,7 @@ import { QuorateError } from "@quorate/contracts";
 
 const PAGE = "packages/console/dist";
 
-/** All that a browser may load, from this host alone; and what programs read about the API. */
+/** The only static files that are served: the page's assets and the OpenAPI document. */
 const FILES = new Map([
   ["/", { path: `${PAGE}/index.html`, type: "text/html; charset=utf-8" }],
   ["/console.js", { path: `${PAGE}/console.js`, type: "text/javascript; charset=utf-8" }],
@@ -13,22 +13,22 @@ const FILES = new Map([
   ["/openapi.json", { path: "services/journal/dist/openapi.json", type: "application/json" }],
 ]);
 
-/** Null for what is none of them. Throws QuorateError TOOL_MISSING where the page was not built. */
+/** Returns null if the path is not a static file. Throws QuorateError TOOL_MISSING if the page was not built. */
 export function pageFile(path: string): { type: string; content: Buffer } | null {
   const file = FILES.get(path);
   if (file === undefined) return null;
   try {
-    return { type: file.type, content: readFileSync(placeOf(file.path)) };
+    return { type: file.type, content: readFileSync(findUpwards(file.path)) };
   } catch {
     const hint = "Install the package again; in a checkout: npm run setup";
     throw new QuorateError("TOOL_MISSING", "The console's page is not installed.", hint);
   }
 }
 
-/** Beside the services, in a checkout as on a host. */
-function placeOf(path: string): string {
+/** Finds a file by searching upwards from this one, which works both in a checkout and on an installed host. */
+function findUpwards(path: string): string {
   for (let directory = import.meta.dirname; ; directory = dirname(directory)) {
-    const place = join(directory, path);
-    if (existsSync(place) || directory === dirname(directory)) return place;
+    const candidate = join(directory, path);
+    if (existsSync(candidate) || directory === dirname(directory)) return candidate;
   }
 }

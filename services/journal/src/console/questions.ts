@@ -1,4 +1,4 @@
-/** What the console can be asked: the same answers as the commands' `--json`. */
+/** The handlers of the console's read-only queries. They return the same data as the commands' `--json`. */
 import {
   type Action,
   type ActionPreview,
@@ -30,36 +30,36 @@ import {
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import type { z } from "zod";
-import type { Said } from "./api-document.ts";
-import { type Question, QUESTIONS } from "./routes.ts";
-import type { Watch } from "./watch.ts";
+import type { QueryResponse } from "./api-document.ts";
+import { type QueryName, QUERIES } from "./routes.ts";
+import type { ClusterPoller } from "./watch.ts";
 
-/** Other services' health is answered by the same process. */
+/** The limit on rows is low because this process also serves the other services' health ports. */
 const WHY_ROWS_LIMIT = 3000;
 const VERSIONS_LIMIT = 100;
 const DRILLS_LIMIT = 20;
 
-type Answer = (query: unknown) => Promise<unknown>;
-type Answers = {
-  [Name in Question]: (query: z.output<(typeof QUESTIONS)[Name]>) => Promise<Said<Name>>;
+type Handler = (query: unknown) => Promise<unknown>;
+type Handlers = {
+  [Name in QueryName]: (query: z.output<(typeof QUERIES)[Name]>) => Promise<QueryResponse<Name>>;
 };
 
-export class Questions {
-  readonly #places: Places;
-  readonly #watch: Watch;
-  readonly #answers: Answers;
+export class QueryHandlers {
+  readonly #paths: Places;
+  readonly #poller: ClusterPoller;
+  readonly #handlers: Handlers;
 
-  constructor(places: Places, watch: Watch) {
-    this.#places = places;
-    this.#watch = watch;
-    this.#answers = {
-      status: async () => (await this.#watch.look()).status,
-      vms: () => this.#machines(),
+  constructor(paths: Places, poller: ClusterPoller) {
+    this.#paths = paths;
+    this.#poller = poller;
+    this.#handlers = {
+      status: async () => (await this.#poller.poll()).status,
+      vms: () => this.#vms(),
       plan: (query) => this.#plan([query.if].flat()),
       tolerance: () => this.#tolerance(),
       versions: async () => hostVersions(await this.#bus(), this.#nodes()),
       links: async () => linksOf(await hearings(await this.#bus(), this.#nodes())),
-      drills: async () => keptDrills(locateNode(places).stateDir).slice(-DRILLS_LIMIT),
+      drills: async () => keptDrills(locateNode(paths).stateDir).slice(-DRILLS_LIMIT),
       "config/log": () => this.#versions(),
       "config/version": ({ digest }) => this.#version(digest),
       why: ({ about }) => this.#why(about),
@@ -67,24 +67,27 @@ export class Questions {
     };
   }
 
-  /** Null: there is no such question. The answer throws QuorateError USAGE for one of another form. */
-  find(name: string): Answer | null {
-    if (!Object.hasOwn(QUESTIONS, name)) return null;
-    const question = name as Question;
-    const answer = this.#answers[question] as Answer;
-    return async (query) => answer(parsed(QUESTIONS[question], query));
+  /**
+   * Returns the handler of a query, or null if there is none. The handler throws QuorateError USAGE for invalid
+   * parameters.
+   */
+  find(name: string): Handler | null {
+    if (!Object.hasOwn(QUERIES, name)) return null;
+    const queryName = name as QueryName;
+    const handler = this.#handlers[queryName] as Handler;
+    return async (query) => handler(parsed(QUERIES[queryName], query));
   }
 
-  /** What an action would do, as far as it can be told now. */
+  /** Predicts what an action would do, from the current state. */
   async #preview(action: Action): Promise<ActionPreview> {
-    const { status, machines } = await this.#watch.look();
+    const { status, machines } = await this.#poller.poll();
     const isPlanned = action.action === "node.drain" && machines !== null;
     const plan = isPlanned ? await this.#plan([`node ${action.node} down`]).catch(() => null) : null;
     return previewOf(action, { status, machines, plan });
   }
 
-  async #machines(): Promise<VmList> {
-    const { machines } = await this.#watch.look();
+  async #vms(): Promise<VmList> {
+    const { machines } = await this.#poller.poll();
     if (machines !== null) return machines;
     const hint = "See: quorate status";
     throw new QuorateError(
@@ -95,15 +98,15 @@ export class Questions {
   }
 
   async #why(about: string | undefined): Promise<WhyJson> {
-    const where = locateNode(this.#places);
+    const where = locateNode(this.#paths);
     return whyJson(where.nodeId, await whyOf(where, about, WHY_ROWS_LIMIT));
   }
 
-  async #plan(suppositions: readonly string[]): Promise<VmPlan> {
-    const { nodeId, stateDir } = locateNode(this.#places);
+  async #plan(conditions: readonly string[]): Promise<VmPlan> {
+    const { nodeId, stateDir } = locateNode(this.#paths);
     const config = runningConfiguration(stateDir);
     const down = new Set<NodeId>();
-    for (const text of suppositions) {
+    for (const text of conditions) {
       const name = downNode(text);
       down.add(config === null ? Number(name) : findNode(config, name).id);
     }
@@ -113,38 +116,38 @@ export class Questions {
 
   async #tolerance(): Promise<Tolerance> {
     const bus = await this.#bus();
-    const { status } = await this.#watch.look();
+    const { status } = await this.#poller.poll();
     return unlessVmsOff(bus, status.node.id, () => toleranceOf(bus, status));
   }
 
   #nodes(): NodeId[] {
-    const { nodeId, stateDir } = locateNode(this.#places);
+    const { nodeId, stateDir } = locateNode(this.#paths);
     return runningConfiguration(stateDir)?.nodes.map(({ id }) => id) ?? [nodeId];
   }
 
   async #versions(): Promise<VersionLine[]> {
-    const { nodeId, stateDir } = locateNode(this.#places);
-    const bus = await this.#watch.bus();
-    const asked = bus === null ? null : await askVersions(bus, nodeId, VERSIONS_LIMIT).catch(() => null);
-    return versionList(asked ?? readVersions(stateDir, VERSIONS_LIMIT));
+    const { nodeId, stateDir } = locateNode(this.#paths);
+    const bus = await this.#poller.bus();
+    const entries = bus === null ? null : await askVersions(bus, nodeId, VERSIONS_LIMIT).catch(() => null);
+    return versionList(entries ?? readVersions(stateDir, VERSIONS_LIMIT));
   }
 
-  async #version(digest: string): Promise<Said<"config/version">> {
-    const text = versionText(locateNode(this.#places).stateDir, digest);
+  async #version(digest: string): Promise<QueryResponse<"config/version">> {
+    const text = versionText(locateNode(this.#paths).stateDir, digest);
     if (text !== null) return { digest, text };
     const hint = "See: quorate config log";
     throw new QuorateError("NOTHING_KNOWN", `This node has no version ${digest} any more.`, hint);
   }
 
   async #bus(): Promise<Bus> {
-    const bus = await this.#watch.bus();
+    const bus = await this.#poller.bus();
     if (bus !== null) return bus;
     const hint = "See: quorate status";
     throw new QuorateError("BUS_UNREACHABLE", "The node's local NATS server does not answer.", hint);
   }
 }
 
-/** Throws QuorateError USAGE for what has another form. */
+/** Parses `given`, and throws QuorateError USAGE if it does not match the schema. */
 export function parsed<Schema extends z.ZodType>(schema: Schema, given: unknown): z.output<Schema> {
   const result = schema.safeParse(given);
   if (result.success) return result.data;

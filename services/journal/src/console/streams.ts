@@ -3,36 +3,36 @@ import { type Decision, type NodeId, QuorateError } from "@quorate/contracts";
 import { QUORATE_VERSION } from "@quorate/runtime";
 import { History } from "./history.ts";
 import { VmFeed } from "./machine-feed.ts";
-import type { Told } from "./timeline.ts";
-import type { Picture, Watch } from "./watch.ts";
+import type { TimelineUpdate } from "./timeline.ts";
+import type { ClusterSnapshot, ClusterPoller } from "./watch.ts";
 
 const STREAMS_LIMIT = 32;
-/** A reader that is further behind than this is let go; it comes back for the present. */
+/** A client that falls further behind is disconnected. It reconnects and receives the current state. */
 const BEHIND_LIMIT_BYTES = 8 * 1024 * 1024;
-const COME_BACK_MS = 1000;
+const RECONNECT_MS = 1000;
 
-/** Server-sent events: what is, each second and at each change; and what the hosts decided. */
+/** Sends server-sent events: the cluster's state, every second and on every change, and the hosts' decisions. */
 export class Streams {
-  readonly #watch: Watch;
+  readonly #poller: ClusterPoller;
   readonly #history: History;
-  readonly #machines = new VmFeed();
+  readonly #vmFeed = new VmFeed();
   readonly #streams = new Set<ServerResponse>();
-  #leave: (() => void) | null = null;
+  #unsubscribe: (() => void) | null = null;
 
-  constructor(watch: Watch, own: { nodeId: NodeId; stateDir: string }) {
-    this.#watch = watch;
-    this.#history = new History(watch, own, (told) => this.#tellDecisions(told));
-    watch.onEmpty(() => this.#history.end());
+  constructor(poller: ClusterPoller, own: { nodeId: NodeId; stateDir: string }) {
+    this.#poller = poller;
+    this.#history = new History(poller, own, (update) => this.#broadcastDecisions(update));
+    poller.onIdle(() => this.#history.stop());
   }
 
-  /** This node has decided something. */
-  hear(decision: Decision): void {
-    this.#history.take([decision]);
-    this.#watch.nudge();
+  /** Receives each decision that this node records. */
+  onDecision(decision: Decision): void {
+    this.#history.add([decision]);
+    this.#poller.pollSoon();
   }
 
-  /** Throws QuorateError REQUEST_TIMEOUT. */
-  refuseTooMany(): void {
+  /** Throws QuorateError REQUEST_TIMEOUT if too many streams are open. */
+  assertBelowLimit(): void {
     if (this.#streams.size < STREAMS_LIMIT) return;
     throw new QuorateError(
       "REQUEST_TIMEOUT",
@@ -44,15 +44,15 @@ export class Streams {
   open(stream: ServerResponse, lastEventId: string): void {
     this.#streams.add(stream);
     stream.on("close", () => this.#end(stream));
-    stream.write(`retry: ${COME_BACK_MS}\n\n`);
+    stream.write(`retry: ${RECONNECT_MS}\n\n`);
     send(stream, "hello", { version: QUORATE_VERSION });
-    send(stream, "machines", this.#machines.all);
-    sendDecisions(stream, this.#history.begin().after(lastEventId));
-    this.#leave ??= this.#watch.join({
-      see: (picture) => this.#tellPicture(picture),
-      hear: (node) => this.#history.ask(node),
+    send(stream, "machines", this.#vmFeed.all);
+    sendDecisions(stream, this.#history.start().after(lastEventId));
+    this.#unsubscribe ??= this.#poller.subscribe({
+      onSnapshot: (snapshot) => this.#broadcastSnapshot(snapshot),
+      onEvent: (node) => this.#history.scheduleFetch(node),
     });
-    this.#watch.nudge();
+    this.#poller.pollSoon();
   }
 
   close(): void {
@@ -62,30 +62,30 @@ export class Streams {
   #end(stream: ServerResponse): void {
     this.#streams.delete(stream);
     if (this.#streams.size > 0) return;
-    this.#leave?.();
-    this.#leave = null;
+    this.#unsubscribe?.();
+    this.#unsubscribe = null;
   }
 
-  #tellPicture({ status, machines }: Picture): void {
-    this.#history.askNew(status.nodes.filter(({ isMember }) => isMember).map(({ id }) => id));
-    const news = this.#machines.take(machines);
+  #broadcastSnapshot({ status, machines }: ClusterSnapshot): void {
+    this.#history.fetchNew(status.nodes.filter(({ isMember }) => isMember).map(({ id }) => id));
+    const vmUpdate = this.#vmFeed.update(machines);
     for (const stream of this.#streams) {
-      if (news !== null && "all" in news) send(stream, "machines", news.all);
-      else if (news !== null) send(stream, "machines-changed", news.change);
+      if (vmUpdate !== null && "all" in vmUpdate) send(stream, "machines", vmUpdate.all);
+      else if (vmUpdate !== null) send(stream, "machines-changed", vmUpdate.change);
       send(stream, "status", status);
     }
   }
 
-  #tellDecisions(told: Told): void {
-    for (const stream of this.#streams) sendDecisions(stream, told);
+  #broadcastDecisions(update: TimelineUpdate): void {
+    for (const stream of this.#streams) sendDecisions(stream, update);
   }
 }
 
-function sendDecisions(stream: ServerResponse, { id, rows }: Told): void {
+function sendDecisions(stream: ServerResponse, { id, rows }: TimelineUpdate): void {
   send(stream, "decisions", rows, `id: ${id}\n`);
 }
 
-/** JSON has no line breaks of its own. */
+/** JSON contains no newlines, so it fits in one `data:` line. */
 function send(stream: ServerResponse, event: string, data: unknown, id = ""): void {
   if (stream.writableLength > BEHIND_LIMIT_BYTES) stream.destroy();
   else stream.write(`${id}event: ${event}\ndata: ${JSON.stringify(data)}\n\n`);

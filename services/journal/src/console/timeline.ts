@@ -2,25 +2,25 @@ import { randomBytes } from "node:crypto";
 import type { Decision } from "@quorate/contracts";
 import { asRows, type JournalRow } from "@quorate/journal-file";
 
-/** What a page shows at most. */
+/** The maximum number of rows that the page shows. */
 const ROWS_LIMIT = 1000;
 
-export interface Told {
-  /** Of the newest of them, for `Last-Event-ID`. */
+export interface TimelineUpdate {
+  /** The position after the newest row, for `Last-Event-ID`. */
   id: string;
   rows: JournalRow[];
 }
 
-/** What the hosts decided lately, in the order in which this node learnt of it; details left out. */
+/** The hosts' recent decisions, without details, in the order in which this node received them. */
 export class Timeline {
-  /** Numbers of an earlier process say nothing here. */
+  /** A random prefix for ids, so that an id from an earlier timeline is not mistaken for one of this timeline. */
   readonly #name = randomBytes(4).toString("hex");
   readonly #rows: { number: number; row: JournalRow }[] = [];
   readonly #known = new Set<string>();
   #number = 0;
 
-  /** Answers what was not known yet. */
-  add(decisions: readonly Decision[]): Told {
+  /** Adds the decisions, and returns those that are new. */
+  add(decisions: readonly Decision[]): TimelineUpdate {
     const fresh = asRows(
       decisions.filter((decision) => !this.#known.has(nameOf(decision))),
       [],
@@ -36,8 +36,8 @@ export class Timeline {
     return { id: this.#idNow(), rows: fresh };
   }
 
-  /** What somebody lacks who has heard all up to that id; everything for an id that is not of here. */
-  after(id: string): Told {
+  /** Returns the rows after `id`, or all rows if the id is not from this timeline. */
+  after(id: string): TimelineUpdate {
     const [name, text] = id.split("-");
     const number = name === this.#name ? Number(text) : 0;
     return {

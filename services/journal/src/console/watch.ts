@@ -11,81 +11,81 @@ import {
 import { EVENT_DOMAINS, EventEnvelopeSchema, eventSubject, type NodeId } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
-/** As often as `quorate status --watch`; sooner when something was decided. */
-const LOOK_EVERY_MS = 1000;
-/** What is decided together is shown together. */
-const GATHER_MS = 100;
-/** One that waits for a master who has just died is overtaken by the next: that knows the new one. */
-const LOOKS_AT_ONCE = 4;
-/** Who comes back after a cut finds everything as it was. */
+/** The same interval as `quorate status --watch`. A decision triggers an earlier poll. */
+const POLL_INTERVAL_MS = 1000;
+/** Decisions within this time trigger only one poll. */
+const BATCH_DELAY_MS = 100;
+/** Polls may overlap, so that one that waits for a dead master is overtaken by the next, which knows the new master. */
+const MAX_CONCURRENT_POLLS = 4;
+/** How long state is retained after the last client leaves, so that a client that reconnects can resume. */
 const LINGER_MS = 30_000;
 
-export interface Picture {
+export interface ClusterSnapshot {
   status: Status;
-  /** Null where no machine is under care, or nobody says. */
+  /** Null if Quorate manages no VMs, or if the failover-actuator does not answer. */
   machines: VmList | null;
 }
 
-export interface Onlooker {
-  see(picture: Picture): void;
-  /** Another node, or this one, says that something happened there. */
-  hear(node: NodeId): void;
+export interface Subscriber {
+  onSnapshot(current: ClusterSnapshot): void;
+  /** Called when a node, which may be this one, publishes an event. */
+  onEvent(node: NodeId): void;
 }
 
 /**
- * Looks at this node as the commands do, for as long as somebody looks at the console, and once for all of them. Nobody
- * there: no bus, no timer, no work.
+ * Polls this node as the CLI does, once for all clients of the console. Without clients it has no bus connection and no
+ * timer, and does no work.
  */
-export class Watch {
-  readonly #places: Places;
-  readonly #onlookers = new Set<Onlooker>();
+export class ClusterPoller {
+  readonly #paths: Places;
+  readonly #subscribers = new Set<Subscriber>();
   #bus: Bus | null = null;
   #opening: Promise<Bus | null> | null = null;
-  #looking: Promise<Picture> | null = null;
+  #inFlight: Promise<ClusterSnapshot> | null = null;
   #next: NodeJS.Timeout | undefined;
   #nextAtMs = 0;
-  #underWay = 0;
-  #begun = 0;
-  #told = 0;
-  #leaving: NodeJS.Timeout | undefined;
+  #pollsInFlight = 0;
+  #pollsStarted = 0;
+  #lastDeliveredPoll = 0;
+  #idleTimer: NodeJS.Timeout | undefined;
   #closed = false;
-  #whenEmpty: () => void = () => undefined;
+  #idleCallback: () => void = () => undefined;
 
-  constructor(places: Places) {
-    this.#places = places;
+  constructor(paths: Places) {
+    this.#paths = paths;
   }
 
-  /** Answers how to leave. */
-  join(onlooker: Onlooker): () => void {
-    this.#onlookers.add(onlooker);
+  /** Adds a subscriber, and returns the function that removes it. */
+  subscribe(subscriber: Subscriber): () => void {
+    this.#subscribers.add(subscriber);
     this.#schedule(0);
     return () => {
-      this.#onlookers.delete(onlooker);
-      this.#leaveSoon();
+      this.#subscribers.delete(subscriber);
+      this.#resetIdleTimer();
     };
   }
 
-  /** When nobody has looked for a while. */
-  onEmpty(then: () => void): void {
-    this.#whenEmpty = then;
+  /** Sets the callback that runs when there has been no subscriber for `LINGER_MS`. */
+  onIdle(callback: () => void): void {
+    this.#idleCallback = callback;
   }
 
-  /** Something was decided on this node. */
-  nudge(): void {
-    this.#schedule(GATHER_MS);
+  /** Schedules an early poll, because this node has recorded a decision. */
+  pollSoon(): void {
+    this.#schedule(BATCH_DELAY_MS);
   }
 
-  /** What is now; those who ask at the same time get the same answer. */
-  look(): Promise<Picture> {
-    this.#looking ??= this.#lookNow().finally(() => {
-      this.#looking = null;
+  /** Returns the current state. Concurrent callers share one poll. */
+  poll(): Promise<ClusterSnapshot> {
+    this.#inFlight ??= this.#pollNow().finally(() => {
+      this.#inFlight = null;
     });
-    return this.#looking;
+    return this.#inFlight;
   }
 
-  /** The node's bus, kept open while it is used; null while its server is away. */
+  /** Returns the bus connection, which stays open while it is used, or null while the nats-server is down. */
   async bus(): Promise<Bus | null> {
-    this.#leaveSoon();
+    this.#resetIdleTimer();
     if (this.#bus !== null) return this.#bus.connected ? this.#bus : null;
     this.#opening ??= this.#open().finally(() => {
       this.#opening = null;
@@ -96,12 +96,12 @@ export class Watch {
   async close(): Promise<void> {
     this.#closed = true;
     clearTimeout(this.#next);
-    clearTimeout(this.#leaving);
-    await this.#drop();
+    clearTimeout(this.#idleTimer);
+    await this.#closeBus();
   }
 
   async #open(): Promise<Bus | null> {
-    const where = locateNode(this.#places);
+    const where = locateNode(this.#paths);
     const bus = await openBus(where, "console").catch(() => null);
     if (bus === null) return null;
     if (this.#closed) {
@@ -112,60 +112,60 @@ export class Watch {
     for (const domain of EVENT_DOMAINS) {
       const subject = eventSubject(where.clusterName, "*", domain, "*");
       bus.subscribe(subject, EventEnvelopeSchema, ({ nodeid }) => {
-        for (const onlooker of this.#onlookers) onlooker.hear(Number(nodeid));
-        this.#schedule(GATHER_MS);
+        for (const subscriber of this.#subscribers) subscriber.onEvent(Number(nodeid));
+        this.#schedule(BATCH_DELAY_MS);
       });
     }
     return bus;
   }
 
-  async #lookNow(): Promise<Picture> {
-    const snapshot = await ask(await this.bus(), locateNode(this.#places));
-    const around = snapshot.machines?.value ?? null;
-    return { status: statusOf(snapshot), machines: around === null ? null : vmList(around) };
+  async #pollNow(): Promise<ClusterSnapshot> {
+    const snapshot = await ask(await this.bus(), locateNode(this.#paths));
+    const vms = snapshot.machines?.value ?? null;
+    return { status: statusOf(snapshot), machines: vms === null ? null : vmList(vms) };
   }
 
-  /** The sooner of this and what is planned already. */
+  /** Schedules a poll, unless an earlier one is already scheduled. */
   #schedule(afterMs: number): void {
-    if (this.#closed || this.#onlookers.size === 0) return;
+    if (this.#closed || this.#subscribers.size === 0) return;
     const atMs = performance.now() + afterMs;
     if (this.#next !== undefined && this.#nextAtMs <= atMs) return;
     clearTimeout(this.#next);
     this.#nextAtMs = atMs;
-    this.#next = setTimeout(() => void this.#tell(), afterMs);
+    this.#next = setTimeout(() => void this.#pollAndNotify(), afterMs);
   }
 
-  async #tell(): Promise<void> {
+  async #pollAndNotify(): Promise<void> {
     this.#next = undefined;
-    if (this.#underWay < LOOKS_AT_ONCE) {
-      this.#underWay += 1;
-      this.#begun += 1;
-      const number = this.#begun;
+    if (this.#pollsInFlight < MAX_CONCURRENT_POLLS) {
+      this.#pollsInFlight += 1;
+      this.#pollsStarted += 1;
+      const number = this.#pollsStarted;
       try {
-        const picture = await this.#lookNow();
-        if (number > this.#told) {
-          this.#told = number;
-          for (const onlooker of this.#onlookers) onlooker.see(picture);
+        const current = await this.#pollNow();
+        if (number > this.#lastDeliveredPoll) {
+          this.#lastDeliveredPoll = number;
+          for (const subscriber of this.#subscribers) subscriber.onSnapshot(current);
         }
       } catch {
-        // The node is being made anew, or is gone: who looks sees that nothing comes.
+        // The node is being recreated or is gone. Clients notice that the updates stop.
       }
-      this.#underWay -= 1;
+      this.#pollsInFlight -= 1;
     }
-    this.#schedule(LOOK_EVERY_MS);
+    this.#schedule(POLL_INTERVAL_MS);
   }
 
-  #leaveSoon(): void {
-    clearTimeout(this.#leaving);
-    this.#leaving = setTimeout(() => {
-      if (this.#onlookers.size > 0) return;
-      this.#whenEmpty();
-      void this.#drop();
+  #resetIdleTimer(): void {
+    clearTimeout(this.#idleTimer);
+    this.#idleTimer = setTimeout(() => {
+      if (this.#subscribers.size > 0) return;
+      this.#idleCallback();
+      void this.#closeBus();
     }, LINGER_MS);
-    this.#leaving.unref();
+    this.#idleTimer.unref();
   }
 
-  async #drop(): Promise<void> {
+  async #closeBus(): Promise<void> {
     const bus = this.#bus;
     this.#bus = null;
     await bus?.close();

@@ -1,4 +1,4 @@
-// A step of the build: writes dist/openapi.json, which the console serves as it is.
+// A build step that writes dist/openapi.json, which the console serves as a static file.
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { apiDocument } from "./api-document.ts";
