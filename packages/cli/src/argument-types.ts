@@ -46,8 +46,8 @@ export function relocateAfter(typed: string): number | "default" {
   return ms;
 }
 
-function chosen(word: string, choices: readonly string[]): string {
-  const choice = choices.find((each) => each === word.trim().toLowerCase());
+function chosen(value: string, choices: readonly string[]): string {
+  const choice = choices.find((each) => each === value.trim().toLowerCase());
   if (choice === undefined) throw new InvalidArgumentError(`Allowed choices are ${choices.join(", ")}.`);
   return choice;
 }
@@ -58,8 +58,8 @@ export function choiceOption(flags: string, description: string, choices: readon
 }
 
 /** Collects a list. The user may repeat the option, or separate the values by spaces or commas. */
-export function several(text: string, before: readonly string[] | undefined): string[] {
-  return [...(before ?? []), ...text.split(/[\s,]+/).filter((word) => word !== "")];
+export function collectList(text: string, before: readonly string[] | undefined): string[] {
+  return [...(before ?? []), ...text.split(/[\s,]+/).filter((value) => value !== "")];
 }
 
 export function choicesOption(flags: string, description: string, choices: readonly string[]): Option {
@@ -67,6 +67,6 @@ export function choicesOption(flags: string, description: string, choices: reado
     .choices(choices)
     .argParser((text, before: readonly string[] | undefined) => [
       ...(before ?? []),
-      ...several(text, undefined).map((word) => chosen(word, choices)),
+      ...collectList(text, undefined).map((value) => chosen(value, choices)),
     ]);
 }

@@ -22,7 +22,7 @@ export function readDefinitionFile(file: string): string {
   }
 }
 
-const SAID_ENCODING = /^(\s*<\?xml[^>]*?)\s+encoding\s*=\s*["']([\w.:-]+)["']/;
+const DECLARED_ENCODING = /^(\s*<\?xml[^>]*?)\s+encoding\s*=\s*["']([\w.:-]+)["']/;
 /**
  * An XML declaration after whitespace, as copy and paste produces and parsers reject. Removing it preserves the line
  * numbers.
@@ -40,10 +40,10 @@ function decoded(file: string, bytes: Uint8Array): string {
     first === 0xff && second === 0xfe ? "utf-16le" : first === 0xfe && second === 0xff ? "utf-16be" : null;
   // This is probably a disk image, or a VM description in another product's format.
   if (marked === null && !/^(\u00ef\u00bb\u00bf)?\s*</.test(start)) throw broken(`${file} is not XML.`);
-  const encoding = marked ?? SAID_ENCODING.exec(start)?.[2] ?? "utf-8";
+  const encoding = marked ?? DECLARED_ENCODING.exec(start)?.[2] ?? "utf-8";
   try {
     // The text is UTF-8 from here on, so the declared encoding is removed.
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes).replace(SAID_ENCODING, "$1");
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes).replace(DECLARED_ENCODING, "$1");
   } catch {
     const hint = `Convert it from its encoding to UTF-8, for example: iconv -f ISO-8859-1 -t UTF-8 ${file}`;
     const name = encoding.toUpperCase();
@@ -55,7 +55,7 @@ function decoded(file: string, bytes: Uint8Array): string {
  * Puts the definition's source into a DEFINITION_BROKEN error, because the node that validates it does not know the
  * file name.
  */
-export async function whereItIs<Answer>(what: string, asked: Promise<Answer>): Promise<Answer> {
+export async function withDefinitionSource<Answer>(what: string, asked: Promise<Answer>): Promise<Answer> {
   try {
     return await asked;
   } catch (error) {

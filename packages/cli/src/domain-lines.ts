@@ -22,18 +22,18 @@ export function domainTable(node: NodeId, domains: readonly Domain[]): string {
   return `${[line(HEADER), ...lines, advice].join("\n")}\n`;
 }
 
-function cellsOf({ name, state, autostart, persistent, meaning }: Domain): string[] {
-  const disks = (meaning?.disks ?? []).map(({ target, source }) => `${target} ${source}`).join(", ");
+function cellsOf({ name, state, autostart, persistent, meaning: parsed }: Domain): string[] {
+  const disks = (parsed?.disks ?? []).map(({ target, source }) => `${target} ${source}`).join(", ");
   const started = autostart ? "yes" : "no";
-  const memory = meaning === null ? "?" : `${meaning.memoryMib} MiB`;
-  const vcpus = meaning === null ? "?" : String(meaning.vcpus);
+  const memory = parsed === null ? "?" : `${parsed.memoryMib} MiB`;
+  const vcpus = parsed === null ? "?" : String(parsed.vcpus);
   return [name, state, memory, vcpus, persistent ? started : "transient", disks];
 }
 
-function remarksOn({ name, state, meaning, problem }: Domain): string[] {
+function remarksOn({ name, state, meaning: parsed, problem }: Domain): string[] {
   return [
     ...(problem === null ? [] : [`cannot be managed: ${problem}`]),
-    ...(meaning?.obstacles ?? []).map(
+    ...(parsed?.obstacles ?? []).map(
       (obstacle) => `not started elsewhere while its host is silent: ${obstacle}`,
     ),
     ...(state === "off"

@@ -6,7 +6,7 @@ export function noteLine({ host, what, remedy }: Finding): string {
 }
 
 /** Builds the error that refuses a command, from the fatal findings. */
-export function refusal(findings: readonly Finding[]): QuorateError {
+export function refusalError(findings: readonly Finding[]): QuorateError {
   const fatal = findings.filter(({ isFatal }) => isFatal);
   const line = ({ host, what }: Finding) => (host === null ? what : `${host} ${what}.`);
   return new QuorateError(

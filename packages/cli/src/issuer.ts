@@ -7,20 +7,23 @@ import { issuerGiven, personBehind, processFacts } from "@quorate/runtime";
 /** The commands whose arguments are secret. */
 const WITH_SECRETS: readonly string[] = ["quorate join", "quorate witness join"];
 /** These options only locate the node, so they are left out of the recorded command. */
-const PLACES: readonly string[] = ["--run-dir", "--state-dir"];
+const PATH_OPTIONS: readonly string[] = ["--run-dir", "--state-dir"];
 
-const typed = new AsyncLocalStorage<readonly string[]>();
+const commandLine = new AsyncLocalStorage<readonly string[]>();
 
 /** Runs `act` with `args` as the command line that `issuer` reports. */
-export function asTyped<Result>(args: readonly string[], act: () => Promise<Result>): Promise<Result> {
-  return typed.run(args, act);
+export function withCommandLine<Result>(
+  args: readonly string[],
+  act: () => Promise<Result>,
+): Promise<Result> {
+  return commandLine.run(args, act);
 }
 
 /** Returns who issued the current command or, for a command run remotely, on whose behalf it runs. */
 export function issuer(environment: NodeJS.ProcessEnv = process.env): Issuer {
   const given = issuerGiven(environment);
   if (given !== null) return given;
-  const command = commandText(typed.getStore() ?? []);
+  const command = commandText(commandLine.getStore() ?? []);
   return issuerOf({ user: person(environment), host: hostname(), command });
 }
 
@@ -31,12 +34,12 @@ export function person(environment: NodeJS.ProcessEnv = process.env): string {
 
 /** Formats the command line so that it could be typed again, with secrets masked. */
 export function commandText(args: readonly string[]): string {
-  const words = ["quorate"];
+  const parts = ["quorate"];
   for (let index = 0; index < args.length; index++) {
-    const word = args[index] ?? "";
-    if (PLACES.includes(word)) index += 1;
-    else if (PLACES.every((option) => !word.startsWith(`${option}=`)))
-      words.push(WITH_SECRETS.includes(words.join(" ")) ? "…" : quotedForShell(word));
+    const arg = args[index] ?? "";
+    if (PATH_OPTIONS.includes(arg)) index += 1;
+    else if (PATH_OPTIONS.every((option) => !arg.startsWith(`${option}=`)))
+      parts.push(WITH_SECRETS.includes(parts.join(" ")) ? "…" : quotedForShell(arg));
   }
-  return words.join(" ");
+  return parts.join(" ");
 }

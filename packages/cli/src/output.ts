@@ -1,6 +1,6 @@
 import { failureJson } from "@quorate/answers";
 import { EXIT_CODES, printable, QuorateError } from "@quorate/contracts";
-import { type Paint, PLAIN } from "./status-text.ts";
+import { type Colors, PLAIN } from "./status-text.ts";
 
 /** The standard output and standard error of a command. */
 export interface Output {
@@ -17,7 +17,7 @@ export const PROCESS_OUTPUT: Output = {
 };
 
 /** https://no-color.org: any value but the empty one means no colour. */
-export function paintFor(output: Output, environment: NodeJS.ProcessEnv = process.env): Paint {
+export function colorsFor(output: Output, environment: NodeJS.ProcessEnv = process.env): Colors {
   if ((environment["NO_COLOR"] ?? "") !== "" || !output.isTerminal) return PLAIN;
   const code = (number: number) => (text: string) => `\u001b[${number}m${text}\u001b[0m`;
   return { good: code(32), bad: code(31), faint: code(2) };
@@ -29,11 +29,11 @@ export interface ShowOptions {
 }
 
 /** A command's result as JSON and as text, with its exit code. */
-export interface Shown {
+export interface CommandResult {
   json: unknown;
   text: string;
   /** Text for standard error, printed in addition to the result. */
-  complaint?: string;
+  errorText?: string;
   exit?: number;
 }
 
@@ -46,25 +46,25 @@ const WATCH_EVERY_MS = 1000;
 export async function show(
   output: Output,
   options: ShowOptions,
-  look: () => Promise<Shown>,
+  run: () => Promise<CommandResult>,
 ): Promise<number> {
   for (;;) {
-    let shown: Shown;
+    let result: CommandResult;
     try {
-      shown = await look();
+      result = await run();
     } catch (error) {
       // With --watch the error is shown and polling continues, so that the user sees the node come back.
       if (options.watch !== true || !(error instanceof QuorateError)) throw error;
-      shown = { json: failureJson(error), text: failureText(error) };
+      result = { json: failureJson(error), text: failureText(error) };
     }
     if (options.json === true) {
-      output.write(`${JSON.stringify(shown.json, null, options.watch === true ? 0 : 2)}\n`);
+      output.write(`${JSON.stringify(result.json, null, options.watch === true ? 0 : 2)}\n`);
     } else {
       if (options.watch === true && output.isTerminal) output.write("\u001b[H\u001b[2J");
-      output.write(shown.text);
+      output.write(result.text);
     }
-    if (shown.complaint !== undefined) output.complain(shown.complaint);
-    if (options.watch !== true) return shown.exit ?? EXIT_CODES.ok;
+    if (result.errorText !== undefined) output.complain(result.errorText);
+    if (options.watch !== true) return result.exit ?? EXIT_CODES.ok;
     await new Promise((resolve) => setTimeout(resolve, WATCH_EVERY_MS));
   }
 }

@@ -2,13 +2,13 @@ import { machineRows, networkRows, type Status } from "@quorate/answers";
 import { nodeList } from "./layouts.ts";
 
 /** Colours text. Without colour support the text is returned unchanged. */
-export interface Paint {
+export interface Colors {
   good(text: string): string;
   bad(text: string): string;
   faint(text: string): string;
 }
 
-export const PLAIN: Paint = { good: (text) => text, bad: (text) => text, faint: (text) => text };
+export const PLAIN: Colors = { good: (text) => text, bad: (text) => text, faint: (text) => text };
 
 /** Formats an age or a duration in a readable unit. */
 export function duration(ms: number | null): string {
@@ -20,9 +20,9 @@ export function duration(ms: number | null): string {
 }
 
 /** Formats `quorate status`: a one-sentence summary, followed by the details. */
-export function statusText(status: Status, paint: Paint = PLAIN): string {
+export function statusText(status: Status, colors: Colors = PLAIN): string {
   const lines = [
-    status.degraded.length === 0 ? paint.good(status.summary) : paint.bad(status.summary),
+    status.degraded.length === 0 ? colors.good(status.summary) : colors.bad(status.summary),
     "",
     nodeList(status.cluster, status.nodes),
   ];
@@ -93,8 +93,8 @@ export function statusText(status: Status, paint: Paint = PLAIN): string {
     ...(status.guarantees.length === 0
       ? ["unknown: the failover-actuator has not reported it"]
       : status.guarantees.map(({ name, inForce, detail }) => {
-          const word = inForce ? paint.good("in force") : paint.bad("NOT in force");
-          return `${name}: ${word}${detail === "" ? "" : ` (${detail})`}`;
+          const state = inForce ? colors.good("in force") : colors.bad("NOT in force");
+          return `${name}: ${state}${detail === "" ? "" : ` (${detail})`}`;
         })),
   );
   const age = (name: string, ms: number | null) => `${name} ${ms === null ? "silent" : duration(ms)}`;
@@ -105,6 +105,6 @@ export function statusText(status: Status, paint: Paint = PLAIN): string {
     age("configuration", ages.configuration),
   ];
   if (ages.evaluatorFile !== null) parts.push(age("state file", ages.evaluatorFile));
-  lines.push(paint.faint(`${"Age of this".padEnd(15)}${parts.join(", ")}`), "");
+  lines.push(colors.faint(`${"Age of this".padEnd(15)}${parts.join(", ")}`), "");
   return lines.join("\n");
 }

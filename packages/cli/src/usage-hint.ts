@@ -7,10 +7,10 @@ function leavesOf(command: Command): Command[] {
 }
 
 /** Returns the deepest command that the leading arguments name. */
-function commandAt(program: Command, words: readonly string[]): Command {
+function commandAt(program: Command, args: readonly string[]): Command {
   let command = program;
-  for (const word of words) {
-    const next = command.commands.find((each) => each.name() === word);
+  for (const arg of args) {
+    const next = command.commands.find((each) => each.name() === arg);
     if (next === undefined) break;
     command = next;
   }
@@ -22,26 +22,25 @@ function pathOf(command: Command): string {
 }
 
 /** Detects a time such as `10 s`, which the shell splits into two arguments, and returns it joined. */
-function partedTime(words: readonly string[]): string | null {
-  const at = words.findIndex(
-    (word, index) =>
-      /^\d+$/.test(word) && /^(ms|s|sec|m|min|h|d|day|hour|minute|second)s?$/i.test(words[index + 1] ?? ""),
+function splitTime(args: readonly string[]): string | null {
+  const at = args.findIndex(
+    (arg, index) =>
+      /^\d+$/.test(arg) && /^(ms|s|sec|m|min|h|d|day|hour|minute|second)s?$/i.test(args[index + 1] ?? ""),
   );
-  return at === -1 ? null : `${words[at]}${words[at + 1]}`;
+  return at === -1 ? null : `${args[at]}${args[at + 1]}`;
 }
 
 /** Suggests commands for an unknown name: an exact match at any level, else a similar name, preferably under `here`. */
-function meantCommands(program: Command, here: Command, word: string): string[] {
+function suggestCommands(program: Command, here: Command, arg: string): string[] {
   const all = leavesOf(program);
   const named = (commands: readonly Command[], name: string | undefined) =>
     commands.filter((each) => each.name() === name).map(pathOf);
   const near = (commands: readonly Command[]) =>
-    named(commands, nearestWord(word, [...new Set(commands.map((each) => each.name()))]));
-  const lists = word === "list" || word === "ls" ? named(all, `${here.name()}s`) : [];
+    named(commands, nearestWord(arg, [...new Set(commands.map((each) => each.name()))]));
+  const lists = arg === "list" || arg === "ls" ? named(all, `${here.name()}s`) : [];
   return (
-    [lists, named(all, word.toLowerCase()), near(here.commands), near(all)].find(
-      ({ length }) => length > 0,
-    ) ?? []
+    [lists, named(all, arg.toLowerCase()), near(here.commands), near(all)].find(({ length }) => length > 0) ??
+    []
   );
 }
 
@@ -49,15 +48,15 @@ function meantCommands(program: Command, here: Command, word: string): string[] 
  * Returns a hint for a command line that commander rejects. Commander's own suggestions cover only one level of
  * commands.
  */
-export function usageHint(program: Command, words: readonly string[], complaint: string): string {
-  const command = commandAt(program, words);
-  const time = complaint.includes("too many arguments") ? partedTime(words) : null;
+export function usageHint(program: Command, args: readonly string[], errorText: string): string {
+  const command = commandAt(program, args);
+  const time = errorText.includes("too many arguments") ? splitTime(args) : null;
   if (time !== null) return `  what to do: write the time as one word: ${time}\n`;
-  const [, kind, word = ""] = /unknown (command|option) '([^']+)'/.exec(complaint) ?? [];
+  const [, kind, arg = ""] = /unknown (command|option) '([^']+)'/.exec(errorText) ?? [];
   const flags = command.options.flatMap(({ long }) => long ?? []);
-  const option = kind === "option" ? nearestWord(word, flags) : undefined;
-  const meant =
-    kind === "command" ? meantCommands(program, command, word) : option === undefined ? [] : [option];
-  if (meant.length > 0) return `  what to do: did you mean ${meant.join(" or ")}?\n`;
+  const option = kind === "option" ? nearestWord(arg, flags) : undefined;
+  const suggestions =
+    kind === "command" ? suggestCommands(program, command, arg) : option === undefined ? [] : [option];
+  if (suggestions.length > 0) return `  what to do: did you mean ${suggestions.join(" or ")}?\n`;
   return `  what to do: ${pathOf(command)} --help lists the arguments and options.\n`;
 }

@@ -15,7 +15,7 @@ const backup = {
   vms: [{ vm: "a", prio: 3, wasRunning: true, xml: "<x/>" }],
 };
 
-it("is a secret, and is refused with the cause when it is damaged", async () => {
+it("is readable only by its owner, and is refused with the cause when it is damaged", async () => {
   const file = join(directory, "backup");
   await writeBackup(file, backup);
   await writeBackup(file, backup);

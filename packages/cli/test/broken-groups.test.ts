@@ -2,7 +2,7 @@ import { groupWarnings, vmLines } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
 import { known } from "./machine-fixture.ts";
 
-/** web runs on node 2, disk and raw on node 4; old is stopped and db has no host. */
+/** Returns the VMs that have a note. web runs on node 2, disk and raw on node 4; old is stopped and db has no host. */
 function notes(together: string[][], apart: string[][]) {
   const own = known({ groups: { together, apart } });
   return vmLines(own, own).flatMap(({ vm, troubles }) => (troubles.length === 0 ? [] : vm));

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { eventLine } from "../src/commands/events.ts";
 import { initNode } from "../src/commands/init.ts";
 import { logLine } from "../src/commands/log.ts";
-import { lackWithout } from "../src/commands/drain.ts";
+import { quorumWarningWithout } from "../src/commands/drain.ts";
 import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
 import { runProgramAs } from "./run-program.ts";
 
@@ -31,12 +31,15 @@ let committed: ConfigRef;
 let text = CLUSTER_CONF;
 let leader = 4;
 let isQuorate = true;
-/** So many answers more a new master has not committed the configuration anew. */
+/**
+ * For this many more status replies, the fake distributor acts as if a new master had not committed the configuration
+ * yet.
+ */
 let unsettledAnswers = 0;
-/** So many changes more somebody else is faster. */
+/** This many more proposals lose a race against a concurrent change. */
 let rivalChanges = 0;
 
-/** The register of one document, for the command line to change. */
+/** Serves a fake config store with one revision, which the commands can change. */
 function serveDistributor(): void {
   committed = { term: 1, version: 1, digest: documentDigest(text) };
   bus.serve("config-distributor", "status", () => ({
@@ -62,7 +65,7 @@ function serveDistributor(): void {
   });
 }
 
-function judgement(): QuorumMessage {
+function quorumStatus(): QuorumMessage {
   return {
     stampUs: Number(process.hrtime.bigint() / 1000n),
     node: 4,
@@ -90,11 +93,11 @@ function judgement(): QuorumMessage {
 }
 
 function serveEvaluator(): void {
-  bus.serve("quorum-evaluator", "status", () => ({ quorum: judgement() }));
+  bus.serve("quorum-evaluator", "status", () => ({ quorum: quorumStatus() }));
   bus.serve("quorum-evaluator", "move", ({ target }) => {
     setTimeout(() => {
       leader = target;
-      bus.publishLocal("quorum", judgement());
+      bus.publishLocal("quorum", quorumStatus());
     }, 50);
     return { term: 1 };
   });
@@ -145,7 +148,7 @@ afterAll(async () => {
 });
 
 describe("commands on a node whose membership and actuator are down", () => {
-  it("print the field's layouts under the field's names", async () => {
+  it("print the legacy tools' layouts when called by their names", async () => {
     const [ours, theirs] = await Promise.all([
       quorate(["nodes", ...where]),
       quorate(["-l", ...where], "corolistener"),
@@ -157,7 +160,7 @@ describe("commands on a node whose membership and actuator are down", () => {
     const status = await quorate(["-s", ...where], "corosync-quorumtool");
     expect(status.code).toBe(0);
     expect(status.out).toContain("\nQuorate:          Yes\n");
-    // The field's scripts know 1 where nothing runs; ours is told apart from other errors.
+    // Scripts for corosync-quorumtool expect 1 when nothing runs. `quorate` has a distinct exit code for that.
     const nowhere = ["-s", "--run-dir", join(directory, "nowhere")];
     expect((await quorate(nowhere, "corosync-quorumtool")).code).toBe(1);
     expect((await quorate(["quorum", ...nowhere])).code).toBe(69);
@@ -165,7 +168,7 @@ describe("commands on a node whose membership and actuator are down", () => {
     expect(list.out).toContain("\n         4          1 172.31.223.47 (local)\n");
   });
 
-  it("say in status who is silent", async () => {
+  it("report in status which services do not answer", async () => {
     const status = JSON.parse((await quorate(["status", "--json", ...where])).out);
     expect(status).toMatchObject({ node: { id: 4 }, leader: 4, configuration: { committed: true } });
     const silent = status.degraded.map(({ code, facts }: { code: string; facts?: { service?: string } }) => [
@@ -177,7 +180,7 @@ describe("commands on a node whose membership and actuator are down", () => {
     );
   });
 
-  it("wait for a server that has to wait for a processor itself", async () => {
+  it("wait for a NATS server that is briefly stalled", async () => {
     server.kill("SIGSTOP");
     const asked = quorate(["status", "--json", ...where]);
     setTimeout(() => server.kill("SIGCONT"), 1000);
@@ -199,7 +202,7 @@ describe("commands on a node whose membership and actuator are down", () => {
     expect((await quorate(["config", "show", ...where])).out).toBe(text);
   });
 
-  it("say what is likely not meant in a file that is applied", async () => {
+  it("warn about a likely mistake in an applied file", async () => {
     const seconds = join(directory, "seconds.conf");
     writeFileSync(seconds, `${CLUSTER_CONF}machines {\n\tshutdown_grace: 60\n}\n`);
     const applied = await quorate(["config", "apply", seconds, ...where]);
@@ -208,7 +211,7 @@ describe("commands on a node whose membership and actuator are down", () => {
     await quorate(["config", "apply", file, ...where]);
   });
 
-  it("apply no interface that is missing here: the address would answer nowhere", async () => {
+  it("refuse to put the cluster address on an interface that this host lacks", async () => {
     const wrong = join(directory, "wrong-interface.conf");
     writeFileSync(wrong, CLUSTER_CONF.replace("vmbr0", "vmbr-typo"));
     const before = text;
@@ -229,7 +232,7 @@ describe("commands on a node whose membership and actuator are down", () => {
     leader = 4;
   });
 
-  it("say that there is no quorum, not that an election will end", async () => {
+  it("report a missing quorum as such, and not as an election", async () => {
     isQuorate = false;
     const refused = await Promise.all(
       [["arm"], ["node", "prio", "2", "7"], ["config", "apply", file], ["master", "move", "8"]].map((args) =>
@@ -242,7 +245,7 @@ describe("commands on a node whose membership and actuator are down", () => {
     }
   });
 
-  it("change what a new master has yet to commit, and what somebody else changes at the same time", async () => {
+  it("retry an edit under a new master or after a concurrent change, but not a whole file", async () => {
     unsettledAnswers = 2;
     rivalChanges = 1;
     const edited = await quorate(["node", "prio", "8", "97", ...where]);
@@ -254,18 +257,20 @@ describe("commands on a node whose membership and actuator are down", () => {
     expect(whole).toMatchObject({ code: 1, errors: expect.stringContaining("Too late.") });
   });
 
-  it("drain a node at once where no machine is under care", async () => {
+  it("drain a node at once when VM management is off", async () => {
     const drained = await quorate(["node", "drain", "2", ...where]);
     expect(drained).toMatchObject({ code: 0, out: expect.stringContaining("Node 2 is empty") });
   });
 
-  it("warn of switching off a drained node without which there is no quorum", () => {
+  it("warn against switching off a drained node that the quorum needs", () => {
     const { config } = parseConfiguration(CLUSTER_CONF, "test.conf");
-    expect(lackWithout(config, [2, 4, 8], 2)).toBe(null);
-    expect(lackWithout(config, [2, 4], 2)).toMatch(/1 of 3 votes are left and 2 are needed.*node 8\.$/);
+    expect(quorumWarningWithout(config, [2, 4, 8], 2)).toBe(null);
+    expect(quorumWarningWithout(config, [2, 4], 2)).toMatch(
+      /1 of 3 votes are left and 2 are needed.*node 8\.$/,
+    );
   });
 
-  it("say that no machine is under care, not that the actuator is down", async () => {
+  it("report that VM management is off, not that the actuator is down", async () => {
     const list = await quorate(["vm", "list", ...where]);
     expect(list).toMatchObject({ code: 1, errors: expect.stringContaining("no section `machines`") });
   });
@@ -297,7 +302,7 @@ describe("commands on a node whose membership and actuator are down", () => {
     expect(out).toMatch(/^\S+Z node 4 config\.armed: Automatic failover is on again\. \(operator_arm\)\n/);
   }, 90_000);
 
-  it("end with the agreed exit codes and a remedy", async () => {
+  it("exit with the documented codes and a remedy", async () => {
     const expected: Array<[string[], number, string]> = [
       [["node", "prio", "9", "1", ...where], 105, "The list has: 2 (172.31.223.46)"],
       [["disarm", "--for", "soon", ...where], 64, "--for 30m"],
@@ -309,9 +314,9 @@ describe("commands on a node whose membership and actuator are down", () => {
     ];
     const ends = await Promise.all(expected.map(([args]) => quorate(args)));
     ends.forEach((end, index) => {
-      const [args, code, words] = expected[index] ?? [[], 0, ""];
+      const [args, code, messages] = expected[index] ?? [[], 0, ""];
       expect([args, end.code], end.errors).toEqual([args, code]);
-      expect(end.errors).toContain(words);
+      expect(end.errors).toContain(messages);
     });
     const broken = join(directory, "broken.conf");
     writeFileSync(broken, CLUSTER_CONF.replace("prio: 99", "prio: high"));
@@ -322,13 +327,13 @@ describe("commands on a node whose membership and actuator are down", () => {
       config: null,
       diagnostics: [{ severity: "error", file: broken, line: 22, column: 9 }],
     });
-    const words = await quorate(["config", "check", broken]);
-    expect(words.code).toBe(78);
-    expect(words.out).toMatch(/broken\.conf:22:9: .*\n.*broken\.conf: refused: 1 error\n$/);
-    expect(words.out + words.errors).not.toContain("config check");
+    const messages = await quorate(["config", "check", broken]);
+    expect(messages.code).toBe(78);
+    expect(messages.out).toMatch(/broken\.conf:22:9: .*\n.*broken\.conf: refused: 1 error\n$/);
+    expect(messages.out + messages.errors).not.toContain("config check");
   });
 
-  it("look into the state folder when the bus is down", async () => {
+  it("read the state directory when the bus is down", async () => {
     const dead = join(directory, "dead");
     mkdirSync(dead);
     const args = ["--run-dir", dead, "--state-dir", stateDir];
@@ -346,7 +351,7 @@ describe("commands on a node whose membership and actuator are down", () => {
 });
 
 describe("quorate config", () => {
-  it("say to anybody but root that they are root's, not that the node is down", () => {
+  it("tells a user other than root that root is required, not that the node is down", () => {
     const open = join(directory, "open");
     mkdirSync(open);
     for (const path of [directory, open]) chmodSync(path, 0o755);
@@ -359,7 +364,7 @@ describe("quorate config", () => {
     expect(status.stderr).toContain("Only root may ask this node");
   });
 
-  it("show fails where there is nothing to show, so that nobody takes an empty file for it", async () => {
+  it("show fails without a configuration, so that its output is not mistaken for an empty file", async () => {
     const bare = join(directory, "bare");
     mkdirSync(bare);
     const node = { nodeId: 4, clusterName: "VMmanager", stateDir: bare, runDir: bare, keysDir: directory };
@@ -367,11 +372,11 @@ describe("quorate config", () => {
       join(bare, "node.json"),
       JSON.stringify({ ...node, configFile: file, busPort: 1, healthBase: 0 }),
     );
-    const shown = await quorate(["config", "show", "--run-dir", bare]);
-    expect(shown).toMatchObject({ code: 78, out: "", errors: expect.stringContaining("no readable") });
+    const result = await quorate(["config", "show", "--run-dir", bare]);
+    expect(result).toMatchObject({ code: 78, out: "", errors: expect.stringContaining("no readable") });
   });
 
-  it("check says everything at once, warnings too when it refuses", async () => {
+  it("check reports all diagnostics at once, including warnings for a refused file", async () => {
     const conf = join(directory, "checked.conf");
     const warned = CLUSTER_CONF.replace("expected_votes: 3", "expected_votes: 2");
     writeFileSync(conf, warned);
@@ -407,7 +412,7 @@ describe("quorate config", () => {
 });
 
 describe("quorate log", () => {
-  it("merges what the processes wrote, by time, as sentences", async () => {
+  it("merges the processes' logs by time, and formats them", async () => {
     const at = (second: number) => `2026-11-22T10:00:0${second}.000Z`;
     const entry = { level: "info", service: "membership", node: 4 };
     const first = JSON.stringify({ ...entry, time: at(1), message: "one" });
@@ -429,7 +434,7 @@ describe("quorate log", () => {
     );
   });
 
-  it("goes on in the older file when the newest was rotated lately", async () => {
+  it("continues in the older files after a recent rotation", async () => {
     const at = (second: number) => `2026-11-22T11:00:0${second}.000Z`;
     const entry = (second: number, message: string) =>
       `${JSON.stringify({ level: "info", time: at(second), message })}\n`;
@@ -438,13 +443,13 @@ describe("quorate log", () => {
     writeFileSync(`${path}.1`, entry(2, "two") + entry(3, "three"));
     writeFileSync(path, entry(4, "four"));
     const log = async (limit: number) => (await quorate(["log", "rotated", "-n", `${limit}`, ...where])).out;
-    const words = (out: string) => [...out.matchAll(/info: (\w+)/g)].map((match) => match[1]);
-    expect(words(await log(1))).toEqual(["four"]);
-    expect(words(await log(2))).toEqual(["three", "four"]);
-    expect(words(await log(9))).toEqual(["one", "two", "three", "four"]);
+    const messages = (out: string) => [...out.matchAll(/info: (\w+)/g)].map((match) => match[1]);
+    expect(messages(await log(1))).toEqual(["four"]);
+    expect(messages(await log(2))).toEqual(["three", "four"]);
+    expect(messages(await log(9))).toEqual(["one", "two", "three", "four"]);
   });
 
-  it("follows over a rotation without losing what came just before it", async () => {
+  it("follows across a rotation without losing the lines written just before it", async () => {
     const path = join(stateDir, "log", "followed.log");
     const raw = (message: string) => `${JSON.stringify({ level: "info", message })}\n`;
     writeFileSync(path, raw("first"));
@@ -468,7 +473,7 @@ describe("quorate log", () => {
 });
 
 describe("quorate events", () => {
-  it("marks what does not have its registered form", () => {
+  it("marks an event that does not match its schema", () => {
     const event: EventEnvelope = {
       specversion: "1.0",
       id: "4-0123456789abcdef-1",

@@ -1,4 +1,4 @@
-/** The completion scripts are held against what `--help` says, and the one of bash is tried in a real bash. */
+/** Compares the completion scripts with the output of `--help`, and runs the bash script in a real bash. */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,7 +7,7 @@ import { EVENT_DOMAINS, EXIT_CODES } from "@quorate/contracts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { runProgram } from "./run-program.ts";
 
-async function said(...argv: string[]): Promise<string> {
+async function outputOf(...argv: string[]): Promise<string> {
   const { code, out } = await runProgram(...argv);
   expect(code).toBe(0);
   return out;
@@ -19,9 +19,9 @@ interface Described {
   flags: string[];
 }
 
-/** All commands with their options, as the program's own help has them. */
+/** Lists all commands with their options, parsed from the program's help. */
 async function describedBy(path: string[] = []): Promise<Described[]> {
-  const help = await said(...path, "--help");
+  const help = await outputOf(...path, "--help");
   const section = (title: string) => {
     const [, after = ""] = help.split(`${title}:\n`);
     return (after.split("\n\n")[0] ?? "")
@@ -42,11 +42,11 @@ beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), "quorate-completion-"));
   writeFileSync(join(directory, "a file.conf"), "");
   for (const shell of ["bash", "zsh", "fish"])
-    writeFileSync(join(directory, shell), await said("completion", shell));
+    writeFileSync(join(directory, shell), await outputOf("completion", shell));
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** What a real bash offers for each of these lines; the last word, which may be empty, is the one to complete. */
+/** Returns what a real bash offers for each command line. The last word, which may be empty, is the one to complete. */
 function offered(lines: readonly (readonly string[])[]): string[][] {
   const asks = lines.map((words) => {
     const all = ["quorate", ...words].map((word) => `'${word}'`).join(" ");
@@ -67,7 +67,7 @@ function offered(lines: readonly (readonly string[])[]): string[][] {
 }
 
 describe("completion", () => {
-  it("offers every command and every option of it in bash, and nothing else", () => {
+  it("offers exactly the existing commands and options in bash", () => {
     expect(described.length).toBeGreaterThan(20);
     const groups = described.filter(({ commands }) => commands.length > 0);
     const commands = offered(groups.map(({ path }) => [...path, ""]));
@@ -80,7 +80,7 @@ describe("completion", () => {
     }
   });
 
-  it("knows in bash what an option or an argument may be", () => {
+  it("completes the values of options and arguments in bash", () => {
     const [begun, domains, after, files, limit, shells, unknown] = offered([
       ["sta"],
       ["events", "--domain", ""],
@@ -100,7 +100,7 @@ describe("completion", () => {
   });
 
   it("names every command and every long option for zsh and fish too", async () => {
-    const [zsh, fish] = [await said("completion", "zsh"), await said("completion", "fish")];
+    const [zsh, fish] = [await outputOf("completion", "zsh"), await outputOf("completion", "fish")];
     for (const { path, commands, flags } of described) {
       const at = `/${path.join("/")}`;
       const line = zsh.split("\n").find((text) => text.includes(`"${at}") offered=`)) ?? "";

@@ -9,15 +9,15 @@ const refs = (...names: readonly string[]) =>
   });
 
 describe("the history of the configuration", () => {
-  it("names what a cut-off master wrote down alone: a later term went on without it", () => {
-    // Under term 2 versions 5 and 6 never left their master; term 3 began with 4, and used both numbers again.
+  it("marks revisions that only a partitioned master stored as never committed", () => {
+    // In term 2, versions 5 and 6 never left their master. Term 3 continued from version 4 and reused both numbers.
     const entries = refs("3.6.f", "3.5.e", "3.4.a", "2.6.c", "2.5.b", "2.4.a", "1.4.a");
     const never = "never committed";
     const committed = { term: 3, version: 6, digest: "f" };
     expect(commitDoubts(entries, committed, [])).toEqual([null, null, null, never, never, null, null]);
   });
 
-  it("learns from the others what came instead while this node was cut off", () => {
+  it("uses the other nodes' revisions to find those that were superseded during a partition", () => {
     const entries = refs("4.7.g", "3.6.c", "3.5.b");
     const committed = { term: 4, version: 7, digest: "g" };
     expect(commitDoubts(entries, committed, [])).toEqual([null, null, null]);
@@ -25,7 +25,7 @@ describe("the history of the configuration", () => {
     expect(commitDoubts(entries, committed, others)).toEqual([null, "never committed", null]);
   });
 
-  it("does not vouch for the newest while nobody says that it is committed", () => {
+  it("doubts the newest revision until it is known to be committed", () => {
     const [newest, before] = refs("4.9.e", "4.8.d");
     if (newest === undefined || before === undefined) throw new Error("two entries are wanted");
     const doubt = "not known to be committed";
@@ -34,7 +34,7 @@ describe("the history of the configuration", () => {
     expect(commitDoubts([newest, before], newest.ref, [])).toEqual([null, null]);
   });
 
-  it("is gone back to by number or digest, and never to what no quorum had", () => {
+  it("finds a revision by number or digest, and prefers a committed one", () => {
     const names = refs("3.6.ffff00", "3.5.eeee00", "3.4.aaaa00", "2.6.cccc00", "2.5.bbbb00");
     const entries = names.map(({ ref }) => ({
       ref,

@@ -1,7 +1,7 @@
 import { findNode, loadConfiguration, nodeIdOf, parseConfiguration } from "@quorate/answers";
 import { expect, test } from "vitest";
 
-test("a node is found by its id before another one that has that number for a name", () => {
+test("a node's id takes precedence over another node's numeric name", () => {
   const node = (id: number, name: string) =>
     `node {\nnodeid: ${id}\nname: ${name}\nring0_addr: 10.0.0.${id}\n}\n`;
   const text = `nodelist {\n${node(1, "3")}${node(2, "10.0.0.3")}${node(3, "c")}}\n`;
@@ -11,7 +11,7 @@ test("a node is found by its id before another one that has that number for a na
   ]);
 });
 
-test("a node is found as people type it", () => {
+test("a node is found by the usual spellings of its id, name and address", () => {
   const node = (id: number, name: string) =>
     `node {\nnodeid: ${id}\nname: ${name}\nring0_addr: fd00::${id}\n}\n`;
   const { config } = parseConfiguration(
@@ -40,7 +40,7 @@ test("a node is found as people type it", () => {
   );
 });
 
-test("a node that has left the list can still be looked back at, by its id", () => {
+test("a node that was removed from the list can still be named by its id", () => {
   const { config } = parseConfiguration(
     "nodelist {\nnode {\nnodeid: 1\nname: a\nring0_addr: 10.0.0.1\n}\n}\n",
     "f",
@@ -49,6 +49,6 @@ test("a node that has left the list can still be looked back at, by its id", () 
   expect(() => nodeIdOf("a", null)).toThrow("The node list cannot be read");
 });
 
-test("a file without an end is refused at once", () => {
+test("an endless file is refused at once", () => {
   expect(() => loadConfiguration("/dev/zero")).toThrow("the file is larger than 1048576 characters");
 });

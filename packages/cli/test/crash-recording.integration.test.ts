@@ -1,4 +1,6 @@
-/** A service with a real core ends by a broken assertion of that core: what it leaves replays, to the same end. */
+/**
+ * A service with a real core crashes on an assertion in that core. Its crash recording must replay to the same error.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -32,8 +34,8 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 const source = (path: string) => JSON.stringify(join(import.meta.dirname, "../..", path));
 
-/** The evaluator's core, stepped as the evaluator does, `ticks` times and then with what it does not know. */
-async function crash(ticks: number): Promise<{ code: unknown; said: string }> {
+/** Runs a service that steps the evaluator's core `ticks` times, and then gives it an unknown input. */
+async function crash(ticks: number): Promise<{ code: unknown; printed: string }> {
   const script = join(directory, "main.ts");
   writeFileSync(
     script,
@@ -58,36 +60,37 @@ async function crash(ticks: number): Promise<{ code: unknown; said: string }> {
   );
   const args = [script, "--node-id", "2", "--state-dir", directory, "--run-dir", run];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] });
-  let said = "";
-  for (const stream of [child.stdout, child.stderr]) stream.on("data", (part: Buffer) => void (said += part));
+  let printed = "";
+  for (const stream of [child.stdout, child.stderr])
+    stream.on("data", (part: Buffer) => void (printed += part));
   const [code] = await once(child, "exit");
-  return { code, said };
+  return { code, printed };
 }
 
 it("replays to the same error, and the log names the file", { timeout: 60_000 }, async () => {
-  const { code, said } = await crash(300);
+  const { code, printed } = await crash(300);
   expect(code).toBe(1);
   const [left, ...more] = crashRecordings(directory);
   expect(more).toEqual([]);
   expect(left?.service).toBe("quorum-evaluator");
   const path = left?.path ?? "";
-  expect(said).toContain(path);
+  expect(printed).toContain(path);
   expect(statSync(path).mode & 0o777).toBe(0o600);
   const { text, exit, json } = replay(path, false);
   expect(text).toMatch(/cluster crashing.*\nnode 2 quorum-evaluator: 301 steps, .*equal, digest/);
   expect(text).toMatch(/it crashed at the last step, here too: .*unheard-of/);
   expect(exit).toBe(0);
   expect(json).toMatchObject({ equal: true });
-  // Sealed like any other recording.
+  // A crash recording has a digest like any other, so truncation is detected.
   const bytes = readFileSync(path);
   writeFileSync(path, bytes.subarray(0, bytes.length - 10));
   expect(() => replay(path, false)).toThrow(/damaged or cut off/);
 });
 
-it("ends all the same when there is no place for it", { timeout: 60_000 }, async () => {
+it("still exits when the recording cannot be written", { timeout: 60_000 }, async () => {
   writeFileSync(join(directory, "crash"), "in the way");
   chmodSync(join(directory, "crash"), 0o400);
-  const { code, said } = await crash(3);
+  const { code, printed } = await crash(3);
   expect(code).toBe(1);
-  expect(said).toMatch(/not kept: .*EEXIST/);
+  expect(printed).toMatch(/not kept: .*EEXIST/);
 });

@@ -13,37 +13,37 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-/** There is no node here: what is refused is refused before anybody is asked. */
-async function refusal(file: string): Promise<{ code: number; said: string }> {
+/** No node runs in this test, so every refusal happens before a request is sent. */
+async function refusalError(file: string): Promise<{ code: number; printed: string }> {
   const { code, errors } = await runProgram("vm", "define", file, "--run-dir", directory);
-  return { code, said: errors };
+  return { code, printed: errors };
 }
 
-it("does not let what others wrote move the cursor", () => {
+it("escapes control characters in error messages", () => {
   const text = failureText(new QuorateError("USAGE", "\u001b[2J\u009b1m\u202ea\nb", "c\u0007"));
   expect(text).toBe("quorate: \\u001b[2J\\u009b1m\\u202ea\nb\n  what to do: c\\u0007\n");
 });
 
-describe("the file of a definition", () => {
-  it("is a regular one, of a definition's size", async () => {
+describe("a definition file", () => {
+  it("must be a regular UTF-8 file within the size limit", async () => {
     const file = join(directory, "large.xml");
     writeFileSync(file, "x".repeat(20_000_000));
-    expect(await refusal(file)).toMatchObject({
+    expect(await refusalError(file)).toMatchObject({
       code: EXIT_CODES.configuration,
-      said: expect.stringContaining(`${file} has 20 MiB; a definition may have 256 KiB at most.`),
+      printed: expect.stringContaining(`${file} has 20 MiB; a definition may have 256 KiB at most.`),
     });
-    expect(await refusal("/dev/null")).toMatchObject({
+    expect(await refusalError("/dev/null")).toMatchObject({
       code: EXIT_CODES.configuration,
-      said: expect.stringContaining("/dev/null is not a regular file."),
+      printed: expect.stringContaining("/dev/null is not a regular file."),
     });
-    expect((await refusal(directory)).said).toContain("is not a regular file.");
+    expect((await refusalError(directory)).printed).toContain("is not a regular file.");
     const latin = join(directory, "latin.xml");
     writeFileSync(latin, Buffer.from("<domain><title>f\u00fcr</title></domain>", "latin1"));
-    expect(await refusal(latin)).toMatchObject({
+    expect(await refusalError(latin)).toMatchObject({
       code: EXIT_CODES.configuration,
-      said: expect.stringMatching(/latin\.xml is not UTF-8\.[^]*iconv/),
+      printed: expect.stringMatching(/latin\.xml is not UTF-8\.[^]*iconv/),
     });
-    expect((await refusal(join(directory, "none.xml"))).said).toContain("ENOENT");
+    expect((await refusalError(join(directory, "none.xml"))).printed).toContain("ENOENT");
   });
 
   it.each([
@@ -51,22 +51,22 @@ describe("the file of a definition", () => {
     ["a machine of VMware", '.encoding = "UTF-8"\ndisplayName = "web"\n'],
     ["a new disk image", Buffer.concat([Buffer.from("QFI\u00fb", "latin1"), Buffer.alloc(193_000, 0xfb)])],
     ["nothing", ""],
-  ])("that has %s is refused with the way to a definition", async (_what, content) => {
+  ])("that contains %s is refused with a hint on how to get a definition", async (_what, content) => {
     const file = join(directory, "web1");
     writeFileSync(file, content);
-    const { code, said } = await refusal(file);
+    const { code, printed } = await refusalError(file);
     expect(code).toBe(EXIT_CODES.configuration);
-    expect(said).toContain(`${file} is not XML.`);
-    expect(said).toContain("virt-install --import");
+    expect(printed).toContain(`${file} is not XML.`);
+    expect(printed).toContain("virt-install --import");
   });
 
-  it("may have an empty line before its declaration, as copied text has", () => {
+  it("may have an empty line before its XML declaration", () => {
     const file = join(directory, "web1.xml");
     writeFileSync(file, '\n<?xml version="1.0" encoding="UTF-8"?>\n<domain/>\n');
     expect(readDefinitionFile(file)).toBe("\n\n<domain/>\n");
   });
 
-  it("is read by its mark, or by what it says of itself", () => {
+  it("is decoded by its byte order mark, or by its declared encoding", () => {
     const file = join(directory, "web1.xml");
     const read = (bytes: Buffer) => {
       writeFileSync(file, bytes);

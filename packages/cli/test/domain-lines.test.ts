@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { domainTable } from "../src/domain-lines.ts";
 import { DOMAINS } from "./domains.ts";
 
-it("shows each domain with what keeps it from being relocated or taken", () => {
+it("shows each domain with what prevents its relocation or adoption", () => {
   expect(domainTable(4, DOMAINS).split("\n")).toEqual([
     "NAME  STATE    MEMORY   VCPUS  AUTOSTART  DISKS",
     "old1  off      512 MiB  2      yes        vda /var/lib/old1.raw",
@@ -15,6 +15,6 @@ it("shows each domain with what keeps it from being relocated or taken", () => {
   ]);
 });
 
-it("says that there is none", () => {
+it("reports that there are no unmanaged domains", () => {
   expect(domainTable(4, [])).toBe("Quorate manages all VMs of the libvirt on node 4 already.\n");
 });

@@ -1,4 +1,4 @@
-/** As a node's libvirt knows them. */
+/** Unmanaged domains, as a node reports them from its libvirt. */
 export const DOMAINS = [
   {
     ...{ name: "old1", state: "off", autostart: true, persistent: true, problem: null, xml: "<old1/>" },
@@ -18,12 +18,12 @@ const leaving = (why: string[]) => ({
   obstacles: why.map((each) => ({ why: each, hint: "Take it out." })),
   ...{ sameProcessor: false, storages: ["10.0.9.1:10809"] },
 });
-const meaning = { memoryMib: 512, vcpus: 2, disks: [], obstacles: [] };
+const parsed = { memoryMib: 512, vcpus: 2, disks: [], obstacles: [] };
 
-/** Libvirt's own, and running. */
+/** Unmanaged domains that are running. */
 export const RUNNING_DOMAINS = [
-  { ...{ name: "gpu1", leaving: leaving(["it has the PCI device 3b:00 of this host"]) }, meaning },
-  { ...{ name: "web5", leaving: leaving([]) }, meaning },
+  { ...{ name: "gpu1", leaving: leaving(["it has the PCI device 3b:00 of this host"]) }, meaning: parsed },
+  { ...{ name: "web5", leaving: leaving([]) }, meaning: parsed },
 ].map((domain) => ({
   ...{ state: "running", autostart: true, persistent: true, problem: null, xml: "<web5/>" },
   ...domain,

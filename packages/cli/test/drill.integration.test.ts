@@ -10,32 +10,32 @@ import { Silence } from "../src/drill/silence.ts";
 import { temporaryDirectory } from "./fixture.ts";
 
 function heardAt(...times: number[]): Silence {
-  const silence = new Silence();
-  for (const time of times) silence.answered(time);
-  return silence;
+  const responses = new Silence();
+  for (const time of times) responses.answered(time);
+  return responses;
 }
 
-describe("a silence", () => {
-  it("is the longest time between two answers that ends in the window", () => {
-    const silence = heardAt(0, 500, 520, 540, 900, 920);
-    expect(silence.longestMs(510, 930)).toBe(360);
-    expect(silence.longestMs(910, 930)).toBe(20);
+describe("the longest gap in a response log", () => {
+  it("is the longest time between two responses that ends in the window", () => {
+    const responses = heardAt(0, 500, 520, 540, 900, 920);
+    expect(responses.longestMs(510, 930)).toBe(360);
+    expect(responses.longestMs(910, 930)).toBe(20);
   });
 
-  it("that began before the window and lasts counts whole", () => {
+  it("counts in full if it began before the window and has not ended", () => {
     expect(heardAt(0, 20).longestMs(100, 400)).toBe(380);
   });
 
-  it("of one that never answered was not measured", () => {
+  it("is null if there never was a response", () => {
     expect(heardAt().longestMs(0, 1000)).toBeNull();
   });
 });
 
-describe("reaching a port", () => {
+describe("a port probe", () => {
   let server: Server | undefined;
-  let reach: Reach | undefined;
+  let probe: Reach | undefined;
   afterEach(() => {
-    reach?.stop();
+    probe?.stop();
     server?.close();
   });
 
@@ -48,10 +48,10 @@ describe("reaching a port", () => {
     return typeof address === "object" && address !== null ? address.port : 0;
   };
 
-  it("tells a service that is away from an address that is", async () => {
+  it("distinguishes a service that is down from an address that is down", async () => {
     const port = await listening(0);
-    reach = new Reach("127.0.0.1", port);
-    const { address, service } = reach;
+    probe = new Reach("127.0.0.1", port);
+    const { address, service } = probe;
     await until("the service", () => service.hasAnsweredSince(0));
     server?.close();
     const closedMs = performance.now();
@@ -79,8 +79,8 @@ const DRILL: Drill = {
   ],
 };
 
-describe("the figures of drills", () => {
-  it("are kept, past a line that was torn", () => {
+describe("drill results", () => {
+  it("are stored, and a truncated line is skipped", () => {
     const directory = temporaryDirectory();
     expect(keptDrills(directory)).toEqual([]);
     keepDrill(directory, DRILL);
@@ -89,7 +89,7 @@ describe("the figures of drills", () => {
     expect(keptDrills(directory)).toEqual([DRILL, { ...DRILL, seenFrom: 2 }]);
   });
 
-  it("are said in one line", () => {
+  it("are formatted as one line", () => {
     const [handOver] = DRILL.handOvers;
     expect(handOver === undefined ? "" : handOverLine(handOver)).toBe(
       "Node 2 to node 4: new master after 61 ms. 172.31.223.100 did not answer for 60 ms, port 1500 did not answer for 2.3 s.",

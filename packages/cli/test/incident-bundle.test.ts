@@ -32,7 +32,7 @@ nodelist {
 }
 `;
 
-/** Node 4 takes over from node 2, whose cable was pulled; node 8 could not be asked. */
+/** Node 4 takes over from node 2, whose cable was pulled. Node 8 could not be queried. */
 const written = writeBundle(file, {
   cluster: "C",
   madeAtMs: WALL_MS + 120_000,
@@ -65,7 +65,7 @@ const written = writeBundle(file, {
 
 const why = (...args: string[]) => runProgram("why", "--bundle", file, ...args);
 
-/** Another file with a change. */
+/** Writes a modified copy of the bundle and returns its path. */
 function changed(change: object): string {
   const bundle = JSON.parse(gunzipSync(readFileSync(file)).toString()) as object;
   const path = join(directory, `${Object.keys(change).join("-")}.gz`);
@@ -73,34 +73,34 @@ function changed(change: object): string {
   return path;
 }
 
-describe("an incident in a file", () => {
-  it("is explained where there is no cluster, by all of its hosts", async () => {
+describe("an incident bundle", () => {
+  it("is explained without a cluster, from the journals of all of its hosts", async () => {
     expect(statSync(file)).toMatchObject({ size: written });
-    const said = await why();
-    expect(said.errors).toBe("");
-    expect(said.out).toMatch(/became master .*because node 2 fell silent/);
-    expect(said.out).toMatch(/Node 2 itself says: .*vmbr0\s+is\s+down/s);
-    expect(said.out).not.toContain("both look alike");
+    const result = await why();
+    expect(result.errors).toBe("");
+    expect(result.out).toMatch(/became master .*because node 2 fell silent/);
+    expect(result.out).toMatch(/Node 2 itself says: .*vmbr0\s+is\s+down/s);
+    expect(result.out).not.toContain("both look alike");
   });
 
-  it("is told as another of its hosts saw it, by id or name, and about what one asks", async () => {
+  it("can be explained from another host's view, chosen by id or name, and for a given subject", async () => {
     for (const name of ["2", "anna"]) {
-      const said = JSON.parse((await why("--node", name, "--json")).out) as object;
-      expect(said).toMatchObject({ node: 2, cause: { kind: "no-carrier" } });
+      const result = JSON.parse((await why("--node", name, "--json")).out) as object;
+      expect(result).toMatchObject({ node: 2, cause: { kind: "no-carrier" } });
     }
     expect((await why("term:2")).out).toContain("term 2");
-    // It could not be asked: the others tell, and that is said.
+    // Node 8 has no journal in the bundle, so the others' journals are used, with a note.
     const others = await why("--node", "8");
     expect(others.out).toMatch(/master of term 2[^]*may be incomplete: No answer\./);
     expect((await why("--node", "99")).errors).toContain("99");
     expect((await runProgram("why", "--node", "2")).errors).toContain("--bundle only");
   });
 
-  it("is refused when it is damaged, something else, or of a later version, which is named", async () => {
+  it("is refused when it is damaged, is another kind of file, or is from a later version", async () => {
     const cut = join(directory, "cut.gz");
     writeFileSync(cut, readFileSync(file).subarray(0, written - 100));
     const later = changed({ format: 2, version: "9.1" });
-    for (const [path, words] of [
+    for (const [path, pattern] of [
       [join(directory, "none.gz"), /ENOENT[^]*incident --bundle/],
       [cut, /cut\.gz cannot be read/],
       [later, /format 2[^]*version 9\.1/],
@@ -108,7 +108,7 @@ describe("an incident in a file", () => {
     ] as const) {
       const refused = await runProgram("why", "--bundle", path);
       expect(refused.code).toBe(78);
-      expect(refused.errors).toMatch(words);
+      expect(refused.errors).toMatch(pattern);
     }
   });
 });

@@ -6,7 +6,7 @@ import { A, decisions, M, peer, rowsOf, S, SLAVE, WALL_MS, WON } from "./why-sto
 const OPENED = { event: "failover.gate_opened", old: "shut", new: "open" };
 
 describe("quorate incident", () => {
-  it("is a line for each thing of importance, with how long the address was away", () => {
+  it("lists each important incident with the downtime of the address", () => {
     const rows = rowsOf(
       decisions([
         ...SLAVE,
@@ -15,7 +15,7 @@ describe("quorate incident", () => {
         ...WON,
         [61_120, A, "LEASE", "The gate is open.", OPENED],
         [90_000, A, "TABLES_LOST", "The table ip quorate is missing."],
-        // Of another story.
+        // This row belongs to another incident.
         [150_000, A, "LEASE", "The gate is open.", OPENED],
       ]),
     );
@@ -41,11 +41,11 @@ describe("quorate incident", () => {
     ],
   };
 
-  it("keeps the text of users text in every format", () => {
+  it("escapes user-supplied text in every format", () => {
     const html = renderPage(page, "html");
     expect(html).not.toMatch(/<img|<b>/);
     expect(html).toContain("&lt;img src=x onerror=&quot;alert(1)&quot;&gt;");
-    // Opens without a network: nothing is fetched from anywhere.
+    // The page must open offline, so it may not reference anything external.
     expect(html).not.toMatch(/https?:|<script|<link/);
     const markdown = renderPage(page, "markdown");
     expect(markdown).toContain("\\<b\\>vm\\|1\\</b\\> & \\*others\\*");
@@ -53,7 +53,7 @@ describe("quorate incident", () => {
     expect(renderPage(page, "text")).toContain("address for 1.1 s.");
   });
 
-  it("draws nothing where nothing is told", () => {
+  it("draws no timeline when there are no decisions", () => {
     expect(renderPage({ ...page, timeline: [] }, "html")).not.toContain("<svg");
   });
 });

@@ -37,7 +37,7 @@ async function failure(act: () => unknown): Promise<QuorateError> {
 }
 
 describe("quorate init", () => {
-  it("writes keys that only root can read, and a first state that names the file's bytes", async () => {
+  it("writes keys that only root can read, and an initial state with the file's digest", async () => {
     await initNode(options);
     checkClusterKeys(options.keysDir);
     expect(statSync(join(options.keysDir, "authkey"))).toMatchObject({ size: 256 });
@@ -74,22 +74,22 @@ describe("quorate init", () => {
       ];
       expect(execFileSync("openssl", args, { encoding: "utf8" })).toContain("OK");
     }
-    // Of a clock that has lost its battery, and far from now.
+    // The first time is that of a clock with a dead battery, and the second is far in the future.
     for (const time of ["3600", "4102444800"]) {
       const then = ["verify", "-attime", time, "-CAfile", at("ca.crt"), at("cluster.crt")];
       expect(execFileSync("openssl", then, { encoding: "utf8" }), time).toContain("OK");
     }
   });
 
-  it("makes a certificate that nats-server takes, whatever the nodes are called", async () => {
+  it("makes a certificate that nats-server accepts, whatever the nodes are called", async () => {
     writeFileSync(options.config, CLUSTER_CONF.replace("nodeid: 4", "nodeid: 4\n    name: Zürich"));
     await initNode(options);
     const at = (name: string) => join(options.keysDir, name);
     const server = join(directory, "nats-server.conf");
     const files = `cert_file: "${at("cluster.crt")}", key_file: "${at("cluster.key")}", ca_file: "${at("ca.crt")}"`;
     writeFileSync(server, `cluster { name: x, listen: "127.0.0.1:1", tls { ${files} } }`);
-    const said = spawnSync("nats-server", ["-t", "-c", server], { encoding: "utf8" });
-    expect({ status: said.status, stderr: said.stderr }).toMatchObject({ status: 0 });
+    const result = spawnSync("nats-server", ["-t", "-c", server], { encoding: "utf8" });
+    expect({ status: result.status, stderr: result.stderr }).toMatchObject({ status: 0 });
   });
 
   it("names IPv6 addresses in the certificate", async () => {
@@ -99,7 +99,7 @@ describe("quorate init", () => {
     expect(certificate.checkIP("fd51:223::46")).toBeDefined();
   });
 
-  it("says when the host does not have the node's address: the id is likely mistyped", async () => {
+  it("notes when the host lacks the node's address, because the id may be mistyped", async () => {
     expect((await initNode(options)).at(-1)).toContain(
       "this host does not have 172.31.223.47, the address of node 4",
     );
@@ -107,7 +107,7 @@ describe("quorate init", () => {
     expect((await initNode({ ...options, force: true })).at(-1)).toContain("is prepared");
   });
 
-  it("keeps keys that are there and refuses to forget a state", async () => {
+  it("keeps existing keys, and refuses to overwrite state without --force", async () => {
     await initNode(options);
     const key = readFileSync(join(options.keysDir, "authkey"));
     expect(await failure(() => initNode(options))).toMatchObject({ code: "UNSAFE", exitCode: 107 });
@@ -117,7 +117,7 @@ describe("quorate init", () => {
     expect(readFileSync(join(options.keysDir, "authkey"))).toEqual(key);
   });
 
-  it("made anew, goes on above every term that the old state knew, by whichever file is whole", async () => {
+  it("with --force, starts above every term in the old state, using whichever file is intact", async () => {
     const evaluator = join(options.stateDir, "evaluator.json");
     const termAfter = async (change: () => void) => {
       change();
@@ -135,19 +135,19 @@ describe("quorate init", () => {
     expect(await termAfter(damaged)).toBe(1007);
   });
 
-  it("is refused while the node runs, which would write its memory over the new state", async () => {
+  it("is refused while the node runs, because it would overwrite the new state", async () => {
     await initNode(options);
     const evaluator = await holdDirectory(options.stateDir);
     try {
-      const refusal = await failure(() => initNode({ ...options, force: true }));
-      expect(refusal).toMatchObject({ code: "ALREADY_RUNNING" });
+      const refusalError = await failure(() => initNode({ ...options, force: true }));
+      expect(refusalError).toMatchObject({ code: "ALREADY_RUNNING" });
     } finally {
       evaluator.release();
     }
     await initNode({ ...options, force: true });
   });
 
-  it("refuses a node that is not in the list, and a broken file with its place", async () => {
+  it("refuses a node that is not in the list, and an invalid file with line and column", async () => {
     expect(await failure(() => initNode({ ...options, nodeId: 5 }))).toMatchObject({ code: "NODE_UNKNOWN" });
     writeFileSync(options.config, CLUSTER_CONF.replace("prio: 99", "prio: high"));
     const error = await failure(() => initNode(options));

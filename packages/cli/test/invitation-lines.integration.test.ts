@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { afterEach, expect, it } from "vitest";
-import { GuestLineSchema, linesFrom, send, watch } from "../src/invitation/lines.ts";
+import { InviteeMessageSchema, readMessages, send, watch } from "../src/invitation/lines.ts";
 
 const EVERY_MS = 20;
 const open: { destroy(): void }[] = [];
@@ -21,23 +21,23 @@ async function connected(): Promise<{ here: Socket; there: Socket }> {
   return { here, there };
 }
 
-it("a connection ends when the other end says nothing any more", async () => {
+it("a connection is closed when the peer stops sending keep-alives", async () => {
   const { here, there } = await connected();
   watch(here, EVERY_MS);
   send(there, { secret: "a" });
-  const lines = linesFrom(here, GuestLineSchema);
+  const lines = readMessages(here, InviteeMessageSchema);
   expect((await lines.next()).value).toEqual({ secret: "a" });
   expect((await lines.next()).done).toBe(true);
   expect(here.destroyed).toBe(true);
 });
 
-it("it stays while both are there and nobody has anything to say", async () => {
+it("an idle connection stays open while both sides send keep-alives", async () => {
   const { here, there } = await connected();
   watch(here, EVERY_MS);
   watch(there, EVERY_MS);
-  const lines = linesFrom(here, GuestLineSchema);
+  const lines = readMessages(here, InviteeMessageSchema);
   const next = lines.next();
-  // More signs of life than it would have borne to miss.
+  // This waits for more keep-alives than may be missed.
   while (here.bytesRead < 8) await once(here, "readable");
   send(there, { secret: "b" });
   expect((await next).value).toEqual({ secret: "b" });

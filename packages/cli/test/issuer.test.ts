@@ -2,16 +2,16 @@ import { issuerOf } from "@quorate/contracts";
 import { expect, it } from "vitest";
 import { commandText, issuer, person } from "../src/issuer.ts";
 
-it("writes a command as it would be typed again, without places and secrets", () => {
-  const places = ["--run-dir", "/a", "--state-dir=/b"];
-  expect(commandText(["vm", "stop", ...places, "it's"])).toBe(String.raw`quorate vm stop 'it'\''s'`);
+it("formats a command for the shell, without path options and secrets", () => {
+  const paths = ["--run-dir", "/a", "--state-dir=/b"];
+  expect(commandText(["vm", "stop", ...paths, "it's"])).toBe(String.raw`quorate vm stop 'it'\''s'`);
   expect(commandText(["witness", "join", "SECRET", "--json"])).toBe("quorate witness join … --json");
   expect(commandText(["join", "SECRET"])).toBe("quorate join …");
-  // A VM may be called so.
+  // "join" is also a valid name for a VM.
   expect(commandText(["vm", "stop", "join", "other"])).toBe("quorate vm stop join other");
 });
 
-it("is the person behind sudo, or for whom the command is run", () => {
+it("is the user behind sudo, or the one on whose behalf the command runs", () => {
   expect(person({ SUDO_USER: "anna" })).toBe("anna");
   expect(person({ SUDO_USER: "root" })).toBe(person({}));
   const given = issuerOf({ user: "bob", host: "alpha", via: "console", command: "quorate arm" });

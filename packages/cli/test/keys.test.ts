@@ -12,12 +12,12 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 describe("a host's own key", () => {
   const key = ownKey({ nodeId: 4, keysDir: directory }).text.trim();
 
-  it("is made once", () => {
+  it("is created only once", () => {
     expect(ownKey({ nodeId: 4, keysDir: directory }).text.trim()).toBe(key);
     expect(ownKey({ nodeId: 8, keysDir: directory }).text.trim()).not.toBe(key);
   });
 
-  it("stays in the node list whatever a file says that is applied, or an earlier version", () => {
+  it("stays in the node list when a file or an earlier revision is applied", () => {
     const [file, others] = [CLUSTER_CONF, CLUSTER_CONF].map(
       (text) => parseConfiguration(text, "file").document,
     );
@@ -30,7 +30,7 @@ describe("a host's own key", () => {
     expect(nextText(running, 3, () => file, true)).not.toContain("host_key");
   });
 
-  it("is refused when it was mistyped, before anybody is asked", async () => {
+  it("is refused when mistyped, before any request is sent", async () => {
     const mistyped = acceptKey({ runDir: directory, stateDir: directory }, "4", key.slice(1));
     await expect(mistyped).rejects.toMatchObject({ code: "KEY_INVALID" });
   });

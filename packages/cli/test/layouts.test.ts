@@ -23,7 +23,7 @@ const nodes = [
   line(13, "172.31.224.80", "S", 10),
 ];
 
-describe("layouts of the field's tools", () => {
+describe("layouts of the legacy tools", () => {
   it("corolistener -l", () => {
     expect(nodeList("VMmanager", nodes)).toBe(
       ` VMmanager-cloud node list
@@ -36,7 +36,7 @@ describe("layouts of the field's tools", () => {
     );
   });
 
-  it("sets off what is too long for its column", () => {
+  it("separates a value that is too long for its column", () => {
     const long = { ...line(4_294_967_295, "fd00:31:224::7:1", "S", 2_147_483_647), state: "joined" as const };
     const longer = { ...long, id: 7, address: "fd00:172:31:224::72" };
     const list = nodeList("VMmanager", [long, longer]).split("\n").slice(3, 5);

@@ -15,7 +15,7 @@ const peer = (node: number, ...links: ReturnType<typeof link>[]) => ({
   links,
 });
 
-it("links takes nobody's silence for a cut in the other direction", () => {
+it("links does not infer a cut from a node that does not report", () => {
   const all = [
     { node: 2, problem: null, peers: [peer(8, link(0, false, false))] },
     { node: 8, problem: "No answer.", peers: [] },
@@ -26,7 +26,7 @@ it("links takes nobody's silence for a cut in the other direction", () => {
   ]);
 });
 
-it("links says by direction who hears whom, and of who is silent what the others were told", () => {
+it("links shows each direction, and uses the peers' data for a node that does not report", () => {
   const all = [
     {
       node: 2,

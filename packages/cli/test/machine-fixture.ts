@@ -45,7 +45,9 @@ export function report(node: number, records: VmRecord[], running: string[] = []
 
 export const WAITS = "db waits: no host has room for 4096 MiB.";
 
-/** web runs, db has no room, old is stopped on a host that a move took it from, disk lies on one host. */
+/**
+ * A sample cluster: web runs, no host has capacity for db, old is stopped and has no owner, and disk has a local disk.
+ */
 export function known(change: Partial<KnownVms> = {}): KnownVms {
   const reports = [
     report(2, [record("old", { wanted: "stopped", released: { to: null } }), record("web")], ["web"]),

@@ -17,7 +17,7 @@ import { CLUSTER_CONF, temporaryDirectory } from "./fixture.ts";
 import { GIVEN, known, record, report, WAITS } from "./machine-fixture.ts";
 import { runProgram } from "./run-program.ts";
 
-describe("the commands", () => {
+describe("the VM commands", () => {
   let directory: string;
   let server: ChildProcess;
   const buses: Bus[] = [];
@@ -25,7 +25,7 @@ describe("the commands", () => {
   let leader: number | null = 4;
   let own = known();
   let startsOn = 4;
-  const wishes: object[] = [];
+  const requests: object[] = [];
 
   function serve(node: number, port: number): Bus {
     const bus = new Bus({
@@ -38,7 +38,7 @@ describe("the commands", () => {
     buses.push(bus);
     bus.serve("failover-actuator", "machines", () => own);
     bus.serve("failover-actuator", "machine-wish", (body) => {
-      wishes.push({ node, ...body });
+      requests.push({ node, ...body });
       return {};
     });
     return bus;
@@ -83,7 +83,7 @@ describe("the commands", () => {
       text: CLUSTER_CONF,
       problems: [],
     }));
-    bus.serve("quorum-evaluator", "status", () => ({ quorum: judgement() }));
+    bus.serve("quorum-evaluator", "status", () => ({ quorum: quorumStatus() }));
     bus.serve("failover-actuator", "machine-plan", ({ down }) => ({
       term: 1,
       placed: down.map((from) => ({ vm: "web", from, to: 8 })),
@@ -102,7 +102,7 @@ describe("the commands", () => {
       ],
     }));
     bus.serve("failover-actuator", "machine-confirm-off", ({ node }) => {
-      wishes.push({ off: node });
+      requests.push({ off: node });
       return {
         term: 7,
         placed: [{ vm: "raw", to: 4 }],
@@ -117,7 +117,7 @@ describe("the commands", () => {
       ...{ domains: RUNNING_DOMAINS, processor: "x" },
     }));
     bus.serve("failover-actuator", "machine-plan-arrival", ({ hosts }) => {
-      wishes.push({ hosts });
+      requests.push({ hosts });
       return hosts.some(({ node }) => node === 2) ? { to: 2, why: null } : { to: null, why: "it is full" };
     });
     bus.serve("failover-actuator", "machine-define", ({ xml }) => {
@@ -138,10 +138,10 @@ describe("the commands", () => {
   beforeEach(() => {
     leader = 4;
     own = known();
-    wishes.length = 0;
+    requests.length = 0;
   });
 
-  function judgement() {
+  function quorumStatus() {
     const ref = { term: 1, version: 1, digest: "ab".repeat(32) };
     return {
       stampUs: Number(process.hrtime.bigint() / 1000n),
@@ -171,7 +171,7 @@ describe("the commands", () => {
 
   const quorate = (...args: string[]) => runProgram(...args, ...where);
 
-  it("list and show what is known, and say when no master decides", async () => {
+  it("list and show the VMs, and report when there is no master", async () => {
     expect((await quorate("vm", "list")).out).toBe(vmTable(vmLines(own, own)));
     expect((await quorate("vm", "show", "web")).out).toBe(
       `name         web
@@ -194,31 +194,33 @@ copy         on node 2, running, placement 3.100
     expect((await quorate("vm", "show", "web-1")).errors).toContain("Did you mean web?");
   });
 
-  it("write a wish where the machine's newest record is kept, stopped ones too", async () => {
+  it("send the desired state to the host with the VM's newest record, for stopped VMs too", async () => {
     expect((await quorate("vm", "start", "OLD")).out).toBe("old on node 2 is to be running.\n");
     expect((await quorate("vm", "policy", "web", "--prio", "7")).out).toBe(
       "web on node 2 has the priority 7.\n",
     );
-    expect(wishes).toMatchObject([
+    expect(requests).toMatchObject([
       { node: 2, vm: "old", wanted: "running", prio: null },
       { node: 2, vm: "web", wanted: null, prio: 7, by: { user: person() } },
     ]);
-    expect(wishes.at(-1)).toMatchObject({ by: { command: expect.stringMatching(/^quorate vm policy.* 7/) } });
+    expect(requests.at(-1)).toMatchObject({
+      by: { command: expect.stringMatching(/^quorate vm policy.* 7/) },
+    });
     own = known({ table: [{ vm: "web", owner: 8, placement: GIVEN, movingTo: null }] });
     const busy = await quorate("vm", "stop", "web");
     expect(busy.errors).toContain("web is being moved from node 2 to node 8.");
-    expect(wishes).toHaveLength(2);
+    expect(requests).toHaveLength(2);
   });
 
-  it("set a VM's own relocate_after, take it back, and refuse it while a node would drop it", async () => {
+  it("set and reset a VM's own relocate_after, and refuse it while a node would drop it", async () => {
     const policy = (time: string) => quorate("vm", "policy", "web", "--relocate-after", time);
     expect((await policy("30s")).errors).toContain("newer version of Quorate on node 2");
     own = { ...own, reports: own.reports.map((report) => ({ ...report, features: ["relocate-after"] })) };
     for (const mistaken of ["30", "soon", "-1", "25h"])
       expect((await policy(mistaken)).errors).toContain("Give a");
-    expect(wishes).toEqual([]);
+    expect(requests).toEqual([]);
     for (const time of ["30s", "1.5 min", "2500", "0", "default"]) await policy(time);
-    expect(wishes).toMatchObject(
+    expect(requests).toMatchObject(
       [30_000, 90_000, 2500, 0, null].map((relocateAfterMs) => ({ vm: "web", prio: null, relocateAfterMs })),
     );
   });
@@ -229,14 +231,14 @@ copy         on node 2, running, placement 3.100
     expect((await quorate("vm", "show", "web")).out).toMatch(/^policy .*restarted/m);
   });
 
-  it("say what to type for one that waits for a proof", async () => {
+  it("show the remedy for a VM that needs proof that its host is off", async () => {
     expect((await quorate("vm", "show", "raw")).out).toContain("quorate node confirm-off 4");
     own = known({ powerDevices: [4] });
     expect((await quorate("vm", "show", "raw")).out).toContain("its power device switches it off first");
     expect((await quorate("vm", "show", "web")).out).not.toContain("silent");
   });
 
-  it("plan by the master's word, and refuse what is no supposition", async () => {
+  it("show the master's plan, and refuse an invalid --if", async () => {
     expect((await quorate("plan", "--if", "node 2 down")).out).toBe(
       `Without node 2, VMs are started on other hosts within 2500 ms of the failure:
 web: from node 2 to node 8
@@ -256,14 +258,14 @@ db: stays there, and cannot be reached. The disk of db is on node 2 only.
     expect((await quorate("plan", "--if", "node 2 down")).errors).toContain("There is no master");
   });
 
-  it("say at once why a machine is not moved", async () => {
+  it("report at once why a VM is not moved", async () => {
     own = { ...known(), refusedMoves: [{ vm: "web", to: 4, why: "that node is full" }] };
     const moved = await quorate("vm", "move", "web", "4");
     expect(moved.errors).toContain("web stays on node 2 and is not moved to node 4: that node is full.");
     expect(moved.code).not.toBe(0);
   });
 
-  it("pass a refusal on as it is", async () => {
+  it("pass on the node's refusal of a definition", async () => {
     const file = join(directory, "vm.xml");
     writeFileSync(file, "<domain/>");
     const refused = await quorate("vm", "define", file);
@@ -272,13 +274,13 @@ db: stays there, and cannot be reached. The disk of db is on node 2 only.
     expect(refused.errors).toContain("Give it one.");
   });
 
-  it("take many files at once, and leave out but those that are refused", async () => {
+  it("define many files at once, and skip only those that are refused", async () => {
     const files = ["one", "broken", "two"].map((name) => join(directory, `${name}.xml`));
     for (const file of files) writeFileSync(file, file.includes("broken") ? "<domain/>" : "<old1/>");
-    const said = await quorate("vm", "define", ...files);
-    expect(said.code).toBe(EXIT_CODES.configuration);
-    expect(said.out).toContain("2 of 3 VMs are managed by Quorate, on node 4.");
-    expect(said.out).toContain(`${files[1]} was refused:\nquorate: ${files[1]}:2:3: no name.`);
+    const result = await quorate("vm", "define", ...files);
+    expect(result.code).toBe(EXIT_CODES.configuration);
+    expect(result.out).toContain("2 of 3 VMs are managed by Quorate, on node 4.");
+    expect(result.out).toContain(`${files[1]} was refused:\nquorate: ${files[1]}:2:3: no name.`);
     const { machines, refused } = JSON.parse((await quorate("vm", "define", ...files, "--json")).out);
     expect(machines.map(({ vm }: { vm: string }) => vm)).toEqual(["old1", "old1"]);
     expect(refused).toMatchObject([{ file: files[1], error: { code: "DEFINITION_BROKEN" } }]);
@@ -298,7 +300,7 @@ db: stays there, and cannot be reached. The disk of db is on node 2 only.
     expect(JSON.parse(out)).toMatchObject({ vm: "old1", node: 2, running: true });
   });
 
-  it("take what libvirt knows under care by its name", async () => {
+  it("define a libvirt domain by its name", async () => {
     expect((await quorate("vm", "discover")).out).toContain("quorate vm define --domain NAME --node 4");
     expect((await quorate("vm", "define", "--domain", "old1")).out).toContain(
       "old1 is managed by Quorate, on node 4.",
@@ -308,7 +310,7 @@ db: stays there, and cannot be reached. The disk of db is on node 2 only.
     expect((await quorate("vm", "define")).code).toBe(EXIT_CODES.usage);
   });
 
-  it("say of each machine of libvirt's own what would become of it, and do nothing unasked", async () => {
+  it("show the adoption plan for each unmanaged VM, and change nothing without confirmation", async () => {
     expect((await quorate("vm", "adopt", "--all", "--dry-run")).out).toBe(
       `gpu1: is left alone: it has the PCI device 3b:00 of this host
   what to do: Take it out.
@@ -321,8 +323,8 @@ web5: running; moves live to node 2
 Nothing was done (--dry-run).
 `,
     );
-    // What runs there and is nobody's needs its room too.
-    expect(wishes).toEqual([{ hosts: [{ node: 2, memoryMib: 1024, vcpus: 4 }] }]);
+    // The unmanaged VMs that run on the target count against its capacity.
+    expect(requests).toEqual([{ hosts: [{ node: 2, memoryMib: 1024, vcpus: 4 }] }]);
     expect((await quorate("vm", "adopt", "web5")).errors).toContain("--yes");
     expect((await quorate("vm", "adopt", "old1", "--yes")).out).toContain(
       "old1:\n  warning: root_squash\nold1 is managed by Quorate, on node 4.\n",
@@ -333,28 +335,28 @@ Nothing was done (--dry-run).
     expect((await quorate("vm", "adopt")).code).toBe(EXIT_CODES.usage);
   });
 
-  it("take a person's word that a host is off, and nothing less", async () => {
+  it("require the operator's explicit confirmation that a host is off", async () => {
     const refused = await quorate("node", "confirm-off", "2");
     expect(refused.code).toBe(EXIT_CODES.usage);
     expect(refused.errors).toContain("--yes");
     const asked: string[] = [];
-    const typing = (text: string) => (words: string) => {
-      asked.push(words);
+    const typing = (text: string) => (prompt: string) => {
+      asked.push(prompt);
       return Promise.resolve(text);
     };
-    const places = { runDir: where[1] };
-    await expect(confirmOff(places, "2", typing("yes"))).rejects.toThrow("nothing was done");
+    const paths = { runDir: where[1] };
+    await expect(confirmOff(paths, "2", typing("yes"))).rejects.toThrow("nothing was done");
     expect(asked[0]).toContain("each of them runs twice");
-    expect(wishes).toEqual([]);
-    await confirmOff(places, "2", typing("2"));
-    const said = await quorate("node", "confirm-off", "2", "--yes");
-    expect(said.out).toBe(
+    expect(requests).toEqual([]);
+    await confirmOff(paths, "2", typing("2"));
+    const result = await quorate("node", "confirm-off", "2", "--yes");
+    expect(result.out).toBe(
       `Node 2 counts as off now. Keep its host off until its VMs run elsewhere.
 raw: starts on node 4
 db: still waits. ${WAITS}
 `,
     );
-    expect(wishes).toEqual([{ off: 2 }, { off: 2 }]);
+    expect(requests).toEqual([{ off: 2 }, { off: 2 }]);
     expect((await quorate("node", "confirm-off", "99", "--yes")).code).toBe(EXIT_CODES.noSuchThing);
     leader = null;
     expect((await quorate("node", "confirm-off", "2", "--yes")).errors).toContain("There is no master");

@@ -7,8 +7,8 @@ import { judge } from "../src/commands/nagios.ts";
 
 const root = join(import.meta.dirname, "../../..");
 
-describe("for who has a monitoring already", () => {
-  it("the metrics of all services are one text, each described once", () => {
+describe("integration with monitoring systems", () => {
+  it("the metrics of all services are merged, with each description once", () => {
     const text = (service: string) =>
       `# HELP up 1 while\n# TYPE up gauge\nup{service="${service}",why="a } b"} 1\n\n# HELP ${service}_n n\n# TYPE ${service}_n gauge\n${service}_n 2\n`;
     expect(mergedMetrics([text("a"), text("b")], 'Zürich "1"')).toBe(
@@ -35,7 +35,7 @@ describe("for who has a monitoring already", () => {
     expect(json).toMatchObject({ error: { code: expect.any(String) } });
   });
 
-  it("a plug-in's line says how bad it is, in one line", () => {
+  it("the Nagios output is one line, with an exit code for the severity", () => {
     const status = (given: object) =>
       judge({
         summary: "All is well.",
@@ -59,7 +59,7 @@ describe("for who has a monitoring already", () => {
     expect(status({ quorate: "unknown", leader: null }).exit).toBe(3);
   });
 
-  it("rules and dashboard ask for metrics that there are", () => {
+  it("the alert rules and the dashboard use only metrics that exist", () => {
     const sources = globSync("{packages,services}/*/src/**/*.ts", { cwd: root })
       .map((file) => readFileSync(join(root, file), "utf8"))
       .join("\n");

@@ -10,7 +10,10 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { initNode } from "../src/commands/init.ts";
 import { temporaryDirectory } from "./fixture.ts";
 
-/** As systemd starts it: the supervisor is another program than the rest of the command line. */
+/**
+ * The tests use the launcher, as systemd does, because the supervisor is a separate program from the rest of the
+ * command line.
+ */
 const QUORATE = join(import.meta.dirname, "../bin/quorate");
 const NAMES = ["nats-server", ...SERVICES];
 const NAMESPACE = `quorate-cli-${process.pid}`;
@@ -42,8 +45,8 @@ function inNamespace(...args: string[]): string[] {
   return ["netns", "exec", NAMESPACE, ...args];
 }
 
-/** `ip netns exec` becomes the command, so the child's pid is the supervisor's where nothing is `before` it. */
-function run(extra: string[] = [], before: string[] = []): { child: ChildProcess; said: () => string } {
+/** `ip netns exec` execs the command, so the child's pid is the supervisor's unless `before` adds a wrapper. */
+function run(extra: string[] = [], before: string[] = []): { child: ChildProcess; printed: () => string } {
   const where = [
     "--state-dir",
     join(directory, "state"),
@@ -72,7 +75,7 @@ function run(extra: string[] = [], before: string[] = []): { child: ChildProcess
       text += part;
     });
   }
-  return { child, said: () => text };
+  return { child, printed: () => text };
 }
 
 function status(): Status {
@@ -105,18 +108,21 @@ afterAll(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-async function refused(extra: string[] = [], before: string[] = []): Promise<{ code: number; said: string }> {
-  const { child, said } = run(extra, before);
+async function refused(
+  extra: string[] = [],
+  before: string[] = [],
+): Promise<{ code: number; printed: string }> {
+  const { child, printed } = run(extra, before);
   const [code] = (await once(child, "exit")) as [number];
   supervisors = supervisors.filter((other) => other !== child);
-  return { code, said: said() };
+  return { code, printed: printed() };
 }
 
 describe("quorate node run", () => {
-  it("refuses what cannot work, each with a remedy", async () => {
+  it("refuses to start with an invalid set-up, and gives a remedy", async () => {
     const without = await refused();
     expect(without.code).toBe(78);
-    expect(without.said).toContain("quorate init --config");
+    expect(without.printed).toContain("quorate init --config");
     const init = {
       config,
       nodeId: 2,
@@ -129,18 +135,18 @@ describe("quorate node run", () => {
     writeFileSync(config, CONF.replace("prio: 100", "prio: much"));
     expect(await refused()).toMatchObject({
       code: 78,
-      said: expect.stringMatching(/cluster\.conf:\d+:\d+: /),
+      printed: expect.stringMatching(/cluster\.conf:\d+:\d+: /),
     });
     writeFileSync(config, CONF);
 
     chmodSync(join(directory, "keys", "authkey"), 0o644);
-    expect(await refused()).toMatchObject({ code: 78, said: expect.stringContaining("chmod go=") });
+    expect(await refused()).toMatchObject({ code: 78, printed: expect.stringContaining("chmod go=") });
     chmodSync(join(directory, "keys", "authkey"), 0o400);
 
     execFileSync("ip", ["-n", NAMESPACE, "address", "del", "10.98.0.2/24", "dev", "vmbr0"]);
     expect(await refused()).toMatchObject({
       code: 1,
-      said: expect.stringContaining("ip address add 10.98.0.2"),
+      printed: expect.stringContaining("ip address add 10.98.0.2"),
     });
     execFileSync("ip", ["-n", NAMESPACE, "address", "add", "10.98.0.2/24", "dev", "vmbr0"]);
 
@@ -149,7 +155,7 @@ describe("quorate node run", () => {
       stdio: ["ignore", "pipe", "ignore"],
     });
     await once(squatter.stdout, "data");
-    expect(await refused()).toMatchObject({ code: 1, said: expect.stringContaining("ss -ltnp") });
+    expect(await refused()).toMatchObject({ code: 1, printed: expect.stringContaining("ss -ltnp") });
     squatter.kill("SIGKILL");
     await once(squatter, "exit");
     expect(existsSync(pidFilePath(runDir, "supervisor"))).toBe(false);
@@ -164,25 +170,25 @@ describe("quorate node run", () => {
     expect(execFileSync("ip", ["netns", "pids", NAMESPACE], { encoding: "utf8" })).toBe("");
   });
 
-  it("brings the node up; another on the same run directory is refused", async () => {
+  it("brings the node up, and refuses a second supervisor on the same run directory", async () => {
     run();
     await until("all processes", () => pids().every((pid) => pid !== undefined));
     await until("master", () => status().role === "master");
     expect(status()).toMatchObject({ quorate: "yes", leader: 2, clusterIp: { state: "present" } });
     const second = await refused();
-    expect(second).toMatchObject({ code: 1, said: expect.stringContaining("runs this node already") });
+    expect(second).toMatchObject({ code: 1, printed: expect.stringContaining("runs this node already") });
   });
 
-  it("is refused beside one whose processes it cannot see, as in a second container, and changes nothing", async () => {
+  it("refuses a second supervisor in another pid namespace, and changes nothing", async () => {
     const files = () => ["node.json", "bus.json"].map((name) => readFileSync(join(runDir, name), "utf8"));
     const before = files();
     const elsewhere = ["--bus-port", "7499", "--health-base", "7481"];
     const second = await refused(elsewhere, ["unshare", "--pid", "--fork", "--mount-proc"]);
-    expect(second).toMatchObject({ code: 1, said: expect.stringContaining("in another container") });
+    expect(second).toMatchObject({ code: 1, printed: expect.stringContaining("in another container") });
     expect(files()).toEqual(before);
   });
 
-  it("starts again each process that is killed, and nothing else", async () => {
+  it("restarts each process that is killed, and no other", async () => {
     for (const [index, name] of NAMES.entries()) {
       const before = pids();
       const killed = before[index] ?? 0;
@@ -198,7 +204,7 @@ describe("quorate node run", () => {
     await until("master", () => status().role === "master");
   });
 
-  it("ends at once for a restart, and the next one renews what ran on", async () => {
+  it("exits at once for a restart, and the next supervisor replaces the running services", async () => {
     const before = pids();
     const supervisor = supervisors.at(-1);
     supervisor?.kill("SIGUSR2");
@@ -211,16 +217,16 @@ describe("quorate node run", () => {
     await until("master", () => status().role === "master");
   });
 
-  it("leaves everything running when it is killed with -9; the next one adopts it", async () => {
+  it("leaves everything running when it is killed with -9, and the next supervisor adopts it", async () => {
     const before = pids();
     supervisors.at(-1)?.kill("SIGKILL");
     await until("gone", () => readPidFile(pidFilePath(runDir, "supervisor")) === null);
     expect(pids()).toEqual(before);
-    // A file broken meanwhile is no reason to give up what runs.
+    // An invalid configuration file must not make the supervisor abandon running processes.
     writeFileSync(config, CONF.replace("prio: 100", "prio: much"));
-    const { said } = run();
-    await until("adopted", () => said().split("node.process_adopted").length > NAMES.length);
-    expect(said()).toContain("cluster.conf:");
+    const { printed } = run();
+    await until("adopted", () => printed().split("node.process_adopted").length > NAMES.length);
+    expect(printed()).toContain("cluster.conf:");
     expect(pids()).toEqual(before);
     const killed = before.at(-1) ?? 0;
     process.kill(killed, "SIGKILL");
@@ -228,7 +234,7 @@ describe("quorate node run", () => {
     writeFileSync(config, CONF);
   });
 
-  it("ends everything at SIGTERM after a clean leave, and leaves nothing behind", async () => {
+  it("stops everything on SIGTERM after leaving the cluster, and leaves nothing behind", async () => {
     const supervisor = supervisors.at(-1);
     supervisor?.kill("SIGTERM");
     await once(supervisor ?? supervisors[0] ?? process, "exit");
@@ -240,11 +246,11 @@ describe("quorate node run", () => {
     }
   });
 
-  it("starts again with what was committed while somebody has the operator's file half edited", async () => {
+  it("starts from the committed configuration while the operator's file is invalid", async () => {
     writeFileSync(config, CONF.replace("prio: 100", "prio: much"));
-    const { child, said } = run();
+    const { child, printed } = run();
     await until("all processes", () => pids().every((pid) => pid !== undefined));
-    expect(said()).toMatch(/cluster\.conf:\d+:\d+: /);
+    expect(printed()).toMatch(/cluster\.conf:\d+:\d+: /);
     await until("master", () => status().role === "master");
     await until("the note", () => status().degraded.some(({ code }) => code === "file_differs"));
     child.kill("SIGTERM");

@@ -13,7 +13,7 @@ Maintainer: nobody <nobody@noreply.invalid>
 Description: for a test
 `;
 
-test("the version and architecture of a package, however it is packed, and nothing of another file", () => {
+test("reads a package's version and architecture, compressed or not, and refuses other files", () => {
   const directory = temporaryDirectory();
   const pack = (control: string, packing: string) => {
     const tree = join(directory, "tree");

@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest";
 const root = join(import.meta.dirname, "../../..");
 const read = (file: string) => readFileSync(join(root, file), "utf8");
 
-/** Where things that are degraded get their codes, and how they are written there. */
+/** The source files that define the codes of degraded states, each with a pattern that finds them. */
 const sources: readonly { file: string; from?: string; pattern: RegExp }[] = [
   { file: "packages/answers/src/degradation.ts", pattern: /\badd\("([a-z_-]+)"|code: "([a-z_-]+)"/g },
   { file: "services/membership/src/problems.ts", pattern: /code: "([A-Z_]+)"/g },
@@ -28,8 +28,8 @@ const sources: readonly { file: string; from?: string; pattern: RegExp }[] = [
   { file: "packages/core-config/src/following.ts", from: "function forked(", pattern: /code: "([A-Z_]+)"/g },
 ];
 
-/** Stand in these files too, and never for something that is degraded. */
-const WELL: readonly string[] = ["OK", "CAUGHT_UP", "REPAIRED", "RESTAMPED", "DISK_ACCEPTED"];
+/** These codes appear in the same files, but never describe a degraded state. */
+const HEALTHY_CODES: readonly string[] = ["OK", "CAUGHT_UP", "REPAIRED", "RESTAMPED", "DISK_ACCEPTED"];
 
 function codesOf({ file, from, pattern }: (typeof sources)[number]): string[] {
   const text = read(file);
@@ -37,7 +37,7 @@ function codesOf({ file, from, pattern }: (typeof sources)[number]): string[] {
   expect(start, `${from} is in ${file}`).toBeGreaterThanOrEqual(0);
   const codes = [...text.slice(start).matchAll(pattern)].map((match) => match[1] ?? match[2] ?? "");
   expect(codes.length, `codes in ${file}`).toBeGreaterThan(0);
-  return codes.filter((code) => !WELL.includes(code));
+  return codes.filter((code) => !HEALTHY_CODES.includes(code));
 }
 
 describe("the manual's table of what may be degraded", () => {

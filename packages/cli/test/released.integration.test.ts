@@ -1,4 +1,7 @@
-/** What programs and people relied on in the released versions: the command line, and a disk whose node does not run. */
+/**
+ * Checks compatibility with the released versions: their command line, and reading the state directory of a stopped
+ * node.
+ */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -73,13 +76,13 @@ describe.each(RELEASES)(
     });
 
     async function ask(id: number, ...args: string[]): Promise<string> {
-      const places = [
+      const paths = [
         "--state-dir",
         join(directory, String(id), "state"),
         "--run-dir",
         join(directory, "none"),
       ];
-      const { code, out } = await runProgram(...args, ...places, "--json");
+      const { code, out } = await runProgram(...args, ...paths, "--json");
       expect(code, out).toBe(0);
       return out;
     }
@@ -95,7 +98,8 @@ describe.each(RELEASES)(
     });
 
     it.each([2, 4, 8])("has all versions of the configuration on node %i", async (id) => {
-      // When and by whom an entry was stored is each node's own; nobody is there to say that the newest is committed.
+      // Each node has its own time and source for an entry, and without a running node the newest is not known to be
+      // committed.
       const own = new Set(["storedAt", "from", "doubt", "reason"]);
       const now = JSON.parse(await ask(id, "config", "log"));
       // A new master stamps the unchanged version with its term, and each node keeps only the last such entry.
@@ -109,8 +113,8 @@ describe.each(RELEASES)(
     it.each<readonly [number, string]>(decided)(
       "explains on node %i what was decided about %s",
       async (id, vm) => {
-        const said = JSON.parse(await ask(id, "why", vm));
-        expect(said).toMatchObject({ node: id, decision: { facts: { vm } } });
+        const result = JSON.parse(await ask(id, "why", vm));
+        expect(result).toMatchObject({ node: id, decision: { facts: { vm } } });
       },
     );
   },

@@ -1,4 +1,4 @@
-/** The cores in the simulator's world, recorded as the services record them, then replayed. */
+/** Records the cores in the simulator the way the services do, and replays the recordings. */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
@@ -18,7 +18,7 @@ import { replay } from "../src/commands/recording.ts";
 import { recordingBytes } from "../src/recording/recording-file.ts";
 import { runProgram } from "./run-program.ts";
 
-/** Small, so that a short run fills several. */
+/** This is small, so that a short run fills several segments. */
 const SEGMENT_STEPS = 250;
 const CORES = [
   ...["membership", "quorum-evaluator", "failover-actuator", "config-distributor"],
@@ -27,7 +27,7 @@ const CORES = [
 
 const directory = memoryDirectory("quorate-replay-");
 const path = join(directory, "one.recording.gz");
-/** By core: every life of it, the longest first. */
+/** The recordings of each core, one per incarnation, longest first. */
 const parts = new Map<string, Uint8Array[]>();
 const steps = new Map<string, number>();
 
@@ -68,7 +68,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 type Line = { kind: string; decided?: Record<string, unknown[]>; state?: object };
 
-/** The recording of one core, with one line as it was not: of its first life that has such a line. */
+/** Writes a recording of one core with one line changed. It uses the first incarnation that has a matching line. */
 function changed(core: string, change: (line: Line) => Line | null): string {
   for (const part of parts.get(core) ?? []) {
     const lines = gunzipSync(part).toString("utf8").trimEnd().split("\n");
@@ -82,14 +82,14 @@ function changed(core: string, change: (line: Line) => Line | null): string {
   throw new Error(`no life of ${core} has a line to change`);
 }
 
-describe("what the simulator's cores decided", { timeout: 120_000 }, () => {
-  it("is decided again, by every core, under faults", () => {
+describe("a recording of the simulator's cores", { timeout: 120_000 }, () => {
+  it("replays identically for every core, under faults", () => {
     for (const core of CORES) expect(steps.get(core), core).toBeGreaterThan(50);
     const { json, exit, text } = replay(path, false);
     expect(text).not.toContain("NOT EQUAL");
     expect(exit).toBe(0);
     expect(json).toMatchObject({ equal: true });
-    // Longer than two segments: the older steps are gone, and the states at the segments' beginnings were used.
+    // The run was longer than two segments, so older steps were dropped and the replay started from a segment's state.
     expect(Math.max(...steps.values())).toBeLessThanOrEqual(2 * SEGMENT_STEPS);
     expect(Math.max(...steps.values())).toBeGreaterThan(SEGMENT_STEPS);
   });
@@ -101,7 +101,7 @@ describe("what the simulator's cores decided", { timeout: 120_000 }, () => {
     ["config-distributor", "effects"],
     ["vm-host", "effects"],
     ["vm-master", "effects"],
-  ])("a core that decides otherwise is found: %s", async (core, what) => {
+  ])("reveals a core that decides differently: %s", async (core, what) => {
     const other = changed(core, (line) => {
       const list = line.decided?.[what] ?? [];
       return list.length === 0 ? null : { ...line, decided: { ...line.decided, [what]: list.slice(1) } };
@@ -115,7 +115,7 @@ describe("what the simulator's cores decided", { timeout: 120_000 }, () => {
     expect(out).toContain("input: ");
   });
 
-  it("a state that went another way is found though the decisions are equal", async () => {
+  it("reveals a different state even if the decisions are equal", async () => {
     const other = changed("config-distributor", (line) =>
       line.kind === "end" ? { ...line, state: { ...line.state, nextAttempt: -1 } } : null,
     );
@@ -126,34 +126,34 @@ describe("what the simulator's cores decided", { timeout: 120_000 }, () => {
 });
 
 describe("a recording that cannot be used", () => {
-  async function refusal(name: string, bytes: Uint8Array, ...options: string[]): Promise<string> {
+  async function refusalError(name: string, bytes: Uint8Array, ...options: string[]): Promise<string> {
     const bad = join(directory, name);
     writeFileSync(bad, bytes);
-    const { code: exit, errors: complaint } = await runProgram("replay", bad, ...options);
+    const { code: exit, errors: errorText } = await runProgram("replay", bad, ...options);
     expect(exit).toBe(78);
-    expect(complaint).toContain("what to do:");
-    return complaint;
+    expect(errorText).toContain("what to do:");
+    return errorText;
   }
   const small = () => recordingBytes(header(), [...parts.values()].flat().slice(0, 1));
   const lines = () => gunzipSync(small()).toString("utf8").split("\n");
   const zipped = (edited: string[]) => gzipSync(edited.join("\n"));
 
-  it("is refused with the place: cut off, changed, no recording, not there", async () => {
+  it("is refused with the cause: truncated, edited, not a recording, or missing", async () => {
     const good = small();
     for (const share of [0.1, 0.5, 0.9, 0.999]) {
-      expect(await refusal("cut", good.subarray(0, Math.floor(good.length * share)))).toContain(
+      expect(await refusalError("cut", good.subarray(0, Math.floor(good.length * share)))).toContain(
         "damaged or cut off",
       );
     }
-    expect(await refusal("text", Buffer.from("totem { }"))).toContain("not a recording");
-    expect(await refusal("short", zipped(lines().slice(0, -3)))).toMatch(/line \d+/);
+    expect(await refusalError("text", Buffer.from("totem { }"))).toContain("not a recording");
+    expect(await refusalError("short", zipped(lines().slice(0, -3)))).toMatch(/line \d+/);
     const edited = lines();
     edited[4] = (edited[4] ?? "").replace(/\d/, "7").replace(/"kind"/, '"kind" ');
-    expect(await refusal("edited", zipped(edited))).toContain("do not match the digest");
-    const { code: exit, errors: complaint } = await runProgram("replay", join(directory, "none"));
-    expect({ exit, complaint }).toMatchObject({
+    expect(await refusalError("edited", zipped(edited))).toContain("do not match the digest");
+    const { code: exit, errors: errorText } = await runProgram("replay", join(directory, "none"));
+    expect({ exit, errorText }).toMatchObject({
       exit: 78,
-      complaint: expect.stringContaining("cannot be read"),
+      errorText: expect.stringContaining("cannot be read"),
     });
   });
 
@@ -165,7 +165,7 @@ describe("a recording that cannot be used", () => {
       flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7));
       writeFileSync(bad, flipped);
       try {
-        // The header of gzip holds a time and a system, which say nothing.
+        // The gzip header has a timestamp and an OS byte, which do not affect the content.
         expect(replay(bad, false).json).toMatchObject({ header: header(), services: [], equal: true });
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
@@ -180,14 +180,14 @@ describe("a recording that cannot be used", () => {
     expect(text).toContain(`"version":"${QUORATE_VERSION}"`);
     const sealed = await otherVersion(text);
     writeFileSync(other, sealed);
-    const { code: exit, errors: complaint } = await runProgram("replay", other);
+    const { code: exit, errors: errorText } = await runProgram("replay", other);
     expect(exit).toBe(78);
-    expect(complaint).toContain("version 9.9.9 recorded it");
+    expect(errorText).toContain("version 9.9.9 recorded it");
     expect((await runProgram("replay", other, "--force")).code).toBe(0);
   });
 });
 
-/** As that version would have sealed it. */
+/** Builds the recording with the digest that another version would have written. */
 async function otherVersion(text: string): Promise<Uint8Array> {
   const { createHash } = await import("node:crypto");
   const body = `${text.split("\n")[0]}\n`.replace(`"version":"${QUORATE_VERSION}"`, '"version":"9.9.9"');
@@ -195,7 +195,7 @@ async function otherVersion(text: string): Promise<Uint8Array> {
   return gzipSync(`${body}${JSON.stringify({ kind: "seal", lines: 1, sha256 })}\n`);
 }
 
-it("the file says who did not answer", () => {
+it("a recording lists the services that did not answer", () => {
   const missing = [{ node: 4, service: "membership", why: "It is down." }];
   const bytes = recordingBytes({ ...header(), missing }, []);
   writeFileSync(path, bytes);

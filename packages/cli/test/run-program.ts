@@ -6,12 +6,12 @@ export interface Ended {
   errors: string;
 }
 
-/** `quorate …` in this process, into a pipe. */
+/** Runs `quorate …` in this process and captures its output. */
 export function runProgram(...args: string[]): Promise<Ended> {
   return runProgramAs("quorate", args);
 }
 
-/** Under a name that the program has too. */
+/** Runs the program under one of its names, such as `corolistener`. */
 export async function runProgramAs(calledAs = "quorate", args: readonly string[]): Promise<Ended> {
   let [out, errors] = ["", ""];
   const code = await runCommand(calledAs, args, {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { EXIT_CODES } from "@quorate/contracts";
 import { type RunOptions, runSeed } from "@quorate/sim";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { readKeptRun, SearchDirectory } from "../src/sim/search-folder.ts";
+import { readSavedRun, SearchDirectory } from "../src/sim/search-folder.ts";
 import { runProgram } from "./run-program.ts";
 
 let directory: string;
@@ -18,8 +18,8 @@ afterEach(() => {
 
 const sim = (...args: string[]) => runProgram("sim", ...args);
 
-/** The host's kernel stands still while it is master: outside of the assumptions, so it breaks INV-1. */
-async function keepBroken(): Promise<string> {
+/** Saves a failed run. The master's kernel is suspended, which is outside the safety assumptions and violates INV-1. */
+async function saveFailedRun(): Promise<string> {
   const run: RunOptions = {
     seed: 4,
     nodes: 3,
@@ -39,7 +39,7 @@ async function keepBroken(): Promise<string> {
 describe("a search for faults", () => {
   const brief = ["--minutes", "0.01", "--seconds", "20", "--generator", "clean-cut", "--workers", "1"];
 
-  it("goes on where it ended", async () => {
+  it("resumes where it stopped", async () => {
     expect((await sim(...brief, "--keep", directory)).code).toBe(EXIT_CODES.ok);
     const first = new SearchDirectory(directory).progress();
     expect(first?.seeds).toBeGreaterThan(0);
@@ -49,20 +49,20 @@ describe("a search for faults", () => {
     expect(second?.seeds).toBeGreaterThan(first?.seeds ?? 0);
   });
 
-  it("keeps what breaks as a file that breaks again, and shrinks it", async () => {
-    const file = await keepBroken();
+  it("saves a failed run as a file that reproduces the failure, and shrinks it", async () => {
+    const file = await saveFailedRun();
     expect((await sim("--replay", file)).code).toBe(EXIT_CODES.error);
     const { out } = await sim(...brief, "--keep", directory);
     expect(out).toContain(`again: quorate sim --replay ${file}`);
-    expect(readKeptRun(file)).toMatchObject({ isShrunk: true, violations: ["INV-1"] });
+    expect(readSavedRun(file)).toMatchObject({ isShrunk: true, violations: ["INV-1"] });
     expect((await sim("--replay", file)).out).toContain("VIOLATED");
   });
 
-  it("says that a kept run breaks nothing any more", async () => {
-    const file = await keepBroken();
-    const kept = JSON.parse(readFileSync(file, "utf8")) as { run: { schedule: { actions: unknown[] } } };
-    kept.run.schedule.actions = [];
-    writeFileSync(file, JSON.stringify(kept));
+  it("reports when a saved run no longer fails", async () => {
+    const file = await saveFailedRun();
+    const saved = JSON.parse(readFileSync(file, "utf8")) as { run: { schedule: { actions: unknown[] } } };
+    saved.run.schedule.actions = [];
+    writeFileSync(file, JSON.stringify(saved));
     expect(await sim("--replay", file)).toMatchObject({ code: EXIT_CODES.ok });
   });
 
@@ -78,7 +78,7 @@ describe("a search for faults", () => {
     expect(readdirSync(directory)).toEqual(["seed-1.json"]);
   });
 
-  it("has nothing to go on with in an empty folder", async () => {
+  it("refuses to resume in an empty directory", async () => {
     expect(await sim(...brief, "--keep", directory, "--resume")).toMatchObject({ code: EXIT_CODES.usage });
   });
 });

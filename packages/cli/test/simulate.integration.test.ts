@@ -8,7 +8,7 @@ import { runProgram } from "./run-program.ts";
 const run = (...args: string[]) => runProgram("sim", ...args);
 
 describe("quorate sim", () => {
-  test("runs seeds on threads and ends with one line for programs", async () => {
+  test("runs seeds on threads and ends with one line of JSON", async () => {
     const { code, out } = await run(
       "--seconds",
       "20",
@@ -27,7 +27,7 @@ describe("quorate sim", () => {
     expect(out).toContain("violations: none");
   });
 
-  test("replays a seed bit for bit, with its whole story", async () => {
+  test("replays a seed deterministically, with its full trace", async () => {
     const replay = () => run("--seed", "9", "--trace", "--seconds", "20", "--generator", "freeze-near-cut");
     const [first, second] = [await replay(), await replay()];
     expect(first.code).toBe(EXIT_CODES.ok);
@@ -36,13 +36,13 @@ describe("quorate sim", () => {
     expect(first.out).toMatch(/no violation; \d+ events, digest \d+-[0-9a-f]+/);
   });
 
-  test("finds the scenarios of its checkout also as the bundle that people call", async () => {
+  test("finds the checkout's scenarios when run as the bundle too", async () => {
     const quorate = join(import.meta.dirname, "../bin/quorate");
     const { stdout } = await promisify(execFile)(quorate, ["sim", "--list", "--json"]);
     expect(JSON.parse(stdout)).toContainEqual(expect.objectContaining({ name: "partition-1" }));
   });
 
-  test("ends when the reader of a pipe has it all, however long it is and however slow he is", async () => {
+  test("exits only after a slow reader of the pipe has all of a long output", async () => {
     const main = join(import.meta.dirname, "../src/main.ts");
     const replay = `"${process.execPath}" "${main}" sim --seed 1 --trace --generator mixed`;
     const { stdout } = await promisify(execFile)(
@@ -50,7 +50,7 @@ describe("quorate sim", () => {
       ["-c", `${replay} | { dd bs=1 count=20000 status=none; cat; }`],
       { maxBuffer: 10 * 1024 * 1024 },
     );
-    // A pipe holds 64 KiB; what is longer was cut off there.
+    // A pipe buffers 64 KiB, so exiting early would truncate the output there.
     expect(stdout.length).toBeGreaterThan(65_536);
     expect(stdout).toMatch(/no violation; \d+ events, digest \d+-[0-9a-f]+\n$/);
   });

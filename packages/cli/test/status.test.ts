@@ -10,7 +10,7 @@ const ref = { term: 7, version: 3, digest: "ab".repeat(32) };
 const reason = { code: "MASTER", message: "Master of term 7, acknowledged by a quorum." };
 const bootId = "0123456789abcdef";
 
-function says<Value>(value: Value, ageMs: number): Said<Value> {
+function reply<Value>(value: Value, ageMs: number): Said<Value> {
   return { value, ageMs, problem: "" };
 }
 const silent = { value: null, ageMs: null, problem: "Nobody answers." };
@@ -87,10 +87,10 @@ function snapshot(parts: Partial<Snapshot> = {}): Snapshot {
     wallClock: new Date("2026-11-22T12:00:00Z"),
     busAnswers: true,
     isRunning: true,
-    quorum: says(quorum, 100),
-    peers: says({ message: peers, counters: {}, problems: [] }, 50),
-    report: says(report, 20),
-    distributor: says({ stored: ref, committed: ref, fileNote: null, text: CLUSTER_CONF, problems: [] }, 0),
+    quorum: reply(quorum, 100),
+    peers: reply({ message: peers, counters: {}, problems: [] }, 50),
+    report: reply(report, 20),
+    distributor: reply({ stored: ref, committed: ref, fileNote: null, text: CLUSTER_CONF, problems: [] }, 0),
     machines: null,
     durable: { value: null, ageMs: null, problem: "" },
     refusedFiles: [],
@@ -107,7 +107,7 @@ function snapshot(parts: Partial<Snapshot> = {}): Snapshot {
 }
 
 describe("quorate status", () => {
-  it("says all in one sentence, then the parts", () => {
+  it("prints a one-sentence summary, then the details", () => {
     expect(statusText(statusOf(snapshot()))).toBe(
       `VMmanager: node 4 (172.31.223.47), this one, is master of term 7 and holds 172.31.223.100, 3 of 3 nodes joined; nothing is degraded.
 
@@ -141,7 +141,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     if (network === undefined) throw new Error("no network");
     const seen = (sides: number[][], unknown: number[] = []) => {
       const message = { ...peers, networks: [{ ...network, sides, unknown }] };
-      const status = statusOf(snapshot({ peers: says({ message, counters: {}, problems: [] }, 50) }));
+      const status = statusOf(snapshot({ peers: reply({ message, counters: {}, problems: [] }, 50) }));
       const row = /^Network +(.*)$/m.exec(statusText(status))?.[1];
       return { row, degraded: status.degraded.map(({ message: text }) => text) };
     };
@@ -157,7 +157,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     expect(seen([[4]]).row).toBe("vmbr0: no other host is there");
   });
 
-  it("holds as JSON what scripts ask for", () => {
+  it("has the JSON fields that scripts use", () => {
     expect(statusOf(snapshot())).toMatchObject({
       node: { id: 4, address: "172.31.223.47" },
       role: "master",
@@ -176,7 +176,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     });
   });
 
-  it("names a node without quorum suspended, and those that are away", () => {
+  it("shows a node without quorum as suspended, and lists the failed nodes", () => {
     const away = peers.peers.map((peer) => ({
       ...peer,
       state: "failed" as const,
@@ -187,7 +187,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     }));
     const status = statusOf(
       snapshot({
-        quorum: says(
+        quorum: reply(
           {
             ...quorum,
             role: "suspended",
@@ -198,7 +198,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
           },
           100,
         ),
-        peers: says({ message: { ...peers, peers: away }, counters: {}, problems: [] }, 50),
+        peers: reply({ message: { ...peers, peers: away }, counters: {}, problems: [] }, 50),
       }),
     );
     expect(status.summary).toContain("node 4 has no quorum and is suspended in term 7, 1 of 3 nodes joined");
@@ -214,7 +214,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     expect(status.leases).toEqual({ masterMs: null, nodeMs: null, promise: null });
   });
 
-  it("shows the state folder and its age when nobody answers", () => {
+  it("shows the state directory's contents and their age when no service answers", () => {
     const config = parseConfiguration(CLUSTER_CONF, "cluster.conf").config;
     const status = statusOf(
       snapshot({
@@ -223,7 +223,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
         peers: silent,
         report: silent,
         distributor: silent,
-        durable: says({ ...initialState(config, ref, 4), term: 9, follows: 2, overTerm: 8 }, 3_600_000),
+        durable: reply({ ...initialState(config, ref, 4), term: 9, follows: 2, overTerm: 8 }, 3_600_000),
         configSource: "file",
         configAgeMs: 7_200_000,
         config,
@@ -238,21 +238,21 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     );
   });
 
-  it("does not call a master fine whose service does not answer", () => {
-    const starting = snapshot({ report: says({ ...report, service: "starting" }, 20) });
+  it("counts a master whose service does not answer as degraded", () => {
+    const starting = snapshot({ report: reply({ ...report, service: "starting" }, 20) });
     expect(statusOf(starting).degraded).toMatchObject([
       { code: "service_not_ready", message: expect.stringContaining("does not answer yet on port 1500") },
     ]);
   });
 
-  it("says of a master whose old service takes long to stop what is waited for", () => {
-    const stopping = snapshot({ report: says({ ...report, service: "stopping" }, 20) });
+  it("reports that a master is waiting for its old service to stop", () => {
+    const stopping = snapshot({ report: reply({ ...report, service: "stopping" }, 20) });
     expect(statusOf(stopping).degraded).toMatchObject([
       { code: "service_not_ready", message: expect.stringContaining("still being stopped") },
     ]);
   });
 
-  it("says of a node that does not run just that, and how to start it", () => {
+  it("reports only that a stopped node does not run, and how to start it", () => {
     const off = { busAnswers: false, isRunning: false, quorum: silent, peers: silent, report: silent };
     const status = statusOf(snapshot({ ...off, distributor: silent }));
     expect(status.summary).toBe("VMmanager: node 4, this one, does not run.");
@@ -261,12 +261,12 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     ]);
   });
 
-  it("says which service is silent or old, that automation is off, and what the file asks for in vain", () => {
+  it("reports silent and stale services, disarmed failover, and settings that are not honoured", () => {
     const config = parseConfiguration(CLUSTER_CONF, "cluster.conf").config;
     const status = statusOf(
       snapshot({
         report: silent,
-        quorum: says({ ...quorum, disarmedUntil: "2026-11-22T12:30:00Z" }, 9000),
+        quorum: reply({ ...quorum, disarmedUntil: "2026-11-22T12:30:00Z" }, 9000),
         config: {
           ...config,
           notHonoured: [
@@ -291,7 +291,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     expect(status.disarmedUntil).toBe("2026-11-22T12:30:00Z");
   });
 
-  it("names a node that is drained until its time is over", () => {
+  it("reports a drained node until its drain expires", () => {
     const { config } = parseConfiguration(CLUSTER_CONF, "cluster.conf");
     const drained = (maintenanceUntil: string) => {
       const nodes = config.nodes.map((node) => (node.id === 8 ? { ...node, maintenanceUntil } : node));
@@ -302,7 +302,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     expect(drained("2020-01-01T00:00:00Z").filter(({ code }) => code === "drained")).toEqual([]);
   });
 
-  it("names a ring that is lost while another one carries on", () => {
+  it("reports a ring that is down while another one works", () => {
     const up = { ring: 0, hears: true, heard: true, lossPercent: 0 };
     const links = [
       [up, { ring: 1, hears: false, heard: true, lossPercent: 100 }],
@@ -319,7 +319,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     const status = statusOf(
       snapshot({
         config,
-        peers: says({ message: { ...peers, peers: half }, counters: {}, problems: [] }, 50),
+        peers: reply({ message: { ...peers, peers: half }, counters: {}, problems: [] }, 50),
       }),
     );
     expect(status.degraded).toEqual([
@@ -336,16 +336,16 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     ]);
   });
 
-  it("shows what membership finds wrong and what it refused", () => {
+  it("shows membership's problems and its counters of refused datagrams", () => {
     const taken = { code: "PORT_TAKEN", message: "UDP port 5405 is taken.", facts: { ring: 0 } };
     const counters = { refused_replayed: 3, refused_foreign_key: 0, heartbeats_sent: 9 };
-    const status = statusOf(snapshot({ peers: says({ message: peers, counters, problems: [taken] }, 50) }));
+    const status = statusOf(snapshot({ peers: reply({ message: peers, counters, problems: [taken] }, 50) }));
     expect(status.degraded).toEqual([taken]);
     expect(status.refused).toEqual({ refused_replayed: 3 });
     expect(statusOf(snapshot({ peers: silent })).refused).toBeNull();
   });
 
-  it("says a thing once, in the words that know the remedy, and two things of one code twice", () => {
+  it("merges duplicate problems into the one with a remedy, and keeps different ones with the same code", () => {
     const message = "vmbr0 has no link.";
     const known = { code: "NO_CARRIER", message, facts: { remedy: "Check the cable." } };
     const off = { code: "DISARMED", message: "Off.", facts: { remedy: "quorate arm" } };
@@ -353,7 +353,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     const other = { ...known, message: "vmbr1 has no link." };
     const status = statusOf(
       snapshot({
-        quorum: says(
+        quorum: reply(
           {
             ...quorum,
             amnesic: true,
@@ -362,23 +362,23 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
           },
           100,
         ),
-        report: says({ ...report, problems: [known, other, off] }, 20),
+        report: reply({ ...report, problems: [known, other, off] }, 20),
       }),
     );
     expect(status.degraded).toEqual([amnesic, known, other, off]);
   });
 
-  it("says of another host that it is in charge of the address: whether it holds it is not heard", () => {
-    const told = says({ ...quorum, role: "slave" as const, leader: 2 }, 100);
-    const { summary } = statusOf(snapshot({ quorum: told }));
+  it("describes another master as in charge of the address, because it cannot know whether it holds it", () => {
+    const asSlave = reply({ ...quorum, role: "slave" as const, leader: 2 }, 100);
+    const { summary } = statusOf(snapshot({ quorum: asSlave }));
     expect(summary).toContain("node 2 (172.31.223.46) is master of term 7 and in charge of 172.31.223.100");
   });
 
-  it("does not say of a master that cannot serve that it holds the address", () => {
+  it("does not claim that a master that cannot serve holds the address", () => {
     const message = "The master, node 4, cannot serve: The network interface vmbr9 does not exist.";
     const problems = [{ code: "MASTER_UNABLE", message }];
-    const told = says({ ...quorum, node: 2, role: "slave" as const, problems }, 100);
-    const status = statusOf(snapshot({ nodeId: 2, quorum: told }));
+    const asSlave = reply({ ...quorum, node: 2, role: "slave" as const, problems }, 100);
+    const status = statusOf(snapshot({ nodeId: 2, quorum: asSlave }));
     expect(status.summary).toContain("is master of term 7 but cannot serve 172.31.223.100");
     expect(status.degraded).toEqual(problems);
   });
@@ -388,16 +388,16 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     expect(degraded).toMatchObject([
       { code: "DISK_FULL", message: expect.stringContaining("/state has only 4 KB left") },
     ]);
-    const said = { code: "DISK_FULL", message: "The disk refuses it." };
-    const own = snapshot({ stateRoomBytes: 0, quorum: says({ ...quorum, problems: [said] }, 0) });
-    expect(statusOf(own).degraded).toEqual([said]);
+    const problem = { code: "DISK_FULL", message: "The disk refuses it." };
+    const own = snapshot({ stateRoomBytes: 0, quorum: reply({ ...quorum, problems: [problem] }, 0) });
+    expect(statusOf(own).degraded).toEqual([problem]);
     expect(statusOf(snapshot({ stateRoomBytes: null })).degraded).toEqual([]);
     expect(statusOf(snapshot({ stateRoomBytes: 0 })).degraded).toMatchObject([
       { code: "DISK_FULL", message: expect.stringContaining("cannot vote") },
     ]);
   });
 
-  it("names what a service left that ended by an error of its own, one line for each", () => {
+  it("reports crash recordings, one line per service", () => {
     const left = (service: string, name: string) => ({ service, path: `/state/crash/${name}`, atMs: 0 });
     const { degraded } = statusOf(
       snapshot({
@@ -412,7 +412,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     expect(degraded[0]?.facts?.["remedy"]).toContain("rm /state/crash/m1 /state/crash/m2");
   });
 
-  it("names the process at which a renewal ended, with the way on", () => {
+  it("reports the process at which a rolling restart stopped, with the remedy", () => {
     const why = "Its new version does not start, so the old one runs on: exit 1";
     const { degraded } = statusOf(snapshot({ renewal: { process: "journal", why } }));
     expect(degraded).toMatchObject([
@@ -421,7 +421,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     expect(degraded[0]?.message).toContain(`journal. ${why}`);
   });
 
-  it("names a journal that cannot write, and one that is not there", () => {
+  it("reports a journal that cannot write, and one that does not run", () => {
     const full = snapshot({ journal: { answers: true, problem: "database or disk is full" } });
     expect(statusOf(full).degraded).toMatchObject([
       {
@@ -450,7 +450,7 @@ Age of this    quorum 0.10 s, peers 0.05 s, report 0.02 s, configuration 0.00 s
     expect(degraded[0]?.facts?.["remedy"]).toContain(`rm ${path}`);
   });
 
-  it("says nothing of a node's own state while its evaluator is silent", () => {
+  it("shows the node's own state as unknown while its evaluator is silent", () => {
     const own = statusOf(snapshot({ quorum: silent })).nodes.find(({ isLocal }) => isLocal);
     expect(own).toMatchObject({ state: "unknown", letter: "-", isMember: false });
   });

@@ -1,7 +1,7 @@
 import { spanMs } from "@quorate/corosync-conf";
 import { describe, expect, it } from "vitest";
 
-describe("the time that systemd gives a stop", () => {
+describe("systemd's stop timeout", () => {
   it.each([
     ["15min\n", 900_000],
     ["1min 30s\n", 90_000],

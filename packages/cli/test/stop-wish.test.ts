@@ -1,21 +1,21 @@
 import { describe, expect, it } from "vitest";
-import { isAskedFor, isRestarting, unitOf } from "../src/node-run/stop-wish.ts";
+import { isStopCommand, isRestarting, unitOf } from "../src/node-run/stop-wish.ts";
 
-describe("what a signal means", () => {
-  it("knows the service that it runs in, whichever version the control groups have", () => {
+describe("interpreting a stop signal", () => {
+  it("finds the systemd unit with cgroup v1 and v2", () => {
     expect(unitOf("0::/system.slice/quorate.service\n")).toBe("quorate.service");
     expect(unitOf("12:pids:/x.service\n1:name=systemd:/system.slice/quorate@b.service\n0::/\n")).toBe(
       "quorate@b.service",
     );
     expect(unitOf("0::/system.slice/quorate.service/inner\n")).toBe("quorate.service");
     expect(unitOf("9:name=systemd:/\n8:pids:/\n0::/system.slice/quorate.service\n")).toBe("quorate.service");
-    // A terminal, a container.
+    // These are the control groups of a terminal and of a container.
     expect(unitOf("0::/user.slice/user-0.slice/session-3.scope\n")).toBeNull();
     expect(unitOf("0::/\n")).toBeNull();
   });
 
-  it("was asked for by a systemctl that names this unit, or all of the host", () => {
-    const asks = (...words: string[]) => isAskedFor(words, "quorate.service");
+  it("recognises a systemctl command that stops this unit, or the whole host", () => {
+    const asks = (...args: string[]) => isStopCommand(args, "quorate.service");
     expect(asks("/usr/bin/systemctl", "--quiet", "try-restart", "quorate")).toBe(true);
     expect(asks("systemctl", "stop", "nginx", "quorate.service")).toBe(true);
     expect(asks("systemctl", "isolate", "rescue.target")).toBe(true);
@@ -25,7 +25,7 @@ describe("what a signal means", () => {
     expect(asks()).toBe(false);
   });
 
-  it("is a restart only while systemd has a job of that kind for this very unit", () => {
+  it("detects a restart only while systemd has a restart job for exactly this unit", () => {
     const jobs = (type: string) =>
       `  871 nginx.service   restart running\n 1023 quorate.service ${type} running\n`;
     expect(isRestarting(jobs("restart"), "quorate.service")).toBe(true);

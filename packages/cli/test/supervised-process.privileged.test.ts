@@ -13,13 +13,13 @@ import { join } from "node:path";
 import { identifyProcess, isAlive, type ProcessIdentity, pidFilePath, readPidFile } from "@quorate/runtime";
 import { until } from "@quorate/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { lastWords, LOG_KEPT, openLog, rotateLog, rotateLogs } from "../src/node-run/log-file.ts";
+import { lastLogMessage, RETAINED_LOGS, openLog, rotateLog, rotateLogs } from "../src/node-run/log-file.ts";
 import type { Program } from "../src/node-run/programs.ts";
 import { findRunning, SupervisedProcess } from "../src/node-run/supervised-process.ts";
 import { temporaryDirectory } from "./fixture.ts";
 
 let directory: string;
-let places: { runDir: string; stateDir: string };
+let paths: { runDir: string; stateDir: string };
 let supervised: SupervisedProcess[];
 let supervisors: ChildProcess[];
 const seen = {
@@ -32,9 +32,9 @@ const seen = {
 
 beforeEach(() => {
   directory = temporaryDirectory();
-  places = { runDir: join(directory, "run"), stateDir: join(directory, "state") };
-  mkdirSync(join(places.runDir, "pids"), { recursive: true });
-  mkdirSync(join(places.stateDir, "log"), { recursive: true });
+  paths = { runDir: join(directory, "run"), stateDir: join(directory, "state") };
+  mkdirSync(join(paths.runDir, "pids"), { recursive: true });
+  mkdirSync(join(paths.stateDir, "log"), { recursive: true });
   supervised = [];
   supervisors = [];
   for (const list of Object.values(seen)) list.length = 0;
@@ -42,7 +42,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   for (const child of supervisors) child.kill("SIGKILL");
-  const running = readPidFile(pidFilePath(places.runDir, "napper"));
+  const running = readPidFile(pidFilePath(paths.runDir, "napper"));
   await Promise.all(supervised.map((one) => one.stop(1000)));
   if (running !== null && isAlive(running)) process.kill(running.pid, "SIGKILL");
   rmSync(directory, { recursive: true, force: true });
@@ -55,7 +55,7 @@ function napper(script = `exec sleep 1000.${process.pid}`): Program {
 }
 
 function supervise(program: Program): SupervisedProcess {
-  const one = new SupervisedProcess(program, places, {
+  const one = new SupervisedProcess(program, paths, {
     started: (_name, { pid }) => seen.started.push(pid),
     adopted: (_name, { pid }) => seen.adopted.push(pid),
     renewed: (_name, { pid }, previous) => seen.renewed.push([previous, pid]),
@@ -65,7 +65,7 @@ function supervise(program: Program): SupervisedProcess {
     },
   });
   supervised.push(one);
-  one.start(findRunning([program], places.runDir).get(program.name) ?? null);
+  one.start(findRunning([program], paths.runDir).get(program.name) ?? null);
   return one;
 }
 
@@ -75,38 +75,38 @@ function current(one: SupervisedProcess): ProcessIdentity {
 }
 
 describe("supervised process", () => {
-  it("is started again at once when killed, and named by its pid file", async () => {
+  it("is restarted at once when killed, and has a pid file", async () => {
     const one = supervise(napper());
     const first = current(one);
-    expect(readPidFile(pidFilePath(places.runDir, "napper"))).toEqual(first);
+    expect(readPidFile(pidFilePath(paths.runDir, "napper"))).toEqual(first);
     process.kill(first.pid, "SIGKILL");
     await until("a second one", () => one.current !== null && one.current.pid !== first.pid);
     expect(seen.waits).toEqual([0]);
     expect(seen.ended).toEqual(["killed by SIGKILL"]);
-    expect(readPidFile(pidFilePath(places.runDir, "napper"))).toEqual(current(one));
+    expect(readPidFile(pidFilePath(paths.runDir, "napper"))).toEqual(current(one));
   });
 
-  // Only root may say so for another process.
-  it("has the slack for its timers that its program asks for", () => {
+  // Only root may set the timer slack of another process.
+  it("gets the timer slack that its program specifies", () => {
     const { pid } = current(supervise({ ...napper(), timerSlackUs: 5000 }));
     expect(readFileSync(`/proc/${pid}/timerslack_ns`, "utf8")).toBe("5000000\n");
   });
 
-  it("waits longer each time when it keeps ending, and says the last words", async () => {
+  it("backs off when it keeps exiting, and reports its last log message", async () => {
     supervise(napper('echo \'{"message":"the port is taken.","hint":"Free it."}\'; exit 7'));
     await until("three ends", () => seen.ended.length >= 3);
     expect(seen.waits.slice(0, 3)).toEqual([0, 100, 300]);
     expect(seen.ended[0]).toBe("exit 7: the port is taken. Free it.");
   });
 
-  it("says that the disk is full when the log took no last words, and repeats none of an earlier life", async () => {
-    const log = join(places.stateDir, "log", "napper.log");
+  it("reports a full disk when the log is not writable, and never a message of an earlier incarnation", async () => {
+    const log = join(paths.stateDir, "log", "napper.log");
     writeFileSync(log, "all was well\n");
     supervise(napper("exit 1"));
     await until("an end", () => seen.ended.length >= 1);
     expect(seen.ended[0]).toBe("exit 1");
     rmSync(log);
-    // Takes no writes, as a file on a full disk.
+    // /dev/full refuses writes like a file on a full disk.
     symlinkSync("/dev/full", log);
     const before = seen.ended.length;
     await until("two more ends", () => seen.ended.length >= before + 2);
@@ -115,18 +115,18 @@ describe("supervised process", () => {
     );
   });
 
-  it("says so when the program is not there, and goes on trying", async () => {
+  it("reports a missing program, and keeps trying", async () => {
     supervise({ ...napper(), command: "/nowhere/napper" });
     await until("an end", () => seen.ended.length >= 2);
     expect(seen.ended[0]).toContain("ENOENT");
   });
 
-  it("stops by SIGTERM, and by SIGKILL when it will not", async () => {
+  it("is stopped by SIGTERM, and by SIGKILL if it ignores that", async () => {
     const gentle = supervise(napper());
     const first = current(gentle);
     await gentle.stop(5000);
     expect(isAlive(first)).toBe(false);
-    expect(existsSync(pidFilePath(places.runDir, "napper"))).toBe(false);
+    expect(existsSync(pidFilePath(paths.runDir, "napper"))).toBe(false);
     const stubborn = supervise(napper(`trap '' TERM; echo deaf; exec sleep 1000.${process.pid}`));
     const second = current(stubborn);
     await until("the trap", () => readFileSync(stubborn.logFile, "utf8").includes("deaf"));
@@ -134,13 +134,13 @@ describe("supervised process", () => {
     expect(isAlive(second)).toBe(false);
   });
 
-  it("lives on when its supervisor is killed with -9, and is adopted by the next", async () => {
+  it("survives a kill -9 of its supervisor, and is adopted by the next one", async () => {
     const script = join(directory, "supervisor.ts");
     const module = join(import.meta.dirname, "../src/node-run/supervised-process.ts");
     writeFileSync(
       script,
       `import { SupervisedProcess } from ${JSON.stringify(module)};
-       const one = new SupervisedProcess(${JSON.stringify(napper())}, ${JSON.stringify(places)},
+       const one = new SupervisedProcess(${JSON.stringify(napper())}, ${JSON.stringify(paths)},
          { started() { process.send("up"); }, adopted() {}, ended() {} });
        one.start(null);
        setInterval(() => {}, 1000);`,
@@ -150,7 +150,7 @@ describe("supervised process", () => {
     await once(supervisor, "message");
     supervisor.kill("SIGKILL");
     await once(supervisor, "exit");
-    const orphan = readPidFile(pidFilePath(places.runDir, "napper"));
+    const orphan = readPidFile(pidFilePath(paths.runDir, "napper"));
     expect(orphan).not.toBeNull();
 
     const next = supervise(napper());
@@ -167,7 +167,7 @@ describe("supervised process", () => {
     expect(next.needsPolling).toBe(false);
   });
 
-  /** A service of a few lines: one that begins says so, with the number of those that ran then. */
+  /** A minimal service. When it becomes active it logs its pid, and whether another instance is active too. */
   const service = (rest = ""): Program => {
     const script = join(directory, "service.ts");
     const runtime = JSON.stringify(join(import.meta.dirname, "../../runtime/src/successor.ts"));
@@ -185,20 +185,22 @@ describe("supervised process", () => {
     );
     return { ...napper(), command: process.execPath, args: [script], hasSuccessors: true };
   };
-  const said = (one: SupervisedProcess) => readFileSync(one.logFile, "utf8").trim().split("\n");
+  const logLines = (one: SupervisedProcess) => readFileSync(one.logFile, "utf8").trim().split("\n");
   const { signal } = new AbortController();
-  /** Of a Node process on a busy machine. */
+  /** The time that a Node process may need to start on a busy computer. */
   const START_LIMIT_MS = 30_000;
 
-  it("is succeeded by one that was loaded beforehand and begins when it is gone", async () => {
+  it("is replaced by a preloaded successor, which begins only after it has exited", async () => {
     const one = supervise(service());
     const first = current(one);
-    await until("the first", () => said(one)[0] === `${first.pid} alone`, { timeoutMs: START_LIMIT_MS });
-    await one.renew(await one.load(signal));
+    await until("the first", () => logLines(one)[0] === `${first.pid} alone`, { timeoutMs: START_LIMIT_MS });
+    await one.replace(await one.load(signal));
     const second = current(one);
     expect(isAlive(first)).toBe(false);
-    expect(readPidFile(pidFilePath(places.runDir, "napper"))).toEqual(second);
-    await until("the second", () => said(one)[1] === `${second.pid} alone`, { timeoutMs: START_LIMIT_MS });
+    expect(readPidFile(pidFilePath(paths.runDir, "napper"))).toEqual(second);
+    await until("the second", () => logLines(one)[1] === `${second.pid} alone`, {
+      timeoutMs: START_LIMIT_MS,
+    });
     expect(seen.renewed).toEqual([[first.pid, second.pid]]);
     expect(seen.ended).toEqual([]);
     process.kill(second.pid, "SIGKILL");
@@ -206,25 +208,25 @@ describe("supervised process", () => {
     expect(seen.ended).toEqual(["killed by SIGKILL"]);
   });
 
-  it("is replaced by its standby when it is killed, and takes the standby with it when it stops", async () => {
+  it("is replaced by its standby when it is killed, and stops the standby when it stops", async () => {
     const loaded = join(directory, "loaded");
     const one = supervise(service(`appendFileSync(${JSON.stringify(loaded)}, process.pid + "\\n");`));
     const loadedPids = () => readFileSync(loaded, "utf8").trim().split("\n").map(Number);
     const first = current(one);
-    await until("the first", () => said(one)[0] === `${first.pid} alone`, { timeoutMs: START_LIMIT_MS });
+    await until("the first", () => logLines(one)[0] === `${first.pid} alone`, { timeoutMs: START_LIMIT_MS });
     await one.loadStandby(signal);
     await one.loadStandby(signal);
     const [, standby, ...more] = loadedPids();
     expect(more).toEqual([]);
-    expect(said(one)).toHaveLength(1);
+    expect(logLines(one)).toHaveLength(1);
 
-    rmSync(pidFilePath(places.runDir, "napper"));
-    expect(findRunning([one.program], places.runDir).get("napper")).toEqual(first);
+    rmSync(pidFilePath(paths.runDir, "napper"));
+    expect(findRunning([one.program], paths.runDir).get("napper")).toEqual(first);
 
     process.kill(first.pid, "SIGKILL");
-    await until("the standby begins", () => said(one)[1]?.startsWith(`${standby} `) === true);
+    await until("the standby begins", () => logLines(one)[1]?.startsWith(`${standby} `) === true);
     expect(seen.started).toEqual([first.pid, standby]);
-    expect(readPidFile(pidFilePath(places.runDir, "napper"))?.pid).toBe(standby);
+    expect(readPidFile(pidFilePath(paths.runDir, "napper"))?.pid).toBe(standby);
 
     await one.loadStandby(signal);
     const next = identifyProcess(loadedPids()[2] ?? 0);
@@ -233,10 +235,10 @@ describe("supervised process", () => {
     await until("the standby ends", () => next !== null && !isAlive(next));
   });
 
-  it("runs on when its successor cannot load, or is broken off", async () => {
+  it("keeps running when its successor fails to load or is aborted", async () => {
     const one = supervise(service());
     const first = current(one);
-    await until("the first", () => said(one)[0] === `${first.pid} alone`, { timeoutMs: START_LIMIT_MS });
+    await until("the first", () => logLines(one)[0] === `${first.pid} alone`, { timeoutMs: START_LIMIT_MS });
     service('console.log("a part is missing"); process.exit(3);');
     await expect(one.load(signal)).rejects.toThrow("exit 3: a part is missing");
     service("await new Promise(() => setInterval(() => {}, 1000));");
@@ -254,11 +256,11 @@ describe("supervised process", () => {
     expect(seen.ended).toEqual([]);
   });
 
-  it("is known by its arguments when its pid file was lost", async () => {
+  it("is recognised by its arguments when its pid file is lost", async () => {
     const first = supervise(napper());
     const identity = current(first);
     await until("sleeping", () => readFileSync(`/proc/${identity.pid}/cmdline`, "utf8").startsWith("sleep"));
-    rmSync(pidFilePath(places.runDir, "napper"));
+    rmSync(pidFilePath(paths.runDir, "napper"));
     const program: Program = {
       name: "napper",
       command: "sleep",
@@ -272,7 +274,7 @@ describe("supervised process", () => {
 });
 
 describe("log files", () => {
-  it("are kept small: copied, emptied, three old ones kept, the writer goes on at the new end", () => {
+  it("are rotated by copy and truncate, with three old files, while the writer continues", () => {
     const path = join(directory, "x.log");
     const writer = openLog(path);
     for (let round = 1; round <= 5; round++) {
@@ -283,13 +285,13 @@ describe("log files", () => {
     writeFileSync(writer, "now\n");
     expect(readFileSync(path, "utf8")).toBe("now\n");
     expect(readFileSync(`${path}.1`, "utf8")).toContain("round 5");
-    expect(readFileSync(`${path}.${LOG_KEPT}`, "utf8")).toContain("round 3");
-    expect(existsSync(`${path}.${LOG_KEPT + 1}`)).toBe(false);
-    expect(lastWords(path)).toBe("now");
-    expect(lastWords(join(directory, "none"))).toBe("");
+    expect(readFileSync(`${path}.${RETAINED_LOGS}`, "utf8")).toContain("round 3");
+    expect(existsSync(`${path}.${RETAINED_LOGS + 1}`)).toBe(false);
+    expect(lastLogMessage(path)).toBe("now");
+    expect(lastLogMessage(join(directory, "none"))).toBe("");
   });
 
-  it("are kept small, the managed service's too, which is no program of the supervisor", () => {
+  it("are rotated for the managed service too, which the supervisor does not start", () => {
     const log = join(directory, "log");
     mkdirSync(log, { recursive: true });
     for (const name of ["membership", "managed-service"]) writeFileSync(join(log, `${name}.log`), "12345\n");
@@ -305,10 +307,10 @@ describe("log files", () => {
     expect(readFileSync(join(log, "managed-service.log"), "utf8")).toBe("");
   });
 
-  it("are emptied even if there is no room for a copy", () => {
+  it("are truncated even if the copy cannot be written", () => {
     const path = join(directory, "x.log");
     writeFileSync(path, "12345\n");
-    // A folder cannot be written over: it stands for a disk that refuses.
+    // A directory cannot be overwritten, so it simulates a disk that refuses writes.
     mkdirSync(join(`${path}.1`, "in the way"), { recursive: true });
     mkdirSync(`${path}.2`);
     mkdirSync(join(`${path}.2`, "in the way"));

@@ -1,7 +1,7 @@
 import type { VmLine, VmList, Status } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
 import { PLAIN } from "../src/status-text.ts";
-import type { Happening } from "../src/top/happenings.ts";
+import type { TopEvent } from "../src/top/happenings.ts";
 import { topText } from "../src/top/picture.ts";
 
 function vm(name: string, given: Partial<VmLine> = {}): VmLine {
@@ -40,9 +40,9 @@ const nodes: Status["nodes"] = [2, 4].map((id) => ({
   isMember: true,
   drainedUntil: null,
 }));
-/** At a quarter past ten, here. */
+/** 10:15 local time. */
 const atMs = new Date(2026, 0, 5, 10, 15).getTime();
-const told = (node: number, message: string, afterMs = 0) => ({ node, message, wallMs: atMs + afterMs });
+const event = (node: number, message: string, afterMs = 0) => ({ node, message, wallMs: atMs + afterMs });
 const link = { ring: 0, hears: true, heard: false, lossPercent: 0 };
 const peer = { id: 4, links: [link] };
 const status = {
@@ -54,10 +54,10 @@ const status = {
   endurance: "no further host may fail",
 } as unknown as Status;
 
-function shown(
+function render(
   lines: VmLine[],
   size: { columns: number; rows: number },
-  events: Happening[] = [],
+  events: TopEvent[] = [],
   given: Partial<Status> = {},
 ): string[] {
   const machines: VmList = {
@@ -69,15 +69,15 @@ function shown(
 }
 
 describe("quorate top", () => {
-  it("shows hosts, how they are heard, and first the VMs that need somebody", () => {
-    const lines = shown(
+  it("shows the hosts with their links, and first the VMs that need attention", () => {
+    const lines = render(
       [
         vm("a"),
         vm("b", { movingTo: 4 }),
         vm("c", { node: null, state: "stopped", blocked: "No host has room." }),
       ],
       { columns: 100, rows: 40 },
-      [told(4, "c waits.")],
+      [event(4, "c waits.")],
     );
     expect(lines.join("\n")).toMatch(/^node 2 +10\.0\.0\.2 +joined +master +2 +1\.0 of 24 GiB$/m);
     expect(lines.join("\n")).toMatch(/^zürich +10\.0\.0\.4 +joined +ONE WAY +0$/m);
@@ -93,40 +93,42 @@ describe("quorate top", () => {
   it("shows a VM of a host that is away as down only when that is known", () => {
     const away = nodes.map((node) => ({ ...node, isMember: node.id !== 4 }));
     const vms = [vm("a", { node: 4, state: "down" }), vm("b", { node: 4 })];
-    const text = shown(vms, { columns: 100, rows: 40 }, [], { nodes: away }).join("\n");
+    const text = render(vms, { columns: 100, rows: 40 }, [], { nodes: away }).join("\n");
     expect(text).toMatch(/^a +4 +down$/m);
     expect(text).toMatch(/^b +4 +unknown$/m);
   });
 
-  it("fits whatever the screen's size, and says what it leaves out", () => {
+  it("fits any screen size, and counts what it leaves out", () => {
     const many = Array.from({ length: 500 }, (_, index) => vm(`vm-${index}`));
-    const events = Array.from({ length: 200 }, (_, index) => told(4, `event ${index} ${"long ".repeat(50)}`));
+    const events = Array.from({ length: 200 }, (_, index) =>
+      event(4, `event ${index} ${"long ".repeat(50)}`),
+    );
     for (const size of [
       { columns: 80, rows: 24 },
       { columns: 40, rows: 12 },
       { columns: 200, rows: 60 },
     ]) {
-      const lines = shown(many, size, events);
+      const lines = render(many, size, events);
       expect(lines).toHaveLength(size.rows);
       expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(size.columns);
       expect(lines.join("\n")).toMatch(/ and \d+ more\n/);
     }
-    expect(shown(many, { columns: 80, rows: 24 }, events).at(-1)).toContain("event 199");
+    expect(render(many, { columns: 80, rows: 24 }, events).at(-1)).toContain("event 199");
   });
 
   it("leaves room for VMs and events beside fifty hosts, and names the one that failed", () => {
     const hosts = Array.from({ length: 50 }, (_, index) => {
       return { ...nodes[1], id: index + 10, name: null, state: index === 40 ? "failed" : "joined" };
     }) as Status["nodes"];
-    const lines = shown([vm("a")], { columns: 80, rows: 24 }, [told(4, "a runs.")], { nodes: hosts });
+    const lines = render([vm("a")], { columns: 80, rows: 24 }, [event(4, "a runs.")], { nodes: hosts });
     expect(lines).toEqual(expect.arrayContaining([expect.stringMatching(/^node 50 .* failed/)]));
     expect(lines.join("\n")).toMatch(/ and \d+ more\n\nVM .*\na .*running\n\n10:15:00 node 4 {2}a runs\.$/);
   });
 
-  it("says the whole sentence and the votes on a narrow screen, and once what several nodes tell", () => {
+  it("wraps the summary on a narrow screen, and merges an event that several nodes report", () => {
     const summary = "VMmanager: node 2 leads, 2 of 2 nodes joined; nothing is degraded.";
-    const events = [told(4, "c waits."), told(2, "c waits.", 900), told(4, "c waits.", 60_000)];
-    const lines = shown([], { columns: 40, rows: 12 }, events, { summary });
+    const events = [event(4, "c waits."), event(2, "c waits.", 900), event(4, "c waits.", 60_000)];
+    const lines = render([], { columns: 40, rows: 12 }, events, { summary });
     expect(lines.slice(0, 3)).toEqual([
       "VMmanager: node 2 leads, 2 of 2 nodes",
       "joined; nothing is degraded.",

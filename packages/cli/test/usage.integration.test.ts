@@ -1,10 +1,10 @@
 import { parseDuration, parseMoment } from "@quorate/answers";
 import { Command } from "commander";
 import { expect, test, vi } from "vitest";
-import { choicesOption, several } from "../src/argument-types.ts";
+import { choicesOption, collectList } from "../src/argument-types.ts";
 import { runProgram } from "./run-program.ts";
 
-async function complaint(...args: string[]): Promise<string> {
+async function usageError(...args: string[]): Promise<string> {
   const { code, errors } = await runProgram(...args);
   expect(code).toBe(64);
   return errors;
@@ -29,11 +29,11 @@ test.each([
   [["init"], "For a new cluster: quorate up localhost --address"],
   [["disarm", "--for", "30"], "--for 30m"],
   [["disarm", "--for", "-5m"], "-5m is not a time"],
-])("%j is refused with what to do", async (args, remedy) => {
-  expect(await complaint(...args)).toContain(remedy);
+])("%j is refused with a remedy", async (args, remedy) => {
+  expect(await usageError(...args)).toContain(remedy);
 });
 
-test("in a container, what needs hosts with the package says so before it does anything", async () => {
+test("in a container, commands that need the Debian package are refused before they do anything", async () => {
   vi.stubEnv("QUORATE_IN_CONTAINER", "1");
   try {
     for (const args of [["node", "add", "node9.invalid"], ["keys", "rotate"], ["up"], ["invite"]]) {
@@ -51,7 +51,7 @@ test("in a container, what needs hosts with the package says so before it does a
   }
 });
 
-test("a time to come, with its unit", () => {
+test("parses a duration with its unit", () => {
   expect(["90s", "10 sec", "30m", "1h30m", "2 hours", "7d", " 1d "].map(parseDuration)).toEqual([
     90_000, 10_000, 1_800_000, 5_400_000, 7_200_000, 604_800_000, 86_400_000,
   ]);
@@ -59,17 +59,17 @@ test("a time to come, with its unit", () => {
     expect(() => parseDuration(text), text).toThrow("is not a time from 1 s to 7 d");
 });
 
-test("a list with blanks or commas between, in any case", () => {
+test("parses a list separated by spaces or commas, in upper or lower case", () => {
   const parsed = (...args: string[]) => {
     const command = new Command().addOption(choicesOption("--of <name...>", "", ["a", "b", "c"]));
     return command.parse(args, { from: "user" }).opts();
   };
   for (const args of [["--of", "a", "B"], ["--of", "a,b"], ["--of=a, b"], ["--of", "a", "--of", "b"]])
     expect(parsed(...args), args.join(" ")).toEqual({ of: ["a", "b"] });
-  expect(several("node-3, 4", undefined)).toEqual(["node-3", "4"]);
+  expect(collectList("node-3, 4", undefined)).toEqual(["node-3", "4"]);
 });
 
-test("a time that was", () => {
+test("parses a time in the past", () => {
   const nowMs = Date.UTC(2026, 10, 22, 10);
   for (const text of ["90m ago", "90 min ago", "1h30m", "1h 30m AGO"])
     expect(parseMoment(text, nowMs), text).toBe(nowMs - 5_400_000);

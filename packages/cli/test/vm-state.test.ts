@@ -3,15 +3,19 @@ import type { InstanceReport, VmReport } from "@quorate/contracts";
 import { describe, expect, it } from "vitest";
 import { GIVEN, known, record, report } from "./machine-fixture.ts";
 
-/** web was last reported running on node 2. */
-function answer(change: Partial<KnownVms>, copy: Partial<InstanceReport> = {}, host: Partial<VmReport> = {}) {
+/** Builds a reply in which web was last reported running on node 2. */
+function answer(
+  change: Partial<KnownVms>,
+  instance: Partial<InstanceReport> = {},
+  host: Partial<VmReport> = {},
+) {
   const last = report(2, [record("web")], ["web"]);
-  const reports = [{ ...last, ...host, copies: last.copies.map((each) => ({ ...each, ...copy })) }];
+  const reports = [{ ...last, ...host, copies: last.copies.map((each) => ({ ...each, ...instance })) }];
   const table = [{ vm: "web", owner: 2, placement: GIVEN, movingTo: null }];
   return known({ reports, table, blocked: [], silent: [], ...change });
 }
 
-function shown(own: KnownVms, master: KnownVms | null = own) {
+function displayed(own: KnownVms, master: KnownVms | null = own) {
   const status = vmsStatus({ value: { own, master }, ageMs: 0, problem: "" });
   const instances = new VmStates(own, master).instancesOf("web", (master ?? own).reports);
   return {
@@ -25,7 +29,7 @@ const waits = (state: string) => ({ states: [state, state], running: 0, waiting:
 
 describe("the state of a VM that was last reported running", () => {
   it("is running while its host reports", () => {
-    expect(shown(answer({}))).toEqual({ states: ["running", "running"], running: 1, waiting: [] });
+    expect(displayed(answer({}))).toEqual({ states: ["running", "running"], running: 1, waiting: [] });
   });
 
   it.each([
@@ -35,16 +39,16 @@ describe("the state of a VM that was last reported running", () => {
     ["crashed", "its guest has panicked", answer({}, { state: "paused", held: true, pausedBy: "panic" })],
     ["paused", "its fenced host reports again", answer({ down: ["web"] }, { state: "paused" })],
   ])("is %s when %s", (state, _when, own) => {
-    expect(shown(own)).toEqual(waits(state));
+    expect(displayed(own)).toEqual(waits(state));
   });
 
   it("is unknown on a host that is cut off, and under a master of an older version", () => {
     const own = answer({ silent: [2] });
-    expect(shown(own, null)).toEqual(waits("unknown"));
-    expect(shown(own, answer({ silent: undefined }))).toEqual(waits("unknown"));
+    expect(displayed(own, null)).toEqual(waits("unknown"));
+    expect(displayed(own, answer({ silent: undefined }))).toEqual(waits("unknown"));
   });
 
-  it("ends the line of a crashed VM with its command, whatever else is to be said of it", () => {
+  it("ends the line of a crashed VM with the command to run, whatever other notes it has", () => {
     const started = { definition: "d", gated: true, given: ["a CPU"] };
     const crashed = { state: "paused", held: true, pausedBy: "panic" } as const;
     const own = answer({}, crashed, { records: [record("web", { started })] });
@@ -52,7 +56,7 @@ describe("the state of a VM that was last reported running", () => {
     expect(status?.waiting[0]?.why).toMatch(/virsh destroy web$/);
   });
 
-  it("does not repeat what a silent host last said was wrong", () => {
+  it("omits the stale problems that a silent host last reported", () => {
     const own = answer({ silent: [2] }, { state: "paused", held: true });
     expect(vmLines(own, own)[0]?.troubles).toEqual([]);
   });

@@ -17,7 +17,7 @@ import {
   WON,
 } from "./why-story.ts";
 
-/** Node 4 takes over from node 2, which it does not hear any more. */
+/** Node 4 takes over from node 2, which it no longer hears. */
 const TAKEN_OVER: Told[] = [
   ...SLAVE,
   [60_600, M, "link-silent", "Node 2 on ring 0 was not heard for 600 ms.", link(2, 0)],
@@ -29,19 +29,19 @@ const seen = () => {
   if (explanation === null) throw new Error("nothing is told");
   return explanation;
 };
-/** The same node's story with another id, as its own journal has it. */
-const ofNode2 = (told: readonly Told[], boot?: string) =>
-  decisions(told, boot).map((decision) => ({ ...decision, node: 2 }));
+/** Builds the same decisions as node 2's own journal. */
+const ofNode2 = (entries: readonly Told[], boot?: string) =>
+  decisions(entries, boot).map((decision) => ({ ...decision, node: 2 }));
 
-describe("what another host says of it", () => {
-  it("is asked of the host that the cause is about, and of nobody for a cause of our own", () => {
+describe("another host's account", () => {
+  it("is requested from the host that the cause is about, and from none for a local cause", () => {
     expect(hostsBehind(seen())).toEqual([2]);
     const own = why([...MASTER, [60_500, A, "CARRIER", "The link of vmbr0 is down."], ...LOST]);
     expect(own?.cause?.kind).toBe("no-carrier");
     expect(own === null ? null : hostsBehind(own)).toEqual([]);
   });
 
-  it("tells a cut cable from a dead host, and ends the guessing", () => {
+  it("distinguishes a cut cable from a dead host", () => {
     const cut = ofNode2([...MASTER, [60_500, A, "CARRIER", "The link of vmbr0 is down."], ...LOST]);
     const account = accountOf(2, cut, beganMs(seen()));
     expect(account.cause?.kind).toBe("no-carrier");
@@ -54,7 +54,7 @@ describe("what another host says of it", () => {
     );
   });
 
-  it("does not begin with what happened there before", () => {
+  it("ignores what happened on that host before the incident", () => {
     const started = ofNode2([
       [50_000, S, "node_start", "Node 2 of C was started.", { event: "node.node_started", new: "running" }],
       [51_000, Q, "MASTER", "Master of term 1.", role("suspended", "master", 1)],
@@ -64,7 +64,7 @@ describe("what another host says of it", () => {
     expect(accountOf(2, started, beganMs(seen())).cause?.kind).toBe("no-carrier");
   });
 
-  it("finds the loss of power, which is told only at the next boot, and not what was before", () => {
+  it("finds a power loss, which is recorded only at the next boot, and not an earlier event", () => {
     const before: Told[] = [...MASTER, [30_000, A, "TABLES_LOST", "The table ip quorate is missing."]];
     const after: Told[] = [
       [
@@ -74,11 +74,11 @@ describe("what another host says of it", () => {
         "This host went down without a clean shutdown some time after 10:01:00.",
       ],
     ];
-    const told = [...ofNode2(before), ...ofNode2(after, "1111111111111111")];
-    expect(accountOf(2, told, beganMs(seen())).sentence).toContain("without a clean shutdown");
+    const entries = [...ofNode2(before), ...ofNode2(after, "1111111111111111")];
+    expect(accountOf(2, entries, beganMs(seen())).sentence).toContain("without a clean shutdown");
   });
 
-  it("is that it noticed nothing, or cannot be asked", () => {
+  it("reports that the host noticed nothing, or cannot be queried", () => {
     const quiet = accountOf(2, ofNode2(MASTER), beganMs(seen()));
     expect(accountText(quiet)).toContain("noticed nothing");
     const away = { node: 2, sentence: null, cause: null, problem: "Nobody answers." };
@@ -86,7 +86,7 @@ describe("what another host says of it", () => {
     expect(toldByAll(seen(), [away]).sentence).toContain("both look alike");
   });
 
-  it("says why a master handed over", () => {
+  it("is requested from a master that handed over", () => {
     const handed = why([
       ...SLAVE,
       [60_900, Q, "VOTED", "Node 2 released its term.", { facts: { releasedBy: 2 } }],
@@ -96,7 +96,7 @@ describe("what another host says of it", () => {
   });
 });
 
-describe("a host that heard nobody any more", () => {
+describe("a host that lost contact with all others", () => {
   const LOST_ALL: Told[] = [
     ...MASTER,
     [60_990, M, "silent", "Node 2 has been silent for 1000 ms.", peer(2, "failed", { silentMs: 1000 })],
@@ -108,19 +108,19 @@ describe("a host that heard nobody any more", () => {
     if (explanation === null) throw new Error("nothing is told");
     return explanation;
   };
-  const saying = (node: number, kind: string) => ({
+  const accountWith = (node: number, kind: string) => ({
     node,
     sentence: "It says so.",
     cause: { kind, phrase: "of it" },
     problem: null,
   });
 
-  it("asks the others, who know whether all lost each other, or still heard it", () => {
+  it("asks the others whether all lost contact, or whether they still heard it", () => {
     expect(own().cause?.kind).toBe("cut-off");
     expect(hostsBehind(own())).toEqual([2, 8]);
-    const all = toldByAll(own(), [saying(2, "cut-off"), saying(8, "cut-off")]);
+    const all = toldByAll(own(), [accountWith(2, "cut-off"), accountWith(8, "cut-off")]);
     expect(all.sentence).toContain("no host heard any other");
-    const some = [saying(2, "one-way"), saying(8, "peer-silent")];
+    const some = [accountWith(2, "one-way"), accountWith(8, "peer-silent")];
     expect(toldByAll(own(), some).sentence).toContain("its own network is cut off");
     expect(advise(own(), some)).toContain("in both directions");
   });

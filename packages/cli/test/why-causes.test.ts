@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { A, LOST, M, MASTER, Q, S, SLAVE, WON, link, peer, role, why, type Told } from "./why-story.ts";
 
 describe("quorate why names the cause", () => {
-  const cases: Array<[what: string, told: Told[], kind: string, sentence: RegExp]> = [
+  const cases: Array<[what: string, entries: Told[], kind: string, sentence: RegExp]> = [
     [
       "the old master fell silent",
       [
@@ -433,9 +433,9 @@ describe("quorate why names the cause", () => {
       /became master of term 1 because the node was started at 10:00:00\.000 and nobody was master/,
     ],
   ];
-  for (const [what, told, kind, sentence] of cases) {
+  for (const [what, entries, kind, sentence] of cases) {
     it(what, () => {
-      const explanation = why(told);
+      const explanation = why(entries);
       expect(explanation?.sentence).toMatch(sentence);
       expect(explanation?.cause?.kind).toBe(kind);
       expect(explanation?.rule).toBeTypeOf("string");

@@ -27,20 +27,20 @@ describe("the commands, on a node that does not run", () => {
   });
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-  it("why says that there is no journal; then what is in it; then that it knows nothing of something", async () => {
+  it("why reports a missing journal, explains an existing one, and refuses unknown subjects", async () => {
     expect((await runProgram("why", ...where)).code).toBe(105);
     const { store } = JournalStore.open(join(directory, JOURNAL_FILE));
     store.insert(
       decisions([...SLAVE, [60_950, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1000 })], ...WON]),
     );
     store.close();
-    const told = await runProgram("why", ...where);
-    expect(told.code).toBe(0);
-    expect(told.out.split("\n")[0]).toMatch(
+    const result = await runProgram("why", ...where);
+    expect(result.code).toBe(0);
+    expect(result.out.split("\n")[0]).toMatch(
       /^At 10:01:01\.021 node 4 became master of term 2 because node 2 fell silent/,
     );
-    expect(told.out).toMatch(/\nRule .*\n(?:.*\n)*Otherwise .*\n/);
-    expect(told.out).toContain("the journal service does not run");
+    expect(result.out).toMatch(/\nRule .*\n(?:.*\n)*Otherwise .*\n/);
+    expect(result.out).toContain("the journal service does not run");
     const json = JSON.parse((await runProgram("why", "term:2", "--json", ...where)).out) as {
       cause: { kind: string };
     };
@@ -54,7 +54,7 @@ describe("the commands, on a node that does not run", () => {
     expect((await runProgram("why", "node:99", ...where)).code).toBe(105);
   });
 
-  it("log lists it, filtered", async () => {
+  it("log lists the journal, with filters", async () => {
     const lines = async (...args: string[]) =>
       (await runProgram("log", ...args, ...where)).out.trim().split("\n");
     expect((await lines("--level", "important")).at(-1)).toContain("Node 4 is master of term 2.");
@@ -65,7 +65,7 @@ describe("the commands, on a node that does not run", () => {
     expect((await runProgram("log", "--level", "loud", ...where)).code).toBe(64);
   });
 
-  it("incident lists it, and tells one with whoever can be asked", async () => {
+  it("incident lists the incidents, and shows one with the hosts that can be queried", async () => {
     const list = await runProgram("incident", ...where);
     expect(list.out).toMatch(/^\d{4}-\d\d-\d\d {2}At 10:01:01\.021 node 4 became master of term 2/m);
     const one = await runProgram("incident", "term:2", "--format", "markdown", ...where);
@@ -76,10 +76,10 @@ describe("the commands, on a node that does not run", () => {
     expect((await runProgram("incident", "--format", "pdf", ...where)).code).toBe(64);
   });
 
-  it("a damaged journal is named, not guessed at", async () => {
+  it("a damaged journal is reported as an error", async () => {
     writeFileSync(join(directory, JOURNAL_FILE), "no database at all, only words ".repeat(100));
-    const told = await runProgram("why", ...where);
-    expect(told.code).toBe(1);
-    expect(told.errors).toContain("cannot be read");
+    const result = await runProgram("why", ...where);
+    expect(result.code).toBe(1);
+    expect(result.errors).toContain("cannot be read");
   });
 });

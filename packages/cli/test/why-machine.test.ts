@@ -2,9 +2,9 @@ import { chooseTelling, explain, type Journal } from "@quorate/answers";
 import { describe, expect, it } from "vitest";
 import { A, decisions, M, peer, rowsOf, type Told } from "./why-story.ts";
 
-const journal = (node: number, told: readonly Told[]): Journal => ({
+const journal = (node: number, entries: readonly Told[]): Journal => ({
   node,
-  rows: rowsOf(decisions(told).map((decision) => ({ ...decision, node }))),
+  rows: rowsOf(decisions(entries).map((decision) => ({ ...decision, node }))),
 });
 const of = (vm: string, more: object = {}) => ({ facts: { vm, ...more } });
 const BEFORE: Told = [
@@ -16,21 +16,21 @@ const BEFORE: Told = [
 ];
 
 function why(own: Journal, ...others: Journal[]): string {
-  const telling = chooseTelling(own, others, { kind: "vm", vm: "vm1" });
-  if (telling === null) return "nothing";
-  return `${explain(telling.rows, telling.headline).sentence} ${telling.since}`;
+  const chosen = chooseTelling(own, others, { kind: "vm", vm: "vm1" });
+  if (chosen === null) return "nothing";
+  return `${explain(chosen.rows, chosen.headline).sentence} ${chosen.since}`;
 }
 
 describe("why a VM", () => {
-  it("was started again: by what became of it on its host, wherever that is asked", () => {
+  it("was restarted: by what happened on its host, on whichever node the command runs", () => {
     const host = journal(2, [
       BEFORE,
       [90_000, A, "VM_ENDED", "vm1 was killed by somebody, as with virsh destroy.", of("vm1")],
       [91_500, A, "VM_REACHABLE", "vm1 is connected to its network and storage here.", of("vm1")],
     ]);
     const master = journal(4, [[91_000, A, "VM_PLACED", "vm1 is to run on node 2.", of("vm1", { node: 2 })]]);
-    const said = "At 10:01:30.000 on node 2: vm1 was killed by somebody, as with virsh destroy. ";
-    expect(why(master, host)).toBe(`${said}vm1 runs on node 2 since 10:01:31.500, 1.5 s later.`);
+    const expected = "At 10:01:30.000 on node 2: vm1 was killed by somebody, as with virsh destroy. ";
+    expect(why(master, host)).toBe(`${expected}vm1 runs on node 2 since 10:01:31.500, 1.5 s later.`);
     expect(why(host, master)).toBe(why(master, host));
   });
 
@@ -46,13 +46,13 @@ describe("why a VM", () => {
       ],
       [61_030, A, "VM_PLACED", "vm1 is to run on node 8.", of("vm1", { node: 8 })],
     ]);
-    const heir = journal(8, [[64_000, A, "VM_REACHABLE", "vm1 is reachable here.", of("vm1")]]);
-    expect(why(journal(2, [BEFORE]), master, heir)).toMatch(
+    const newHost = journal(8, [[64_000, A, "VM_REACHABLE", "vm1 is reachable here.", of("vm1")]]);
+    expect(why(journal(2, [BEFORE]), master, newHost)).toMatch(
       /^At 10:01:01\.010 on node 4: vm1 waits: .* because node 2 fell silent: .* vm1 runs on node 8 since 10:01:04\.000, 3\.0 s later\.$/,
     );
   });
 
-  it("was moved: not because a new master asked where it runs, unless that still waits for the answer", () => {
+  it("was moved: a new master's wait for a report is the reason only while it lasts", () => {
     const waits: Told = [
       61_000,
       A,
@@ -75,7 +75,7 @@ describe("why a VM", () => {
     expect(why(host, journal(4, [waits]))).toContain("vm1 waits");
   });
 
-  it("stands still: because the storage of the host that it runs on does not answer", () => {
+  it("is stalled: because the storage does not answer its host", () => {
     const gone: Told = [
       70_000,
       A,
@@ -93,7 +93,7 @@ describe("why a VM", () => {
     expect(why(journal(4, []), journal(2, [BEFORE, gone, back]))).toBe(
       "At 10:01:10.000 on node 2: Storage s does not answer node 2. Storage s answers node 2 again since 10:01:20.000, 10.0 s later.",
     );
-    // That of another host, and one that it does not use, are not its affair.
+    // Storage that is lost on another host, or that the VM does not use, is irrelevant to it.
     expect(why(journal(4, [gone]), journal(2, [BEFORE]))).toContain(
       "vm1 is connected to its network and storage",
     );
@@ -103,19 +103,19 @@ describe("why a VM", () => {
     );
   });
 
-  it("runs elsewhere after a long wait: by what it waited for; and nowhere, when it has ended since", () => {
-    const told: Told[] = [
+  it("runs elsewhere after a long wait: by what it waited for, unless something happened to it since", () => {
+    const entries: Told[] = [
       BEFORE,
       [60_000, A, "VM_NEEDS_HUMAN", "vm1 waits: somebody has to confirm that node 2 is off.", of("vm1")],
       [900_000, A, "VM_PLACED", "vm1 is to run on node 8.", of("vm1", { node: 8 })],
       [903_000, A, "VM_REACHABLE", "vm1 is reachable here.", of("vm1")],
     ];
-    expect(why(journal(4, told))).toMatch(/somebody has to confirm .* 843\.0 s later\.$/);
-    // Two things in a row are two stories.
+    expect(why(journal(4, entries))).toMatch(/somebody has to confirm .* 843\.0 s later\.$/);
+    // Two consecutive events are separate incidents.
     const paused: Told = [903_500, A, "VM_PAUSED", "vm1 was paused by somebody.", of("vm1", { held: true })];
-    expect(why(journal(4, [...told, paused]))).toMatch(/vm1 was paused by somebody\. $/);
+    expect(why(journal(4, [...entries, paused]))).toMatch(/vm1 was paused by somebody\. $/);
     const ended: Told = [904_000, A, "VM_ENDED", "vm1 was killed.", of("vm1")];
-    expect(why(journal(4, [...told, ended]))).not.toContain("runs on");
+    expect(why(journal(4, [...entries, ended]))).not.toContain("runs on");
     const moving: Told = [910_000, A, "VM_MOVING", "vm1 is moved live.", of("vm1", { to: 2 })];
     const broken: Told = [
       911_000,
@@ -124,6 +124,6 @@ describe("why a VM", () => {
       "The move of vm1 was broken off.",
       of("vm1", { to: 2 }),
     ];
-    expect(why(journal(4, [...told, moving, broken]))).toContain("was broken off");
+    expect(why(journal(4, [...entries, moving, broken]))).toContain("was broken off");
   });
 });

@@ -18,12 +18,12 @@ import {
 } from "./why-story.ts";
 
 const OPENED = { event: "failover.gate_opened", old: "shut", new: "open" };
-const CLOSE = { event: "failover.gate_shut", old: "open", new: "shut" };
+const CLOSED = { event: "failover.gate_shut", old: "open", new: "shut" };
 const VM = { facts: { vm: "web" } };
 const WAIT = { facts: { vm: "web", node: 4 } };
 
 /** Node 4, the master and web's host, is last heard at 60 s, and node 2 takes over. */
-const SUCCESSOR: Told[] = [
+const NEW_MASTER: Told[] = [
   [1000, Q, "MASTER_KNOWN", "Node 4 is master of term 1.", master(null, 4, 1)],
   [1100, Q, "SLAVE", "Node 4 is master.", role("suspended", "slave", 1)],
   [61_000, M, "silent", "Silent.", peer(4, "failed", { silentMs: 1000 })],
@@ -38,7 +38,7 @@ const CUT_OFF: Told[] = [
   ...MASTER,
   ...LOST,
   [61_012, A, "VM_LEASE_LAPSED", "web: this host has lost its quorum.", VM],
-  [61_015, A, "LEASE_LAPSED", "The gate is closed.", CLOSE],
+  [61_015, A, "LEASE_LAPSED", "The gate is closed.", CLOSED],
   [61_090, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1010 })],
   [61_090, M, "silent", "Silent.", peer(8, "failed", { silentMs: 1010 })],
   [64_000, A, "VM_REACHABLE", "web is connected.", VM],
@@ -50,14 +50,14 @@ const REBOOTED: Told[] = [
   [91_000, Q, "MASTER_KNOWN", "Node 2 is master of term 2.", master(null, 2, 2)],
 ];
 
-const successor = (later: Told[]) => ({
+const newMaster = (later: Told[]) => ({
   node: 2,
-  rows: rowsOf(decisions([...SUCCESSOR, ...later]).map((decision) => ({ ...decision, node: 2 }))),
+  rows: rowsOf(decisions([...NEW_MASTER, ...later]).map((decision) => ({ ...decision, node: 2 }))),
 });
 const STARTED: Told = [70_100, A, "VM_STARTED", "web is being started here.", VM];
-const blip = [successor([]), { node: 4, rows: rowsOf(decisions(CUT_OFF)) }] as const;
+const blip = [newMaster([]), { node: 4, rows: rowsOf(decisions(CUT_OFF)) }] as const;
 const death = [
-  successor([STARTED]),
+  newMaster([STARTED]),
   { node: 4, rows: rowsOf([...decisions(MASTER), ...decisions(REBOOTED, "fedcba9876543210")]) },
 ] as const;
 
@@ -65,9 +65,13 @@ function askedOnEach(journals: Parameters<typeof incidentsOf>[1], about: string 
   return Promise.all(
     journals.map(({ node, rows }) => {
       const others = journals.filter((other) => other.node !== node);
-      const told = others.map((other) => ({ node: other.node, decisions: [...other.rows], problem: null }));
+      const entries = others.map((other) => ({
+        node: other.node,
+        decisions: [...other.rows],
+        problem: null,
+      }));
       const source = { node, rows, problem: null, config: null, nowMs: WALL_MS + 100_000 };
-      return whyFrom({ ...source, ask: () => Promise.resolve(told) }, about);
+      return whyFrom({ ...source, ask: () => Promise.resolve(entries) }, about);
     }),
   );
 }
@@ -75,7 +79,7 @@ function askedOnEach(journals: Parameters<typeof incidentsOf>[1], about: string 
 const ADDRESS = { what: "address", name: null, ms: 1200 };
 
 describe.each([undefined, "web"])("quorate why %s", (about) => {
-  it("gives the same times on the host that was cut off as on its successor", async () => {
+  it("gives the same times on the host that was cut off as on the new master", async () => {
     for (const { away } of await askedOnEach(blip, about))
       expect(away).toEqual([ADDRESS, { what: "vm", name: "web", ms: 4000, resumed: true }]);
   });
@@ -102,10 +106,10 @@ const FOUND_OUT = (ms: number): Told[] => [
 ];
 
 describe.each([undefined, "node:4"])("quorate why %s, long after the removal", (about) => {
-  it("tells of the outage, not that the host has learnt of its removal", async () => {
+  it("explains the outage, and not the host's discovery of its removal", async () => {
     const back: Told[] = [...FOUND_OUT(79_000), [80_500, A, "VM_REACHABLE", "web is connected.", VM]];
     const rows = rowsOf(decisions([...CUT_OFF.slice(0, -1), ...back]));
-    for (const { away } of await askedOnEach([successor([]), { node: 4, rows }], about))
+    for (const { away } of await askedOnEach([newMaster([]), { node: 4, rows }], about))
       expect(away).toEqual([ADDRESS, { what: "vm", name: "web", ms: 20_500, resumed: true }]);
   });
 
@@ -113,7 +117,7 @@ describe.each([undefined, "node:4"])("quorate why %s, long after the removal", (
     const off: Told = [70_050, A, "HOST_OFF_PROVED", "Node 4 is off.", { facts: { node: 4 } }];
     const cutOff: Told[] = [...CUT_OFF.slice(0, -1), [66_000, A, "STORAGE_GONE", "No answer."]];
     const boot = decisions([...REBOOTED, ...FOUND_OUT(91_000)], "fedcba9876543210");
-    const journals = [successor([off, STARTED]), { node: 4, rows: rowsOf([...decisions(cutOff), ...boot]) }];
+    const journals = [newMaster([off, STARTED]), { node: 4, rows: rowsOf([...decisions(cutOff), ...boot]) }];
     for (const { away } of await askedOnEach(journals, about))
       expect(away).toEqual([ADDRESS, { what: "vm", name: "web", ms: 10_100 }]);
   });
@@ -121,7 +125,7 @@ describe.each([undefined, "node:4"])("quorate why %s, long after the removal", (
 
 describe("a VM whose second host is lost too, with its journal", () => {
   const AT_8 = { facts: { vm: "web", node: 8 } };
-  const survivor = successor([
+  const survivor = newMaster([
     [70_000, A, "VM_PLACED", "web is started on node 8.", AT_8],
     [86_000, M, "silent", "Silent.", peer(8, "failed", { silentMs: 1000 })],
     [86_030, Q, "NODE_SILENT", "Not heard.", { event: "quorum.node_removed", facts: { peer: 8 } }],
@@ -129,12 +133,12 @@ describe("a VM whose second host is lost too, with its journal", () => {
     [87_000, A, "VM_STARTED", "web is being started here.", VM],
   ]);
 
-  it("was away since the second loss", async () => {
+  it("counts as down since the second loss", async () => {
     const [answer] = await askedOnEach([survivor], "web");
     expect(answer?.away).toEqual([{ what: "vm", name: "web", ms: 2000 }]);
   });
 
-  it("has no time for the first loss", () => {
+  it("has no downtime for the first loss", () => {
     const [first] = incidentsOf(survivor, [], 10).filter(({ cause }) => cause === "peer-silent");
     expect(first?.away).toEqual([ADDRESS]);
   });
@@ -144,14 +148,14 @@ describe("quorate incident", () => {
   const lossOf = ([own, ...others]: Parameters<typeof incidentsOf>[1]) =>
     own === undefined ? undefined : incidentsOf(own, others, 10).find(({ cause }) => cause === "peer-silent");
 
-  it("stops guessing once the lost host can be asked", () => {
+  it("gives the definite cause once the lost host can be queried", () => {
     expect(lossOf([death[0]])?.sentence).toContain("dead, or its network is gone");
     expect(lossOf(death)?.sentence).not.toContain("dead, or its network is gone");
     expect(lossOf(death)?.sentence).toContain("went down without a clean shutdown");
   });
 
-  it("does not charge a VM's later start to a short outage that it survived", () => {
+  it("does not attribute a VM's later start to a short outage that it survived", () => {
     const later: Told = [110_000, A, "VM_STARTED", "web is being started here.", VM];
-    expect(lossOf([successor([later]), blip[1]])?.away.at(-1)).toMatchObject({ ms: 4000, resumed: true });
+    expect(lossOf([newMaster([later]), blip[1]])?.away.at(-1)).toMatchObject({ ms: 4000, resumed: true });
   });
 });

@@ -4,14 +4,14 @@ import { asRows, inOrder, type JournalRow } from "@quorate/journal-file";
 import { decisionOf } from "@quorate/journal-file/test/decision";
 
 export const BOOT = "0123456789abcdef";
-/** 10:00:00 of the host's own zone. */
+/** 10:00:00 local time. */
 export const WALL_MS = new Date(2026, 10, 22, 10, 0, 0).getTime();
 
 export type Told = [atMs: number, service: string, code: string, message: string, more?: Partial<Decision>];
 
-/** Decisions of node 4 as its journal would have them. */
-export function decisions(told: readonly Told[], bootId = BOOT): Decision[] {
-  return told.map(([atMs, service, code, message, more], index) =>
+/** Builds the decisions as node 4's journal would store them. */
+export function decisions(entries: readonly Told[], bootId = BOOT): Decision[] {
+  return entries.map(([atMs, service, code, message, more], index) =>
     decisionOf({
       run: `${bootId}/${service}/1-1`,
       seq: index + 1,
@@ -26,8 +26,8 @@ export function decisions(told: readonly Told[], bootId = BOOT): Decision[] {
   );
 }
 
-export function rowsOf(told: readonly Decision[]): JournalRow[] {
-  return inOrder(asRows(told, []));
+export function rowsOf(entries: readonly Decision[]): JournalRow[] {
+  return inOrder(asRows(entries, []));
 }
 
 export const Q = "quorum-evaluator";
@@ -84,8 +84,8 @@ export const WON: Told[] = [
   [61_022, Q, "MASTER_KNOWN", "Node 4 is master of term 2.", master(null, 4, 2)],
 ];
 
-export function why(told: readonly Told[], target: WhyTarget = { kind: "last" }): Explanation | null {
-  const rows = rowsOf(decisions(told));
+export function why(entries: readonly Told[], target: WhyTarget = { kind: "last" }): Explanation | null {
+  const rows = rowsOf(decisions(entries));
   const decision = choose(rows, target);
   return decision === null ? null : explain(rows, decision);
 }

@@ -17,9 +17,9 @@ import {
   WON,
 } from "./why-story.ts";
 
-const journal = (node: number, told: readonly Told[], boot?: string): Journal => ({
+const journal = (node: number, entries: readonly Told[], boot?: string): Journal => ({
   node,
-  rows: rowsOf(decisions(told, boot).map((decision) => ({ ...decision, node }))),
+  rows: rowsOf(decisions(entries, boot).map((decision) => ({ ...decision, node }))),
 });
 const SILENT: Told = [
   61_000,
@@ -30,26 +30,29 @@ const SILENT: Told = [
 ];
 const FLUSHED: Told = [90_000, A, "TABLES_LOST", "The table ip quorate is missing."];
 
-describe("whose journal tells it", () => {
-  it("is another host's, when that alone noticed the newest that happened", () => {
+describe("the journal that explains an incident", () => {
+  it("is another host's if only that host noticed the latest incident", () => {
     const own = journal(4, [...SLAVE, SILENT, ...WON]);
     const other = journal(8, [...SLAVE, FLUSHED]);
     expect(chooseTelling(own, [other], { kind: "last" })).toMatchObject({
       node: 8,
       headline: { code: "TABLES_LOST" },
     });
-    expect(chooseTelling(own, [journal(8, SLAVE)], { kind: "last" })).toMatchObject({ node: 4, heir: null });
+    expect(chooseTelling(own, [journal(8, SLAVE)], { kind: "last" })).toMatchObject({
+      node: 4,
+      newMaster: null,
+    });
     const then = { kind: "time", atMs: WALL_MS + 61_000 } as const;
     expect(chooseTelling(own, [other], then)).toMatchObject({ node: 4 });
   });
 
-  it("is this host's where another one has only missed less, and names who took over", () => {
+  it("is this host's if another one only saw it fall silent, and the new master is named", () => {
     const own = journal(2, [...MASTER, [60_500, A, "CARRIER", "The link of vmbr0 is down."], ...LOST]);
-    const heir = journal(4, [...SLAVE, SILENT, ...WON]);
-    expect(chooseTelling(own, [heir], { kind: "last" })).toMatchObject({ node: 2, heir: 4 });
+    const newMaster = journal(4, [...SLAVE, SILENT, ...WON]);
+    expect(chooseTelling(own, [newMaster], { kind: "last" })).toMatchObject({ node: 2, newMaster: 4 });
   });
 
-  it("is not that of a host that is back, when another one has missed it", () => {
+  it("is not that of a host that has returned, if another host saw it fail", () => {
     const own = journal(4, [...SLAVE, SILENT, ...WON]);
     const back = journal(
       2,
@@ -71,23 +74,23 @@ describe("whose journal tells it", () => {
     });
   });
 
-  it("tells what several hosts saw once, and each host's next thing by itself", () => {
+  it("lists what several hosts saw once, and each later incident separately", () => {
     const own = journal(4, [...SLAVE, SILENT, ...WON]);
     const other = journal(8, [...SLAVE, SILENT, FLUSHED, [99_000, A, "TABLES_LOST", "Again."]]);
     const codes = tellings(own, [other], 55).map(({ headline }) => headline.code);
     expect(codes).toEqual(["MASTER_KNOWN", "MASTER", "TABLES_LOST", "TABLES_LOST"]);
   });
 
-  it("is another host's also where its rows begin in the middle of a boot", () => {
-    const heir = journal(4, [SILENT, ...WON]);
+  it("can be another host's even if its rows begin in the middle of a boot", () => {
+    const newMaster = journal(4, [SILENT, ...WON]);
     const own = journal(8, SLAVE);
-    expect(chooseTelling(own, [heir], { kind: "last" })).toMatchObject({
+    expect(chooseTelling(own, [newMaster], { kind: "last" })).toMatchObject({
       node: 4,
       headline: { code: "MASTER" },
     });
   });
 
-  it("is, of a term, whoever saw it begin, and not who came back into it", () => {
+  it("is, for a term, that of a host that saw it begin, and not of one that joined it later", () => {
     const own = journal(4, [...SLAVE, SILENT, ...WON]);
     const back = journal(
       2,

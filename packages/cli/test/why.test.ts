@@ -21,7 +21,7 @@ import {
 } from "./why-story.ts";
 
 describe("quorate why", () => {
-  it("a host that lost its power says so when it is back", () => {
+  it("a host reports its power loss when it is back", () => {
     const before = decisions(MASTER);
     const after = decisions(
       [
@@ -46,8 +46,8 @@ describe("quorate why", () => {
     expect(explanation?.since).toContain("Node 4 is slave of node 2");
   });
 
-  it("what a node learns when it comes back does not hide why it was away", () => {
-    const told: Told[] = [
+  it("what a node learns on its return does not hide why it was away", () => {
+    const entries: Told[] = [
       ...MASTER,
       [60_500, A, "CARRIER", "The link of vmbr0 is down."],
       ...LOST,
@@ -63,12 +63,12 @@ describe("quorate why", () => {
       [90_010, Q, "VIEW_ADOPTED_OUT", "View 2.2 has 2 members; this node is not one of them."],
       [91_000, Q, "SLAVE", "Node 2 is master, and this node follows it.", role("suspended", "slave", 2)],
     ];
-    const explanation = why(told);
+    const explanation = why(entries);
     expect(explanation?.cause?.kind).toBe("no-carrier");
     expect(explanation?.since).toBe("Node 4 is slave of node 2 since 10:01:31.000.");
   });
 
-  it("a restarted evaluator that goes on in its term is no new master", () => {
+  it("a restarted evaluator that resumes its term does not count as a new master", () => {
     const explanation = why([
       ...MASTER,
       [
@@ -90,7 +90,7 @@ describe("quorate why", () => {
     expect(explanation?.decision.code).toBe("process_exit");
   });
 
-  it("a restarted evaluator that finds its master again names what killed it, not that master", () => {
+  it("a restarted evaluator that finds its master again reports what killed it, and not that master", () => {
     const killed = (atMs: number, name: string): Told => [
       atMs,
       S,
@@ -110,7 +110,7 @@ describe("quorate why", () => {
     expect(elected?.sentence).toMatch(/node 2 became master again, of term 3, after membership and/);
   });
 
-  it("a process that stood still for a moment is not told before one that was killed", () => {
+  it("a brief stall ranks below a killed process", () => {
     const stalled = (lateMs: number): Told => [
       60_000,
       Q,
@@ -130,7 +130,7 @@ describe("quorate why", () => {
     expect(why([...SLAVE, stalled(2000), exit])?.decision.code).toBe("PROCESS_FROZEN");
   });
 
-  it("a master that is elected again soon after its start tells why it was suspended in between", () => {
+  it("a master that is re-elected soon after its start reports why it was suspended in between", () => {
     const again: Told[] = [
       [10_900, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1000 })],
       [10_910, M, "silent", "Silent.", peer(8, "failed", { silentMs: 1000 })],
@@ -142,7 +142,7 @@ describe("quorate why", () => {
     expect(explanation?.sentence).toContain("a majority is joined again, after node 4 had been suspended");
   });
 
-  it("a process that was killed was killed, whatever else was wrong just before", () => {
+  it("a kill is the cause of a restart, whatever else was wrong just before", () => {
     const missing: Told = [60_000, M, "ADDRESS_MISSING", "No address fits ring 0.", peer(8, "failed")];
     const restarted: Told = [
       62_010,
@@ -161,7 +161,7 @@ describe("quorate why", () => {
     expect(why([...SLAVE, missing, exit, restarted])?.cause?.kind).toBe("process-killed");
   });
 
-  it("what strikes right after an election is a story of its own; the same thing again is not", () => {
+  it("a failure right after an election is a separate incident, but a repeated failure is not", () => {
     const killed = (atMs: number, name: string): Told => [
       atMs,
       S,
@@ -174,26 +174,26 @@ describe("quorate why", () => {
     expect(why([...MASTER, ...down])?.sentence).toMatch(/lost the mastership .* because nats-server/);
   });
 
-  it("about a node, a term, a time; nothing when nothing is known", () => {
-    const told: Told[] = [
+  it("explains a node, a term or a time, and returns null for unknown ones", () => {
+    const entries: Told[] = [
       ...SLAVE,
       [60_950, M, "silent", "Silent.", peer(2, "failed", { silentMs: 1000 })],
       ...WON,
       [200_000, M, "silent", "Node 8 has been silent.", peer(8, "failed", { silentMs: 1000 })],
     ];
-    expect(why(told, { kind: "node", node: 8 })?.sentence).toMatch(
+    expect(why(entries, { kind: "node", node: 8 })?.sentence).toMatch(
       /took node 8 for failed because node 8 fell silent/,
     );
-    expect(why(told, { kind: "term", term: 2 })?.decision.code).toBe("MASTER");
-    expect(why(told, { kind: "term", term: 1 })?.decision.message).toBe("Node 2 is master of term 1.");
-    expect(why(told, { kind: "time", atMs: WALL_MS + 61_000 })?.decision.code).toBe("MASTER");
-    expect(why(told, { kind: "term", term: 77 })).toBeNull();
-    expect(why(told, { kind: "node", node: 77 })).toBeNull();
-    expect(why(told, { kind: "time", atMs: WALL_MS - 86_400_000 })).toBeNull();
+    expect(why(entries, { kind: "term", term: 2 })?.decision.code).toBe("MASTER");
+    expect(why(entries, { kind: "term", term: 1 })?.decision.message).toBe("Node 2 is master of term 1.");
+    expect(why(entries, { kind: "time", atMs: WALL_MS + 61_000 })?.decision.code).toBe("MASTER");
+    expect(why(entries, { kind: "term", term: 77 })).toBeNull();
+    expect(why(entries, { kind: "node", node: 77 })).toBeNull();
+    expect(why(entries, { kind: "time", atMs: WALL_MS - 86_400_000 })).toBeNull();
     expect(why([])).toBeNull();
   });
 
-  it("about the time of a clock step, whatever the clock showed meanwhile", () => {
+  it("finds a clock step by time, whatever the clock showed meanwhile", () => {
     const stepped = (atMs: number, way: string, stampedMs: number): Told => [
       atMs,
       "journal",
@@ -206,8 +206,8 @@ describe("quorate why", () => {
       ["forward", "back", hourMs],
       ["back", "forward", -hourMs],
     ] as const) {
-      const told = [...SLAVE, stepped(61_500, first, 61_500 + whileMs), stepped(65_500, then, 65_500)];
-      const asked = why(told, { kind: "time", atMs: WALL_MS + 60_000 });
+      const entries = [...SLAVE, stepped(61_500, first, 61_500 + whileMs), stepped(65_500, then, 65_500)];
+      const asked = why(entries, { kind: "time", atMs: WALL_MS + 60_000 });
       expect(asked?.cause?.kind).toBe("clock-stepped");
       expect(asked?.sentence).toContain(`was set ${then} by 1.00 h`);
     }
@@ -217,22 +217,22 @@ describe("quorate why", () => {
 it.each([
   [2, true],
   [8, false],
-])("an order to move the mastership to node 2 is why node %s leads: %s", (leader, isWhy) => {
+])("a requested handover to node 2 explains why node %s is master: %s", (leader, isWhy) => {
   const order = { facts: { node: 2, term: 1 } };
-  const told: Told[] = [
+  const entries: Told[] = [
     ...MASTER,
     [60_000, Q, "MOVE_ORDERED", "An operator ordered that node 2 becomes master.", order],
     [60_500, Q, "MASTER_KNOWN", `Node ${leader} is master of term 2.`, master(4, leader, 2)],
   ];
-  const rows = rowsOf(decisions(told));
+  const rows = rowsOf(decisions(entries));
   const decision = choose(rows, { kind: "term", term: 2 });
   const sentence = decision === null ? "" : explain(rows, decision).sentence;
   expect(sentence).toContain(`node ${leader} became master of term 2`);
   expect(sentence.includes("an operator ordered")).toBe(isWhy);
 });
 
-describe("why a machine is where it is", () => {
-  const told: Told[] = [
+describe("why a VM is where it is", () => {
+  const entries: Told[] = [
     ...MASTER,
     [10_000, A, "VM_PLACED", "web is given to node 2: …", { facts: { vm: "web", node: 2 } }],
     [11_000, A, "VM_PLACED", "db is given to node 8: …", { facts: { vm: "db", node: 8 } }],
@@ -240,13 +240,13 @@ describe("why a machine is where it is", () => {
     [201_000, A, "VM_MOVE_FAILED", "The move of web … was broken off: no room.", { facts: { vm: "web" } }],
     [300_000, A, "WATCHDOG_STARVES", "The watchdog is not fed any more …", { facts: { vms: "db raw" } }],
   ];
-  const rows = rowsOf(decisions(told));
+  const rows = rowsOf(decisions(entries));
   const explained = (vm: string) => {
     const decision = choose(rows, { kind: "vm", vm });
     return decision === null ? null : explain(rows, decision);
   };
 
-  it("is its last decision, with its rule and what was decided of it before", () => {
+  it("is its last decision, with the rule and the earlier decisions about it", () => {
     const web = explained("web");
     expect(web?.sentence).toContain("The move of web … was broken off: no room.");
     expect(web?.rule).toContain("stays where it is");
@@ -254,25 +254,25 @@ describe("why a machine is where it is", () => {
     expect(web?.before.some(({ message }) => message.startsWith("db"))).toBe(false);
   });
 
-  it("is found where a decision names several, and not where none does", () => {
+  it("is found in a decision that names several VMs, and not by a partial name", () => {
     expect(explained("raw")?.decision.code).toBe("WATCHDOG_STARVES");
     expect(explained("ra")).toBeNull();
     expect(explained("Raw")?.decision.code).toBe("WATCHDOG_STARVES");
   });
 });
 
-describe("what why is asked about", () => {
+describe("the subject of why", () => {
   const { config } = parseConfiguration(CLUSTER_CONF, "test.conf");
   const nowMs = new Date(2026, 10, 22, 12, 0, 0).getTime();
   const ask = (text?: string) => parseTarget(text, config, nowMs);
 
-  it("is a machine where no node has that name", () => {
+  it("is a VM if no node has that name", () => {
     expect(ask("web")).toEqual({ kind: "vm", vm: "web" });
     expect(ask("vm:4")).toEqual({ kind: "vm", vm: "4" });
     expect(ask("172.31.223.47")).toEqual({ kind: "node", node: 4 });
   });
 
-  it("is a node's or a machine's name in any case", () => {
+  it("matches a node's name in any case, and keeps the case of a VM's name", () => {
     const named = parseConfiguration(
       CLUSTER_CONF.replace("nodeid: 4", "nodeid: 4\n\t\tname: alpha"),
       "test.conf",
@@ -296,7 +296,7 @@ describe("what why is asked about", () => {
     expect(ask("2026-11-22T10:15:00Z")).toEqual({ kind: "time", atMs: Date.UTC(2026, 10, 22, 10, 15) });
   });
 
-  it("is refused when it is none of them, with what to say instead", () => {
+  it("is refused if it is none of these", () => {
     const code = (text: string) => {
       try {
         ask(text);

@@ -17,12 +17,12 @@ import {
 } from "@quorate/contracts";
 import type { Answer, Bus } from "@quorate/runtime";
 import { issuer } from "../issuer.ts";
-import type { Output, Shown } from "../output.ts";
-import { askOnTerminal } from "./confirm-off.ts";
+import type { Output, CommandResult } from "../output.ts";
+import { terminalPrompt } from "./confirm-off.ts";
 import { DEFINE_LIMIT_MS } from "./define.ts";
 import { notesText } from "./definition-notes.ts";
-import { hostLacks } from "./host-lacks.ts";
-import { insist } from "./insist.ts";
+import { unmetNeeds } from "./host-lacks.ts";
+import { retryTransient } from "./insist.ts";
 import { DISCOVER_LIMIT_MS, withVms } from "./machines.ts";
 import { moveVm } from "./move.ts";
 import { pendingText } from "./recorded.ts";
@@ -46,7 +46,7 @@ type Step = { readonly vm: string; readonly domain: Domain | null } & (
   | { readonly kind: "stay"; readonly why: string; readonly hint: string }
 );
 
-const LOOK_AGAIN_MS = 250;
+const POLL_MS = 250;
 /** The master learns of a new VM and confirms its placement within a token or two. */
 const SETTLE_LIMIT_MS = 20_000;
 /** How long to wait for a migration that an earlier, interrupted command started. */
@@ -58,42 +58,42 @@ const MOVE_LIMIT_MS = 600_000;
  * be repeated: it continues from the state that it finds.
  */
 export async function adoptVms(
-  places: Places & { json?: boolean },
+  paths: Places & { json?: boolean },
   names: readonly string[],
   options: AdoptOptions,
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   if ((names.length === 0) === (options.all !== true)) {
     const hint = "Write: quorate vm adopt NAME..., or: quorate vm adopt --all";
     throw new QuorateError("USAGE", "Name the VMs, or add --all.", hint);
   }
-  const say = (text: string) => {
-    if (places.json !== true) output.write(printable(text));
+  const print = (text: string) => {
+    if (paths.json !== true) output.write(printable(text));
   };
-  return withVms(places, async (bus, { nodeId }) => {
+  return withVms(paths, async (bus, { nodeId }) => {
     const steps = await planSteps(bus, nodeId, names);
     if (steps.length === 0) {
       const text = `Quorate manages all VMs of node ${nodeId} already.\n`;
       return { json: { node: nodeId, adopted: [], left: [] }, text };
     }
-    say(steps.map(lineOf).join(""));
-    const left = steps.flatMap((step) => (step.kind === "stay" ? [toldOf(step)] : []));
+    print(steps.map(lineOf).join(""));
+    const left = steps.flatMap((step) => (step.kind === "stay" ? [skippedEntry(step)] : []));
     const open = steps.filter(({ kind }) => kind !== "stay");
     if (options.dryRun === true) {
       const planned = open.map((step) => ({ vm: step.vm, to: step.kind === "move" ? step.to : nodeId }));
       return { json: { node: nodeId, planned, left }, text: "Nothing was done (--dry-run).\n" };
     }
-    if (open.length > 0 && options.yes !== true) await consent(output);
+    if (open.length > 0 && options.yes !== true) await confirm(output);
     const adopted: { vm: string; node: NodeId; tookMs: number }[] = [];
     for (const step of open) {
       const began = performance.now();
       try {
         const notes = await defineDomain(bus, nodeId, step);
         // The notes are printed now, because the migration may fail and a second attempt does not define the VM again.
-        if (notes !== "") say(`${step.vm}:\n${notes}`);
-        const node = await moveAway(bus, nodeId, step, { places, say });
+        if (notes !== "") print(`${step.vm}:\n${notes}`);
+        const node = await migrateAway(bus, nodeId, step, { paths, print });
         adopted.push({ vm: step.vm, node, tookMs: Math.round(performance.now() - began) });
-        say(
+        print(
           `${step.vm} is managed by Quorate, on node ${node}${step.kind === "move" ? "; it was not interrupted" : ""}.\n`,
         );
       } catch (error) {
@@ -101,7 +101,7 @@ export async function adoptVms(
         if (!(error instanceof QuorateError)) throw error;
         const hint = `${error.hint} The VM runs on as before. To try again: quorate vm adopt ${quotedForShell(step.vm)}`;
         left.push({ vm: step.vm, why: error.message, hint });
-        say(`${error.message}\n  what to do: ${hint}\n`);
+        print(`${error.message}\n  what to do: ${hint}\n`);
       }
     }
     const text = `${adopted.length} of ${steps.length} VMs are managed by Quorate now.\n`;
@@ -113,13 +113,13 @@ export async function adoptVms(
   });
 }
 
-async function consent(output: Output): Promise<void> {
-  const answer = await askOnTerminal(output)("Continue? [y/N] ");
+async function confirm(output: Output): Promise<void> {
+  const answer = await terminalPrompt(output)("Continue? [y/N] ");
   if (!/^y(es)?$/i.test(answer.trim()))
     throw new QuorateError("USAGE", "Nothing was done.", "Answer y, or add --yes.");
 }
 
-function toldOf({ vm, why, hint }: Step & { kind: "stay" }) {
+function skippedEntry({ vm, why, hint }: Step & { kind: "stay" }) {
   return { vm, why, hint };
 }
 
@@ -146,7 +146,7 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
     }),
   );
   const here = found.get(nodeId);
-  const begun = await takenAndNotMoved(bus, nodeId);
+  const begun = await halfAdopted(bus, nodeId);
   const domains = new Map<string, Domain | null>(here?.domains.map((domain) => [domain.name, domain]));
   for (const vm of begun.keys()) domains.set(vm, null);
   const wanted = names.length > 0 ? [...new Set(names)] : [...domains.keys()].sort();
@@ -164,16 +164,16 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
   );
   for (const vm of wanted) {
     const domain = domains.get(vm);
-    if (domain === undefined) throw unknown(nodeId, vm);
-    const machine = domain === null ? begun.get(vm) : vmOf(domain);
-    const stays = domain === null ? null : whyItStays(domain);
+    if (domain === undefined) throw unknownVmError(nodeId, vm);
+    const needs = domain === null ? begun.get(vm) : vmOf(domain);
+    const stays = domain === null ? null : whyNotAdoptable(domain);
     if (stays !== null) steps.push({ vm, domain, kind: "stay", ...stays });
     else if (domain?.state === "off") steps.push({ vm, domain, kind: "take" });
-    else if (machine !== undefined) {
-      const isAsked = domain?.leaving?.sameProcessor ?? own.report?.hostCpuVms?.includes(vm) === true;
+    else if (needs !== undefined) {
+      const needsSameCpu = domain?.leaving?.sameProcessor ?? own.report?.hostCpuVms?.includes(vm) === true;
       const isFit = (node: NodeId) =>
-        !isAsked || processorDifference(processorOf(nodeId), processorOf(node)) === null;
-      const lacks = domain === null ? [] : await hostLacks(bus, nodeId, domain.xml);
+        !needsSameCpu || processorDifference(processorOf(nodeId), processorOf(node)) === null;
+      const lacks = domain === null ? [] : await unmetNeeds(bus, nodeId, domain.xml);
       const lacksOf = (node: NodeId) => lacks.filter(({ nodes }) => nodes.includes(node));
       const fitting = [...others].filter(([node]) => isFit(node));
       const hosts = fitting.flatMap(([node, { memoryMib, vcpus }]) =>
@@ -194,10 +194,10 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
       const plan =
         hosts.length === 0 && others.size > 0
           ? { to: null, why }
-          : await planned(bus, nodeId, { vm, from: nodeId, ...machine, hosts });
+          : await planArrival(bus, nodeId, { vm, from: nodeId, ...needs, hosts });
       const load = plan.to === null ? undefined : others.get(plan.to);
       if (plan.to === null || load === undefined) {
-        const hint = `Try again later (quorate vm adopt ${quotedForShell(vm)}), or restart it: ${restart(vm)}`;
+        const hint = `Try again later (quorate vm adopt ${quotedForShell(vm)}), or restart it: ${restartCommands(vm)}`;
         steps.push({
           vm,
           domain,
@@ -207,19 +207,19 @@ async function planSteps(bus: Bus, nodeId: NodeId, names: readonly string[]): Pr
         });
         continue;
       }
-      load.memoryMib += machine.memoryMib;
-      load.vcpus += machine.vcpus;
+      load.memoryMib += needs.memoryMib;
+      load.vcpus += needs.vcpus;
       steps.push({ vm, domain, kind: "move", to: plan.to });
     }
   }
   return steps;
 }
 
-function restart(vm: string): string {
+function restartCommands(vm: string): string {
   return `virsh shutdown ${quotedForShell(vm)}, then: quorate vm define --domain ${quotedForShell(vm)}`;
 }
 
-function unknown(node: NodeId, vm: string): QuorateError {
+function unknownVmError(node: NodeId, vm: string): QuorateError {
   return new QuorateError(
     "MACHINE_UNKNOWN",
     `The libvirt of node ${node} has no VM ${vm} that Quorate does not manage yet.`,
@@ -229,8 +229,8 @@ function unknown(node: NodeId, vm: string): QuorateError {
 
 /** Sums the memory and vCPUs of a host's active unmanaged domains, which use up capacity too. */
 function loadOf(domains: readonly Domain[]) {
-  const running = domains.flatMap(({ state, meaning }) =>
-    state === "off" || meaning === null ? [] : meaning,
+  const running = domains.flatMap(({ state, meaning: parsed }) =>
+    state === "off" || parsed === null ? [] : parsed,
   );
   return {
     memoryMib: running.reduce((sum, { memoryMib }) => sum + memoryMib, 0),
@@ -238,18 +238,18 @@ function loadOf(domains: readonly Domain[]) {
   };
 }
 
-interface Machine {
+interface VmNeeds {
   readonly memoryMib: number;
   readonly vcpus: number;
   readonly storages: string[];
 }
 
-function vmOf({ meaning, leaving }: Domain): Machine | undefined {
-  if (meaning === null) return undefined;
-  return { memoryMib: meaning.memoryMib, vcpus: meaning.vcpus, storages: leaving?.storages ?? [] };
+function vmOf({ meaning: parsed, leaving }: Domain): VmNeeds | undefined {
+  if (parsed === null) return undefined;
+  return { memoryMib: parsed.memoryMib, vcpus: parsed.vcpus, storages: leaving?.storages ?? [] };
 }
 
-function whyItStays({ name, state, problem, leaving }: Domain): { why: string; hint: string } | null {
+function whyNotAdoptable({ name, state, problem, leaving }: Domain): { why: string; hint: string } | null {
   if (problem !== null) return { why: problem, hint: `See: virsh dumpxml ${quotedForShell(name)}` };
   if (state === "off") return null;
   if (state !== "running")
@@ -268,11 +268,11 @@ function whyItStays({ name, state, problem, leaving }: Domain): { why: string; h
  * Finds VMs that an interrupted adoption defined here but did not migrate. They still run in the process that libvirt
  * started.
  */
-async function takenAndNotMoved(bus: Bus, nodeId: NodeId): Promise<Map<string, Machine>> {
+async function halfAdopted(bus: Bus, nodeId: NodeId): Promise<Map<string, VmNeeds>> {
   const { own } = await lookAround(bus, nodeId);
   const records = own.report?.records ?? [];
   return new Map(
-    records.flatMap((record): [string, Machine][] => {
+    records.flatMap((record): [string, VmNeeds][] => {
       const isOutside = record.started?.given?.includes(OUTSIDE_PROCESS) === true;
       if (!isOutside || record.released !== null || record.wanted !== "running") return [];
       return [[record.vm, { memoryMib: record.memoryMib, vcpus: record.vcpus, storages: record.storages }]];
@@ -280,10 +280,10 @@ async function takenAndNotMoved(bus: Bus, nodeId: NodeId): Promise<Map<string, M
   );
 }
 
-async function planned(
+async function planArrival(
   bus: Bus,
   nodeId: NodeId,
-  arrival: Machine & {
+  arrival: VmNeeds & {
     vm: string;
     from: NodeId;
     hosts: { node: NodeId; memoryMib: number; vcpus: number }[];
@@ -309,7 +309,7 @@ async function planned(
       ASK_LIMIT_MS,
     );
     if (plan.silent === undefined || performance.now() >= giveUpMs) return plan;
-    await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
 }
 
@@ -329,11 +329,11 @@ async function defineDomain(bus: Bus, nodeId: NodeId, { domain, kind }: Step): P
 }
 
 /** Live-migrates a running VM to another host. Returns the VM's host. */
-async function moveAway(
+async function migrateAway(
   bus: Bus,
   nodeId: NodeId,
   step: Step,
-  { places, say }: { places: Places; say: (text: string) => void },
+  { paths, print }: { paths: Places; print: (text: string) => void },
 ): Promise<NodeId> {
   const { vm, domain } = step;
   if (step.kind !== "move") return nodeId;
@@ -345,13 +345,13 @@ async function moveAway(
       const entry = master?.table.find((each) => each.vm === vm);
       owner = entry?.owner ?? nodeId;
       const report = master?.reports.find(({ node }) => node === owner);
-      const copy = report?.copies.find((each) => each.vm === vm);
-      return entry !== undefined && entry.movingTo === null && copy?.confirmed === true;
+      const instance = report?.copies.find((each) => each.vm === vm);
+      return entry !== undefined && entry.movingTo === null && instance?.confirmed === true;
     },
     domain === null ? MOVE_LIMIT_MS : SETTLE_LIMIT_MS,
   );
   if (owner !== nodeId) return owner;
-  await insist(() => moveVm(places, vm, String(step.to), say), ["MACHINE_UNKNOWN", "NOT_MASTER"]);
+  await retryTransient(() => moveVm(paths, vm, String(step.to), print), ["MACHINE_UNKNOWN", "NOT_MASTER"]);
   await until(`${vm} runs on node ${step.to}, but Quorate cannot cut it off there yet`, async () => {
     const { own, master } = await lookAround(bus, nodeId);
     const line = vmLines(own, master).find((each) => each.vm === vm);
@@ -364,15 +364,15 @@ async function moveAway(
   return step.to;
 }
 
-async function until(what: string, isSo: () => Promise<boolean>, limitMs = SETTLE_LIMIT_MS): Promise<void> {
+async function until(what: string, isDone: () => Promise<boolean>, limitMs = SETTLE_LIMIT_MS): Promise<void> {
   const giveUpMs = performance.now() + limitMs;
-  while (!(await isSo())) {
+  while (!(await isDone())) {
     if (performance.now() >= giveUpMs)
       throw new QuorateError(
         "REQUEST_TIMEOUT",
         `${what}.`,
         "Look at `quorate vm list`, then run this command again.",
       );
-    await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
 }

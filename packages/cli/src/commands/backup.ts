@@ -2,13 +2,13 @@ import { ASK_LIMIT_MS, lookAround, vmLines, parseConfiguration, type Places } fr
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { type SavedVm, writeBackup } from "../backup-file.ts";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 import { withBus } from "./change.ts";
 import { COMMAND_LIMIT_MS } from "./recorded.ts";
 
 /** Saves the configuration and every VM's definition, policies, UEFI variables and TPM state. An incomplete backup never replaces the file. */
-export async function backUp(places: Places, file: string, isForced: boolean): Promise<Shown> {
-  return withBus(places, async (bus, { nodeId }) => {
+export async function backUp(paths: Places, file: string, isForced: boolean): Promise<CommandResult> {
+  return withBus(paths, async (bus, { nodeId }) => {
     const { text, committed } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
     const { config } = parseConfiguration(text, "running.conf");
     const known = config.machines === undefined ? null : await lookAround(bus, nodeId);
@@ -27,10 +27,10 @@ export async function backUp(places: Places, file: string, isForced: boolean): P
     }
     const { clusterName: cluster, configVersion } = config;
     await writeBackup(file, { cluster, madeAt: new Date().toISOString(), configuration: text, vms });
-    const doubt = isCurrent ? "" : "There is no master, so it may lack VMs or recent changes.\n";
+    const warning = isCurrent ? "" : "There is no master, so it may lack VMs or recent changes.\n";
     return {
       json: { file, cluster, configVersion, vms: vms.map(({ vm }) => vm), isCurrent },
-      text: `${file} has version ${configVersion} of the configuration and ${vms.length} VM${vms.length === 1 ? "" : "s"}, without their disks. Keep it as a secret.\n${doubt}`,
+      text: `${file} has version ${configVersion} of the configuration and ${vms.length} VM${vms.length === 1 ? "" : "s"}, without their disks. Keep it as a secret.\n${warning}`,
     };
   });
 }

@@ -29,8 +29,8 @@ import {
 } from "@quorate/corosync-conf";
 import type { Bus } from "@quorate/runtime";
 import { issuer } from "../issuer.ts";
-import type { Shown } from "../output.ts";
-import { insist } from "./insist.ts";
+import type { CommandResult } from "../output.ts";
+import { retryTransient } from "./insist.ts";
 
 const STATUS_LIMIT_MS = 1000;
 /** A commit takes a few round trips. It takes longer only during an election. */
@@ -38,10 +38,10 @@ const PROPOSE_LIMIT_MS = 10_000;
 
 /** Connects to the node's bus, runs `act`, and closes the connection. */
 export async function withBus<Result>(
-  places: Places,
+  paths: Places,
   act: (bus: Bus, where: ReturnType<typeof locateNode>) => Promise<Result>,
 ): Promise<Result> {
-  const where = locateNode(places);
+  const where = locateNode(paths);
   const bus = await openBus(where);
   try {
     return await act(bus, where);
@@ -60,8 +60,8 @@ type Edit = (current: { document: ConfDocument; text: string }) => ConfDocument;
 export function nextText(running: string, version: number, edit: Edit, changesKeys: boolean): string {
   const { document, config } = parseConfiguration(running, "running.conf");
   const changed = edit({ document, text: running });
-  const kept = changesKeys ? changed : withHostKeysOf(changed, config.nodes);
-  const text = printDocument(setConfigVersion(kept, version));
+  const withKeys = changesKeys ? changed : withHostKeysOf(changed, config.nodes);
+  const text = printDocument(setConfigVersion(withKeys, version));
   parseConfiguration(text, "the changed configuration");
   return text;
 }
@@ -70,7 +70,7 @@ export function nextText(running: string, version: number, edit: Edit, changesKe
  * Returns the committed revision. Throws QuorateError if no master has announced it, or if this node has not fetched it
  * yet.
  */
-async function settled(bus: Bus, nodeId: NodeId): Promise<{ base: ConfigRef; running: string }> {
+async function committedRevision(bus: Bus, nodeId: NodeId): Promise<{ base: ConfigRef; running: string }> {
   const {
     committed: base,
     stored,
@@ -103,25 +103,25 @@ interface ChangeOptions {
    * The edit replaces the whole file. It is not retried after a concurrent change, which it would undo; other edits
    * are.
    */
-  readonly isWhole?: boolean;
+  readonly replacesFile?: boolean;
 }
 
 /** Proposes a change to the committed configuration and waits until it is committed. */
 export async function propose(
-  places: Places,
+  paths: Places,
   reason: Reason,
   edit: Edit,
-  { changesKeys = false, isWhole = false }: ChangeOptions = {},
-): Promise<Shown> {
-  return withBus(places, async (bus, { nodeId }) => {
+  { changesKeys = false, replacesFile = false }: ChangeOptions = {},
+): Promise<CommandResult> {
+  return withBus(paths, async (bus, { nodeId }) => {
     const change = async () => {
-      const { base, running } = await insist(() => settled(bus, nodeId));
+      const { base, running } = await retryTransient(() => committedRevision(bus, nodeId));
       const text = nextText(running, base.version + 1, edit, changesKeys);
       const proposal = { base, text, reason: issuedBy(reason, issuer()) };
       const answer = await bus.request("config-distributor", "propose", nodeId, proposal, PROPOSE_LIMIT_MS);
-      return committedShown(base, answer.ref, reason);
+      return committedResult(base, answer.ref, reason);
     };
-    return isWhole ? insist(change, ["NOT_MASTER"]) : insist(change);
+    return replacesFile ? retryTransient(change, ["NOT_MASTER"]) : retryTransient(change);
   });
 }
 
@@ -135,7 +135,7 @@ function refuseWithoutQuorum({ quorate, votes }: Pick<QuorumMessage, "quorate" |
   );
 }
 
-function committedShown(base: ConfigRef, ref: ConfigRef, reason: Reason): Shown {
+function committedResult(base: ConfigRef, ref: ConfigRef, reason: Reason): CommandResult {
   if (ref.digest === base.digest) {
     return {
       json: { ref, changed: false },
@@ -148,7 +148,7 @@ function committedShown(base: ConfigRef, ref: ConfigRef, reason: Reason): Shown 
   };
 }
 
-export async function applyFile(places: Places, file: string): Promise<Shown> {
+export async function applyFile(paths: Places, file: string): Promise<CommandResult> {
   const { config, document, warnings } = loadConfiguration(file);
   refuseDangerous(config, file);
   const reason = { code: "operator_apply", message: `The operator applied ${file}.` };
@@ -157,7 +157,7 @@ export async function applyFile(places: Places, file: string): Promise<Shown> {
     refuseDeadInterface(running, config);
     return document;
   };
-  const { json, text } = await propose(places, reason, replaced, { isWhole: true });
+  const { json, text } = await propose(paths, reason, replaced, { replacesFile: true });
   return {
     json: { ...(json as object), warnings },
     text: `${warnings.map((line) => `${line}\n`).join("")}${text}`,
@@ -172,17 +172,17 @@ export async function applyFile(places: Places, file: string): Promise<Shown> {
 function refuseDeadInterface(before: ClusterConfig, after: ClusterConfig): void {
   for (const { device } of after.clusterIps) {
     if (before.clusterIps.some((known) => known.device === device)) continue;
-    const lack = interfaceLack(device);
-    if (lack === null) continue;
+    const problem = interfaceProblem(device);
+    if (problem === null) continue;
     throw new QuorateError(
       "UNSAFE",
-      `The cluster address would be on ${device}, which ${lack} on this host, so nobody could reach it.`,
+      `The cluster address would be on ${device}, which ${problem} on this host, so nobody could reach it.`,
       `Correct CloudIpDev, or set ${device} up on every host first. If only this host lacks it, apply the file on another.`,
     );
   }
 }
 
-function interfaceLack(device: string): string | null {
+function interfaceProblem(device: string): string | null {
   const directory = join("/sys/class/net", device);
   if (!existsSync(directory)) return "does not exist";
   try {
@@ -193,31 +193,31 @@ function interfaceLack(device: string): string | null {
   }
 }
 
-export async function changePrio(places: Places, wanted: string, prio: number): Promise<Shown> {
+export async function changePrio(paths: Places, wanted: string, prio: number): Promise<CommandResult> {
   const message = `The operator gave node ${wanted} the priority ${prio}.`;
-  return propose(places, { code: "operator_prio", message }, ({ document, text }) => {
+  return propose(paths, { code: "operator_prio", message }, ({ document, text }) => {
     const { config } = parseConfiguration(text, "running.conf");
     return setNodePrio(document, findNode(config, wanted).id, prio);
   });
 }
 
-export async function disarm(places: Places, forMs: number): Promise<Shown> {
+export async function disarm(paths: Places, forMs: number): Promise<CommandResult> {
   const until = new Date(Date.now() + forMs).toISOString().replace(/\.\d+Z$/, "Z");
   const message = `Automatic failover is off on all nodes until ${until}.`;
-  return propose(places, { code: "operator_disarm", message }, ({ document }) =>
+  return propose(paths, { code: "operator_disarm", message }, ({ document }) =>
     setDisarmedUntil(document, until),
   );
 }
 
-export async function arm(places: Places): Promise<Shown> {
+export async function arm(paths: Places): Promise<CommandResult> {
   const message = "Automatic failover is on again on all nodes.";
-  return propose(places, { code: "operator_arm", message }, ({ document }) =>
+  return propose(paths, { code: "operator_arm", message }, ({ document }) =>
     setDisarmedUntil(document, null),
   );
 }
 
 /** Returns null if the request times out. Any other failure is thrown. */
-async function unlessLate<Answer>(request: Promise<Answer>): Promise<Answer | null> {
+async function nullOnTimeout<Answer>(request: Promise<Answer>): Promise<Answer | null> {
   try {
     return await request;
   } catch (error) {
@@ -230,8 +230,8 @@ async function unlessLate<Answer>(request: Promise<Answer>): Promise<Answer | nu
 const MOVE_LIMIT_MS = 5000;
 
 /** Hands over the master role and waits until the target is master, so that a script can rely on it. */
-export async function moveMaster(places: Places, wanted: string): Promise<Shown> {
-  return withBus(places, async (bus, { nodeId }) => {
+export async function moveMaster(paths: Places, wanted: string): Promise<CommandResult> {
+  return withBus(paths, async (bus, { nodeId }) => {
     const ask = async () =>
       (await bus.request("quorum-evaluator", "status", nodeId, {}, STATUS_LIMIT_MS)).quorum;
     const status = await bus.request("config-distributor", "status", nodeId, {}, STATUS_LIMIT_MS);
@@ -276,7 +276,7 @@ export async function moveMaster(places: Places, wanted: string): Promise<Shown>
       { target: target.id, by: issuer() },
       limitMs,
     );
-    await unlessLate(order);
+    await nullOnTimeout(order);
     const leftMs = limitMs - (performance.now() - began);
     const led = await Promise.race([leading, setTimeout(leftMs, null, { ref: false })]);
     if (led !== null) {

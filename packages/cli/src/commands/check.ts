@@ -11,18 +11,18 @@ import {
   readVmPlan,
   type Unanswered,
 } from "@quorate/setup";
-import type { Output, Shown } from "../output.ts";
+import type { Output, CommandResult } from "../output.ts";
 import { findMembers, type Members } from "../remote/members.ts";
-import { inSession } from "../remote/session.ts";
+import { withSession } from "../remote/session.ts";
 
 /** Inspects all hosts of a running cluster for anything that would break the next failover. Changes nothing. */
 export async function check(
   named: readonly string[],
   options: { json?: boolean },
   output: Output,
-): Promise<Shown> {
-  return inSession(options, output, async ({ connections, say }) => {
-    say("Checking the hosts of the cluster; this takes some seconds…\n");
+): Promise<CommandResult> {
+  return withSession(options, output, async ({ connections, print }) => {
+    print("Checking the hosts of the cluster; this takes some seconds…\n");
     const found = await findMembers(connections, named);
     const { cluster, members } = found;
     const unanswered: Unanswered[] = [];
@@ -52,8 +52,8 @@ function running({ members }: Members): Member[] {
 async function askForPlans(found: Members, unanswered: Unanswered[]): Promise<VmPlan[]> {
   const plans = await Promise.all(
     running(found).map(async ({ node, host }) => {
-      const said = await found.shells.get(host)?.run(`quorate plan --json --if 'node ${node.id} down'`);
-      const plan = readVmPlan(host, said?.stdout ?? "");
+      const reply = await found.shells.get(host)?.run(`quorate plan --json --if 'node ${node.id} down'`);
+      const plan = readVmPlan(host, reply?.stdout ?? "");
       if (plan === null) unanswered.push({ host, node: node.id, question: "plan" });
       return plan;
     }),
@@ -63,20 +63,20 @@ async function askForPlans(found: Members, unanswered: Unanswered[]): Promise<Vm
 
 async function callEachOther(found: Members, unanswered: Unanswered[]): Promise<Map<string, Calls>> {
   const mark = randomUUID();
-  const there = running(found);
+  const runningMembers = running(found);
   const port = found.cluster.config.routePort;
   const addressOf = ({ node }: Member) => node.addresses[0] ?? "";
   const calls = await Promise.all(
-    there.map(async (member): Promise<[string, Calls | null]> => {
-      const peers = there.filter((other) => other !== member).map(addressOf);
+    runningMembers.map(async (member): Promise<[string, Calls | null]> => {
+      const peers = runningMembers.filter((other) => other !== member).map(addressOf);
       const script = callScript(mark, { address: addressOf(member), port }, peers);
-      const said = await found.shells.get(member.host)?.run(script);
-      const result = readCalls(said?.stdout ?? "", mark);
+      const reply = await found.shells.get(member.host)?.run(script);
+      const result = readCalls(reply?.stdout ?? "", mark);
       if (result === null) unanswered.push({ host: member.host, node: member.node.id, question: "calls" });
       return [member.host, result];
     }),
   );
-  return new Map(calls.flatMap(([host, said]) => (said === null ? [] : [[host, said]])));
+  return new Map(calls.flatMap(([host, reply]) => (reply === null ? [] : [[host, reply]])));
 }
 
 function report(cluster: string, members: readonly Member[], findings: readonly Finding[]): string {

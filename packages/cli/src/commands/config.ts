@@ -14,13 +14,13 @@ import {
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
 import { readHostConfig, renderCheck, renderShow, shownValues } from "@quorate/corosync-conf";
 import { DEFAULT_RUN_DIR, readNodeFile } from "@quorate/runtime";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 
 /**
  * Reports all diagnostics, including warnings about a valid file. The exit code is 0, or 78 if a node would not start
  * with the file.
  */
-export function checkFile(file: string): Shown {
+export function checkFile(file: string): CommandResult {
   const result = readHostConfig(readConfigurationFile(file), file);
   const { text, exitCode } = renderCheck(file, result);
   const json = {
@@ -35,8 +35,8 @@ export function checkFile(file: string): Shown {
  * Shows this node's configuration: byte for byte as text, or parsed as JSON. With `effective` it lists every value in
  * effect, and whether it is set in the file, is a default or is derived from others.
  */
-export async function showConfiguration(places: Places, effective = false): Promise<Shown> {
-  const snapshot = await takeSnapshot(places);
+export async function showConfiguration(paths: Places, effective = false): Promise<CommandResult> {
+  const snapshot = await takeSnapshot(paths);
   const { configText: text } = snapshot;
   // This must be an error: empty output that is redirected would produce an empty configuration file.
   if (text === null) {
@@ -71,20 +71,20 @@ function isForeign({ stateDir, runDir = DEFAULT_RUN_DIR }: Places): boolean {
 }
 
 /** Lists the config revisions that this node has had. They are read from disk if the node is not running. */
-export async function showHistory(places: Places, limit: number): Promise<Shown> {
-  const found = await findVersions(places, limit);
+export async function showHistory(paths: Places, limit: number): Promise<CommandResult> {
+  const found = await findVersions(paths, limit);
   const json = versionList(found);
   const lines = json.map(({ ref, storedAt, from, reason, doubt }) => {
     const who = from === null ? "" : ` from node ${from}`;
-    const said = doubt === null ? "" : ` (${doubt})`;
-    return `version ${ref.version} term ${ref.term} ${ref.digest.slice(0, 12)} ${storedAt}${who}: ${reason.message}${said}\n`;
+    const doubtNote = doubt === null ? "" : ` (${doubt})`;
+    return `version ${ref.version} term ${ref.term} ${ref.digest.slice(0, 12)} ${storedAt}${who}: ${reason.message}${doubtNote}\n`;
   });
   return { json, text: [...lines, ...found.leftOut.map((why) => `left out: ${why}\n`)].join("") };
 }
 
-async function findVersions(places: Places, limit: number): Promise<Versions> {
-  if (places.stateDir !== undefined && isForeign(places)) return readVersions(places.stateDir, limit);
-  const where = locateNode(places);
+async function findVersions(paths: Places, limit: number): Promise<Versions> {
+  if (paths.stateDir !== undefined && isForeign(paths)) return readVersions(paths.stateDir, limit);
+  const where = locateNode(paths);
   try {
     const bus = await openBus(where);
     try {

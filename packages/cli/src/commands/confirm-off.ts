@@ -10,21 +10,21 @@ import {
 import { type ClusterConfig, type NodeId, QuorateError } from "@quorate/contracts";
 import type { Answer, Bus } from "@quorate/runtime";
 import { issuer } from "../issuer.ts";
-import type { Output, Shown } from "../output.ts";
+import type { Output, CommandResult } from "../output.ts";
 import { withBus } from "./change.ts";
 
 /** This allows for the master asking all other nodes whether they still hear the host. */
 const CONFIRM_LIMIT_MS = 5000;
 
 /** Shows a prompt and returns what the user typed. */
-export type Question = (words: string) => Promise<string>;
+export type Prompt = (prompt: string) => Promise<string>;
 
 /**
  * Prompts on the terminal. The result throws QuorateError USAGE without a terminal, so that no answer never counts as
  * yes.
  */
-export function askOnTerminal(output: Output): Question {
-  return async (words) => {
+export function terminalPrompt(output: Output): Prompt {
+  return async (prompt) => {
     if (!output.isTerminal || !process.stdin.isTTY) {
       throw new QuorateError(
         "USAGE",
@@ -34,7 +34,7 @@ export function askOnTerminal(output: Output): Question {
     }
     const terminal = createInterface({ input: process.stdin, output: process.stdout });
     try {
-      return await terminal.question(words);
+      return await terminal.question(prompt);
     } finally {
       terminal.close();
     }
@@ -46,8 +46,8 @@ function warning(id: number, address: string): string {
 }
 
 /** Passes on the operator's confirmation that a host is powered off. `ask` is null with `--yes`. */
-export async function confirmOff(places: Places, wanted: string, ask: Question | null): Promise<Shown> {
-  return withBus(places, async (bus, { nodeId }) => {
+export async function confirmOff(paths: Places, wanted: string, ask: Prompt | null): Promise<CommandResult> {
+  return withBus(paths, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
     const { config } = parseConfiguration(text, "running.conf");
     const { id, addresses } = (await formerNode(bus, nodeId, config, wanted)) ?? findNode(config, wanted);
@@ -67,7 +67,7 @@ export async function confirmOff(places: Places, wanted: string, ask: Question |
       { node: id, by: issuer() },
       CONFIRM_LIMIT_MS,
     );
-    return confirmedShown(id, answer);
+    return confirmedResult(id, answer);
   });
 }
 
@@ -81,10 +81,10 @@ async function formerNode(bus: Bus, nodeId: NodeId, config: ClusterConfig, wante
   return isAwaited ? { id, addresses: ["no longer in the node list"] } : null;
 }
 
-function confirmedShown(
+function confirmedResult(
   node: number,
   { term, placed, left }: Extract<Answer<"failover-actuator", "machine-confirm-off">, { ok: true }>,
-): Shown {
+): CommandResult {
   const lines = [
     `Node ${node} counts as off now. Keep its host off until its VMs run elsewhere.`,
     ...placed.map(({ vm, to }) => `${vm}: starts on node ${to}`),

@@ -2,7 +2,7 @@ import { consoleAddresses, offerLogin, type Places, runningConfiguration } from 
 import { HEALTH_PORTS, QuorateError } from "@quorate/contracts";
 import { DEFAULT_HEALTH_BASE, DEFAULT_RUN_DIR, readNodeFile } from "@quorate/runtime";
 import { person } from "../issuer.ts";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 
 const ANSWER_LIMIT_MS = 2000;
 
@@ -10,7 +10,7 @@ const ANSWER_LIMIT_MS = 2000;
  * Prints the console's URL and a one-time login link, after checking that the journal service, which serves it,
  * answers.
  */
-export async function showConsole({ runDir = DEFAULT_RUN_DIR, stateDir }: Places): Promise<Shown> {
+export async function showConsole({ runDir = DEFAULT_RUN_DIR, stateDir }: Places): Promise<CommandResult> {
   const { healthBase } = readNodeFile(runDir);
   if (healthBase === 0) {
     const hint = "Start the node with --health-base PORT; the console is on PORT + 5.";

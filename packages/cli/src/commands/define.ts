@@ -1,7 +1,7 @@
 import { failureJson, type Places } from "@quorate/answers";
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
-import { readDefinitionFile, refuseTooLarge, whereItIs } from "../definition-file.ts";
+import { readDefinitionFile, refuseTooLarge, withDefinitionSource } from "../definition-file.ts";
 import {
   type FirstStart,
   firstStarts,
@@ -11,9 +11,9 @@ import {
   UNKNOWN,
 } from "../first-start.ts";
 import { issuer } from "../issuer.ts";
-import { failureText, type Shown } from "../output.ts";
+import { failureText, type CommandResult } from "../output.ts";
 import { type DefinitionNotes, notesText } from "./definition-notes.ts";
-import { hostLacks } from "./host-lacks.ts";
+import { unmetNeeds } from "./host-lacks.ts";
 import { DISCOVER_LIMIT_MS, nodeNamed, withVms } from "./machines.ts";
 import { nodeToAsk, pendingJson, pendingText } from "./recorded.ts";
 import { watchReplacement } from "./replaced.ts";
@@ -21,7 +21,7 @@ import { watchReplacement } from "./replaced.ts";
 /** This allows for validating the definition, loading the gate and disabling autostart. */
 export const DEFINE_LIMIT_MS = 15_000;
 /** The limit on concurrent requests. The node validates one definition at a time, so a longer queue could time out. */
-const ASKED_AT_ONCE = 16;
+const MAX_CONCURRENT_REQUESTS = 16;
 
 export interface DefineOptions {
   readonly prio?: number;
@@ -30,7 +30,7 @@ export interface DefineOptions {
   readonly domain?: string;
 }
 
-interface Taken extends DefinitionNotes {
+interface DefinedVm extends DefinitionNotes {
   readonly vm: string;
   readonly node: NodeId;
   /** A quorum has stored the definition, but the VM's host has not confirmed it yet. */
@@ -42,10 +42,10 @@ interface Taken extends DefinitionNotes {
  * host; `domain` names a domain in that node's libvirt.
  */
 export async function defineVms(
-  places: Places,
+  paths: Places,
   files: readonly string[],
   options: DefineOptions,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const { domain } = options;
   if ((files.length === 0) === (domain === undefined)) {
     const hint = "Write: quorate vm define FILE..., or: quorate vm define --domain NAME";
@@ -54,15 +54,15 @@ export async function defineVms(
   const [file] = files;
   // A single file is read first, so that its errors are reported even if the node is not running.
   const read = file === undefined || files.length > 1 ? null : readDefinitionFile(file);
-  return withVms(places, async (bus, { nodeId }) => {
+  return withVms(paths, async (bus, { nodeId }) => {
     const node = options.node === undefined ? nodeId : await nodeNamed(bus, nodeId, options.node);
     if (files.length > 1) return await defineAll(bus, node, files, options);
     const xml = read ?? (await definitionOfDomain(bus, node, domain ?? ""));
-    const taken = await define(bus, node, file ?? `the definition of ${domain ?? "?"}`, xml, options);
-    const start = (await startsOf(bus, [taken], options))(taken);
+    const defined = await define(bus, node, file ?? `the definition of ${domain ?? "?"}`, xml, options);
+    const start = (await startsOf(bus, [defined], options))(defined);
     return {
-      json: withStart(taken, start),
-      text: `${firstStartText(taken.vm, start, taken.node)}\n${warningsOf(taken)}`,
+      json: withStart(defined, start),
+      text: `${firstStartText(defined.vm, start, defined.node)}\n${warningsOf(defined)}`,
     };
   });
 }
@@ -73,8 +73,8 @@ async function defineAll(
   node: NodeId,
   files: readonly string[],
   options: DefineOptions,
-): Promise<Shown> {
-  const results: (Taken | QuorateError)[] = [];
+): Promise<CommandResult> {
+  const results: (DefinedVm | QuorateError)[] = [];
   const left = files.entries();
   const takeNext = async () => {
     for (const [index, file] of left) {
@@ -93,38 +93,38 @@ async function defineAll(
       }
     }
   };
-  await Promise.all(Array.from({ length: ASKED_AT_ONCE }, takeNext));
-  const taken = results.flatMap((each) => (each instanceof QuorateError ? [] : [each]));
+  await Promise.all(Array.from({ length: MAX_CONCURRENT_REQUESTS }, takeNext));
+  const defined = results.flatMap((each) => (each instanceof QuorateError ? [] : [each]));
   const refused = results.flatMap((error, index) =>
     error instanceof QuorateError ? [{ file: files[index] ?? "?", error }] : [],
   );
-  const warned = taken.flatMap((each) => {
+  const warned = defined.flatMap((each) => {
     const warnings = warningsOf(each);
     return warnings === "" ? [] : [`${each.vm}:\n${warnings}`];
   });
   const failures = refused.map(({ file, error }) => `${file} was refused:\n${failureText(error)}`);
   const [first] = refused;
-  const startOf = await startsOf(bus, taken, options);
+  const startOf = await startsOf(bus, defined, options);
   return {
     json: {
-      machines: taken.map((each) => withStart(each, startOf(each))),
+      machines: defined.map((each) => withStart(each, startOf(each))),
       refused: refused.map(({ file, error }) => ({ file, ...failureJson(error) })),
     },
-    text: `${taken.length} of ${files.length} VMs are managed by Quorate${firstStartsText(taken.map(startOf))}.\n${[...warned, ...failures].join("")}`,
+    text: `${defined.length} of ${files.length} VMs are managed by Quorate${firstStartsText(defined.map(startOf))}.\n${[...warned, ...failures].join("")}`,
     ...(first === undefined ? {} : { exit: first.error.exitCode }),
   };
 }
 
-async function startsOf(bus: Bus, taken: readonly Taken[], { stopped }: DefineOptions) {
+async function startsOf(bus: Bus, defined: readonly DefinedVm[], { stopped }: DefineOptions) {
   if (stopped === true) return () => STOPPED;
-  const names = taken.map(({ vm }) => vm);
+  const names = defined.map(({ vm }) => vm);
   const starts = await firstStarts(bus, bus.nodeId, names);
-  return ({ vm }: Taken) => starts.get(vm) ?? UNKNOWN;
+  return ({ vm }: DefinedVm) => starts.get(vm) ?? UNKNOWN;
 }
 
 /** In the result, `node` is the host that runs the VM or, if it is not running, the host that stores its record. */
-function withStart(taken: Taken, { runsOn }: FirstStart) {
-  return { ...taken, node: runsOn ?? taken.node, running: runsOn !== null };
+function withStart(defined: DefinedVm, { runsOn }: FirstStart) {
+  return { ...defined, node: runsOn ?? defined.node, running: runsOn !== null };
 }
 
 /** With `anywhere` the master chooses the host for the first start, so that many VMs are spread over the hosts. */
@@ -135,7 +135,7 @@ async function define(
   xml: string,
   { prio, stopped }: DefineOptions,
   anywhere = false,
-): Promise<Taken> {
+): Promise<DefinedVm> {
   const wanted = stopped === true ? ("stopped" as const) : null;
   const body = { xml, prio: prio ?? null, wanted, anywhere, by: issuer() };
   const via = await nodeToAsk(bus, bus.nodeId, node);
@@ -148,8 +148,8 @@ async function define(
     { ...body, ...home },
     DEFINE_LIMIT_MS,
   );
-  const { vm, obstacles, elsewhere = [], warnings = [], recorded } = await whereItIs(name, asked);
-  const [lacking, replaces] = await Promise.all([hostLacks(bus, via, xml), replaced()]);
+  const { vm, obstacles, elsewhere = [], warnings = [], recorded } = await withDefinitionSource(name, asked);
+  const [lacking, replaces] = await Promise.all([unmetNeeds(bus, via, xml), replaced()]);
   return {
     vm,
     node: recorded?.node ?? node,
@@ -162,8 +162,8 @@ async function define(
   };
 }
 
-function warningsOf(taken: Taken): string {
-  return pendingText({ node: taken.node, isDone: taken.pending !== true }) + notesText(taken);
+function warningsOf(defined: DefinedVm): string {
+  return pendingText({ node: defined.node, isDone: defined.pending !== true }) + notesText(defined);
 }
 
 async function definitionOfDomain(bus: Bus, node: NodeId, name: string): Promise<string> {

@@ -11,10 +11,10 @@ import {
 import { type ClusterConfig, type NodeId, QuorateError, quotedForShell, votersOf } from "@quorate/contracts";
 import { setMaintenanceUntil } from "@quorate/corosync-conf";
 import { MoveLog } from "../move-log.ts";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 import { moveMaster, propose, withBus } from "./change.ts";
 
-const LOOK_AGAIN_MS = 250;
+const POLL_MS = 250;
 
 export interface DrainOptions {
   /** Whether to wait until every VM that can be moved has left the node. */
@@ -28,30 +28,30 @@ export interface DrainOptions {
  * failover.
  */
 export async function drain(
-  places: Places,
+  paths: Places,
   wanted: string,
   forMs: number,
   { wait, progress }: DrainOptions,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const log = new MoveLog(performance.now());
-  const heir = await heirAt(places, wanted);
-  if (heir !== null) progress((await moveMaster(places, String(heir))).text);
+  const nextMaster = await nextMasterAfter(paths, wanted);
+  if (nextMaster !== null) progress((await moveMaster(paths, String(nextMaster))).text);
   const untilMs = Date.now() + forMs;
   const until = new Date(untilMs).toISOString().replace(/\.\d+Z$/, "Z");
   const message = `Node ${wanted} is drained until ${until}: its VMs are moved away, and it gets no others.`;
-  const committed = await propose(places, { code: "operator_drain", message }, ({ document, text }) => {
+  const committed = await propose(paths, { code: "operator_drain", message }, ({ document, text }) => {
     const { config } = parseConfiguration(text, "running.conf");
     return setMaintenanceUntil(document, findNode(config, wanted).id, until);
   });
   if (!wait) return committed;
   progress(committed.text);
-  return emptied(places, wanted, until, { untilMs, progress, log });
+  return waitUntilEmpty(paths, wanted, until, { untilMs, progress, log });
 }
 
-export async function undrain(places: Places, wanted: string): Promise<Shown> {
+export async function undrain(paths: Places, wanted: string): Promise<CommandResult> {
   const message = `Node ${wanted} gets VMs again.`;
   let node: NodeId | undefined;
-  const committed = await propose(places, { code: "operator_undrain", message }, ({ document, text }) => {
+  const committed = await propose(paths, { code: "operator_undrain", message }, ({ document, text }) => {
     const { config } = parseConfiguration(text, "running.conf");
     const { id } = findNode(config, wanted);
     if (config.machines !== undefined) node = id;
@@ -59,16 +59,16 @@ export async function undrain(places: Places, wanted: string): Promise<Shown> {
   });
   return node === undefined
     ? committed
-    : { ...committed, text: committed.text + (await movesGoingOn(places, node)) };
+    : { ...committed, text: committed.text + (await movesInProgressText(paths, node)) };
 }
 
 /**
  * Describes the moves in progress. Ending a drain does not cancel them: one may be nearly complete, or an operator may
  * have requested it.
  */
-async function movesGoingOn(places: Places, node: NodeId): Promise<string> {
+async function movesInProgressText(paths: Places, node: NodeId): Promise<string> {
   try {
-    const { own, master } = await withBus(places, (bus, { nodeId }) => lookAround(bus, nodeId));
+    const { own, master } = await withBus(paths, (bus, { nodeId }) => lookAround(bus, nodeId));
     const moving = vmLines(own, master).filter((line) => line.node === node && line.movingTo !== null);
     const sentences = moving.map(({ vm, movingTo, state }) => {
       const cancel = state === "migrating" ? ` To cancel it: quorate vm cancel ${quotedForShell(vm)}` : "";
@@ -82,16 +82,16 @@ async function movesGoingOn(places: Places, node: NodeId): Promise<string> {
 }
 
 /** Returns the member that should take over the master role from the given node, or null if that node is not master. */
-export async function heirAt(places: Places, wanted: string): Promise<NodeId | null> {
-  return withBus(places, async (bus, { nodeId }) => {
+export async function nextMasterAfter(paths: Places, wanted: string): Promise<NodeId | null> {
+  return withBus(paths, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
     const { config } = parseConfiguration(text, "running.conf");
     const node = findNode(config, wanted).id;
     const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
     if (quorum.leader !== node) return null;
     const members = quorum.view.members.map((member) => member.node);
-    const heir = heirOf(config, members, node, Date.now());
-    if (heir !== null) return heir;
+    const nextMaster = heirOf(config, members, node, Date.now());
+    if (nextMaster !== null) return nextMaster;
     throw new QuorateError(
       "NOT_MASTER",
       `Node ${node} is master, and no other node can take over the role.`,
@@ -100,26 +100,26 @@ export async function heirAt(places: Places, wanted: string): Promise<NodeId | n
   });
 }
 
-async function emptied(
-  places: Places,
+async function waitUntilEmpty(
+  paths: Places,
   wanted: string,
   until: string,
   { untilMs, progress, log }: { untilMs: number; progress: (text: string) => void; log: MoveLog },
-): Promise<Shown> {
-  return withBus(places, async (bus, { nodeId }) => {
+): Promise<CommandResult> {
+  return withBus(paths, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
     const { config } = parseConfiguration(text, "running.conf");
     const node = findNode(config, wanted).id;
-    const empty = async (): Promise<Shown> => {
+    const empty = async (): Promise<CommandResult> => {
       const { quorum } = await bus.request("quorum-evaluator", "status", nodeId, {}, ASK_LIMIT_MS);
       const members = quorum.view.members.map((member) => member.node);
-      const lack = lackWithout(config, members, node);
-      const text = `Node ${node} is empty${lack === null ? ". It can be switched off without an interruption." : `. ${lack}`}\n`;
-      return { json: { node, until, left: [], mayGo: lack === null }, text };
+      const warning = quorumWarningWithout(config, members, node);
+      const text = `Node ${node} is empty${warning === null ? ". It can be switched off without an interruption." : `. ${warning}`}\n`;
+      return { json: { node, until, left: [], mayGo: warning === null }, text };
     };
     // With VM management off there are no VMs to wait for, and no service would answer the request.
     if (config.machines === undefined) return empty();
-    let isToldToWait = false;
+    let hasPrintedHint = false;
     while (Date.now() < untilMs) {
       const { own, master } = await lookAround(bus, nodeId);
       const lines = vmLines(own, master);
@@ -130,8 +130,8 @@ async function emptied(
         if (news !== "") progress(news);
       }
       const here = lines.filter((line) => isHere(line, node));
-      if (!isToldToWait && here.some(({ blocked, movingTo }) => blocked !== null && movingTo === null)) {
-        isToldToWait = true;
+      if (!hasPrintedHint && here.some(({ blocked, movingTo }) => blocked !== null && movingTo === null)) {
+        hasPrintedHint = true;
         progress(`Ctrl-C ends the waiting, not the drain. To end the drain: quorate node undrain ${node}\n`);
       }
       const stuck = here.filter(({ storage, unprotected }) => storage === "local" || unprotected);
@@ -140,7 +140,7 @@ async function emptied(
         const json = { node, until, left: stuck.map(({ vm }) => vm) };
         return { json, text: stuckText(node, stuck) };
       }
-      await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }
     throw new QuorateError(
       "REQUEST_TIMEOUT",
@@ -164,7 +164,11 @@ function stuckText(node: NodeId, stuck: readonly VmLine[]): string {
 /**
  * Returns a warning if the other members would have no quorum without this node, and null if it can be switched off.
  */
-export function lackWithout(config: ClusterConfig, members: readonly NodeId[], node: NodeId): string | null {
+export function quorumWarningWithout(
+  config: ClusterConfig,
+  members: readonly NodeId[],
+  node: NodeId,
+): string | null {
   const { quorumVotes, totalVotes } = config;
   const others = votersOf(config).nodes.filter(({ id }) => id !== node);
   const left = others.filter(({ id }) => members.includes(id)).reduce((sum, { votes }) => sum + votes, 0);

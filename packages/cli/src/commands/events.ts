@@ -15,13 +15,13 @@ import type { Output } from "../output.ts";
  */
 export async function followEvents(
   output: Output,
-  places: Places,
+  paths: Places,
   options: { json?: boolean | undefined; domains: readonly EventDomain[] },
 ): Promise<never> {
-  const where = locateNode(places);
+  const where = locateNode(paths);
   const bus = await openBus(where);
   const domains = options.domains.length === 0 ? EVENT_DOMAINS : options.domains;
-  let flawed = 0;
+  let invalidCount = 0;
   for (const domain of domains) {
     const subject = eventSubject(where.clusterName, "*", domain, "*");
     bus.subscribe(subject, EventEnvelopeSchema, (event) => {
@@ -30,10 +30,10 @@ export async function followEvents(
         return;
       }
       output.write(`${JSON.stringify(event)}\n`);
-      const flaw = flawOf(event);
-      if (flaw === null) return;
-      flawed += 1;
-      output.complain(`quorate: event ${event.id}, ${event.type}: ${flaw} (${flawed} so far)\n`);
+      const violation = schemaViolationOf(event);
+      if (violation === null) return;
+      invalidCount += 1;
+      output.complain(`quorate: event ${event.id}, ${event.type}: ${violation} (${invalidCount} so far)\n`);
     });
   }
   return new Promise(() => undefined);
@@ -41,13 +41,13 @@ export async function followEvents(
 
 export function eventLine(event: EventEnvelope): string {
   const name = event.type.replace("quorate.v1.", "");
-  const flaw = flawOf(event);
-  const mark = flaw === null ? "" : ` [${flaw}]`;
+  const violation = schemaViolationOf(event);
+  const mark = violation === null ? "" : ` [${violation}]`;
   return `${event.time} node ${event.nodeid} ${name}: ${event.data.message} (${event.data.reason})${mark}\n`;
 }
 
 /** Describes how an event violates the schema of its type. Returns null if it is valid. */
-export function flawOf(event: EventEnvelope): string | null {
+export function schemaViolationOf(event: EventEnvelope): string | null {
   const schema = eventDataSchema(event.type);
   if (schema === null) return "unknown to this version";
   const parsed = schema.safeParse(event.data);

@@ -8,7 +8,7 @@ const NEEDS_LIMIT_MS = 6000;
  * Returns what each host lacks to run a VM with this XML, as defined on `node`. Hosts that answer too late are left
  * out.
  */
-export async function hostLacks(bus: Bus, node: NodeId, xml: string): Promise<HostLack[]> {
+export async function unmetNeeds(bus: Bus, node: NodeId, xml: string): Promise<HostLack[]> {
   try {
     const { offers } = await bus.request("failover-actuator", "machine-needs", node, { xml }, NEEDS_LIMIT_MS);
     return offers.lacking.map(({ kind, what, remedy, nodes }) => ({ kind, what, remedy, nodes }));

@@ -15,16 +15,16 @@ import {
 import { type ClusterConfig, type NodeId, QuorateError, type QuorumMessage } from "@quorate/contracts";
 import { cutScript, UNCUT_SCRIPT } from "@quorate/setup";
 import { handOverLine } from "../drill/drill-text.ts";
-import { Exercise } from "../drill/exercise.ts";
-import type { Output, Shown } from "../output.ts";
-import { failedOn } from "../remote/host-set.ts";
+import { DrillMonitor } from "../drill/exercise.ts";
+import type { Output, CommandResult } from "../output.ts";
+import { scriptError } from "../remote/host-set.ts";
 import { sshNameOf } from "../remote/members.ts";
-import { inSession } from "../remote/session.ts";
+import { withSession } from "../remote/session.ts";
 import type { HostShell } from "../remote/ssh.ts";
 import { withBus } from "./change.ts";
-import type { Question } from "./confirm-off.ts";
-import { heirAt, lackWithout } from "./drain.ts";
-import { drillShown } from "./drill.ts";
+import type { Prompt } from "./confirm-off.ts";
+import { nextMasterAfter, quorumWarningWithout } from "./drain.ts";
+import { drillResult } from "./drill.ts";
 
 /**
  * The cut lasts this long plus three tokens. The other hosts need one or two seconds to take over and start the VMs.
@@ -37,16 +37,16 @@ export interface HostLossOptions {
   /** The node to cut off. Defaults to the master. */
   readonly wanted: string | undefined;
   /** Prompts for confirmation. Null with `--yes`. */
-  readonly ask: Question | null;
+  readonly ask: Prompt | null;
   readonly json: boolean;
 }
 
 export async function drillHostLoss(
-  places: Places,
+  paths: Places,
   { wanted, ask, json }: HostLossOptions,
   output: Output,
-): Promise<Shown> {
-  const snapshot = await takeSnapshot(places);
+): Promise<CommandResult> {
+  const snapshot = await takeSnapshot(paths);
   const { config, stateDir, nodeId } = snapshot;
   const { leader, view } = statusOf(snapshot);
   if (config === null || leader === null)
@@ -63,36 +63,37 @@ export async function drillHostLoss(
       `Node ${lost} is this host, which cannot measure its own failure.`,
       "Run this command on another host, or name another node: quorate drill --host-loss NODE",
     );
-  const lack = lackWithout(config, view?.members ?? [], lost);
-  if (lack !== null) throw new QuorateError("UNSAFE", `Nothing was done. ${lack}`, "See: quorate check");
-  await heirAt(places, String(lost));
+  const quorumWarning = quorumWarningWithout(config, view?.members ?? [], lost);
+  if (quorumWarning !== null)
+    throw new QuorateError("UNSAFE", `Nothing was done. ${quorumWarning}`, "See: quorate check");
+  await nextMasterAfter(paths, String(lost));
   const seconds = CUT_S + Math.ceil((3 * config.tokenMs) / 1000);
   if (ask !== null && (await ask(warning(snapshot, config, lost, seconds))).trim() !== String(lost))
     throw new QuorateError("USAGE", "Not confirmed: nothing was done.", `Type ${lost}, or add --yes.`);
 
-  return inSession(
+  return withSession(
     { json },
     output,
-    async ({ connections, say }) => {
+    async ({ connections, print }) => {
       const loss: Loss = { config, lost, host: await sshNameOf(connections, target), seconds, leader };
       const [shell] = await connections.connect([loss.host], process.stdin.isTTY);
       if (shell === undefined) throw new Error(`no connection to ${loss.host}`);
       const [previous = null] = keptDrills(stateDir).slice(-1);
-      const exercise = new Exercise(config);
-      const handOver = await cutOff(places, loss, shell, exercise);
-      say(`${handOverLine(handOver)}\n`);
-      const kept: Drill = { at: new Date().toISOString(), seenFrom: nodeId, handOvers: [handOver] };
-      const problem = keepDrill(stateDir, kept);
-      if (problem !== null) say(`These measurements could not be saved: ${problem}\n`);
-      say(`Waiting until node ${lost} is a member again…\n`);
+      const monitor = new DrillMonitor(config);
+      const handOver = await cutOff(paths, loss, shell, monitor);
+      print(`${handOverLine(handOver)}\n`);
+      const record: Drill = { at: new Date().toISOString(), seenFrom: nodeId, handOvers: [handOver] };
+      const problem = keepDrill(stateDir, record);
+      if (problem !== null) print(`These measurements could not be saved: ${problem}\n`);
+      print(`Waiting until node ${lost} is a member again…\n`);
       const isBack = ({ view: { members } }: QuorumMessage) => members.some(({ node }) => node === lost);
-      if ((await untilQuorum(places, isBack, BACK_LIMIT_MS)) === null)
-        say(`It is still not a member after ${BACK_LIMIT_MS / 1000} s. Run there: quorate status\n`);
+      if ((await untilQuorum(paths, isBack, BACK_LIMIT_MS)) === null)
+        print(`It is still not a member after ${BACK_LIMIT_MS / 1000} s. Run there: quorate status\n`);
       await shell.run(UNCUT_SCRIPT);
-      const home =
+      const moveBackHint =
         handOver.to === leader ? "" : `To move the master role back: quorate master move ${leader}\n`;
-      const shown = drillShown(kept, previous, exercise.finestMs);
-      return { ...shown, text: `${home}${shown.text}` };
+      const result = drillResult(record, previous, monitor.finestMs);
+      return { ...result, text: `${moveBackHint}${result.text}` };
     },
     "If the host was cut off, it is connected again automatically.",
   );
@@ -107,25 +108,25 @@ interface Loss {
 }
 
 async function cutOff(
-  places: Places,
+  paths: Places,
   { config, lost, host, seconds, leader }: Loss,
   shell: HostShell,
-  exercise: Exercise,
+  monitor: DrillMonitor,
 ): Promise<HandOver> {
   try {
-    await exercise.begin();
+    await monitor.begin();
     let to = leader;
-    const seen = await exercise.measure(async () => {
-      const noticed = untilQuorum(places, (quorum) => isWithout(quorum, lost), seconds * 1000);
-      const said = await shell.run(cutScript(config, seconds));
-      if (said.code !== 0) throw failedOn(host, "cut it off", said);
+    const seen = await monitor.measure(async () => {
+      const noticed = untilQuorum(paths, (quorum) => isWithout(quorum, lost), seconds * 1000);
+      const cut = await shell.run(cutScript(config, seconds));
+      if (cut.code !== 0) throw scriptError(host, "cut it off", cut);
       const quorum = await noticed;
       if (quorum?.leader == null) throw notNoticed(lost, seconds);
       to = quorum.leader;
     });
     return { from: lost, to, isLoss: true, ...seen };
   } finally {
-    exercise.stop();
+    monitor.stop();
   }
 }
 
@@ -135,15 +136,15 @@ function isWithout({ leader, view }: QuorumMessage, lost: NodeId): boolean {
 
 /** Waits for a quorum message that satisfies the predicate. Returns null on timeout. */
 async function untilQuorum(
-  places: Places,
-  isSo: (quorum: QuorumMessage) => boolean,
+  paths: Places,
+  predicate: (quorum: QuorumMessage) => boolean,
   limitMs: number,
 ): Promise<QuorumMessage | null> {
-  return await withBus(places, async (bus) => {
+  return await withBus(paths, async (bus) => {
     return await new Promise((resolve) => {
       const timer = setTimeout(resolve, limitMs, null);
       bus.subscribeLocal("quorum", (message) => {
-        if (!isSo(message)) return;
+        if (!predicate(message)) return;
         clearTimeout(timer);
         resolve(message);
       });

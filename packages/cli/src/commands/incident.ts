@@ -22,7 +22,7 @@ import { QUORATE_VERSION } from "@quorate/runtime";
 import { writeBundle } from "../incident/bundle.ts";
 import { type Incident, incidentsOf } from "../incident/incidents.ts";
 import { type IncidentPage, type PageFormat, renderPage } from "../incident/page.ts";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 
 const ROWS_LIMIT = 20_000;
 /** The span shown around the decision: long enough for its causes, and for the cluster to settle afterwards. */
@@ -32,12 +32,12 @@ const AFTER_MS = 60_000;
 const BUNDLE_MS = 15 * 60_000;
 
 /** `quorate incident`: lists recent incidents from the journals of all hosts, one per line. */
-export async function listIncidents(places: Places, limit: number): Promise<Shown> {
-  const where = locateNode(places);
+export async function listIncidents(paths: Places, limit: number): Promise<CommandResult> {
+  const where = locateNode(paths);
   const { rows } = await lookIntoJournal(where, { limit: ROWS_LIMIT });
-  const told = await peerLogs(where, otherNodes(where), { fromMs: 0, untilMs: Date.now() });
-  const incidents = incidentsOf({ node: where.nodeId, rows }, told.map(asJournal), limit);
-  const silent = told.filter(({ problem }) => problem !== null).map(({ node }) => node);
+  const peers = await peerLogs(where, otherNodes(where), { fromMs: 0, untilMs: Date.now() });
+  const incidents = incidentsOf({ node: where.nodeId, rows }, peers.map(asJournal), limit);
+  const silent = peers.filter(({ problem }) => problem !== null).map(({ node }) => node);
   const text = [
     ...(incidents.length === 0
       ? ["The hosts' journals contain no important events.\n"]
@@ -54,14 +54,14 @@ function lineOf({ atMs, sentence, away }: Incident): string {
 }
 
 /** `quorate incident ABOUT`: renders one incident, from the journals of all hosts, as a page to read or forward. */
-export async function showIncident(places: Places, about: string, format: PageFormat): Promise<Shown> {
-  const where = locateNode(places);
+export async function showIncident(paths: Places, about: string, format: PageFormat): Promise<CommandResult> {
+  const where = locateNode(paths);
   const { explanation, accounts, away, advice, notes } = await whyOf(where, about);
   const atMs = explanation.decision.wallMs;
   const span = { fromMs: atMs - BEFORE_MS, untilMs: atMs + AFTER_MS };
   const { rows } = await lookIntoJournal(where, { ...span, limit: ROWS_LIMIT });
-  const told = await peerLogs(where, otherNodes(where), span);
-  const decisions = [...rows, ...told.flatMap((each) => each.decisions)]
+  const peers = await peerLogs(where, otherNodes(where), span);
+  const decisions = [...rows, ...peers.flatMap((each) => each.decisions)]
     .filter((row) => weightOf(row) !== "detail")
     .toSorted((left, right) => left.wallMs - right.wallMs);
   const page: IncidentPage = {
@@ -83,11 +83,11 @@ export async function showIncident(places: Places, about: string, format: PageFo
 
 /** `quorate incident --bundle FILE`: saves all hosts' journals around an incident to a file for support. */
 export async function bundleIncident(
-  places: Places,
+  paths: Places,
   about: string | undefined,
   path: string,
-): Promise<Shown> {
-  const where = locateNode(places);
+): Promise<CommandResult> {
+  const where = locateNode(paths);
   const others = otherNodes(where);
   const atMs = (await whyOf(where, about)).explanation.decision.wallMs;
   const [fromMs, untilMs] = [atMs - BUNDLE_MS, atMs + BUNDLE_MS];

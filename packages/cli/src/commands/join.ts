@@ -4,14 +4,14 @@
 import { spawn } from "node:child_process";
 import { connect, type TLSSocket } from "node:tls";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
-import { HostLineSchema, linesFrom, send, watch } from "../invitation/lines.ts";
+import { InviterMessageSchema, readMessages, send, watch } from "../invitation/lines.ts";
 import { fingerprintOf, readTicket, type Ticket } from "../invitation/ticket.ts";
-import type { Output, Shown } from "../output.ts";
+import type { Output, CommandResult } from "../output.ts";
 import { outputOf } from "../remote/ssh.ts";
 
 const CONNECT_LIMIT_MS = 10_000;
 
-export async function join(text: string, output: Output): Promise<Shown> {
+export async function join(text: string, output: Output): Promise<CommandResult> {
   const ticket = readTicket(text);
   if (process.getuid?.() !== 0)
     throw new QuorateError(
@@ -22,11 +22,11 @@ export async function join(text: string, output: Output): Promise<Shown> {
   return await accept(ticket, output);
 }
 
-export async function accept(ticket: Ticket, output: Output): Promise<Shown> {
+export async function accept(ticket: Ticket, output: Output): Promise<CommandResult> {
   const socket = await connected(ticket);
   send(socket, { secret: ticket.secret.toString("base64url") });
   watch(socket);
-  for await (const line of linesFrom(socket, HostLineSchema)) {
+  for await (const line of readMessages(socket, InviterMessageSchema)) {
     if ("say" in line) output.write(line.say);
     else if ("script" in line) send(socket, await runHere(line.script));
     else if ("end" in line) {

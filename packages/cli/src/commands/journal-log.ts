@@ -10,9 +10,9 @@ import {
 } from "@quorate/answers";
 import type { DecisionWeight } from "@quorate/contracts";
 import type { JournalRow } from "@quorate/journal-file";
-import { type Output, paintFor } from "../output.ts";
-import type { Paint } from "../status-text.ts";
-import { word } from "../why/text.ts";
+import { type Output, colorsFor } from "../output.ts";
+import type { Colors } from "../status-text.ts";
+import { valueText } from "../why/text.ts";
 
 export interface JournalLogOptions {
   limit: number;
@@ -31,9 +31,9 @@ const FOLLOW_EVERY_MS = 500;
 const SCAN_ROWS = 20_000;
 
 /** Prints this node's decisions and their reasons, one per line, oldest first. With `follow` it runs until a signal. */
-export async function showJournal(output: Output, places: Places, options: JournalLogOptions): Promise<void> {
-  const where = locateNode(places);
-  const paint = paintFor(output);
+export async function showJournal(output: Output, paths: Places, options: JournalLogOptions): Promise<void> {
+  const where = locateNode(paths);
+  const colors = colorsFor(output);
   const node =
     options.node === undefined ? null : nodeIdOf(options.node, runningConfiguration(where.stateDir));
   const isWanted = (row: JournalRow) =>
@@ -46,10 +46,10 @@ export async function showJournal(output: Output, places: Places, options: Journ
   };
   const { rows, problem } = await lookIntoJournal(where, query);
   const print = (row: JournalRow) =>
-    output.write(options.json === true ? `${JSON.stringify(row)}\n` : journalLine(row, paint));
+    output.write(options.json === true ? `${JSON.stringify(row)}\n` : journalLine(row, colors));
   for (const row of rows.filter(isWanted).slice(-options.limit)) print(row);
   if (problem !== null) output.complain(`quorate: the journal may be incomplete: ${problem}\n`);
-  const told = new Set(rows.map(({ run, seq }) => `${run} ${seq}`));
+  const seen = new Set(rows.map(({ run, seq }) => `${run} ${seq}`));
   let newestId = Math.max(0, ...rows.map(({ id }) => id));
   while (options.follow === true) {
     await new Promise((resolve) => setTimeout(resolve, FOLLOW_EVERY_MS));
@@ -57,8 +57,8 @@ export async function showJournal(output: Output, places: Places, options: Journ
     const { rows: more } = await lookIntoJournal(where, { ...query, afterId: Math.max(0, newestId - 100) });
     for (const row of more) {
       const name = `${row.run} ${row.seq}`;
-      if (told.has(name)) continue;
-      told.add(name);
+      if (seen.has(name)) continue;
+      seen.add(name);
       newestId = Math.max(newestId, row.id);
       if (isWanted(row)) print(row);
     }
@@ -66,21 +66,23 @@ export async function showJournal(output: Output, places: Places, options: Journ
 }
 
 /** Formats a row as one line: time, service, message, changed value and code. */
-function journalLine(row: JournalRow, paint: Paint): string {
+function journalLine(row: JournalRow, colors: Colors): string {
   const changed = row.event === null || (row.old === null && row.new === null) ? "" : ` [${change(row)}]`;
   const line = `${day(row.wallMs)} ${clock(row.wallMs)}  ${row.service.padEnd(18)} ${row.message}${changed} (${row.code})`;
   switch (row.weight) {
     case "important":
-      return `${paint.bad(line)}\n`;
+      return `${colors.bad(line)}\n`;
     case "notable":
       return `${line}\n`;
     case "detail":
-      return `${paint.faint(line)}\n`;
+      return `${colors.faint(line)}\n`;
   }
 }
 
 function change(row: JournalRow): string {
   const name = row.event?.replace(/^[a-z]+\./, "").replaceAll("_", " ") ?? "";
   const isShort = (value: unknown) => typeof value !== "object" || value === null;
-  return isShort(row.old) && isShort(row.new) ? `${name}: ${word(row.old)} -> ${word(row.new)}` : name;
+  return isShort(row.old) && isShort(row.new)
+    ? `${name}: ${valueText(row.old)} -> ${valueText(row.new)}`
+    : name;
 }

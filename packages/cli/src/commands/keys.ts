@@ -13,10 +13,10 @@ import { nextKeys } from "@quorate/core-membership";
 import { type ConfDocument, setHostKeys } from "@quorate/corosync-conf";
 import { type Answer, type Bus, isHostKey, keyTableName, makeHostKey, readHostKeys } from "@quorate/runtime";
 import { shellWord } from "@quorate/setup";
-import type { Output, Shown } from "../output.ts";
-import { failedOn } from "../remote/host-set.ts";
-import { inSession, type SessionOptions } from "../remote/session.ts";
-import { tabular } from "../table.ts";
+import type { Output, CommandResult } from "../output.ts";
+import { scriptError } from "../remote/host-set.ts";
+import { withSession, type SessionOptions } from "../remote/session.ts";
+import { formatTable } from "../table.ts";
 import { propose, withBus } from "./change.ts";
 
 export interface KeysOptions extends SessionOptions {
@@ -31,21 +31,21 @@ export interface RotateOptions extends KeysOptions {
   common?: boolean;
 }
 
-type Said = NonNullable<Answer<"membership", "status">["keys"]>;
+type KeyStatus = NonNullable<Answer<"membership", "status">["keys"]>;
 
-interface Seen {
+interface ClusterKeyState {
   config: ClusterConfig;
   self: NodeId;
   /** The key status of each node that answered and whose version supports per-host keys. */
-  said: ReadonlyMap<NodeId, Said>;
+  statuses: ReadonlyMap<NodeId, KeyStatus>;
 }
 
 const ASK_LIMIT_MS = 1500;
 /** A new key list reaches all nodes within a second or two, and disconnected NATS servers redial every second. */
 const SETTLE_LIMIT_MS = 60_000;
-const LOOK_EVERY_MS = 200;
+const POLL_MS = 200;
 /** Errors that pass without intervention: a concurrent change, an election, or a bus that is reconnecting. */
-const PASSING: readonly string[] = [
+const TRANSIENT_ERRORS: readonly string[] = [
   "BUS_UNREACHABLE",
   "CONFIG_STALE",
   "NOT_MASTER",
@@ -53,25 +53,25 @@ const PASSING: readonly string[] = [
   "REQUEST_TIMEOUT",
 ];
 
-async function look(bus: Bus, self: NodeId): Promise<Seen> {
+async function queryKeys(bus: Bus, self: NodeId): Promise<ClusterKeyState> {
   const { text } = await bus.request("config-distributor", "status", self, {}, ASK_LIMIT_MS);
   const { config } = parseConfiguration(text, "running.conf");
-  const ask = async ({ id }: NodeConfig): Promise<[NodeId, Said][]> => {
+  const ask = async ({ id }: NodeConfig): Promise<[NodeId, KeyStatus][]> => {
     const { keys } = await bus
       .request("membership", "status", id, {}, ASK_LIMIT_MS)
       .catch(() => ({ keys: undefined }));
     return keys === undefined ? [] : [[id, keys]];
   };
-  const said = new Map((await Promise.all(config.nodes.map(ask))).flat());
-  return { config, self, said };
+  const statuses = new Map((await Promise.all(config.nodes.map(ask))).flat());
+  return { config, self, statuses };
 }
 
-export async function showKeys(options: KeysOptions, output: Output): Promise<Shown> {
-  if (options.via !== undefined) return typedThere(options.via, "quorate keys", options, output);
-  const { config, said } = await withBus({}, (bus, { nodeId }) => look(bus, nodeId));
+export async function showKeys(options: KeysOptions, output: Output): Promise<CommandResult> {
+  if (options.via !== undefined) return runRemotely(options.via, "quorate keys", options, output);
+  const { config, statuses } = await withBus({}, (bus, { nodeId }) => queryKeys(bus, nodeId));
   const lines = config.nodes.map(({ id, addresses, keys = [COMMON_KEY] }) => {
     const [key = COMMON_KEY, before = null] = keys;
-    const host = said.get(id);
+    const host = statuses.get(id);
     const own = host?.own.find(({ name }) => name === key);
     return {
       host: addresses[0] ?? "",
@@ -105,7 +105,7 @@ export async function showKeys(options: KeysOptions, output: Output): Promise<Sh
   const head = ["host", "node", "key", "since", "certificate until", "also valid"];
   return {
     json: { keys: lines },
-    text: [tabular([head, ...rows]), ...notes.map((note) => `\n${note}\n`)].join(""),
+    text: [formatTable([head, ...rows]), ...notes.map((note) => `\n${note}\n`)].join(""),
   };
 }
 
@@ -114,22 +114,22 @@ function shortName(key: string): string {
 }
 
 /** Gives all hosts new keys while the cluster runs, or finishes an interrupted rotation. */
-export async function rotateKeys(options: RotateOptions, output: Output): Promise<Shown> {
+export async function rotateKeys(options: RotateOptions, output: Output): Promise<CommandResult> {
   const { via, without = [], common = false } = options;
   if (via !== undefined) {
     const more = [...without.flatMap((node) => ["--without", node]), ...(common ? ["--common"] : [])];
-    return typedThere(via, `quorate keys rotate --yes ${more.map(shellWord).join(" ")}`, options, output);
+    return runRemotely(via, `quorate keys rotate --yes ${more.map(shellWord).join(" ")}`, options, output);
   }
-  return inSession(options, output, async ({ say, tell, seconds, consent }) => {
-    const seen = await withBus({}, (bus, { nodeId }) => look(bus, nodeId));
+  return withSession(options, output, async ({ print, progress, seconds, confirm }) => {
+    const seen = await withBus({}, (bus, { nodeId }) => queryKeys(bus, nodeId));
     const { nodes, clusterName: cluster } = seen.config;
     const left = without.map((wanted) => findNode(seen.config, wanted).id);
     const concerned = nodes.filter(({ id }) => !left.includes(id));
-    const isUnderWay = concerned.some(({ id, keys }) => seen.said.has(id) && (keys?.length ?? 0) > 1);
-    const silent = concerned.filter(({ id }) => !seen.said.has(id));
+    const isUnderWay = concerned.some(({ id, keys }) => seen.statuses.has(id) && (keys?.length ?? 0) > 1);
+    const silent = concerned.filter(({ id }) => !seen.statuses.has(id));
     refuseSilent(silent, nodes, common);
-    const asked = concerned.filter(({ id }) => seen.said.has(id)).map(({ id }) => id);
-    say(
+    const asked = concerned.filter(({ id }) => seen.statuses.has(id)).map(({ id }) => id);
+    print(
       isUnderWay
         ? "\nAn interrupted change of the keys is finished.\n\n"
         : common
@@ -138,9 +138,13 @@ export async function rotateKeys(options: RotateOptions, output: Output): Promis
     );
     const planned = { cluster, nodes: asked, without: [...left, ...silent.map(({ id }) => id)] };
     if (options.dryRun === true) return { json: planned, text: "Nothing was done (--dry-run).\n" };
-    await consent(true);
-    const wanted = isUnderWay ? new Map<NodeId, string>() : common ? commonFor(asked) : await renewed(asked);
-    await settle(wanted, asked, tell);
+    await confirm(true);
+    const wanted = isUnderWay
+      ? new Map<NodeId, string>()
+      : common
+        ? commonFor(asked)
+        : await createNewKeys(asked);
+    await completeRotation(wanted, asked, progress);
     const took = seconds();
     const away = silent.map(({ id }) => `\nNode ${id} is down and keeps its key, so it can come back.`);
     const what = common
@@ -171,7 +175,7 @@ function commonFor(nodes: readonly NodeId[]): Map<NodeId, string> {
   return new Map(nodes.map((id) => [id, COMMON_KEY]));
 }
 
-async function renewed(nodes: readonly NodeId[]): Promise<Map<NodeId, string>> {
+async function createNewKeys(nodes: readonly NodeId[]): Promise<Map<NodeId, string>> {
   return withBus({}, async (bus) => {
     const ask = async (id: NodeId): Promise<[NodeId, string]> => {
       const { key } = await bus.request("membership", "renew-key", id, {}, ASK_LIMIT_MS);
@@ -184,34 +188,34 @@ async function renewed(nodes: readonly NodeId[]): Promise<Map<NodeId, string>> {
 /**
  * Advances the rotation until the node list has the wanted keys, and all `asked` nodes know that list and answer again.
  */
-async function settle(
+async function completeRotation(
   wanted: ReadonlyMap<NodeId, string>,
   asked: readonly NodeId[],
-  tell: (text: string) => void,
+  progress: (text: string) => void,
 ): Promise<void> {
   const endsAt = Date.now() + SETTLE_LIMIT_MS;
   let last: unknown = null;
   for (;;) {
     try {
-      const seen = await withBus({}, (bus, { nodeId }) => look(bus, nodeId));
+      const seen = await withBus({}, (bus, { nodeId }) => queryKeys(bus, nodeId));
       const { nodes } = seen.config;
-      const known = seen.said.get(seen.self);
+      const known = seen.statuses.get(seen.self);
       const isKnown = known?.table === keyTableName(speakersOf(seen.config));
       const agreeing = new Set(isKnown ? [seen.self, ...known.agreeing] : []);
       const next = nextKeys(nodes, { wanted, agreeing, present: asked });
       // The NATS servers lose their connections for a second when the old keys are removed, so all nodes must answer
       // again.
-      if (next?.size === 0 && asked.every((id) => seen.said.has(id))) return;
+      if (next?.size === 0 && asked.every((id) => seen.statuses.has(id))) return;
       if (next !== null && next.size > 0) {
-        tell(
+        progress(
           [...next.values()].some((keys) => keys.length > 1)
             ? "All nodes have the new keys; the old ones are still valid…"
             : "Removing the old keys…",
         );
-        await listKeys(next, "The hosts' keys are changed.");
+        await proposeKeys(next, "The hosts' keys are changed.");
       }
     } catch (error) {
-      if (!(error instanceof QuorateError) || !PASSING.includes(error.code)) throw error;
+      if (!(error instanceof QuorateError) || !TRANSIENT_ERRORS.includes(error.code)) throw error;
       last = error;
     }
     if (Date.now() > endsAt) {
@@ -222,11 +226,14 @@ async function settle(
         { cause: last },
       );
     }
-    await setTimeout(LOOK_EVERY_MS);
+    await setTimeout(POLL_MS);
   }
 }
 
-async function listKeys(keys: ReadonlyMap<NodeId, readonly string[]>, message: string): Promise<Shown> {
+async function proposeKeys(
+  keys: ReadonlyMap<NodeId, readonly string[]>,
+  message: string,
+): Promise<CommandResult> {
   const edit = ({ document }: { document: ConfDocument }) =>
     [...keys].reduce(
       (text, [id, names]) => setHostKeys(text, id, names.join() === COMMON_KEY ? null : names),
@@ -236,13 +243,13 @@ async function listKeys(keys: ReadonlyMap<NodeId, readonly string[]>, message: s
 }
 
 /** Creates this host's first key unless it has one, and shows the public key. */
-export function ownKey({ nodeId, keysDir }: { nodeId: NodeId; keysDir: string }): Shown {
+export function ownKey({ nodeId, keysDir }: { nodeId: NodeId; keysDir: string }): CommandResult {
   const key = readHostKeys(keysDir, nodeId).at(-1) ?? makeHostKey(keysDir, nodeId);
   return { json: { node: nodeId, key: key.name }, text: `${key.name}\n` };
 }
 
 /** Makes `key` the only valid key of a node that has lost its old one. The operator vouches for it. */
-export async function acceptKey(places: Places, wanted: string, key: string): Promise<Shown> {
+export async function acceptKey(paths: Places, wanted: string, key: string): Promise<CommandResult> {
   if (!isHostKey(key)) {
     const hint = `Run on that host: quorate keys make --node-id ${wanted}. Copy the whole line that it prints.`;
     throw new QuorateError("KEY_INVALID", `${key} is not a host's key.`, hint);
@@ -252,25 +259,25 @@ export async function acceptKey(places: Places, wanted: string, key: string): Pr
     const { config } = parseConfiguration(text, "running.conf");
     return setHostKeys(document, findNode(config, wanted).id, [key]);
   };
-  return propose(places, { code: "operator_keys", message }, edit, { changesKeys: true });
+  return propose(paths, { code: "operator_keys", message }, edit, { changesKeys: true });
 }
 
 /** Runs the command over ssh on a host of the cluster. */
-async function typedThere(
+async function runRemotely(
   [via = ""]: readonly string[],
   command: string,
   options: KeysOptions,
   output: Output,
-): Promise<Shown> {
-  return inSession(options, output, async ({ connections, consent }) => {
+): Promise<CommandResult> {
+  return withSession(options, output, async ({ connections, confirm }) => {
     const isChange = command.includes("--yes");
     const dry = options.dryRun === true ? " --dry-run" : "";
-    if (isChange && dry === "") await consent(true);
+    if (isChange && dry === "") await confirm(true);
     const [shell] = await connections.connect([via], process.stdin.isTTY);
     if (shell === undefined) throw new Error(`no connection to ${via}`);
     const json = options.json === true;
-    const said = await shell.run(`${command}${dry}${json ? " --json" : ""}`);
-    if (said.code !== 0) throw failedOn(via, "do that", said);
-    return { json: json ? JSON.parse(said.stdout) : null, text: said.stdout };
+    const result = await shell.run(`${command}${dry}${json ? " --json" : ""}`);
+    if (result.code !== 0) throw scriptError(via, "do that", result);
+    return { json: json ? JSON.parse(result.stdout) : null, text: result.stdout };
   });
 }

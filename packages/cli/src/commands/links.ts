@@ -7,13 +7,13 @@ import {
   runningConfiguration,
 } from "@quorate/answers";
 import type { NodeId } from "@quorate/contracts";
-import type { Shown } from "../output.ts";
-import { tabular } from "../table.ts";
+import type { CommandResult } from "../output.ts";
+import { formatTable } from "../table.ts";
 import { withBus } from "./change.ts";
 
 /** Shows which node hears which, as reported by every node that answers. */
-export async function showLinks(places: Places): Promise<Shown> {
-  return withBus(places, async (bus, { nodeId, stateDir }) => {
+export async function showLinks(paths: Places): Promise<CommandResult> {
+  return withBus(paths, async (bus, { nodeId, stateDir }) => {
     const nodes = runningConfiguration(stateDir)?.nodes.map(({ id }) => id) ?? [nodeId];
     const links = linksOf(await hearings(bus, nodes));
     return { json: links, text: linksText(nodes, links) };
@@ -30,15 +30,15 @@ export function linksText(nodes: readonly NodeId[], { directions, silent }: Link
     ...nodes.map((from) => [String(from), ...nodes.map((to) => cell(from, to))]),
   ];
   const notes = silent.map(({ node, problem }) => `Node ${node} does not report its links: ${problem}\n`);
-  return [tabular(rows), ...notes].join("");
+  return [formatTable(rows), ...notes].join("");
 }
 
 /** Formats the state of one direction of a link, with one entry per ring. */
 function directionText({ rings }: Direction): string {
   if (rings === null) return "unknown";
-  const words = rings.map(({ arrives, lossPercent }) => {
+  const states = rings.map(({ arrives, lossPercent }) => {
     if (!arrives) return "CUT";
     return lossPercent === null || lossPercent < 0.5 ? "ok" : `${Math.round(lossPercent)}% lost`;
   });
-  return words.length === 0 ? "never" : words.join(", ");
+  return states.length === 0 ? "never" : states.join(", ");
 }

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { locateNode, type Places } from "@quorate/answers";
 import { QuorateError } from "@quorate/contracts";
 import type { Output } from "../output.ts";
-import { LOG_KEPT } from "../node-run/log-file.ts";
+import { RETAINED_LOGS } from "../node-run/log-file.ts";
 
 /** At most this much is read from the end of each file. */
 const TAIL_BYTES = 4 * 1024 * 1024;
@@ -24,8 +24,8 @@ export interface LogOptions {
 }
 
 /** Prints the logs of the node's processes, merged by time: formatted, or raw with `--json`. */
-export async function showLog(output: Output, places: Places, options: LogOptions): Promise<void> {
-  const { stateDir } = locateNode(places);
+export async function showLog(output: Output, paths: Places, options: LogOptions): Promise<void> {
+  const { stateDir } = locateNode(paths);
   const directory = join(stateDir, "log");
   const names = existsSync(directory)
     ? readdirSync(directory)
@@ -70,7 +70,7 @@ interface LogFile {
 /** Reads the end of a log. If that has fewer than `limit` lines, it continues with the rotated files. */
 function readFirst(file: LogFile, limit: number): Line[] {
   let lines = readNew(file);
-  for (let age = 1; age <= LOG_KEPT && lines.length < limit; age++) {
+  for (let age = 1; age <= RETAINED_LOGS && lines.length < limit; age++) {
     const older = `${file.path}.${age}`;
     if (!existsSync(older)) break;
     lines = [...readNew({ name: file.name, path: older, offset: -1 }), ...lines];
@@ -104,7 +104,7 @@ function readNew(file: LogFile): Line[] {
   }
 }
 
-const SHOWN_APART = new Set([
+const STANDARD_FIELDS = new Set([
   "level",
   "time",
   "service",
@@ -131,17 +131,17 @@ export function logLine(name: string, raw: string): Line {
   } catch {
     return { time: "", raw: `${raw}\n`, text: `${name}: ${raw}\n` };
   }
-  const word = (key: string) => {
+  const field = (key: string) => {
     const value = entry[key];
     return value === undefined ? "" : typeof value === "string" ? value : JSON.stringify(value);
   };
-  const time = word("time");
-  const event = entry["event"] === undefined ? "" : `${word("event")}: `;
+  const time = field("time");
+  const event = entry["event"] === undefined ? "" : `${field("event")}: `;
   const rest = Object.keys(entry)
-    .filter((key) => !SHOWN_APART.has(key))
-    .map((key) => `${key}=${word(key)}`);
-  const hint = entry["hint"] === undefined ? "" : ` What to do: ${word("hint")}`;
+    .filter((key) => !STANDARD_FIELDS.has(key))
+    .map((key) => `${key}=${field(key)}`);
+  const hint = entry["hint"] === undefined ? "" : ` What to do: ${field("hint")}`;
   const facts = rest.length === 0 ? "" : ` (${rest.join(" ")})`;
-  const text = `${time} ${name} ${word("level")}: ${event}${word("message")}${hint}${facts}\n`;
+  const text = `${time} ${name} ${field("level")}: ${event}${field("message")}${hint}${facts}\n`;
   return { time, raw: `${raw}\n`, text };
 }

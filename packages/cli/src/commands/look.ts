@@ -1,16 +1,16 @@
 import { type Places, statusOf, takeSnapshot } from "@quorate/answers";
 import { EXIT_CODES } from "@quorate/contracts";
 import { membershipInformation, nodeList, quorumInformation } from "../layouts.ts";
-import { type Output, paintFor, type Shown } from "../output.ts";
+import { type Output, colorsFor, type CommandResult } from "../output.ts";
 import { statusText } from "../status-text.ts";
 
-export async function lookAtStatus(places: Places, output: Output): Promise<Shown> {
-  const status = statusOf(await takeSnapshot(places));
-  return { json: status, text: statusText(status, paintFor(output)) };
+export async function showStatus(paths: Places, output: Output): Promise<CommandResult> {
+  const status = statusOf(await takeSnapshot(paths));
+  return { json: status, text: statusText(status, colorsFor(output)) };
 }
 
-export async function lookAtNodes(places: Places): Promise<Shown> {
-  const status = statusOf(await takeSnapshot(places));
+export async function showNodes(paths: Places): Promise<CommandResult> {
+  const status = statusOf(await takeSnapshot(paths));
   return {
     json: { cluster: status.cluster, leader: status.leader, nodes: status.nodes, ages: status.ages },
     text: nodeList(status.cluster, status.nodes),
@@ -18,8 +18,8 @@ export async function lookAtNodes(places: Places): Promise<Shown> {
 }
 
 /** Behaves like corosync-quorumtool: `-l` only lists the members, and `-s` also reports the quorum in its exit code. */
-export async function lookAtQuorum(places: Places, listOnly: boolean): Promise<Shown> {
-  const snapshot = await takeSnapshot(places);
+export async function showQuorum(paths: Places, listOnly: boolean): Promise<CommandResult> {
+  const snapshot = await takeSnapshot(paths);
   const status = statusOf(snapshot);
   const json = {
     quorate: status.quorate,

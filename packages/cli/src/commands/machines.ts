@@ -34,7 +34,7 @@ import { nearestWord } from "@quorate/corosync-conf";
 import type { Bus } from "@quorate/runtime";
 import { domainTable } from "../domain-lines.ts";
 import { issuer } from "../issuer.ts";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 import { relocateAfterText, requireRelocateAfter } from "../relocate-after.ts";
 import { withBus } from "./change.ts";
 import { COMMAND_LIMIT_MS, pendingJson, pendingText } from "./recorded.ts";
@@ -51,14 +51,14 @@ const MOVE_TEXTS: Record<VmMove, string> = {
 
 /** Like `withBus`, for requests that the failover-actuator answers only while VM management is on. */
 export async function withVms<Result>(
-  places: Places,
+  paths: Places,
   act: (bus: Bus, where: { nodeId: NodeId }) => Promise<Result>,
 ): Promise<Result> {
-  return withBus(places, (bus, where) => unlessVmsOff(bus, where.nodeId, () => act(bus, where)));
+  return withBus(paths, (bus, where) => unlessVmsOff(bus, where.nodeId, () => act(bus, where)));
 }
 
-export async function listVms(places: Places): Promise<Shown> {
-  return withVms(places, async (bus, { nodeId }) => {
+export async function listVms(paths: Places): Promise<CommandResult> {
+  return withVms(paths, async (bus, { nodeId }) => {
     const list = vmList(await lookAround(bus, nodeId));
     const unknown = list.masterKnown ? "" : "No master is known, so this is what the nodes last reported.\n";
     const forgotten = (list.forgotten ?? []).map((each) => `${forgottenNote(each)}\n`).join("");
@@ -66,11 +66,11 @@ export async function listVms(places: Places): Promise<Shown> {
   });
 }
 
-export async function showMachine(places: Places, wanted: string): Promise<Shown> {
-  return withVms(places, async (bus, { nodeId }) => {
+export async function showVm(paths: Places, wanted: string): Promise<CommandResult> {
+  return withVms(paths, async (bus, { nodeId }) => {
     const { own, master } = await lookAround(bus, nodeId);
     const line = lineOf(vmLines(own, master), wanted);
-    const copies = new VmStates(own, master).instancesOf(line.vm, (master ?? own).reports);
+    const instances = new VmStates(own, master).instancesOf(line.vm, (master ?? own).reports);
     const rows: [string, string][] = [
       ["name", line.vm],
       ["node", line.node === null ? "nobody's" : String(line.node)],
@@ -93,15 +93,15 @@ export async function showMachine(places: Places, wanted: string): Promise<Shown
       ...(line.blocked === null ? [] : [["waits", line.blocked] as [string, string]]),
       ...[...offerNotes(line), ...noOtherHostNotes(line)].map((note): [string, string] => ["hosts", note]),
       ...(line.pending === true ? [["command", pendingNote(line)] as [string, string]] : []),
-      ...line.troubles.map((trouble): [string, string] => ["trouble", trouble]),
-      ...copies.map(({ node, state, placement }): [string, string] => [
+      ...line.troubles.map((failure): [string, string] => ["trouble", failure]),
+      ...instances.map(({ node, state, placement }): [string, string] => [
         "copy",
         `on node ${node}, ${state}, placement ${placement === null ? "unknown" : `${placement.term}.${placement.number}`}`,
       ]),
     ];
     const width = Math.max(...rows.map(([name]) => name.length));
     return {
-      json: { ...line, copies },
+      json: { ...line, copies: instances },
       text: rows.map(([name, value]) => `${name.padEnd(width)}  ${value}\n`).join(""),
     };
   });
@@ -122,8 +122,8 @@ export function lineOf(lines: readonly VmLine[], wanted: string): VmLine {
 }
 
 /** Lists the unmanaged libvirt domains of this node, or of the one named. */
-export async function discoverVms(places: Places, wanted: string | undefined): Promise<Shown> {
-  return withVms(places, async (bus, { nodeId }) => {
+export async function discoverVms(paths: Places, wanted: string | undefined): Promise<CommandResult> {
+  return withVms(paths, async (bus, { nodeId }) => {
     const node = wanted === undefined ? nodeId : await nodeNamed(bus, nodeId, wanted);
     const { domains } = await bus.request(
       "failover-actuator",
@@ -143,23 +143,23 @@ export async function nodeNamed(bus: Bus, nodeId: NodeId, wanted: string): Promi
 }
 
 /** Starts, stops or forgets a VM, or sets its policies: through the cluster's records, or else at the VM's host. */
-export async function wishVm(
-  places: Places,
+export async function setVmDesiredState(
+  paths: Places,
   name: string,
-  wish: { wanted?: Wish; prio?: number; move?: VmMove; relocateAfterMs?: number | null },
-): Promise<Shown> {
-  return withVms(places, async (bus, { nodeId }) => {
+  desired: { wanted?: Wish; prio?: number; move?: VmMove; relocateAfterMs?: number | null },
+): Promise<CommandResult> {
+  return withVms(paths, async (bus, { nodeId }) => {
     const { own, master } = await lookAround(bus, nodeId);
-    const { vm, node: owner, keeper } = lineOf(vmLines(own, master), name);
-    const asked = own.recorded === undefined ? keeper : nodeId;
-    if (own.recorded === undefined && owner !== null && owner !== keeper) {
+    const { vm, node: owner, keeper: recordHolder } = lineOf(vmLines(own, master), name);
+    const asked = own.recorded === undefined ? recordHolder : nodeId;
+    if (own.recorded === undefined && owner !== null && owner !== recordHolder) {
       throw new QuorateError(
         "MACHINE_BUSY",
-        `${vm} is being moved from node ${keeper} to node ${owner}.`,
+        `${vm} is being moved from node ${recordHolder} to node ${owner}.`,
         "Try again when it has arrived: quorate vm show NAME",
       );
     }
-    const { wanted = null, prio = null, move = null, relocateAfterMs } = wish;
+    const { wanted = null, prio = null, move = null, relocateAfterMs } = desired;
     if (typeof relocateAfterMs === "number") requireRelocateAfter((master ?? own).reports);
     const body = { vm, wanted, prio, move, relocateAfterMs, by: issuer() };
     const { recorded } = await bus.request(
@@ -169,47 +169,47 @@ export async function wishVm(
       body,
       COMMAND_LIMIT_MS,
     );
-    const node = recorded?.node ?? keeper;
-    const said = [
-      ...(wish.wanted === undefined ? [] : [`is to be ${wish.wanted}`]),
-      ...(wish.prio === undefined ? [] : [`has the priority ${wish.prio}`]),
-      ...(wish.move === undefined ? [] : [MOVE_TEXTS[wish.move]]),
+    const node = recorded?.node ?? recordHolder;
+    const changes = [
+      ...(desired.wanted === undefined ? [] : [`is to be ${desired.wanted}`]),
+      ...(desired.prio === undefined ? [] : [`has the priority ${desired.prio}`]),
+      ...(desired.move === undefined ? [] : [MOVE_TEXTS[desired.move]]),
       ...(relocateAfterMs === undefined ? [] : [relocateAfterText(relocateAfterMs)]),
     ];
     return {
-      json: { vm, node, ...wish, ...pendingJson(recorded) },
-      text: `${vm} on node ${node} ${said.join(", ")}.\n${pendingText(recorded)}`,
+      json: { vm, node, ...desired, ...pendingJson(recorded) },
+      text: `${vm} on node ${node} ${changes.join(", ")}.\n${pendingText(recorded)}`,
     };
   });
 }
 
 /** Shows what would happen to the VMs after the supposed failures. It runs the real planner on the live state. */
-export async function planVms(places: Places, suppositions: readonly string[]): Promise<Shown> {
-  if (suppositions.length === 0) return planTolerance(places);
-  return withVms(places, async (bus, { nodeId }) => {
-    const [only = ""] = suppositions;
-    const loss = suppositions.length === 1 ? lostNetwork(only) : null;
+export async function planVms(paths: Places, conditions: readonly string[]): Promise<CommandResult> {
+  if (conditions.length === 0) return planTolerance(paths);
+  return withVms(paths, async (bus, { nodeId }) => {
+    const [only = ""] = conditions;
+    const loss = conditions.length === 1 ? lostNetwork(only) : null;
     if (loss !== null) {
       const node = await nodeNamed(bus, nodeId, loss.node);
-      return networkPlanShown(await planCutOff(bus, nodeId, { node, device: loss.device }));
+      return networkPlanResult(await planCutOff(bus, nodeId, { node, device: loss.device }));
     }
     const down: NodeId[] = [];
-    for (const text of suppositions) {
+    for (const text of conditions) {
       const node = await nodeNamed(bus, nodeId, downNode(text));
       if (!down.includes(node)) down.push(node);
     }
-    return planShown(await planWithout(bus, nodeId, down));
+    return planResult(await planWithout(bus, nodeId, down));
   });
 }
 
-async function planTolerance(places: Places): Promise<Shown> {
-  const status = statusOf(await takeSnapshot(places));
-  const tolerance = await withVms(places, (bus) => toleranceOf(bus, status));
+async function planTolerance(paths: Places): Promise<CommandResult> {
+  const status = statusOf(await takeSnapshot(paths));
+  const tolerance = await withVms(paths, (bus) => toleranceOf(bus, status));
   const reasons = tolerance.left.map(({ vm, reason }) => `${vm}: ${reason.message}\n`);
   return { json: tolerance, text: `${tolerance.sentence}\n${reasons.join("")}` };
 }
 
-function planShown(plan: VmPlan): Shown {
+function planResult(plan: VmPlan): CommandResult {
   const { down, placed, left, unreachable, orderedWithinMs, elsewhere } = plan;
   const lines = [
     ...placed.flatMap(({ vm, from, to, relocateAfterMs = 0 }) => [
@@ -236,7 +236,7 @@ function planShown(plan: VmPlan): Shown {
   };
 }
 
-function networkPlanShown(plan: NetworkPlan): Shown {
+function networkPlanResult(plan: NetworkPlan): CommandResult {
   const { node, device, moved, left } = plan;
   const head =
     moved.length + left.length === 0

@@ -1,7 +1,7 @@
 import { failureJson, locateNode, type Places } from "@quorate/answers";
 import { EXIT_CODES, HEALTH_PORTS, QuorateError } from "@quorate/contracts";
 import { DEFAULT_HEALTH_BASE, DEFAULT_RUN_DIR, readNodeFile } from "@quorate/runtime";
-import { failureText, type Shown } from "../output.ts";
+import { failureText, type CommandResult } from "../output.ts";
 
 const ANSWER_LIMIT_MS = 2000;
 
@@ -9,10 +9,10 @@ const ANSWER_LIMIT_MS = 2000;
  * Merges the metrics of this node's services into one text, because Prometheus' textfile collector accepts each
  * metric's description only once. A service that does not answer is left out, and its `quorate_up` is 0.
  */
-export async function showMetrics(places: Places): Promise<Shown> {
-  const running = orMissing(() => readNodeFile(places.runDir ?? DEFAULT_RUN_DIR));
+export async function showMetrics(paths: Places): Promise<CommandResult> {
+  const running = orMissing(() => readNodeFile(paths.runDir ?? DEFAULT_RUN_DIR));
   const isDown = running instanceof QuorateError;
-  const node = isDown ? orMissing(() => locateNode(places)) : running;
+  const node = isDown ? orMissing(() => locateNode(paths)) : running;
   const { nodeId = "", clusterName = "" } = node instanceof QuorateError ? {} : node;
   const healthBase = isDown ? null : running.healthBase;
   if (healthBase === 0) {
@@ -40,8 +40,8 @@ export async function showMetrics(places: Places): Promise<Shown> {
   if (!isDown) return { json: { text }, text };
   // Both are returned: scripts rely on the error and its exit code, and a textfile collector needs a text that replaces
   // the one from before the reboot.
-  const complaint = failureText(running);
-  return { json: { text, ...failureJson(running) }, text, complaint, exit: running.exitCode };
+  const errorText = failureText(running);
+  return { json: { text, ...failureJson(running) }, text, errorText, exit: running.exitCode };
 }
 
 function orMissing<Value>(read: () => Value): Value | QuorateError {

@@ -11,7 +11,7 @@ import { type NodeId, QuorateError, quotedForShell } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { issuer } from "../issuer.ts";
 import { MoveLog } from "../move-log.ts";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 import { lineOf, nodeNamed, withVms } from "./machines.ts";
 
 /** How long the command waits while nothing happens. A migration that makes progress has no time limit. */
@@ -28,13 +28,13 @@ export interface MoveOptions {
 
 /** Moves a VM according to its policy, and waits until it runs on the target or the move has failed. */
 export async function moveVm(
-  places: Places,
+  paths: Places,
   name: string,
   wanted: string,
   progress: (text: string) => void,
   { bandwidth }: MoveOptions = {},
-): Promise<Shown> {
-  return withVms(places, async (bus, { nodeId }) => {
+): Promise<CommandResult> {
+  return withVms(paths, async (bus, { nodeId }) => {
     const to = await nodeNamed(bus, nodeId, wanted);
     const known = await lookAround(bus, nodeId);
     const lines = vmLines(known.own, known.master);
@@ -104,17 +104,17 @@ export async function moveVm(
 }
 
 /** Cancels a VM's live migration, and waits until it is known on which host the VM continues. */
-export async function cancelMove(places: Places, name: string): Promise<Shown> {
-  return withVms(places, async (bus, { nodeId }) => {
+export async function cancelMove(paths: Places, name: string): Promise<CommandResult> {
+  return withVms(paths, async (bus, { nodeId }) => {
     const known = await lookAround(bus, nodeId);
     const { vm, node } = lineOf(vmLines(known.own, known.master), name);
-    const shown = quotedForShell(vm);
+    const quotedName = quotedForShell(vm);
     const leader = (await masterOf(bus, nodeId)).node;
     refuseOlder(
       known.own,
       [leader],
       "cannot cancel a migration",
-      `run on node ${node}: virsh domjobabort ${shown}`,
+      `run on node ${node}: virsh domjobabort ${quotedName}`,
     );
     const { from, to } = await bus.request(
       "failover-actuator",
@@ -129,7 +129,11 @@ export async function cancelMove(places: Places, name: string): Promise<Shown> {
       if (line.movingTo !== null || master?.table.some((each) => each.vm === vm) !== true) continue;
       if (line.node === to) {
         const message = `It was too late: ${vm} has arrived on node ${to}.`;
-        throw new QuorateError("MACHINE_BUSY", message, `To move it back: quorate vm move ${shown} ${from}`);
+        throw new QuorateError(
+          "MACHINE_BUSY",
+          message,
+          `To move it back: quorate vm move ${quotedName} ${from}`,
+        );
       }
       const where = line.node === null ? "" : ` on node ${line.node}`;
       const text = `The migration of ${vm} to node ${to} is cancelled. It is ${line.state}${where}.\n`;
@@ -139,7 +143,7 @@ export async function cancelMove(places: Places, name: string): Promise<Shown> {
       };
     }
     const message = `Node ${from} has not confirmed yet that the migration of ${vm} has ended.`;
-    throw new QuorateError("REQUEST_TIMEOUT", message, `See: quorate vm show ${shown}`);
+    throw new QuorateError("REQUEST_TIMEOUT", message, `See: quorate vm show ${quotedName}`);
   });
 }
 
@@ -160,13 +164,13 @@ async function masterOf(bus: Bus, nodeId: NodeId): Promise<{ node: NodeId; term:
 function refuseOlder(
   { reports }: KnownVms,
   nodes: readonly (NodeId | null)[],
-  lack: string,
+  limitation: string,
   remedy: string,
 ): void {
   const older = reports.find(
     ({ node, features }) => nodes.includes(node) && features?.includes("migration-control") !== true,
   );
   if (older === undefined) return;
-  const message = `Node ${older.node} runs an older version of Quorate, which ${lack}.`;
+  const message = `Node ${older.node} runs an older version of Quorate, which ${limitation}.`;
   throw new QuorateError("MIGRATION_REFUSED", message, `Upgrade it, or ${remedy}`);
 }

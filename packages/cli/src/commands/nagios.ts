@@ -1,21 +1,21 @@
 import { type Places, type Status, statusOf, takeSnapshot } from "@quorate/answers";
 import { printable } from "@quorate/contracts";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 
 /** The states of a monitoring plug-in, by exit code: https://www.monitoring-plugins.org/doc/guidelines.html */
 const STATES = ["OK", "WARNING", "CRITICAL", "UNKNOWN"] as const;
 
 /** `quorate status --nagios`: one line with performance data after the `|`, and a plug-in's exit code. Never throws. */
-export async function plugInLine(places: Places): Promise<Shown> {
+export async function showNagiosStatus(paths: Places): Promise<CommandResult> {
   try {
-    return judge(statusOf(await takeSnapshot(places)));
+    return judge(statusOf(await takeSnapshot(paths)));
   } catch (error) {
     const text = `QUORATE UNKNOWN - ${oneLine((error as Error).message)}\n`;
     return { json: { state: "UNKNOWN", text }, text, exit: 3 };
   }
 }
 
-export function judge(status: Status): Shown {
+export function judge(status: Status): CommandResult {
   const { quorate, leader, degraded, votes, machines, summary } = status;
   const isUnknown = quorate === "unknown";
   const isDown = quorate === "no" || leader === null || (machines?.waiting.length ?? 0) > 0;
@@ -28,8 +28,8 @@ export function judge(status: Status): Shown {
       ? []
       : [`vms_running=${machines.running}`, `vms_waiting=${machines.waiting.length}`]),
   ].join(" ");
-  const words = oneLine(`${summary} ${reasons}`);
-  const text = `QUORATE ${STATES[exit]} - ${words} | ${figures}\n`;
+  const line = oneLine(`${summary} ${reasons}`);
+  const text = `QUORATE ${STATES[exit]} - ${line} | ${figures}\n`;
   return { json: { state: STATES[exit], text }, text, exit };
 }
 

@@ -1,9 +1,9 @@
 import type { ChangeStep, Finding, Hosts, Member, NodeChange } from "@quorate/setup";
 import { noteLine } from "../finding-text.ts";
-import type { StepWords } from "../remote/carry-out.ts";
-import { tabular } from "../table.ts";
+import type { StepLabels } from "../remote/carry-out.ts";
+import { formatTable } from "../table.ts";
 
-export interface ChangePage {
+export interface ChangePlanView {
   change: NodeChange;
   members: readonly Member[];
   hosts: Hosts;
@@ -12,7 +12,7 @@ export interface ChangePage {
 }
 
 /** Formats the findings and the planned steps as one screen. */
-export function changePage({ change, members, hosts, findings, steps }: ChangePage): string {
+export function changePlanText({ change, members, hosts, findings, steps }: ChangePlanView): string {
   const { join, leave } = change;
   const newcomer = join === null ? undefined : hosts.get(join.name);
   const node = steps.find(({ kind }) => kind === "start");
@@ -41,7 +41,7 @@ export function changePage({ change, members, hosts, findings, steps }: ChangePa
     steps.length === 0
       ? "Nothing to do.\n"
       : `These steps will be done:\n${steps.map((step, index) => `  ${index + 1}. ${phrase(step)}\n`).join("")}`;
-  return `\n${tabular(rows)}${notes.join("")}\n${list}\n`;
+  return `\n${formatTable(rows)}${notes.join("")}\n${list}\n`;
 }
 
 function phrase(step: ChangeStep): string {
@@ -75,7 +75,7 @@ function phrase(step: ChangeStep): string {
   }
 }
 
-export const CHANGE_WORDS: StepWords<ChangeStep["kind"]> = {
+export const CHANGE_STEP_LABELS: StepLabels<ChangeStep["kind"]> = {
   install: { begin: "Installing Quorate", done: "Quorate is installed", failed: "install Quorate" },
   key: { begin: "Creating its key", done: "has its own key", failed: "create its key" },
   accept: { begin: "Telling the others", done: "knows the new key", failed: "accept the new key" },

@@ -29,18 +29,18 @@ import {
   startScript,
   STOP_SCRIPT,
 } from "@quorate/setup";
-import { refusal } from "../finding-text.ts";
-import type { Output, Shown } from "../output.ts";
-import { carryOut, type Part } from "../remote/carry-out.ts";
-import { failedOn, HostSet, lookAt } from "../remote/host-set.ts";
+import { refusalError } from "../finding-text.ts";
+import type { Output, CommandResult } from "../output.ts";
+import { carryOut, type Batch } from "../remote/carry-out.ts";
+import { scriptError, HostSet, inspectHost } from "../remote/host-set.ts";
 import { choosePackages, sendPackage } from "../remote/install.ts";
 import type { PackageFile } from "../remote/package-file.ts";
 import { findMembers } from "../remote/members.ts";
-import { inSession, type SessionOptions } from "../remote/session.ts";
+import { withSession, type SessionOptions } from "../remote/session.ts";
 import { connectToNewHosts } from "../remote/new-host-keys.ts";
 import { storeSshNames } from "../remote/ssh-names.ts";
 import type { HostShell, ShellResult } from "../remote/ssh.ts";
-import { CHANGE_WORDS, changePage } from "./node-change-page.ts";
+import { CHANGE_STEP_LABELS, changePlanText } from "./node-change-page.ts";
 
 export interface ChangeOptions extends SessionOptions {
   /** Hosts through which the cluster is reached. Defaults to this host. */
@@ -51,50 +51,50 @@ export interface ChangeOptions extends SessionOptions {
 
 /** A node that has not joined by then will not join without intervention. */
 const JOIN_LIMIT_MS = 60_000;
-const LOOK_EVERY_MS = 300;
+const POLL_MS = 300;
 
 /** `invitee` is the joining host if it connected by invitation. In that case ssh is not used. */
 export async function changeNodes(
   wanted: { join: string | null; leave: string | null },
   options: ChangeOptions,
   output: Output,
-  guest: HostShell | null = null,
-): Promise<Shown> {
-  return inSession(options, output, async ({ connections, say, tell, seconds, consent }) => {
-    say("Checking the hosts…\n");
-    if (guest !== null) connections.adopt(guest);
-    const found = await findMembers(connections, options.via ?? [], { isAlone: guest !== null });
+  invitee: HostShell | null = null,
+): Promise<CommandResult> {
+  return withSession(options, output, async ({ connections, print, progress, seconds, confirm }) => {
+    print("Checking the hosts…\n");
+    if (invitee !== null) connections.adopt(invitee);
+    const found = await findMembers(connections, options.via ?? [], { isAlone: invitee !== null });
     const joining = wanted.join === null ? [] : [wanted.join];
     const newcomers = await connectToNewHosts(connections, joining, options, output);
     const shells = new Map([...found.shells, ...newcomers.map((shell) => [shell.name, shell] as const)]);
-    const set = new HostSet([...shells.values()], found.look);
-    const hosts = await set.lookAgain(joining, found.hosts);
+    const set = new HostSet([...shells.values()], found.inspectOptions);
+    const hosts = await set.reinspect(joining, found.hosts);
     const change = resolveChange(wanted, options, found.cluster, hosts);
     const { steps, findings, cluster, actor } = planChange(change, hosts);
-    if (steps === null || cluster === null || actor === null) throw refusal(findings);
-    const blocked = await tryPorts(change, cluster, hosts, set, say);
-    if (blocked.length > 0) throw refusal(blocked);
-    say(changePage({ change, members: found.members, hosts, findings, steps }));
-    const bare = steps.filter(({ kind }) => kind === "install");
-    const architectures = new Set(bare.map(({ host }) => hosts.get(host)?.architecture ?? ""));
+    if (steps === null || cluster === null || actor === null) throw refusalError(findings);
+    const blocked = await tryPorts(change, cluster, hosts, set, print);
+    if (blocked.length > 0) throw refusalError(blocked);
+    print(changePlanText({ change, members: found.members, hosts, findings, steps }));
+    const installSteps = steps.filter(({ kind }) => kind === "install");
+    const architectures = new Set(installSteps.map(({ host }) => hosts.get(host)?.architecture ?? ""));
     const packages = choosePackages(options.package ?? [], architectures);
-    const planned = { cluster: cluster.config.clusterName, ...change, findings, steps: steps.map(told) };
+    const planned = { cluster: cluster.config.clusterName, ...change, findings, steps: steps.map(stepJson) };
     if (options.dryRun === true) return { json: planned, text: "Nothing was done (--dry-run).\n" };
-    await consent(steps.length > 0);
+    await confirm(steps.length > 0);
     let last = hosts;
     let done: ChangeStep | null = null;
     const next = (seen: Hosts) => {
-      const part = nextPart(change, seen, { set, packages, service: found.look.service });
-      done = part?.steps[0] ?? null;
-      return part;
+      const batch = nextBatch(change, seen, { set, packages, service: found.inspectOptions.service });
+      done = batch?.steps[0] ?? null;
+      return batch;
     };
-    const look = async () => (last = await lookAfter(done, set, last));
-    const after = await carryOut(hosts, { next, look, words: CHANGE_WORDS, tell });
+    const inspect = async () => (last = await inspectAfter(done, set, last));
+    const after = await carryOut(hosts, { next, inspect, labels: CHANGE_STEP_LABELS, progress });
     const ended = planChange(change, after);
-    if (wanted.join !== null && guest === null && ended.cluster !== null)
-      await storeNameOf(wanted.join, ended.cluster, after, set, tell);
+    if (wanted.join !== null && invitee === null && ended.cluster !== null)
+      await storeNameOf(wanted.join, ended.cluster, after, set, progress);
     const members = ended.actor?.view ?? [];
-    const note = change.leave === null ? "" : await renewAfter(ended, set, tell);
+    const note = change.leave === null ? "" : await rotateKeysAfterLeave(ended, set, progress);
     const took = seconds();
     const text = `\nDone after ${took} s. These nodes are joined: ${members.join(", ")}.${note}\n`;
     return { json: { ...planned, members, seconds: took }, text };
@@ -107,15 +107,15 @@ async function storeNameOf(
   { config, mark }: RunningCluster,
   hosts: Hosts,
   set: HostSet,
-  tell: (text: string) => void,
+  progress: (text: string) => void,
 ): Promise<void> {
   const address = config.nodes.find(({ id }) => id === hosts.get(host)?.nodeEnv)?.addresses[0];
   const members = new Map([...hosts].filter(([, { clusterMark }]) => clusterMark === mark));
-  if (address !== undefined) await storeSshNames(set, members, [{ host, address }], tell);
+  if (address !== undefined) await storeSshNames(set, members, [{ host, address }], progress);
 }
 
 /** Inspects only the hosts that the step affected, because an inspection takes longer than most steps. */
-async function lookAfter(step: ChangeStep | null, set: HostSet, before: Hosts): Promise<Hosts> {
+async function inspectAfter(step: ChangeStep | null, set: HostSet, before: Hosts): Promise<Hosts> {
   if (step === null) return before;
   switch (step.kind) {
     case "list":
@@ -123,14 +123,14 @@ async function lookAfter(step: ChangeStep | null, set: HostSet, before: Hosts): 
     case "vote":
     case "await":
     case "accept":
-      return await set.lookAgain([step.host], before);
+      return await set.reinspect([step.host], before);
     case "stop": {
       // All other nodes see this one leave, and may have a new master.
       const others = [...before.keys()].filter((host) => host !== step.host);
-      return await set.lookAgain(others, await set.lookAgain([step.host], before, { isQuick: true }));
+      return await set.reinspect(others, await set.reinspect([step.host], before, { isQuick: true }));
     }
     default:
-      return await set.lookAgain([step.host], before, { isQuick: true });
+      return await set.reinspect([step.host], before, { isQuick: true });
   }
 }
 
@@ -143,7 +143,7 @@ async function tryPorts(
   cluster: RunningCluster,
   hosts: Hosts,
   set: HostSet,
-  say: (text: string) => void,
+  print: (text: string) => void,
 ): Promise<Finding[]> {
   const facts = join === null ? undefined : hosts.get(join.name);
   if (join === null || facts === undefined || facts.units["quorate"]?.isActive === true) return [];
@@ -153,7 +153,7 @@ async function tryPorts(
     const isRunning = host !== null && host !== join.name && hosts.get(host)?.status !== null;
     return isRunning ? [{ host, address: node.addresses[0] ?? "" }] : [];
   });
-  say(`${join.name} and the nodes test their connections; this takes some seconds…\n`);
+  print(`${join.name} and the nodes test their connections; this takes some seconds…\n`);
   const probed = await set.probeJoin({ host: join.name, address }, nodes, cluster.config, hosts);
   return linkFindings(probed, portsOf(cluster.config));
 }
@@ -162,22 +162,22 @@ async function tryPorts(
  * Rotates to per-host keys after a node has left, because its host may still have the common key or a backup of it.
  * With per-host keys nothing needs to be done. Returns a note for the user.
  */
-async function renewAfter(
+async function rotateKeysAfterLeave(
   { cluster, actor }: ChangePlan,
   set: HostSet,
-  tell: (text: string) => void,
+  progress: (text: string) => void,
 ): Promise<string> {
   const good = " The old keys of the node are no longer valid.";
   if (cluster === null || actor === null || haveOwnKeys(cluster.config.nodes)) return good;
-  tell("Giving each host its own key…");
-  const said = await set.shell(actor.host).run(rotateKeysScript({}));
-  if (said.code === 0) return good;
-  const { message } = failedOn(actor.host, "give each host its own key", said);
+  progress("Giving each host its own key…");
+  const reply = await set.shell(actor.host).run(rotateKeysScript({}));
+  if (reply.code === 0) return good;
+  const { message } = scriptError(actor.host, "give each host its own key", reply);
   return `\nThe old keys of the node are still valid. ${message}\n  Then: quorate keys rotate`;
 }
 
 /** The step as `--json` shows it. The configuration text is left out; `quorate config show` prints that. */
-function told(step: ChangeStep): object {
+function stepJson(step: ChangeStep): object {
   const { kind, host } = step;
   return "node" in step ? { kind, host, node: step.node } : { kind, host };
 }
@@ -206,25 +206,25 @@ function isListed(config: ClusterConfig, wanted: string): boolean {
   }
 }
 
-interface Work {
+interface StepContext {
   set: HostSet;
   packages: ReadonlyMap<string, PackageFile>;
   service: string | null;
 }
 
-function nextPart(change: NodeChange, hosts: Hosts, work: Work): Part<ChangeStep> | null {
+function nextBatch(change: NodeChange, hosts: Hosts, context: StepContext): Batch<ChangeStep> | null {
   const { steps, findings, cluster } = planChange(change, hosts);
-  if (steps === null) throw refusal(findings);
+  if (steps === null) throw refusalError(findings);
   const [step] = steps;
   if (step === undefined) return null;
   const keysOf = [...hosts].find(([, { keys }]) => keys !== null && keys === cluster?.keys)?.[0] ?? "";
-  return { steps: [step], act: () => act(step, hosts, { ...work, keysOf }) };
+  return { steps: [step], act: () => act(step, hosts, { ...context, keysOf }) };
 }
 
 async function act(
   step: ChangeStep,
   hosts: Hosts,
-  { set, packages, service, keysOf }: Work & { keysOf: string },
+  { set, packages, service, keysOf }: StepContext & { keysOf: string },
 ): Promise<ShellResult> {
   const shell = set.shell(step.host);
   switch (step.kind) {
@@ -259,16 +259,16 @@ async function act(
 
 async function keysFrom(shell: HostShell): Promise<SecretFile[]> {
   const mark = randomUUID();
-  const said = await shell.run(readKeysScript(mark));
-  const keys = readKeys(said.stdout, mark);
-  if (keys === null) throw failedOn(shell.name, "read the cluster's keys there", said);
+  const reply = await shell.run(readKeysScript(mark));
+  const keys = readKeys(reply.stdout, mark);
+  if (keys === null) throw scriptError(shell.name, "read the cluster's keys there", reply);
   return keys;
 }
 
 async function untilJoined(shell: HostShell, node: number): Promise<ShellResult> {
   const endsAt = Date.now() + JOIN_LIMIT_MS;
   for (;;) {
-    const { status } = await lookAt(shell, { address: null, service: null });
+    const { status } = await inspectHost(shell, { address: null, service: null });
     if (status?.members.includes(node) === true) return { code: 0, stdout: "", stderr: "" };
     if (Date.now() > endsAt) {
       const why = status?.degraded.map(({ message }) => message).join(" ") ?? "it gives no reason";
@@ -278,6 +278,6 @@ async function untilJoined(shell: HostShell, node: number): Promise<ShellResult>
         `On that host: quorate status; journalctl -u quorate -n 50. Run this command again to go on waiting, or undo it: quorate node remove ${node}`,
       );
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
 }

@@ -2,12 +2,12 @@ import { ASK_LIMIT_MS, lookAround, vmLines, type Places, unprotectedOf } from "@
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 import { issuer } from "../issuer.ts";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 import { lineOf, withVms } from "./machines.ts";
 
 /** A host abandons the request after 10 s. */
 const LIMIT_MS = 15_000;
-const LOOK_AGAIN_MS = 250;
+const POLL_MS = 250;
 
 const PROTECTED = "is protected.";
 const UNPROTECTED =
@@ -20,37 +20,41 @@ interface Chosen {
 
 /** `quorate vm protect` and `unprotect`. Returns once the change is in effect in the kernel of each VM's host. */
 export async function protectVms(
-  places: Places,
+  paths: Places,
   names: readonly string[],
   { all = false, isWanted }: { all?: boolean; isWanted: boolean },
-): Promise<Shown> {
+): Promise<CommandResult> {
   const hint = `For example: quorate vm ${isWanted ? "protect" : "unprotect"} web1`;
   if (all === names.length > 0) throw new QuorateError("USAGE", "Name VMs, or say --all.", hint);
-  return withVms(places, async (bus, { nodeId }) => {
+  return withVms(paths, async (bus, { nodeId }) => {
     const { own, master } = await lookAround(bus, nodeId);
     const lines = vmLines(own, master);
     const named = all
       ? lines.filter(({ state }) => state !== "stopped")
       : [...new Set(names.map((name) => lineOf(lines, name)))];
     const chosen =
-      all && isWanted ? unprotectedOf(master ?? own) : named.map(({ vm, keeper }) => ({ vm, node: keeper }));
+      all && isWanted
+        ? unprotectedOf(master ?? own)
+        : named.map(({ vm, keeper: recordHolder }) => ({ vm, node: recordHolder }));
     if (!isWanted && named.some(({ unprotected }) => !unprotected)) await requireAllHosts(bus, nodeId);
     const hosts = [...Map.groupBy(chosen, ({ node }) => node)];
-    const failed = await Promise.all(hosts.map(([node, here]) => atHost(bus, node, here, isWanted)));
+    const failed = await Promise.all(hosts.map(([node, here]) => applyOnHost(bus, node, here, isWanted)));
     const failures = new Map(failed.flatMap((each) => [...each]));
     const done = chosen.filter(({ vm }) => !failures.has(vm));
-    const said = done.map(({ vm, node }) => `${vm} on node ${node} ${isWanted ? PROTECTED : UNPROTECTED}`);
+    const messages = done.map(
+      ({ vm, node }) => `${vm} on node ${node} ${isWanted ? PROTECTED : UNPROTECTED}`,
+    );
     if (failures.size > 0) {
       const stays = [...failures].map(
         ([vm, why]) => `${vm} stays ${isWanted ? "unprotected" : "protected"}: ${why}.`,
       );
       throw new QuorateError(
         "MACHINE_BUSY",
-        [...stays, ...said].join("\n"),
+        [...stays, ...messages].join("\n"),
         "See: quorate status; quorate vm list",
       );
     }
-    const text = said.join("\n") || `No VM ${isWanted ? "is unprotected" : "runs"}.`;
+    const text = messages.join("\n") || `No VM ${isWanted ? "is unprotected" : "runs"}.`;
     return { json: { machines: done.map((each) => ({ ...each, protected: isWanted })) }, text: `${text}\n` };
   });
 }
@@ -72,7 +76,7 @@ async function requireAllHosts(bus: Bus, nodeId: NodeId): Promise<void> {
 }
 
 /** Sends the request to one host and waits for the result. Returns the VMs for which it failed, with the reasons. */
-async function atHost(
+async function applyOnHost(
   bus: Bus,
   node: NodeId,
   chosen: readonly Chosen[],
@@ -122,6 +126,6 @@ async function awaitHost(
     const done = new Set(reached?.map(({ vm }) => vm));
     const left = vms.filter((vm) => !done.has(vm));
     if (left.length === 0 || performance.now() >= endMs) return left;
-    await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
 }

@@ -8,7 +8,7 @@ import {
   type RecordedService,
 } from "@quorate/runtime";
 import { serviceEntry } from "../node-run/programs.ts";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 import { type Missing, readRecording, recordingBytes, writeRecording } from "../recording/recording-file.ts";
 import { type Difference, replayService, type ServiceReplay } from "../recording/replay.ts";
 
@@ -16,10 +16,10 @@ const ASK_LIMIT_MS = 5000;
 
 /** Collects the recorded core inputs from the services of this node, or of the named nodes, into one file. */
 export async function record(
-  places: Places,
+  paths: Places,
   options: { out?: string | undefined; node?: readonly string[] | undefined },
-): Promise<Shown> {
-  const where = locateNode(places);
+): Promise<CommandResult> {
+  const where = locateNode(paths);
   const bus = await openBus(where);
   try {
     const nodes = await chosenNodes(bus, where, options.node ?? []);
@@ -90,7 +90,7 @@ async function fetchRecording(bus: Bus, service: RecordedService, node: NodeId):
 }
 
 /** Replays a recording through this program's cores. The exit code is 1 if they decide differently. */
-export function replay(path: string, force: boolean): Shown {
+export function replay(path: string, force: boolean): CommandResult {
   const { header, services } = readRecording(path, force);
   const replays = services.map((service) => replayService(service));
   const isEqual = replays.every(({ difference }) => difference === null);

@@ -9,15 +9,15 @@ import {
   START_SCRIPT,
   STOP_SCRIPT,
 } from "@quorate/setup";
-import { refusal } from "../finding-text.ts";
-import type { Output, Shown } from "../output.ts";
-import { carryOut, type Part, type StepWords } from "../remote/carry-out.ts";
+import { refusalError } from "../finding-text.ts";
+import type { Output, CommandResult } from "../output.ts";
+import { carryOut, type Batch, type StepLabels } from "../remote/carry-out.ts";
 import { HostSet } from "../remote/host-set.ts";
 import { findMembers } from "../remote/members.ts";
-import { inSession, type SessionOptions } from "../remote/session.ts";
+import { withSession, type SessionOptions } from "../remote/session.ts";
 import { untilWhole } from "../remote/until-whole.ts";
-import { tabular } from "../table.ts";
-import { askOnTerminal } from "./confirm-off.ts";
+import { formatTable } from "../table.ts";
+import { terminalPrompt } from "./confirm-off.ts";
 
 export interface RecoverOptions extends SessionOptions {
   /** The remaining hosts. Defaults to this host and the nodes in its configuration. */
@@ -26,7 +26,7 @@ export interface RecoverOptions extends SessionOptions {
   off?: string[];
 }
 
-const WORDS: StepWords<RecoveryStep["kind"]> = {
+const STEP_LABELS: StepLabels<RecoveryStep["kind"]> = {
   stop: { begin: "Stopping Quorate", done: "has stopped", failed: "stop Quorate" },
   prepare: {
     begin: "Writing configuration and first state",
@@ -36,13 +36,13 @@ const WORDS: StepWords<RecoveryStep["kind"]> = {
   start: { begin: "Starting Quorate", done: "runs", failed: "start Quorate" },
 };
 
-export async function recover(options: RecoverOptions, output: Output): Promise<Shown> {
-  return inSession(options, output, async ({ connections, say, tell, seconds, consent }) => {
-    say("Checking which hosts are left…\n");
+export async function recover(options: RecoverOptions, output: Output): Promise<CommandResult> {
+  return withSession(options, output, async ({ connections, print, progress, seconds, confirm }) => {
+    print("Checking which hosts are left…\n");
     const found = await findMembers(connections, options.via ?? []);
     const recovery = planned(found.hosts);
     const { cluster, ref, lost, left, gone, steps } = recovery;
-    say(page(recovery));
+    print(recoveryPlanText(recovery));
     const json = {
       cluster: cluster.config.clusterName,
       configuration: ref,
@@ -52,12 +52,12 @@ export async function recover(options: RecoverOptions, output: Output): Promise<
       steps: steps.flat().map(({ kind, host }) => ({ kind, host })),
     };
     if (options.dryRun === true) return { json, text: "Nothing was done (--dry-run).\n" };
-    if (steps.length > 0) await confirm(recovery, options.off ?? null, output);
-    await consent(false);
-    const set = new HostSet([...found.shells.values()], found.look);
-    const next = (hosts: Hosts) => nextPart(hosts, set);
-    await carryOut(found.hosts, { next, look: () => set.look(), words: WORDS, tell });
-    tell("Waiting until the address answers…");
+    if (steps.length > 0) await confirmHostsOff(recovery, options.off ?? null, output);
+    await confirm(false);
+    const set = new HostSet([...found.shells.values()], found.inspectOptions);
+    const next = (hosts: Hosts) => nextBatch(hosts, set);
+    await carryOut(found.hosts, { next, inspect: () => set.inspect(), labels: STEP_LABELS, progress });
+    progress("Waiting until the address answers…");
     const names = left.map(({ host }) => host);
     const master = await untilWhole(names, set);
     const text = `
@@ -72,11 +72,11 @@ quorate node remove NODE for each whose disk is destroyed or wiped.
 
 function planned(hosts: Hosts): Recovery {
   const recovery = planRecovery(hosts);
-  if ("isFatal" in recovery) throw refusal([recovery]);
+  if ("isFatal" in recovery) throw refusalError([recovery]);
   return recovery;
 }
 
-function nextPart(hosts: Hosts, set: HostSet): Part<RecoveryStep> | null {
+function nextBatch(hosts: Hosts, set: HostSet): Batch<RecoveryStep> | null {
   const [steps] = planned(hosts).steps;
   if (steps === undefined) return null;
   return {
@@ -99,21 +99,25 @@ function nextPart(hosts: Hosts, set: HostSet): Part<RecoveryStep> | null {
  * Makes the operator confirm that every unreachable voter is off. Safety depends on that, and Quorate cannot check it.
  * Throws QuorateError UNSAFE or USAGE.
  */
-async function confirm({ unseen }: Recovery, off: readonly string[] | null, output: Output): Promise<void> {
+async function confirmHostsOff(
+  { unseen }: Recovery,
+  off: readonly string[] | null,
+  output: Output,
+): Promise<void> {
   const ids = unseen.filter(({ votes }) => votes > 0).map(({ id }) => String(id));
   if (ids.length === 0) return;
-  const words = `If all of these are switched off, or off the network for good, type their ids (${ids.join(" ")}): `;
-  const said = off ?? (await askOnTerminal(output)(words)).split(/[\s,]+/);
-  const open = ids.filter((id) => !said.includes(id));
-  if (open.length === 0) return;
+  const labels = `If all of these are switched off, or off the network for good, type their ids (${ids.join(" ")}): `;
+  const confirmed = off ?? (await terminalPrompt(output)(labels)).split(/[\s,]+/);
+  const unconfirmed = ids.filter((id) => !confirmed.includes(id));
+  if (unconfirmed.length === 0) return;
   throw new QuorateError(
     "UNSAFE",
-    `Nothing was done: it is not confirmed that node ${open.join(" and node ")} is off.`,
+    `Nothing was done: it is not confirmed that node ${unconfirmed.join(" and node ")} is off.`,
     `A host that still runs may use the same address and run the same VMs. Switch it off, then add: --off ${ids.join(" ")}`,
   );
 }
 
-function page({ cluster, ref, lost, left, gone, unseen, steps }: Recovery): string {
+function recoveryPlanText({ cluster, ref, lost, left, gone, unseen, steps }: Recovery): string {
   const rows = [
     ["host", "node", ""],
     ...left.map(({ host, node }) => [host, String(node.id), "is left"]),
@@ -135,7 +139,7 @@ function page({ cluster, ref, lost, left, gone, unseen, steps }: Recovery): stri
 if they come back, they follow the new master. Protected VMs on the remaining hosts are shut down and started again.
 `;
   return `
-${tabular(rows)}
+${formatTable(rows)}
 ${cluster.config.clusterName}: the newest configuration here is ${version}. ${missing}
 ${what}
 `;

@@ -9,7 +9,7 @@ import {
 import { QuorateError, quotedForShell, VmIdSchema } from "@quorate/contracts";
 import { renameGroupMember } from "@quorate/corosync-conf";
 import { issuer } from "../issuer.ts";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 import { propose } from "./change.ts";
 import { lineOf, withVms } from "./machines.ts";
 import { COMMAND_LIMIT_MS, pendingJson, pendingText } from "./recorded.ts";
@@ -18,13 +18,13 @@ import { COMMAND_LIMIT_MS, pendingJson, pendingText } from "./recorded.ts";
  * Renames a stopped VM, and then its entries in the configuration's groups. Repeating the command finishes an
  * interrupted rename.
  */
-export async function renameVm(places: Places, name: string, to: string): Promise<Shown> {
+export async function renameVm(paths: Places, name: string, to: string): Promise<CommandResult> {
   if (!VmIdSchema.safeParse(to).success) {
     const hint =
       "Use up to 63 letters, digits, blanks and the characters _ . + -, and begin with a letter or digit.";
     throw new QuorateError("USAGE", `"${to}" is not a valid name for a VM.`, hint);
   }
-  const { vm, recorded, isRepeated, isInGroups } = await withVms(places, async (bus, { nodeId }) => {
+  const { vm, recorded, isRepeated, isInGroups } = await withVms(paths, async (bus, { nodeId }) => {
     const { own, master } = await lookAround(bus, nodeId);
     const lines = vmLines(own, master);
     const names = lines.map((line) => line.vm);
@@ -44,7 +44,7 @@ export async function renameVm(places: Places, name: string, to: string): Promis
     const { together = [], apart = [] } = parseConfiguration(text, "running.conf").config.machines ?? {};
     return { ...answer, vm, isInGroups: [...together, ...apart].some((group) => group.includes(vm)) };
   });
-  if (isInGroups) await renameInGroups(places, vm, to);
+  if (isInGroups) await renameInGroups(paths, vm, to);
   const renamed = isRepeated ? `${vm} was renamed to ${to} already.` : `${vm} is now ${to}.`;
   return {
     json: {
@@ -58,10 +58,10 @@ export async function renameVm(places: Places, name: string, to: string): Promis
   };
 }
 
-async function renameInGroups(places: Places, vm: string, to: string): Promise<void> {
+async function renameInGroups(paths: Places, vm: string, to: string): Promise<void> {
   const reason = { code: "operator_rename", message: `The operator renamed ${vm} to ${to} in its groups.` };
   try {
-    await propose(places, reason, ({ document }) => renameGroupMember(document, vm, to));
+    await propose(paths, reason, ({ document }) => renameGroupMember(document, vm, to));
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     throw new QuorateError(

@@ -24,8 +24,8 @@ export async function watchReplacement(
   return async () => {
     const after = before === null ? null : await partsOf(bus, node, vm);
     if (before === null || after === null) return [];
-    const kept = new Set(after.flatMap(({ keys }) => keys));
-    return before.flatMap(({ name, keys }) => (keys.some((key) => kept.has(key)) ? [] : name));
+    const remaining = new Set(after.flatMap(({ keys }) => keys));
+    return before.flatMap(({ name, keys }) => (keys.some((key) => remaining.has(key)) ? [] : name));
   };
 }
 

@@ -8,14 +8,14 @@ import {
   versionText,
 } from "@quorate/answers";
 import { QuorateError } from "@quorate/contracts";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 import { propose } from "./change.ts";
 
 const ALL_VERSIONS = 1000;
 
 /** Commits the content of an earlier revision as the next one. Throws QuorateError NOTHING_KNOWN. */
-export async function restoreVersion(places: Places, wanted: string): Promise<Shown> {
-  const { stateDir } = locateNode(places);
+export async function restoreVersion(paths: Places, wanted: string): Promise<CommandResult> {
+  const { stateDir } = locateNode(paths);
   const { ref, doubt } = findVersion(versionList(readVersions(stateDir, ALL_VERSIONS)), wanted);
   const text = versionText(stateDir, ref.digest);
   if (text === null || doubt === "never committed") {
@@ -29,7 +29,7 @@ export async function restoreVersion(places: Places, wanted: string): Promise<Sh
   }
   const message = `The operator restored version ${ref.version} (${ref.digest.slice(0, 12)}).`;
   const earlier = () => parseConfiguration(text, `version ${ref.version}`).document;
-  return propose(places, { code: "operator_restore", message }, earlier, { isWhole: true });
+  return propose(paths, { code: "operator_restore", message }, earlier, { replacesFile: true });
 }
 
 /**

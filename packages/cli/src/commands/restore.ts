@@ -13,7 +13,7 @@ import { withMissingSettings } from "@quorate/corosync-conf";
 import type { Bus } from "@quorate/runtime";
 import { readBackup, type SavedVm } from "../backup-file.ts";
 import { issuer } from "../issuer.ts";
-import { failureText, type Shown } from "../output.ts";
+import { failureText, type CommandResult } from "../output.ts";
 import { propose, withBus } from "./change.ts";
 import { notesText } from "./definition-notes.ts";
 import { COMMAND_LIMIT_MS } from "./recorded.ts";
@@ -30,12 +30,16 @@ export interface RestoreOptions {
 }
 
 /** Adds what the backup has and the cluster lacks. Nothing that the cluster has is changed, so it can be repeated. */
-export async function restoreBackup(places: Places, file: string, options: RestoreOptions): Promise<Shown> {
+export async function restoreBackup(
+  paths: Places,
+  file: string,
+  options: RestoreOptions,
+): Promise<CommandResult> {
   const backup = readBackup(file);
   const { configuration } = backup;
   if (options.printConfig === true) return { json: { configuration }, text: configuration };
   const saved = parseConfiguration(configuration, `the configuration in ${file}`);
-  return withBus(places, async (bus, { nodeId }) => {
+  return withBus(paths, async (bus, { nodeId }) => {
     const { text } = await bus.request("config-distributor", "status", nodeId, {}, ASK_LIMIT_MS);
     const { config, document } = parseConfiguration(text, "running.conf");
     const fallback = options.node === undefined ? null : findNode(config, options.node).id;
@@ -55,7 +59,7 @@ export async function restoreBackup(places: Places, file: string, options: Resto
         message: `The operator restored settings from ${file}.`,
       };
       await propose(
-        places,
+        paths,
         reason,
         (now) => withMissingSettings(now.document, saved.document, isSameHosts).document,
       );

@@ -14,7 +14,7 @@ import {
   shrink,
 } from "@quorate/sim";
 import type { Output } from "../output.ts";
-import { readKeptRun, SearchDirectory } from "../sim/search-folder.ts";
+import { readSavedRun, SearchDirectory } from "../sim/search-folder.ts";
 
 /** The maximum number of runs spent on shrinking one violation. */
 export const SHRINK_RUNS = 200;
@@ -75,7 +75,7 @@ export async function search(
     },
   });
   save();
-  await shrinkKept(directory, output);
+  await shrinkSaved(directory, output);
   output.write(campaignText(result));
   if (options.json === true) output.write(`${JSON.stringify(campaignJson(result))}\n`);
   return result.failed.length === 0 ? EXIT_CODES.ok : EXIT_CODES.error;
@@ -96,9 +96,9 @@ function firstSeed(directory: SearchDirectory, isResumed: boolean) {
 }
 
 /** Shrinks every saved run that is not shrunk yet, including those from an interrupted search. */
-async function shrinkKept(directory: SearchDirectory, output: Output): Promise<void> {
+async function shrinkSaved(directory: SearchDirectory, output: Output): Promise<void> {
   for (const file of directory.runs()) {
-    const { run, isShrunk } = readKeptRun(file);
+    const { run, isShrunk } = readSavedRun(file);
     if (isShrunk) continue;
     output.complain(`shrinking ${file}\n`);
     const found = await runSeed(run);
@@ -110,8 +110,8 @@ async function shrinkKept(directory: SearchDirectory, output: Output): Promise<v
 }
 
 /** Replays a saved run. The exit code is 0 if it no longer violates an invariant. */
-export async function replayKept(file: string, everyLine: boolean, output: Output): Promise<ExitCode> {
-  const result = await runSeed({ ...readKeptRun(file).run, trace: true });
+export async function replaySaved(file: string, everyLine: boolean, output: Output): Promise<ExitCode> {
+  const result = await runSeed({ ...readSavedRun(file).run, trace: true });
   output.write(runText(result, everyLine));
   return result.violations.length === 0 ? EXIT_CODES.ok : EXIT_CODES.error;
 }

@@ -16,7 +16,7 @@ import { type Command, Option } from "commander";
 import { minutes, wholeNumber } from "../argument-types.ts";
 import type { Output } from "../output.ts";
 import { listScenarios, showScenario } from "./scenario.ts";
-import { replayKept, search, SHRINK_RUNS } from "./search.ts";
+import { replaySaved, search, SHRINK_RUNS } from "./search.ts";
 
 interface SimulateOptions {
   seeds: number;
@@ -78,7 +78,7 @@ export function addSimulate(program: Command, output: Output, end: (code: ExitCo
 async function simulate(options: SimulateOptions, output: Output): Promise<ExitCode> {
   const { generator, seed, trace, scenario } = options;
   if (options.list === true) return listScenarios(options, output);
-  if (options.replay !== undefined) return replayKept(options.replay, trace === true, output);
+  if (options.replay !== undefined) return replaySaved(options.replay, trace === true, output);
   if (scenario !== undefined) return showScenario(scenario, options, output);
   if (generator !== undefined && generatorNamed(generator) === undefined) {
     const names = GENERATORS.map(({ name }) => name).join(", ");
@@ -125,8 +125,8 @@ async function traceSeed(run: RunOptions, options: SimulateOptions, output: Outp
   if (options.json !== true) output.write(runText(result, true));
   else {
     const { violations, digest, events, schedule, cluster, trace } = result;
-    const told = { seed: run.seed, seeds: 1, violations: violations.length, found: violations };
-    output.write(`${JSON.stringify({ ...told, digest, events, cluster, schedule, trace })}\n`);
+    const summary = { seed: run.seed, seeds: 1, violations: violations.length, found: violations };
+    output.write(`${JSON.stringify({ ...summary, digest, events, cluster, schedule, trace })}\n`);
   }
   return result.violations.length === 0 ? EXIT_CODES.ok : EXIT_CODES.error;
 }
@@ -138,13 +138,13 @@ async function runMany(
   output: Output,
 ): Promise<ExitCode> {
   let done = 0;
-  let toldMs = performance.now();
+  let printedAtMs = performance.now();
   const result = await runCampaign({
     ...campaign,
     onResult: () => {
       done += 1;
-      if (performance.now() - toldMs < PROGRESS_EVERY_MS) return;
-      toldMs = performance.now();
+      if (performance.now() - printedAtMs < PROGRESS_EVERY_MS) return;
+      printedAtMs = performance.now();
       output.complain(`${done} of ${campaign.seeds} seeds\n`);
     },
   });
@@ -152,7 +152,7 @@ async function runMany(
     output.complain(`shrinking seed ${failed.seed}\n`);
     const shortest = await shrink({ ...run, seed: failed.seed }, failed, { runsMax: SHRINK_RUNS });
     output.write(
-      `${runText(shortest, false)}that is the shortest schedule found; the whole run: quorate sim --seed ${failed.seed} --trace${again(options)}\n\n`,
+      `${runText(shortest, false)}that is the shortest schedule found; the whole run: quorate sim --seed ${failed.seed} --trace${replayOptions(options)}\n\n`,
     );
   }
   output.write(campaignText(result));
@@ -161,7 +161,7 @@ async function runMany(
 }
 
 /** The options that a replay needs besides the seed. */
-function again({ nodes, token, seconds, generator }: SimulateOptions): string {
+function replayOptions({ nodes, token, seconds, generator }: SimulateOptions): string {
   const chosen = generator === undefined ? "" : ` --generator ${generator}`;
   return ` --nodes ${nodes} --token ${token} --seconds ${seconds}${chosen}`;
 }

@@ -2,20 +2,24 @@ import { createHash, randomBytes } from "node:crypto";
 import { locateNode, type Places, runningConfiguration } from "@quorate/answers";
 import { type ConsoleToken, QuorateError } from "@quorate/contracts";
 import { addConsoleToken, removeConsoleToken } from "@quorate/corosync-conf";
-import type { Shown } from "../output.ts";
-import { tabular } from "../table.ts";
+import type { CommandResult } from "../output.ts";
+import { formatTable } from "../table.ts";
 import { propose } from "./change.ts";
 
 /** Creates a console access token and shows it once. The configuration stores only its fingerprint. */
-export async function createToken(places: Places, name: string, role: ConsoleToken["role"]): Promise<Shown> {
-  if (tokensOf(places).some((token) => token.name === name)) {
+export async function createToken(
+  paths: Places,
+  name: string,
+  role: ConsoleToken["role"],
+): Promise<CommandResult> {
+  if (tokensOf(paths).some((token) => token.name === name)) {
     const hint = `Choose another name, or revoke the old one: quorate token revoke ${name}`;
     throw new QuorateError("USAGE", `There is already a token ${name}.`, hint);
   }
   const token = randomBytes(24).toString("base64url");
   const fingerprint = createHash("sha256").update(token).digest("hex");
   const message = `${name} may use the console as ${role}.`;
-  const { json, text } = await propose(places, { code: "operator_token", message }, ({ document }) =>
+  const { json, text } = await propose(paths, { code: "operator_token", message }, ({ document }) =>
     addConsoleToken(document, { name, role, fingerprint }),
   );
   return {
@@ -24,21 +28,24 @@ export async function createToken(places: Places, name: string, role: ConsoleTok
   };
 }
 
-export async function revokeToken(places: Places, name: string): Promise<Shown> {
+export async function revokeToken(paths: Places, name: string): Promise<CommandResult> {
   const message = `The console's token ${name} is no longer valid.`;
-  return propose(places, { code: "operator_token", message }, ({ document }) => {
+  return propose(paths, { code: "operator_token", message }, ({ document }) => {
     const changed = removeConsoleToken(document, name);
     if (changed !== null) return changed;
     throw new QuorateError("NOTHING_KNOWN", `There is no token ${name}.`, "See: quorate token list");
   });
 }
 
-export async function listTokens(places: Places): Promise<Shown> {
-  const json = tokensOf(places).map(({ name, role }) => ({ name, role }));
+export async function listTokens(paths: Places): Promise<CommandResult> {
+  const json = tokensOf(paths).map(({ name, role }) => ({ name, role }));
   const rows = json.map(({ name, role }) => [name, role]);
-  return { json, text: json.length === 0 ? "There are no tokens.\n" : tabular([["NAME", "ROLE"], ...rows]) };
+  return {
+    json,
+    text: json.length === 0 ? "There are no tokens.\n" : formatTable([["NAME", "ROLE"], ...rows]),
+  };
 }
 
-function tokensOf(places: Places): readonly ConsoleToken[] {
-  return runningConfiguration(locateNode(places).stateDir)?.console?.tokens ?? [];
+function tokensOf(paths: Places): readonly ConsoleToken[] {
+  return runningConfiguration(locateNode(paths).stateDir)?.console?.tokens ?? [];
 }

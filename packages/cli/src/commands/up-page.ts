@@ -1,9 +1,9 @@
 import type { Cluster, Finding, HostFacts, Hosts, Step, Wish } from "@quorate/setup";
 import { noteLine } from "../finding-text.ts";
-import { tabular } from "../table.ts";
+import { formatTable } from "../table.ts";
 
-export interface UpPage {
-  wish: Wish;
+export interface UpPlanView {
+  spec: Wish;
   hosts: Hosts;
   cluster: Cluster | null;
   findings: readonly Finding[];
@@ -13,8 +13,8 @@ export interface UpPage {
 }
 
 /** Formats the findings and the planned steps as one screen. */
-export function upPage({ wish, hosts, cluster, findings, steps, worstMs }: UpPage): string {
-  const rows = wish.hosts.map(({ name, isVoter }) => {
+export function upPlanText({ spec, hosts, cluster, findings, steps, worstMs }: UpPlanView): string {
+  const rows = spec.hosts.map(({ name, isVoter }) => {
     const facts = hosts.get(name);
     const member = cluster?.members.find(({ host }) => host === name);
     return facts === undefined
@@ -25,9 +25,9 @@ export function upPage({ wish, hosts, cluster, findings, steps, worstMs }: UpPag
           member === undefined ? "" : `node ${member.node}${isVoter ? ", only votes" : ""}`,
         ];
   });
-  const table = tabular([["host", "name", "system", "Quorate", "becomes"], ...rows]);
+  const table = formatTable([["host", "name", "system", "Quorate", "becomes"], ...rows]);
   const notes = findings.filter(({ isFatal }) => !isFatal).map(noteLine);
-  return `\n${table}${notes.join("")}${cluster === null ? "" : planText(wish, cluster, steps, worstMs)}\n`;
+  return `\n${table}${notes.join("")}${cluster === null ? "" : planText(spec, cluster, steps, worstMs)}\n`;
 }
 
 function columns({ hostName, system, version, status }: HostFacts): string[] {
@@ -35,7 +35,7 @@ function columns({ hostName, system, version, status }: HostFacts): string[] {
   return [hostName, system.name.replace(/^(\S+) GNU\/Linux (\d+).*$/, "$1 $2"), quorate];
 }
 
-function planText(wish: Wish, cluster: Cluster, steps: readonly Step[][], worstMs: number | null): string {
+function planText(spec: Wish, cluster: Cluster, steps: readonly Step[][], worstMs: number | null): string {
   const { config, members, hasBegun } = cluster;
   const [ip] = config.clusterIps;
   const facts = [
@@ -45,22 +45,22 @@ function planText(wish: Wish, cluster: Cluster, steps: readonly Step[][], worstM
       "Token",
       `${config.tokenMs} ms${worstMs === null ? "" : `; the longest delay on hosts and network was ${worstMs} ms`}`,
     ],
-    ...(wish.service === null ? [] : [["Service", `${wish.service}, only on the master`]]),
+    ...(spec.service === null ? [] : [["Service", `${spec.service}, only on the master`]]),
     ...(config.machines === undefined
       ? []
       : [["VMs", "management is on; a VM is left alone until you define or adopt it"]]),
   ];
-  const done = steps.flatMap((part) => (part[0] === undefined ? [] : [phrase(part[0].kind, part, wish)]));
+  const done = steps.flatMap((batch) => (batch[0] === undefined ? [] : [phrase(batch[0].kind, batch, spec)]));
   const head = hasBegun ? "These hosts are a cluster already." : "";
   const list =
     done.length === 0
       ? "Nothing to do.\n"
       : `These steps will be done:\n${done.map((line, index) => `  ${index + 1}. ${line}\n`).join("")}`;
-  return `\n${head === "" ? "" : `${head}\n`}${tabular(facts)}\n${list}`;
+  return `\n${head === "" ? "" : `${head}\n`}${formatTable(facts)}\n${list}`;
 }
 
-function phrase(kind: Step["kind"], part: readonly Step[], wish: Wish): string {
-  const on = part.map(({ host }) => host).join(", ");
+function phrase(kind: Step["kind"], batch: readonly Step[], spec: Wish): string {
+  const on = batch.map(({ host }) => host).join(", ");
   switch (kind) {
     case "install":
       return `install Quorate on ${on}`;
@@ -69,6 +69,6 @@ function phrase(kind: Step["kind"], part: readonly Step[], wish: Wish): string {
     case "prepare":
       return `write /etc/quorate (new keys, the same configuration) and the first state on ${on}`;
     case "start":
-      return `enable and start Quorate on ${on}${wish.service === null ? "" : `; from then on Quorate starts and stops ${wish.service}`}`;
+      return `enable and start Quorate on ${on}${spec.service === null ? "" : `; from then on Quorate starts and stops ${spec.service}`}`;
   }
 }

@@ -18,7 +18,7 @@ export interface UpOptions extends SessionOptions {
 /**
  * Builds the cluster spec from the arguments. Throws QuorateError USAGE, or the error of an invalid `--config` file.
  */
-export function wishOf(names: readonly string[], options: UpOptions): Wish {
+export function clusterSpecOf(names: readonly string[], options: UpOptions): Wish {
   const file = options.config === undefined ? null : givenFile(options.config);
   const typed = options.address ?? file?.config.clusterIps[0]?.address ?? "";
   const [, address = "", length] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(typed) ?? [];
@@ -31,14 +31,14 @@ export function wishOf(names: readonly string[], options: UpOptions): Wish {
       "Give a free address of the hosts' network, with its mask: --address 10.0.0.50/24",
     );
   }
-  const leading =
+  const hostNames =
     names.length > 0 ? names : (file?.config.nodes.map((node) => node.addresses[0] ?? "") ?? []);
-  if (leading.length === 0)
+  if (hostNames.length === 0)
     throw new QuorateError("USAGE", "No host was named.", "quorate up HOST1 HOST2 HOST3 --address …");
   const { service } = options;
   return {
     hosts: [
-      ...leading.map((name) => ({ name, isVoter: false })),
+      ...hostNames.map((name) => ({ name, isVoter: false })),
       ...(options.voter ?? []).map((name) => ({ name, isVoter: true })),
     ],
     address,

@@ -13,21 +13,21 @@ import {
   stepsLeft,
   type Wish,
 } from "@quorate/setup";
-import { refusal } from "../finding-text.ts";
+import { refusalError } from "../finding-text.ts";
 import { newClusterKeys } from "../keys/cluster-keys.ts";
-import type { Output, Shown } from "../output.ts";
-import { carryOut, type Part, type StepWords } from "../remote/carry-out.ts";
+import type { Output, CommandResult } from "../output.ts";
+import { carryOut, type Batch, type StepLabels } from "../remote/carry-out.ts";
 import { HostSet } from "../remote/host-set.ts";
 import { choosePackages, sendPackage } from "../remote/install.ts";
 import { connectToNewHosts } from "../remote/new-host-keys.ts";
 import type { PackageFile } from "../remote/package-file.ts";
-import { inSession } from "../remote/session.ts";
+import { withSession } from "../remote/session.ts";
 import { storeSshNames } from "../remote/ssh-names.ts";
 import { untilWhole } from "../remote/until-whole.ts";
-import { upPage } from "./up-page.ts";
-import { type UpOptions, wishOf } from "./up-wish.ts";
+import { upPlanText } from "./up-page.ts";
+import { type UpOptions, clusterSpecOf } from "./up-wish.ts";
 
-const WORDS: StepWords<Step["kind"]> = {
+const STEP_LABELS: StepLabels<Step["kind"]> = {
   install: { begin: "Installing Quorate", done: "Quorate is installed", failed: "install Quorate" },
   key: { begin: "Creating a key for each host", done: "has its own key", failed: "create its key" },
   prepare: {
@@ -39,38 +39,47 @@ const WORDS: StepWords<Step["kind"]> = {
 };
 
 /** Creates a cluster from the hosts, or continues an interrupted attempt. */
-export async function bringUp(names: readonly string[], options: UpOptions, output: Output): Promise<Shown> {
-  const wish = wishOf(names, options);
-  return inSession(options, output, async ({ connections, say, tell, seconds, consent }) => {
-    say(`Checking ${wish.hosts.length} hosts…\n`);
+export async function bringUp(
+  names: readonly string[],
+  options: UpOptions,
+  output: Output,
+): Promise<CommandResult> {
+  const spec = clusterSpecOf(names, options);
+  return withSession(options, output, async ({ connections, print, progress, seconds, confirm }) => {
+    print(`Checking ${spec.hosts.length} hosts…\n`);
     const shells = await connectToNewHosts(
       connections,
-      wish.hosts.map(({ name }) => name),
+      spec.hosts.map(({ name }) => name),
       options,
       output,
     );
-    const set = new HostSet(shells, { address: wish.address, service: wish.service });
-    const hosts = await set.look();
-    const plan = await planFor(wish, hosts, set, say);
+    const set = new HostSet(shells, { address: spec.address, service: spec.service });
+    const hosts = await set.inspect();
+    const plan = await planFor(spec, hosts, set, print);
     const { cluster, findings, steps } = plan;
-    say(upPage({ ...plan, hosts }));
-    if (cluster === null) throw refusal(findings);
-    const bare = steps.flat().filter(({ kind }) => kind === "install");
-    const architectures = new Set(bare.map(({ host }) => hosts.get(host)?.architecture ?? ""));
+    print(upPlanText({ ...plan, hosts }));
+    if (cluster === null) throw refusalError(findings);
+    const installSteps = steps.flat().filter(({ kind }) => kind === "install");
+    const architectures = new Set(installSteps.map(({ host }) => hosts.get(host)?.architecture ?? ""));
     const packages = choosePackages(options.package ?? [], architectures);
     const planned = { cluster: clusterJson(cluster), findings, steps: steps.flat() };
     if (options.dryRun === true) return { json: planned, text: "Nothing was done (--dry-run).\n" };
-    await consent(steps.length > 0);
-    const next = (seen: Hosts) => nextPart(plan.wish, seen, set, packages);
-    const done = await carryOut(hosts, { next, look: () => set.lookQuickly(), words: WORDS, tell });
-    await storeSshNames(set, done, cluster.members, tell);
-    tell(`Waiting until ${wish.address} answers…`);
+    await confirm(steps.length > 0);
+    const next = (seen: Hosts) => nextBatch(plan.spec, seen, set, packages);
+    const done = await carryOut(hosts, {
+      next,
+      inspect: () => set.inspectQuickly(),
+      labels: STEP_LABELS,
+      progress,
+    });
+    await storeSshNames(set, done, cluster.members, progress);
+    progress(`Waiting until ${spec.address} answers…`);
     const master = await untilWhole(
       cluster.members.map(({ host }) => host),
       set,
     );
     const took = seconds();
-    return { json: { ...planned, master, seconds: took }, text: ending(wish, cluster, master, took) };
+    return { json: { ...planned, master, seconds: took }, text: ending(spec, cluster, master, took) };
   });
 }
 
@@ -78,25 +87,25 @@ export async function bringUp(names: readonly string[], options: UpOptions, outp
  * Plans the steps. New hosts first probe each other, to find blocked ports and to measure the delays that determine the
  * token.
  */
-async function planFor(wish: Wish, hosts: Hosts, set: HostSet, say: (text: string) => void) {
-  const { cluster, findings } = judge(wish, hosts);
-  if (cluster === null || cluster.hasBegun || wish.hosts.length === 1) {
+async function planFor(spec: Wish, hosts: Hosts, set: HostSet, print: (text: string) => void) {
+  const { cluster, findings } = judge(spec, hosts);
+  if (cluster === null || cluster.hasBegun || spec.hosts.length === 1) {
     return {
-      wish,
+      spec,
       cluster,
       findings,
       steps: cluster === null ? [] : stepsLeft(cluster, hosts),
       worstMs: null,
     };
   }
-  say("The hosts test their connections to each other; this takes some seconds…\n");
+  print("The hosts test their connections to each other; this takes some seconds…\n");
   const probed = await set.probe(cluster, hosts);
   const blocked = linkFindings(probed, portsOf(cluster.config));
   const { tokenMs, worstMs } = bearableToken(probed);
-  const measured = { ...wish, tokenMs: wish.tokenMs ?? tokenMs };
+  const measured = { ...spec, tokenMs: spec.tokenMs ?? tokenMs };
   const planned = blocked.length > 0 ? null : judge(measured, hosts).cluster;
   return {
-    wish: measured,
+    spec: measured,
     cluster: planned,
     findings: [...findings, ...blocked],
     steps: planned === null ? [] : stepsLeft(planned, hosts),
@@ -104,14 +113,14 @@ async function planFor(wish: Wish, hosts: Hosts, set: HostSet, say: (text: strin
   };
 }
 
-function nextPart(
-  wish: Wish,
+function nextBatch(
+  spec: Wish,
   hosts: Hosts,
   set: HostSet,
   packages: ReadonlyMap<string, PackageFile>,
-): Part<Step> | null {
-  const { cluster, findings } = judge(wish, hosts);
-  if (cluster === null) throw refusal(findings);
+): Batch<Step> | null {
+  const { cluster, findings } = judge(spec, hosts);
+  if (cluster === null) throw refusalError(findings);
   const [steps] = stepsLeft(cluster, hosts);
   if (steps === undefined) return null;
   const keys = newClusterKeys(cluster.config);
@@ -126,7 +135,7 @@ function nextPart(
           return await shell.run(ownKeyScript(step.node));
         case "prepare":
           return await shell.run(
-            prepareScript({ node: step.node, document: cluster.document, keys, service: wish.service }),
+            prepareScript({ node: step.node, document: cluster.document, keys, service: spec.service }),
           );
         case "start":
           return await shell.run(startScript(hosts.get(step.host)?.keys ?? ""));
@@ -146,10 +155,10 @@ function clusterJson({ config, members, hasBegun }: Cluster) {
   };
 }
 
-function ending(wish: Wish, { members, config }: Cluster, master: string, seconds: number): string {
+function ending(spec: Wish, { members, config }: Cluster, master: string, seconds: number): string {
   const discover = "  quorate vm discover            VMs that Quorate could manage\n";
   return `
-${wish.address} answers after ${seconds} s. ${master} is master; ${members.length} of ${members.length} nodes joined.
+${spec.address} answers after ${seconds} s. ${master} is master; ${members.length} of ${members.length} nodes joined.
 
 Next, on any of the hosts:
   quorate status                 the state of the cluster, and what is degraded

@@ -22,16 +22,16 @@ import {
   wellBefore,
   worseThan,
 } from "@quorate/setup";
-import { refusal } from "../finding-text.ts";
-import type { Output, Shown } from "../output.ts";
-import { carryOut, type Part, type StepWords } from "../remote/carry-out.ts";
-import { failedOn, HostSet } from "../remote/host-set.ts";
+import { refusalError } from "../finding-text.ts";
+import type { Output, CommandResult } from "../output.ts";
+import { carryOut, type Batch, type StepLabels } from "../remote/carry-out.ts";
+import { scriptError, HostSet } from "../remote/host-set.ts";
 import { choosePackages, sendPackage } from "../remote/install.ts";
 import { findMembers } from "../remote/members.ts";
 import { type PackageFile, readPackage } from "../remote/package-file.ts";
-import { inSession, type SessionOptions } from "../remote/session.ts";
+import { withSession, type SessionOptions } from "../remote/session.ts";
 import type { HostShell, ShellResult } from "../remote/ssh.ts";
-import { tabular } from "../table.ts";
+import { formatTable } from "../table.ts";
 
 export interface UpgradeOptions extends SessionOptions {
   /** Whether to go back to the previous version. */
@@ -42,7 +42,7 @@ export interface UpgradeOptions extends SessionOptions {
   without?: string[];
 }
 
-const WORDS: StepWords<UpgradeStep["kind"]> = {
+const STEP_LABELS: StepLabels<UpgradeStep["kind"]> = {
   keep: {
     begin: "Saving the current version, so that you can go back",
     done: "has saved it",
@@ -62,47 +62,48 @@ const WORDS: StepWords<UpgradeStep["kind"]> = {
 };
 
 /** A host restarts its processes one at a time, and waits half a minute for each to become healthy. */
-const WELL_LIMIT_MS = 120_000;
-const LOOK_EVERY_MS = 500;
+const HEALTHY_LIMIT_MS = 120_000;
+const POLL_MS = 500;
 
 export async function upgrade(
   files: readonly string[],
   options: UpgradeOptions,
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const named = namedVersion(files, options.back === true);
-  return inSession(options, output, async ({ connections, say, tell, seconds, consent }) => {
-    say("Checking the hosts…\n");
+  return withSession(options, output, async ({ connections, print, progress, seconds, confirm }) => {
+    print("Checking the hosts…\n");
     const found = await findMembers(connections, options.via ?? []);
     const without = (options.without ?? []).map((wanted) => findNode(found.cluster.config, wanted).id);
     const members = found.members.filter(({ node }) => !without.includes(node.id));
-    const wish = wishFor(members, named);
-    const { steps, findings } = planUpgrade(members, wish);
-    if (findings.length > 0) throw refusal(findings);
-    const late = members.filter(({ facts }) => facts?.version !== wish.version);
-    const architectures = new Set(late.map(({ facts }) => facts?.architecture ?? ""));
+    const target = upgradeTarget(members, named);
+    const { steps, findings } = planUpgrade(members, target);
+    if (findings.length > 0) throw refusalError(findings);
+    const outdated = members.filter(({ facts }) => facts?.version !== target.version);
+    const architectures = new Set(outdated.map(({ facts }) => facts?.architecture ?? ""));
     const packages = named === null ? new Map<string, PackageFile>() : choosePackages(files, architectures);
     const features =
       named === null
-        ? featuresBefore(late.map(({ facts }) => facts))
+        ? featuresBefore(outdated.map(({ facts }) => facts))
         : [...packages.values()].flatMap((file) => file.features);
     const allFacts = members.map(({ facts }) => facts);
-    const lacking = late.length === 0 ? [] : lackingFeatures(allFacts, wish.version, features);
-    if (lacking.length > 0) throw refusal(lacking);
-    say(upgradePage(found.members, wish, steps.flat()));
+    const lacking = outdated.length === 0 ? [] : lackingFeatures(allFacts, target.version, features);
+    if (lacking.length > 0) throw refusalError(lacking);
+    print(upgradePlanText(found.members, target, steps.flat()));
     const { clusterName: cluster } = found.cluster.config;
-    const planned = { cluster, version: wish.version, without, steps: steps.flat() };
+    const planned = { cluster, version: target.version, without, steps: steps.flat() };
     if (options.dryRun === true) return { json: planned, text: "Nothing was done (--dry-run).\n" };
-    await consent(late.length > 0);
-    const set = new HostSet([...found.shells.values()], found.look);
+    await confirm(outdated.length > 0);
+    const set = new HostSet([...found.shells.values()], found.inspectOptions);
     const knowsKeys =
       named === null
         ? members.every(({ facts }) => facts?.couldGoBackWithKeys === true)
         : [...packages.values()].every(({ knowsHostKeys }) => knowsHostKeys);
-    if (!knowsKeys && late.length > 0) await giveUpOwnKeys({ members, without }, found.hosts, set, tell);
+    if (!knowsKeys && outdated.length > 0)
+      await giveUpOwnKeys({ members, without }, found.hosts, set, progress);
     const before = wellBefore(members);
-    const work: Work = {
-      wish,
+    const context: UpgradeContext = {
+      target,
       members,
       set,
       packages,
@@ -111,12 +112,18 @@ export async function upgrade(
       touched: new Set(),
       proved: new Set(),
     };
-    const next = (hosts: Hosts) => nextPart(work, hosts);
-    const partsMax = 4 + 4 * members.length;
-    await carryOut(found.hosts, { next, look: () => lookAtTouched(work), words: WORDS, tell, partsMax });
+    const next = (hosts: Hosts) => nextBatch(context, hosts);
+    const maxBatches = 4 + 4 * members.length;
+    await carryOut(found.hosts, {
+      next,
+      inspect: () => inspectTouched(context),
+      labels: STEP_LABELS,
+      progress,
+      maxBatches,
+    });
     const took = seconds();
     const wayBack = named === null ? "" : " To go back: quorate upgrade --back";
-    const text = `\nAll hosts have ${wish.version} after ${took} s.${wayBack}\n`;
+    const text = `\nAll hosts have ${target.version} after ${took} s.${wayBack}\n`;
     return { json: { ...planned, seconds: took }, text };
   });
 }
@@ -129,13 +136,13 @@ async function giveUpOwnKeys(
   { members, without }: { members: readonly Member[]; without: readonly NodeId[] },
   hosts: Hosts,
   set: HostSet,
-  tell: (text: string) => void,
+  progress: (text: string) => void,
 ): Promise<void> {
   const actor = chooseActor(hosts, null);
   if (actor === null || members.every(({ node }) => node.keys === undefined)) return;
-  tell("That version supports only one common key for all hosts: going back to it…");
-  const said = await set.shell(actor.host).run(rotateKeysScript({ common: true, without }));
-  if (said.code !== 0) throw failedOn(actor.host, "go back to the common key", said);
+  progress("That version supports only one common key for all hosts: going back to it…");
+  const result = await set.shell(actor.host).run(rotateKeysScript({ common: true, without }));
+  if (result.code !== 0) throw scriptError(actor.host, "go back to the common key", result);
 }
 
 /**
@@ -161,15 +168,15 @@ function namedVersion(files: readonly string[], isBack: boolean): string | null 
   throw new QuorateError("USAGE", what, remedy);
 }
 
-function wishFor(members: readonly Member[], named: string | null): Upgrade {
+function upgradeTarget(members: readonly Member[], named: string | null): Upgrade {
   if (named !== null) return { version: named, from: "next" };
   const before = versionBefore(members);
-  if ("isFatal" in before) throw refusal([before]);
+  if ("isFatal" in before) throw refusalError([before]);
   return before;
 }
 
-interface Work {
-  wish: Upgrade;
+interface UpgradeContext {
+  target: Upgrade;
   members: readonly Member[];
   set: HostSet;
   packages: ReadonlyMap<string, PackageFile>;
@@ -186,72 +193,77 @@ interface Work {
  * Inspects only the hosts that were changed, and does not query their nodes, because that takes longer than most steps.
  * The nodes' status is refreshed when a host has to prove healthy.
  */
-async function lookAtTouched(work: Work): Promise<Hosts> {
-  const names = [...work.touched];
-  work.touched.clear();
-  if (names.length === 0) return work.hosts;
-  const seen = await work.set.lookAgain(names, work.hosts, { isQuick: true });
-  const told = [...seen].map(([name, facts]) => {
-    const status = facts.status ?? work.hosts.get(name)?.status ?? null;
+async function inspectTouched(context: UpgradeContext): Promise<Hosts> {
+  const names = [...context.touched];
+  context.touched.clear();
+  if (names.length === 0) return context.hosts;
+  const seen = await context.set.reinspect(names, context.hosts, { isQuick: true });
+  const merged = [...seen].map(([name, facts]) => {
+    const status = facts.status ?? context.hosts.get(name)?.status ?? null;
     return [name, { ...facts, status }] as const;
   });
-  work.hosts = new Map(told);
-  return work.hosts;
+  context.hosts = new Map(merged);
+  return context.hosts;
 }
 
-function membersIn({ members }: Work, hosts: Hosts): Member[] {
+function membersIn({ members }: UpgradeContext, hosts: Hosts): Member[] {
   return members.map((member) => ({ ...member, facts: hosts.get(member.host) ?? null }));
 }
 
-function nextPart(work: Work, hosts: Hosts): Part<UpgradeStep> | null {
-  const [steps] = planUpgrade(membersIn(work, hosts), work.wish, work.proved).steps;
+function nextBatch(context: UpgradeContext, hosts: Hosts): Batch<UpgradeStep> | null {
+  const [steps] = planUpgrade(membersIn(context, hosts), context.target, context.proved).steps;
   if (steps === undefined) return null;
-  return { steps, act: (step) => act(step, hosts.get(step.host), work) };
+  return { steps, act: (step) => act(step, hosts.get(step.host), context) };
 }
 
-async function act(step: UpgradeStep, facts: HostFacts | undefined, work: Work): Promise<ShellResult> {
-  const shell = work.set.shell(step.host);
-  if (step.kind !== "prove") work.touched.add(step.host);
+async function act(
+  step: UpgradeStep,
+  facts: HostFacts | undefined,
+  context: UpgradeContext,
+): Promise<ShellResult> {
+  const shell = context.set.shell(step.host);
+  if (step.kind !== "prove") context.touched.add(step.host);
   switch (step.kind) {
     case "keep":
       return await shell.run(KEEP_SCRIPT);
     case "bring":
-      return await sendPackage(shell, BRING_SCRIPT, facts, work.packages);
+      return await sendPackage(shell, BRING_SCRIPT, facts, context.packages);
     case "install":
       return await shell.run(
         step.from === "folder" ? toDirectoryScript(step.version) : installKeptScript(step.from, step.version),
       );
     case "prove":
-      return await untilWell(work, shell);
+      return await waitUntilHealthy(context, shell);
   }
 }
 
-async function untilWell(work: Work, shell: HostShell): Promise<ShellResult> {
-  const { wish, members, set, before, proved } = work;
-  const endsAt = Date.now() + WELL_LIMIT_MS;
+async function waitUntilHealthy(context: UpgradeContext, shell: HostShell): Promise<ShellResult> {
+  const { target, members, set, before, proved } = context;
+  const endsAt = Date.now() + HEALTHY_LIMIT_MS;
   for (;;) {
     const waited = await shell.run(UNTIL_RENEWED_SCRIPT);
     if (waited.code !== 0) return waited;
-    work.hosts = await set.look();
-    const lack = worseThan(before, membersIn(work, work.hosts), wish.version);
-    if (lack === null) {
-      for (const { host } of members) if (work.hosts.get(host)?.version === wish.version) proved.add(host);
+    context.hosts = await set.inspect();
+    const regression = worseThan(before, membersIn(context, context.hosts), target.version);
+    if (regression === null) {
+      for (const { host } of members)
+        if (context.hosts.get(host)?.version === target.version) proved.add(host);
       return { code: 0, stdout: "", stderr: "" };
     }
     if (Date.now() > endsAt) {
       const goBack =
-        wish.from === "next" ? " Or go back to the previous version: quorate upgrade --back" : "";
+        target.from === "next" ? " Or go back to the previous version: quorate upgrade --back" : "";
       throw new QuorateError(
         "REQUEST_TIMEOUT",
-        `The upgrade was stopped, because ${lack.host} ${lack.what}. The other hosts were not changed.`,
-        `On ${lack.host}: quorate status; journalctl -u quorate -n 50. When it is healthy, run the same command again.${goBack}`,
+        `The upgrade was stopped, because ${regression.host} ${regression.what}. The other hosts were not changed.`,
+        `On ${regression.host}: quorate status; journalctl -u quorate -n 50. When it is healthy, run the same command again.${goBack}`,
       );
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
 }
 
-function upgradePage(
+function upgradePlanText(
   members: readonly Member[],
   { version, from }: Upgrade,
   steps: readonly UpgradeStep[],
@@ -263,7 +275,7 @@ function upgradePage(
     facts?.version ?? problem ?? "not there",
     facts?.status?.leader === node.id ? "master" : "",
   ]);
-  const head = tabular([["host", "node", "has", ""], ...rows]);
+  const head = formatTable([["host", "node", "has", ""], ...rows]);
   const list =
     order.length === 0
       ? `All hosts have version ${version} already.`

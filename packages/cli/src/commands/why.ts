@@ -11,12 +11,16 @@ import {
 import { type NodeId, QuorateError } from "@quorate/contracts";
 import { asRows, inOrder } from "@quorate/journal-file";
 import { type Bundle, readBundle } from "../incident/bundle.ts";
-import { type Output, paintFor, type Shown } from "../output.ts";
+import { type Output, colorsFor, type CommandResult } from "../output.ts";
 import { explanationText } from "../why/text.ts";
 
-export async function showWhy(places: Places, about: string | undefined, output: Output): Promise<Shown> {
-  const where = locateNode(places);
-  return shown(where.nodeId, await whyOf(where, about), output);
+export async function showWhy(
+  paths: Places,
+  about: string | undefined,
+  output: Output,
+): Promise<CommandResult> {
+  const where = locateNode(paths);
+  return whyResult(where.nodeId, await whyOf(where, about), output);
 }
 
 /** `quorate why --bundle FILE`: explains an incident from a bundle, without a cluster, as one of its hosts saw it. */
@@ -24,26 +28,26 @@ export async function showWhyOfBundle(
   path: string,
   { about, node }: { about: string | undefined; node: string | undefined },
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const bundle = readBundle(path);
   const config = configurationOf(bundle.configuration);
-  const teller = node === undefined ? bundle.madeBy : tellerOf(bundle, node);
-  const host = bundle.hosts.find((each) => each.node === teller);
+  const viewpoint = node === undefined ? bundle.madeBy : viewpointOf(bundle, node);
+  const host = bundle.hosts.find((each) => each.node === viewpoint);
   const answer = await whyFrom(
     {
-      node: teller,
+      node: viewpoint,
       rows: inOrder(asRows(host?.decisions ?? [], [])),
       problem: host?.problem ?? null,
       config,
       nowMs: bundle.madeAtMs,
-      ask: async () => bundle.hosts.filter((each) => each.node !== teller),
+      ask: async () => bundle.hosts.filter((each) => each.node !== viewpoint),
     },
     about,
   );
-  return shown(teller, answer, output);
+  return whyResult(viewpoint, answer, output);
 }
 
-function tellerOf({ hosts, configuration }: Bundle, wanted: string): NodeId {
+function viewpointOf({ hosts, configuration }: Bundle, wanted: string): NodeId {
   const config = configurationOf(configuration);
   const found = hosts.find(({ node }) => String(node) === wanted)?.node;
   if (found !== undefined) return found;
@@ -56,6 +60,6 @@ function tellerOf({ hosts, configuration }: Bundle, wanted: string): NodeId {
   );
 }
 
-function shown(node: NodeId, answer: WhyAnswer, output: Output): Shown {
-  return { json: whyJson(node, answer), text: explanationText(answer, paintFor(output)) };
+function whyResult(node: NodeId, answer: WhyAnswer, output: Output): CommandResult {
+  return { json: whyJson(node, answer), text: explanationText(answer, colorsFor(output)) };
 }

@@ -26,10 +26,10 @@ import {
 } from "@quorate/contracts";
 import { setWitness, witnessText } from "@quorate/corosync-conf";
 import { makeHostKey, writeStateFileSync } from "@quorate/runtime";
-import { openDoor } from "../invitation/door.ts";
-import { HostLineSchema, linesFrom, send } from "../invitation/lines.ts";
+import { createInvitation } from "../invitation/door.ts";
+import { InviterMessageSchema, readMessages, send } from "../invitation/lines.ts";
 import { readTicket, type Ticket } from "../invitation/ticket.ts";
-import { failureText, type Output, type Shown } from "../output.ts";
+import { failureText, type Output, type CommandResult } from "../output.ts";
 import { SMALL_HEAPS, serviceDirectory } from "../node-run/programs.ts";
 import { propose, withBus } from "./change.ts";
 import { connected } from "./join.ts";
@@ -39,35 +39,39 @@ export const WITNESS_PORT = 5409;
 
 const VALID_MS = 15 * 60_000;
 const VOTE_LIMIT_MS = 30_000;
-const LOOK_EVERY_MS = 250;
+const POLL_MS = 250;
 
 export interface InviteWitnessOptions {
   port: number;
 }
 
 /** Runs on a host: waits for the witness to connect, and adds it to the configuration. */
-export async function inviteWitness({ port }: InviteWitnessOptions, output: Output): Promise<Shown> {
+export async function inviteWitness({ port }: InviteWitnessOptions, output: Output): Promise<CommandResult> {
   const { config, nodeId } = await takeSnapshot({});
   if (config === null)
     throw new QuorateError("STATE_MISSING", "This host has no configuration.", "See: quorate status");
   refuseWitness(config);
   const [address = ""] = findNode(config, String(nodeId)).addresses;
-  const { ticket, guest } = await openDoor(address, port, VALID_MS, "witness");
+  const { ticket, invitee: connecting } = await createInvitation(address, port, VALID_MS, "witness");
   output.complain(
     `On the witness, as root, with Quorate installed:\n\n  quorate witness join ${ticket}\n\nIt works once, within 15 minutes, while this command waits. Ctrl-C withdraws it.\n`,
   );
-  const machine = await guest;
+  const invitee = await connecting;
   try {
-    const { key, port: witnessPort, address: told } = machine.witness ?? { key: "", port: 0, address: null };
+    const {
+      key,
+      port: witnessPort,
+      address: givenAddress,
+    } = invitee.witness ?? { key: "", port: 0, address: null };
     const witness: WitnessConfig = {
       id: config.witness?.id ?? Math.max(...config.nodes.map(({ id }) => id)) + 1,
-      address: told ?? machine.name.replace(/^::ffff:/, ""),
+      address: givenAddress ?? invitee.name.replace(/^::ffff:/, ""),
       port: witnessPort,
       key,
     };
     const message = `The operator made ${witness.address} the cluster's witness.`;
     await propose({}, { code: "operator_witness", message }, ({ document }) => setWitness(document, witness));
-    const note = await withBus({}, async (bus) => {
+    const state = await withBus({}, async (bus) => {
       const { stored, text } = await bus.request("config-distributor", "status", nodeId, {}, 1000);
       return {
         node: witness.id,
@@ -75,12 +79,12 @@ export async function inviteWitness({ port }: InviteWitnessOptions, output: Outp
         text: witnessText(parseConfiguration(text, "running.conf").config),
       };
     });
-    machine.tell(note);
-    const shown = await untilItVotes(witness, config);
-    await machine.end(shown.text, shown.exit === undefined);
-    return shown;
+    invitee.sendState(state);
+    const result = await untilItVotes(witness, config);
+    await invitee.end(result.text, result.exit === undefined);
+    return result;
   } catch (error) {
-    await machine.end(
+    await invitee.end(
       error instanceof QuorateError
         ? failureText(error)
         : "It failed on the new host; the message is there.\n",
@@ -107,7 +111,7 @@ function refuseWitness({ nodes, witness }: ClusterConfig): void {
     );
 }
 
-async function untilItVotes(witness: WitnessConfig, before: ClusterConfig): Promise<Shown> {
+async function untilItVotes(witness: WitnessConfig, before: ClusterConfig): Promise<CommandResult> {
   const votes = before.nodes.reduce((sum, node) => sum + node.votes, 1);
   const endsAt = performance.now() + VOTE_LIMIT_MS;
   const where = `${witness.address}, UDP port ${witness.port}`;
@@ -120,7 +124,7 @@ async function untilItVotes(witness: WitnessConfig, before: ClusterConfig): Prom
       const text = `The witness votes (${where}). ${votes} votes in all, ${quorumOf(votes)} needed.\n`;
       return { json: { witness, votes: true }, text };
     }
-    await setTimeout(LOOK_EVERY_MS);
+    await setTimeout(POLL_MS);
   }
   const text = `The witness is configured, but does not answer yet (${where}).\nCheck there that it runs and what it logs (systemctl status quorate-witness; without systemd: quorate witness run), and that no firewall blocks that port. It votes as soon as it answers.\n`;
   return { json: { witness, votes: false }, text, exit: EXIT_CODES.error };
@@ -138,7 +142,7 @@ export async function joinAsWitness(
   text: string,
   options: JoinWitnessOptions,
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const ticket = readTicket(text);
   mkdirSync(options.stateDir, { recursive: true, mode: 0o700 });
   // A running witness ignores hidden directories, so it never reads one that is incomplete.
@@ -155,13 +159,13 @@ async function acceptInvitation(
   staging: string,
   { stateDir, port, address }: JoinWitnessOptions,
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   // The cluster assigns the node id later.
   const own = makeHostKey(staging, 1);
   const socket = await connected(ticket);
   const witness = { key: own.name, port, address: address ?? null };
   send(socket, { secret: ticket.secret.toString("base64url"), witness });
-  for await (const line of linesFrom(socket, HostLineSchema)) {
+  for await (const line of readMessages(socket, InviterMessageSchema)) {
     if ("say" in line) output.write(line.say);
     else if ("note" in line) {
       renameSync(join(staging, "node-1.key"), join(staging, `node-${line.note.node}.key`));
@@ -239,7 +243,7 @@ export function runWitness({ stateDir, port, listen }: RunWitnessOptions): never
 }
 
 /** Removes the witness, whose vote ends at once. The state on its computer can then be deleted. */
-export async function removeWitness(): Promise<Shown> {
+export async function removeWitness(): Promise<CommandResult> {
   const message = "The operator removed the witness.";
   return propose({}, { code: "operator_witness", message }, ({ document, text }) => {
     if (parseConfiguration(text, "running.conf").config.witness !== undefined)

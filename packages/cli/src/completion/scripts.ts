@@ -1,5 +1,5 @@
 import { assertNever } from "@quorate/contracts";
-import type { Spot, Values } from "./spots.ts";
+import type { CompletionPoint, Values } from "./spots.ts";
 
 export const SHELLS = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof SHELLS)[number];
@@ -8,56 +8,62 @@ export type Shell = (typeof SHELLS)[number];
  * Generates the completion script for a shell. It contains all commands and options, so it works without a running
  * node.
  */
-export function completionScript(shell: Shell, spots: readonly Spot[]): string {
+export function completionScript(shell: Shell, points: readonly CompletionPoint[]): string {
   switch (shell) {
     case "bash":
-      return bash(spots);
+      return bash(points);
     case "zsh":
-      return zsh(spots);
+      return zsh(points);
     case "fish":
-      return fish(spots);
+      return fish(points);
     default:
       return assertNever(shell);
   }
 }
 
-const paths = (spots: readonly Spot[]) => spots.map(({ path }) => path).filter((path) => path !== "/");
+const paths = (points: readonly CompletionPoint[]) =>
+  points.map(({ path }) => path).filter((path) => path !== "/");
 
-const flagsOf = ({ options }: Spot) => options.flatMap(({ flags }) => flags);
+const flagsOf = ({ options }: CompletionPoint) => options.flatMap(({ flags }) => flags);
 
 /** Returns the subcommands or argument choices to offer. A command that takes no argument offers its options. */
-function wordsOf(spot: Spot): readonly string[] {
-  if (spot.commands.length > 0) return spot.commands.map(({ name }) => name);
-  if (typeof spot.values === "object") return spot.values;
-  return spot.values === "none" ? flagsOf(spot) : [];
+function candidatesOf(point: CompletionPoint): readonly string[] {
+  if (point.commands.length > 0) return point.commands.map(({ name }) => name);
+  if (typeof point.values === "object") return point.values;
+  return point.values === "none" ? flagsOf(point) : [];
 }
 
 /** Lists each option that takes a value, qualified by its command's path: `/record:--out`. */
-function valued(spots: readonly Spot[]): { at: string[]; values: Exclude<Values, "none"> }[] {
-  return spots.flatMap((spot) =>
-    spot.options.flatMap(({ flags, values }) =>
-      values === "none" ? [] : [{ at: flags.map((flag) => `${spot.path}:${flag}`), values }],
+function optionsWithValues(
+  points: readonly CompletionPoint[],
+): { at: string[]; values: Exclude<Values, "none"> }[] {
+  return points.flatMap((point) =>
+    point.options.flatMap(({ flags, values }) =>
+      values === "none" ? [] : [{ at: flags.map((flag) => `${point.path}:${flag}`), values }],
     ),
   );
 }
 
 /** Generates the `case` branches that complete option values, for bash and zsh. */
-function cases(spots: readonly Spot[], answer: (values: Exclude<Values, "none">) => string): string {
-  return valued(spots)
+function cases(
+  points: readonly CompletionPoint[],
+  answer: (values: Exclude<Values, "none">) => string,
+): string {
+  return optionsWithValues(points)
     .map(({ at, values }) => `    ${at.map((place) => `"${place}"`).join("|")}) ${answer(values)}; return ;;`)
     .join("\n");
 }
 
 const list = (words: readonly string[]) => words.join(" ");
 
-function bash(spots: readonly Spot[]): string {
+function bash(points: readonly CompletionPoint[]): string {
   const answer = (values: Exclude<Values, "none">) => {
     if (typeof values === "object") return `COMPREPLY=($(compgen -W "${list(values)}" -- "$current"))`;
     return values === "file" ? "_quorate_files" : "COMPREPLY=()";
   };
-  const places = spots.map((spot) => {
-    const isFile = spot.values === "file" ? "yes" : "";
-    return `    "${spot.path}") words="${list(wordsOf(spot))}"; flags="${list(flagsOf(spot))}"; file=${isFile} ;;`;
+  const branches = points.map((point) => {
+    const isFile = point.values === "file" ? "yes" : "";
+    return `    "${point.path}") words="${list(candidatesOf(point))}"; flags="${list(flagsOf(point))}"; file=${isFile} ;;`;
   });
   return `# bash completion of quorate. Made by: quorate completion bash
 _quorate_files() {
@@ -72,14 +78,14 @@ _quorate() {
   local at=/ words= flags= file= word
   for word in "\${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
     case "\${at%/}/$word" in
-      ${paths(spots).join("|")}) at="\${at%/}/$word" ;;
+      ${paths(points).join("|")}) at="\${at%/}/$word" ;;
     esac
   done
   case "$at:$previous" in
-${cases(spots, answer)}
+${cases(points, answer)}
   esac
   case "$at" in
-${places.join("\n")}
+${branches.join("\n")}
   esac
   case "$current" in
     -*) COMPREPLY=($(compgen -W "$flags" -- "$current")) ;;
@@ -93,14 +99,14 @@ complete -F _quorate quorate
 `;
 }
 
-function zsh(spots: readonly Spot[]): string {
+function zsh(points: readonly CompletionPoint[]): string {
   const answer = (values: Exclude<Values, "none">) => {
     if (typeof values === "object") return `compadd -- ${list(values)}`;
     return values === "file" ? "_files" : "_message value";
   };
-  const places = spots.map((spot) => {
-    const isFile = spot.values === "file" ? "yes" : "";
-    return `    "${spot.path}") offered=(${list(wordsOf(spot))}); flags=(${list(flagsOf(spot))}); file=${isFile} ;;`;
+  const branches = points.map((point) => {
+    const isFile = point.values === "file" ? "yes" : "";
+    return `    "${point.path}") offered=(${list(candidatesOf(point))}); flags=(${list(flagsOf(point))}); file=${isFile} ;;`;
   });
   return `#compdef quorate
 # zsh completion of quorate. Made by: quorate completion zsh
@@ -110,14 +116,14 @@ _quorate() {
   local -a offered flags
   for word in "\${(@)words[2,CURRENT-1]}"; do
     case "\${at%/}/$word" in
-      ${paths(spots).join("|")}) at="\${at%/}/$word" ;;
+      ${paths(points).join("|")}) at="\${at%/}/$word" ;;
     esac
   done
   case "$at:$previous" in
-${cases(spots, answer)}
+${cases(points, answer)}
   esac
   case "$at" in
-${places.join("\n")}
+${branches.join("\n")}
   esac
   if [[ "$current" == -* ]]; then
     compadd -- "\${flags[@]}"
@@ -135,16 +141,16 @@ function quoted(text: string): string {
   return `'${text.replaceAll("\\", "\\\\").replaceAll("'", "\\'")}'`;
 }
 
-function fish(spots: readonly Spot[]): string {
-  const lines = spots.flatMap((spot) => {
-    const here = `complete -c quorate -n ${quoted(`__quorate_at ${spot.path}`)}`;
-    const commands = spot.commands.map(
+function fish(points: readonly CompletionPoint[]): string {
+  const lines = points.flatMap((point) => {
+    const here = `complete -c quorate -n ${quoted(`__quorate_at ${point.path}`)}`;
+    const commands = point.commands.map(
       ({ name, description }) => `${here} -a ${name} -d ${quoted(description)}`,
     );
     const choices =
-      typeof spot.values === "object" ? [`${here} -a ${quoted(list(spot.values))}`] : ([] as string[]);
-    const files = spot.values === "file" ? [`${here} -F`] : [];
-    const options = spot.options.map(({ flags, description, values }) => {
+      typeof point.values === "object" ? [`${here} -a ${quoted(list(point.values))}`] : ([] as string[]);
+    const files = point.values === "file" ? [`${here} -F`] : [];
+    const options = point.options.map(({ flags, description, values }) => {
       const names = flags.map((flag) =>
         flag.startsWith("--") ? `-l ${flag.slice(2)}` : `-s ${flag.slice(1)}`,
       );
@@ -157,7 +163,7 @@ function __quorate_at
   set -l at /
   for word in (commandline -opc)[2..-1]
     set -l next (string trim -r -c / -- $at)/$word
-    if contains -- $next ${paths(spots).join(" ")}
+    if contains -- $next ${paths(points).join(" ")}
       set at $next
     end
   end

@@ -1,7 +1,7 @@
 import type { Command, Option } from "commander";
 
 /** A position on the command line after the name of a command, and what may follow there. */
-export interface Spot {
+export interface CompletionPoint {
   /** `/` for the program itself, `/node/prio` for a command. */
   path: string;
   commands: { name: string; description: string }[];
@@ -14,20 +14,20 @@ export interface Spot {
 export type Values = "none" | "any" | "file" | readonly string[];
 
 /** Lists the completion points of a command and all of its subcommands, from the program's own definitions. */
-export function spotsOf(command: Command, path = "/"): Spot[] {
+export function completionPoints(command: Command, path = "/"): CompletionPoint[] {
   const visible = command.commands;
   const [argument] = command.registeredArguments;
-  const spot: Spot = {
+  const point: CompletionPoint = {
     path,
     commands: visible.map((one) => ({ name: one.name(), description: one.summary() || one.description() })),
     options: [...optionsOf(command), { flags: ["-h", "--help"], description: "help", values: "none" }],
     values: argument === undefined ? "none" : valuesOf(argument.name(), argument.argChoices),
   };
   const below = path === "/" ? "" : path;
-  return [spot, ...visible.flatMap((one) => spotsOf(one, `${below}/${one.name()}`))];
+  return [point, ...visible.flatMap((one) => completionPoints(one, `${below}/${one.name()}`))];
 }
 
-function optionsOf(command: Command): Spot["options"] {
+function optionsOf(command: Command): CompletionPoint["options"] {
   return command.options
     .filter(({ hidden }) => !hidden)
     .map((option) => ({

@@ -1,69 +1,69 @@
 import { setTimeout } from "node:timers/promises";
 import type { HandOver } from "@quorate/answers";
 import { type ClusterConfig, QuorateError } from "@quorate/contracts";
-import { ASK_EVERY_MS, Reach } from "./reach.ts";
+import { PROBE_EVERY_MS, Reach } from "./reach.ts";
 import type { Silence } from "./silence.ts";
 
 /**
  * The port to probe if no service is configured. The host refuses the connection, which shows that the address is up.
  */
 const ANY_PORT = 9;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 const FIRST_ANSWERS_MS = 500;
 /** How long to wait for a response, in addition to the managed service's start timeout. */
 const ANSWER_LIMIT_MS = 10_000;
 
 /** Probes the cluster addresses like a client during a drill, and measures their downtime. */
-export class Exercise {
-  readonly #reaches: readonly Reach[];
+export class DrillMonitor {
+  readonly #probes: readonly Reach[];
   readonly #config: ClusterConfig;
   /** The addresses and services that responded before the drill, and so must respond again after it. */
   #expected: readonly Silence[] = [];
 
   constructor(config: ClusterConfig) {
     this.#config = config;
-    this.#reaches = config.clusterIps.map(
+    this.#probes = config.clusterIps.map(
       ({ address }) => new Reach(address, config.ihttpdPorts[0] ?? ANY_PORT),
     );
   }
 
   /** The resolution of the measurements. */
   get finestMs(): number {
-    return ASK_EVERY_MS + Math.max(0, ...this.#reaches.map(({ lateMs }) => lateMs));
+    return PROBE_EVERY_MS + Math.max(0, ...this.#probes.map(({ lateMs }) => lateMs));
   }
 
   /** Records what responds before the drill. Throws QuorateError if an address does not respond. */
   async begin(): Promise<void> {
     await setTimeout(FIRST_ANSWERS_MS);
     const isHeard = (one: Silence) => one.hasAnsweredSince(0);
-    const mute = this.#reaches.find(({ address }) => !isHeard(address));
-    if (mute !== undefined)
+    const unreachable = this.#probes.find(({ address }) => !isHeard(address));
+    if (unreachable !== undefined)
       throw new QuorateError(
         "REQUEST_TIMEOUT",
-        `${mute.host} does not answer this host on port ${mute.port}, so nothing could be measured. Nothing was done.`,
+        `${unreachable.host} does not answer this host on port ${unreachable.port}, so nothing could be measured. Nothing was done.`,
         "Open that port in the firewall, or run this command on another host. If the service answers nobody: quorate status",
       );
-    this.#expected = this.#reaches.flatMap(({ address, service }) => [address, service]).filter(isHeard);
+    this.#expected = this.#probes.flatMap(({ address, service }) => [address, service]).filter(isHeard);
   }
 
   /** Measures one failover. `act` causes it, and resolves when another node is master. */
   async measure(act: () => Promise<unknown>): Promise<Pick<HandOver, "tookMs" | "isBack" | "away">> {
     const fromMs = performance.now();
     await act();
-    const ledMs = performance.now();
-    const isBack = await this.#isBackSince(ledMs);
+    const takenOverMs = performance.now();
+    const isBack = await this.#isBackSince(takenOverMs);
     const toMs = performance.now();
-    const away = this.#reaches.map(({ host, port, address, service }) => ({
+    const away = this.#probes.map(({ host, port, address, service }) => ({
       address: host,
       addressMs: address.longestMs(fromMs, toMs),
       port,
       serviceMs: service.longestMs(fromMs, toMs),
     }));
-    return { tookMs: Math.round(ledMs - fromMs), isBack, away };
+    return { tookMs: Math.round(takenOverMs - fromMs), isBack, away };
   }
 
   stop(): void {
-    for (const reach of this.#reaches) reach.stop();
+    for (const probe of this.#probes) probe.stop();
   }
 
   /** Waits until everything expected has responded after `sinceMs`. Returns false on timeout. */
@@ -72,7 +72,7 @@ export class Exercise {
     const limitMs = ANSWER_LIMIT_MS + (service.kind === "none" ? 0 : service.startTimeoutMs);
     while (!this.#expected.every((one) => one.hasAnsweredSince(sinceMs))) {
       if (performance.now() > sinceMs + limitMs) return false;
-      await setTimeout(LOOK_MS);
+      await setTimeout(POLL_MS);
     }
     return true;
   }

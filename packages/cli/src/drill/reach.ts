@@ -2,7 +2,7 @@ import { connect } from "node:net";
 import { Silence } from "./silence.ts";
 
 /** The interval between probes. It is long enough not to load the service. */
-export const ASK_EVERY_MS = 20;
+export const PROBE_EVERY_MS = 20;
 /** A probe without a response counts as lost after this time. Later probes do not wait for it. */
 const LOST_AFTER_MS = 500;
 
@@ -26,11 +26,11 @@ export class Reach {
     const ask = () => {
       const nowMs = performance.now();
       this.#latestMs = Math.max(this.#latestMs, nowMs - expectedMs);
-      expectedMs = nowMs + ASK_EVERY_MS;
-      this.#ask();
+      expectedMs = nowMs + PROBE_EVERY_MS;
+      this.#probe();
     };
     ask();
-    this.#timer = setInterval(ask, ASK_EVERY_MS);
+    this.#timer = setInterval(ask, PROBE_EVERY_MS);
   }
 
   get lateMs(): number {
@@ -41,7 +41,7 @@ export class Reach {
     clearInterval(this.#timer);
   }
 
-  #ask(): void {
+  #probe(): void {
     const socket = connect({ host: this.host, port: this.port, timeout: LOST_AFTER_MS });
     socket.once("connect", () => {
       const nowMs = performance.now();

@@ -7,7 +7,7 @@ import { z } from "zod";
 
 const FORMAT = 1;
 /** This guards against a gzip bomb. The busiest half hour of fifty hosts takes a tenth of it. */
-const UNFOLDED_BYTES_MAXIMUM = 512 * 1024 * 1024;
+const DECOMPRESSED_BYTES_MAXIMUM = 512 * 1024 * 1024;
 
 const HostSchema = z.object({
   node: NodeIdSchema,
@@ -51,7 +51,7 @@ export function writeBundle(path: string, content: Omit<Bundle, "kind" | "format
 
 /** Throws QuorateError BUNDLE_INVALID. */
 export function readBundle(path: string): Bundle {
-  const content = unfold(path);
+  const content = decompress(path);
   const parsed = BundleSchema.safeParse(content);
   if (parsed.success) return parsed.data;
   const head = z
@@ -65,19 +65,19 @@ export function readBundle(path: string): Bundle {
   throw invalid(path, `is not an incident file: ${issue?.path.join(".")}: ${issue?.message}`);
 }
 
-function unfold(path: string): unknown {
+function decompress(path: string): unknown {
   try {
     return JSON.parse(
-      gunzipSync(readFileSync(path), { maxOutputLength: UNFOLDED_BYTES_MAXIMUM }).toString("utf8"),
+      gunzipSync(readFileSync(path), { maxOutputLength: DECOMPRESSED_BYTES_MAXIMUM }).toString("utf8"),
     );
   } catch (error) {
     throw invalid(path, `cannot be read: ${(error as Error).message}`);
   }
 }
 
-function invalid(path: string, what: string, hint = AGAIN): QuorateError {
+function invalid(path: string, what: string, hint = DEFAULT_HINT): QuorateError {
   return new QuorateError("BUNDLE_INVALID", `${path} ${what}.`, hint);
 }
 
-const AGAIN =
+const DEFAULT_HINT =
   "Name a file that `quorate incident --bundle FILE` wrote. If it was copied, copy it again: it may be damaged.";

@@ -61,6 +61,6 @@ function withAccounts(explanation: Explanation, journals: readonly Journal[]): s
     return accountOf(node, near, sinceMs);
   });
   const { sentence, cause } = toldByAll(explanation, accounts);
-  const told = cause?.sure === undefined ? [] : accounts.filter((account) => account.sentence !== null);
-  return [sentence, ...told.map(accountText)].join(" ");
+  const relevant = cause?.sure === undefined ? [] : accounts.filter((account) => account.sentence !== null);
+  return [sentence, ...relevant.map(accountText)].join(" ");
 }

@@ -81,7 +81,7 @@ function asHtml(page: IncidentPage): string {
 <title>${title}</title><style>${STYLE}</style>
 <h1>${title}</h1>
 ${summary.join("\n")}
-${picture(page)}
+${timelineSvg(page)}
 <table><tr><th>time<th>node<th>what
 ${rows.join("\n")}
 </table></html>
@@ -93,7 +93,7 @@ const LANE = 34;
 const LEFT = 80;
 
 /** Draws the timeline as SVG, with one lane per host. Important decisions get a larger, red mark. */
-function picture({ timeline }: IncidentPage): string {
+function timelineSvg({ timeline }: IncidentPage): string {
   const [first] = timeline;
   const last = timeline.at(-1);
   if (first === undefined || last === undefined) return "";

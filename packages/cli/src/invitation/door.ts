@@ -5,13 +5,13 @@ import { QuorateError } from "@quorate/contracts";
 import { createClusterCertificate } from "@quorate/runtime";
 import { type HostShell, type ShellResult, SSH_FAILED } from "../remote/ssh.ts";
 import {
-  type ClusterNote,
-  type GuestLine,
-  GuestLineSchema,
-  linesFrom,
+  type WitnessState,
+  type InviteeMessage,
+  InviteeMessageSchema,
+  readMessages,
   send,
   watch,
-  type WitnessSays,
+  type WitnessDetails,
 } from "./lines.ts";
 import { fingerprintOf, formatTicket, newSecret } from "./ticket.ts";
 
@@ -27,16 +27,16 @@ const SILENT_MS = 10_000;
 export class Guest implements HostShell {
   readonly name: string;
   /** The details of a witness. Null if the invitee joins as a host. */
-  readonly witness: WitnessSays | null;
+  readonly witness: WitnessDetails | null;
   readonly #socket: TLSSocket;
-  readonly #lines: AsyncGenerator<GuestLine, void>;
+  readonly #lines: AsyncGenerator<InviteeMessage, void>;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(
     name: string,
     socket: TLSSocket,
-    lines: AsyncGenerator<GuestLine, void>,
-    witness: WitnessSays | null,
+    lines: AsyncGenerator<InviteeMessage, void>,
+    witness: WitnessDetails | null,
   ) {
     this.name = name;
     this.witness = witness;
@@ -61,11 +61,11 @@ export class Guest implements HostShell {
     return value === undefined || !("code" in value) ? broken : value;
   }
 
-  tell(note: ClusterNote): void {
-    send(this.#socket, { note });
+  sendState(state: WitnessState): void {
+    send(this.#socket, { note: state });
   }
 
-  say(text: string): void {
+  print(text: string): void {
     send(this.#socket, { say: text });
   }
 
@@ -73,30 +73,30 @@ export class Guest implements HostShell {
    * Sends the result and waits until the connection is closed. If this process exited earlier, the last line could be
    * lost.
    */
-  async end(text: string, isWell: boolean): Promise<void> {
-    send(this.#socket, { end: text, isWell });
+  async end(text: string, isSuccess: boolean): Promise<void> {
+    send(this.#socket, { end: text, isWell: isSuccess });
     this.#socket.end().resume();
     if (!this.#socket.closed) await new Promise((resolve) => this.#socket.once("close", resolve));
   }
 }
 
-export interface Door {
+export interface Invitation {
   /** The argument for `quorate join`. */
   ticket: string;
   /**
    * The host that presented the secret. Rejects with a QuorateError if the invitation expires, or after too many wrong
    * secrets.
    */
-  guest: Promise<Guest>;
+  invitee: Promise<Guest>;
 }
 
 /** Starts listening for the invited host. Throws QuorateError PORT_TAKEN. */
-export async function openDoor(
+export async function createInvitation(
   address: string,
   port: number,
   limitMs: number,
-  forWhom: "host" | "witness" = "host",
-): Promise<Door> {
+  role: "host" | "witness" = "host",
+): Promise<Invitation> {
   const secret = newSecret();
   const { certificatePem: cert, keyPem: key } = createClusterCertificate("invitation", []);
   const server = createServer({ cert, key, minVersion: "TLSv1.3" });
@@ -108,7 +108,7 @@ export async function openDoor(
     secret,
     fingerprint: fingerprintOf(new X509Certificate(cert).fingerprint256),
   });
-  return { ticket, guest: firstGuest(server, secret, limitMs, forWhom).finally(() => server.close()) };
+  return { ticket, invitee: firstInvitee(server, secret, limitMs, role).finally(() => server.close()) };
 }
 
 async function listening(server: Server, address: string, port: number): Promise<void> {
@@ -121,31 +121,31 @@ async function listening(server: Server, address: string, port: number): Promise
   });
 }
 
-async function firstGuest(
+async function firstInvitee(
   server: Server,
   secret: Buffer,
   limitMs: number,
-  forWhom: "host" | "witness",
+  role: "host" | "witness",
 ): Promise<Guest> {
   return await new Promise<Guest>((resolve, reject) => {
-    const over = (what: string) =>
+    const fail = (what: string) =>
       reject(new QuorateError("REQUEST_TIMEOUT", what, "Nothing was changed. For a new one: quorate invite"));
-    const timer = setTimeout(over, limitMs, "No host used the invitation, and it has expired.");
+    const timer = setTimeout(fail, limitMs, "No host used the invitation, and it has expired.");
     let failures = 0;
     const receive = async (socket: TLSSocket) => {
-      const guest = await greet(socket, secret);
-      const isOther = guest !== null && (guest.witness === null) !== (forWhom === "host");
+      const invitee = await authenticate(socket, secret);
+      const isOther = invitee !== null && (invitee.witness === null) !== (role === "host");
       if (isOther) {
-        const command = forWhom === "host" ? "quorate join" : "quorate witness join";
-        return void guest.end(`This invitation is for a ${forWhom}: ${command} …\n`, false);
+        const command = role === "host" ? "quorate join" : "quorate witness join";
+        return void invitee.end(`This invitation is for a ${role}: ${command} …\n`, false);
       }
-      if (guest !== null) {
+      if (invitee !== null) {
         clearTimeout(timer);
-        return resolve(guest);
+        return resolve(invitee);
       }
       failures += 1;
       if (failures === FAILURES_MAX)
-        over(`Somebody at ${socket.remoteAddress} tried wrong invitations, so this one was withdrawn.`);
+        fail(`Somebody at ${socket.remoteAddress} tried wrong invitations, so this one was withdrawn.`);
     };
     server.on("tlsClientError", () => undefined);
     server.on("secureConnection", (socket) => void receive(socket));
@@ -153,24 +153,24 @@ async function firstGuest(
 }
 
 /** Reads the client's first line. Returns null unless it contains the secret. */
-async function greet(socket: TLSSocket, secret: Buffer): Promise<Guest | null> {
+async function authenticate(socket: TLSSocket, secret: Buffer): Promise<Guest | null> {
   const name = socket.remoteAddress ?? "new host";
   // A broken connection is noticed when the stream of lines ends.
   socket.on("error", () => undefined);
   const silence = setTimeout(() => socket.destroy(), SILENT_MS);
-  const lines = linesFrom(socket, GuestLineSchema);
+  const lines = readMessages(socket, InviteeMessageSchema);
   const first = await lines.next().catch(() => null);
   clearTimeout(silence);
-  const said = first?.value;
-  if (said !== undefined && "secret" in said && isSame(said.secret, secret)) {
+  const message = first?.value;
+  if (message !== undefined && "secret" in message && isSame(message.secret, secret)) {
     watch(socket);
-    return new Guest(name, socket, lines, said.witness ?? null);
+    return new Guest(name, socket, lines, message.witness ?? null);
   }
   socket.destroy();
   return null;
 }
 
-function isSame(said: string, secret: Buffer): boolean {
-  const bytes = Buffer.from(said, "base64url");
+function isSame(message: string, secret: Buffer): boolean {
+  const bytes = Buffer.from(message, "base64url");
   return bytes.length === secret.length && timingSafeEqual(bytes, secret);
 }

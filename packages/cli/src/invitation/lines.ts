@@ -5,32 +5,32 @@ import { ConfigRefSchema } from "@quorate/contracts";
 import { z } from "zod";
 
 /** What a joining witness sends: its public key, and where it will listen. */
-const WitnessSaysSchema = z.object({
+const WitnessDetailsSchema = z.object({
   key: z.string().regex(/^A[\w-]{43}$/),
   port: z.int().min(1).max(65_535),
   address: z.union([z.ipv4(), z.ipv6()]).nullable(),
 });
-export type WitnessSays = z.infer<typeof WitnessSaysSchema>;
+export type WitnessDetails = z.infer<typeof WitnessDetailsSchema>;
 
 /** What a witness stores about the cluster. */
-const NoteSchema = z.object({ node: z.int(), ref: ConfigRefSchema, text: z.string() });
-export type ClusterNote = z.infer<typeof NoteSchema>;
+const WitnessStateSchema = z.object({ node: z.int(), ref: ConfigRefSchema, text: z.string() });
+export type WitnessState = z.infer<typeof WitnessStateSchema>;
 
 /** A message from the invitee. The first has the secret, and each later one is the result of a script. */
-export const GuestLineSchema = z.union([
-  z.object({ secret: z.string(), witness: WitnessSaysSchema.optional() }),
+export const InviteeMessageSchema = z.union([
+  z.object({ secret: z.string(), witness: WitnessDetailsSchema.optional() }),
   z.object({ code: z.int(), stdout: z.string(), stderr: z.string() }),
 ]);
-export type GuestLine = z.infer<typeof GuestLineSchema>;
+export type InviteeMessage = z.infer<typeof InviteeMessageSchema>;
 
 /** A message to the invitee: a script to run as root, a witness's configuration, text to print, or the final result. */
-export const HostLineSchema = z.union([
+export const InviterMessageSchema = z.union([
   z.object({ script: z.string() }),
-  z.object({ note: NoteSchema }),
+  z.object({ note: WitnessStateSchema }),
   z.object({ say: z.string() }),
   z.object({ end: z.string(), isWell: z.boolean() }),
 ]);
-export type HostLine = z.infer<typeof HostLineSchema>;
+export type InviterMessage = z.infer<typeof InviterMessageSchema>;
 
 /** This is far more than the output of any host inspection. */
 const LINE_BYTES_MAX = 16 * 1024 * 1024;
@@ -52,12 +52,12 @@ export function watch(socket: Socket, everyMs = ALIVE_EVERY_MS): void {
   socket.once("close", () => clearInterval(timer));
 }
 
-export function send(stream: Duplex, line: GuestLine | HostLine): void {
+export function send(stream: Duplex, line: InviteeMessage | InviterMessage): void {
   stream.write(`${JSON.stringify(line)}\n`);
 }
 
 /** Yields the parsed messages. It ends when the connection closes or breaks, or at the first invalid line. */
-export async function* linesFrom<Schema extends z.ZodType>(
+export async function* readMessages<Schema extends z.ZodType>(
   stream: Duplex,
   schema: Schema,
 ): AsyncGenerator<z.infer<Schema>, void> {

@@ -10,7 +10,7 @@ const UNHEARD_LIMIT_MS = 10_000;
 /**
  * The time reserved for the steps after the VMs: the handover (5 s), the managed service (60 s) and the rest (15 s).
  */
-const AFTERWARDS_MS = 80_000;
+const RESERVED_MS = 80_000;
 
 /**
  * Has this node's VMs moved to other hosts or shut down before the node stops. The actuator and the master decide how.
@@ -20,8 +20,8 @@ export async function evacuate(bus: Bus, options: NodeRunOptions, logger: Logger
   for (const signal of ["SIGTERM", "SIGINT"] as const)
     process.on(signal, () => logger.info(`${signal}: this node is being stopped already`));
   const limitMs = await stopLimitMs();
-  const endMs = performance.now() + Math.max(limitMs - AFTERWARDS_MS, (limitMs * 2) / 3);
-  const told = new Map<string, string>();
+  const endMs = performance.now() + Math.max(limitMs - RESERVED_MS, (limitMs * 2) / 3);
+  const lastLogged = new Map<string, string>();
   let heardMs = performance.now();
   for (;;) {
     const leftMs = Math.max(0, Math.round(endMs - performance.now()));
@@ -35,7 +35,7 @@ export async function evacuate(bus: Bus, options: NodeRunOptions, logger: Logger
         ASK_LIMIT_MS,
       );
       heardMs = performance.now();
-      tell(answer, told, logger);
+      logProgress(answer, lastLogged, logger);
       if (answer.mayGo) return;
       if (leftMs === 0) {
         const names = answer.left.map(({ vm }) => vm).join(", ");
@@ -57,14 +57,16 @@ interface Progress {
   readonly waits: string | null;
 }
 
-function tell({ left, waits }: Progress, told: Map<string, string>, logger: Logger): void {
+function logProgress({ left, waits }: Progress, lastLogged: Map<string, string>, logger: Logger): void {
   const lines = left.map(({ vm, now }) => [vm, now] as const);
-  const gone = [...told.keys()].filter((vm) => vm !== "this node" && !left.some((each) => each.vm === vm));
+  const gone = [...lastLogged.keys()].filter(
+    (vm) => vm !== "this node" && !left.some((each) => each.vm === vm),
+  );
   lines.push(...gone.map((vm) => [vm, "has left this host"] as const));
   if (waits !== null) lines.push(["this node", waits]);
   for (const [vm, now] of lines) {
-    if (told.get(vm) === now) continue;
-    told.set(vm, now);
+    if (lastLogged.get(vm) === now) continue;
+    lastLogged.set(vm, now);
     logger.info(`${vm}: ${now}`);
   }
 }

@@ -1,13 +1,13 @@
 import { spawnSync } from "node:child_process";
 import { EXIT_CODES, QuorateError } from "@quorate/contracts";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 import { serviceEntry } from "./programs.ts";
 
 /**
  * Runs the actuator's program once to load the gates, and returns its output and exit code. Throws QuorateError
  * NOT_ROOT.
  */
-export function loadGates(options: { config: string; nodeId: number; stateDir: string }): Shown {
+export function loadGates(options: { config: string; nodeId: number; stateDir: string }): CommandResult {
   if (process.getuid?.() !== 0) {
     throw new QuorateError(
       "NOT_ROOT",
@@ -17,9 +17,9 @@ export function loadGates(options: { config: string; nodeId: number; stateDir: s
   }
   const program = ["--disable-warning=ExperimentalWarning", serviceEntry("failover-actuator"), "load-gates"];
   const { config, nodeId, stateDir } = options;
-  const places = ["--node-id", String(nodeId), "--config", config, "--state-dir", stateDir];
+  const paths = ["--node-id", String(nodeId), "--config", config, "--state-dir", stateDir];
   const stdio = ["ignore", "pipe", "inherit"] as const;
-  const { status, stdout } = spawnSync(process.execPath, [...program, ...places], {
+  const { status, stdout } = spawnSync(process.execPath, [...program, ...paths], {
     stdio: [...stdio],
     encoding: "utf8",
   });

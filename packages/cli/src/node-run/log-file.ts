@@ -13,7 +13,7 @@ import {
 import { join } from "node:path";
 
 export const LOG_LIMIT_BYTES = 10 * 1024 * 1024;
-export const LOG_KEPT = 3;
+export const RETAINED_LOGS = 3;
 
 /** Opens the log in append mode, so that writes after a truncation go to the new end. */
 export function openLog(path: string): number {
@@ -30,7 +30,7 @@ export function rotateLog(path: string, limitBytes: number = LOG_LIMIT_BYTES): b
   } catch {
     return false;
   }
-  for (let index = LOG_KEPT - 1; index >= 1; index--) {
+  for (let index = RETAINED_LOGS - 1; index >= 1; index--) {
     try {
       renameSync(`${path}.${index}`, `${path}.${index + 1}`);
     } catch {
@@ -61,9 +61,9 @@ export function rotateLogs(directory: string, limitBytes: number = LOG_LIMIT_BYT
  * Returns the last message of a process that exited. If there is none, it returns "", or an explanation if the log is
  * not writable.
  */
-export function lastWordsOrWhyNone(path: string, fromByte: number): string {
-  const words = lastWords(path, fromByte);
-  if (words !== "") return words;
+export function exitMessage(path: string, fromByte: number): string {
+  const lastMessage = lastLogMessage(path, fromByte);
+  if (lastMessage !== "") return lastMessage;
   try {
     appendFileSync(path, "(ended without a message)\n");
     return "";
@@ -77,7 +77,7 @@ export function lastWordsOrWhyNone(path: string, fromByte: number): string {
  * Returns the last log message after `fromByte`, or "" if there is none. Earlier bytes are from a previous incarnation.
  * A log that is shorter than `fromByte` has been rotated, and is read from its start.
  */
-export function lastWords(path: string, fromByte = 0): string {
+export function lastLogMessage(path: string, fromByte = 0): string {
   let text = "";
   try {
     const { size } = statSync(path);
@@ -95,8 +95,8 @@ export function lastWords(path: string, fromByte = 0): string {
   const line = text.trimEnd().split("\n").at(-1) ?? "";
   try {
     const entry = JSON.parse(line) as { message?: unknown; hint?: unknown };
-    const words = typeof entry.message === "string" ? entry.message : "";
-    return (typeof entry.hint === "string" ? `${words} ${entry.hint}` : words).slice(0, 400);
+    const lastMessage = typeof entry.message === "string" ? entry.message : "";
+    return (typeof entry.hint === "string" ? `${lastMessage} ${entry.hint}` : lastMessage).slice(0, 400);
   } catch {
     return line.slice(0, 400);
   }

@@ -5,11 +5,11 @@ import { type Bus, LITTLE_ROOM_BYTES } from "@quorate/runtime";
 type Where = { nodeId: NodeId; clusterName: string; stateDir: string; runDir: string };
 
 /** Returns the problems that keep this node from working, by name. It uses the same data as `quorate status`. */
-export async function nodeTroubles(bus: Bus, where: Where): Promise<ReadonlyMap<string, string>> {
-  return troublesOf(await ask(bus, where));
+export async function nodeProblems(bus: Bus, where: Where): Promise<ReadonlyMap<string, string>> {
+  return problemsOf(await ask(bus, where));
 }
 
-export function troublesOf(snapshot: Snapshot): ReadonlyMap<string, string> {
+export function problemsOf(snapshot: Snapshot): ReadonlyMap<string, string> {
   const { quorum, peers, report, distributor, machines, journal } = snapshot;
   const found = new Map<string, string>();
   const services = {

@@ -81,9 +81,9 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
     }
   };
   const runningConf = join(options.stateDir, "config", "running.conf");
-  const document = readRunning(options);
+  const revision = readRunning(options);
   // A committed configuration takes precedence: a half-edited file must not keep a rebooted host from rejoining.
-  const isCommitted = (document.ref?.term ?? 0) > 0;
+  const isCommitted = (revision.ref?.term ?? 0) > 0;
   await attempt(
     () => {
       const { config } = loadConfiguration(options.config);
@@ -92,13 +92,13 @@ export async function preflight(options: NodeRunOptions): Promise<Preflight> {
     },
     running.size > 0 || isCommitted,
   );
-  if (document.refused !== null) warnings.push(`${document.refused.message} ${document.refused.hint}`);
+  if (revision.refused !== null) warnings.push(`${revision.refused.message} ${revision.refused.hint}`);
   if (!existsSync(join(options.stateDir, "evaluator.json"))) {
     warnings.push(
       "evaluator.json is missing: the node has no vote until a master that was elected without it takes it back.",
     );
   }
-  const { config } = parseConfiguration(decodeText(document.bytes), runningConf);
+  const { config } = parseConfiguration(decodeText(revision.bytes), runningConf);
   await attempt(() => refuseDangerous(config, runningConf));
   const self = findNode(config, String(options.nodeId));
   await attempt(() => checkClusterKeys(options.keysDir));
@@ -134,7 +134,7 @@ function refuseSecond(runDir: string): void {
  * container, where the other supervisor's processes are invisible.
  */
 async function holdRunDirectory(runDir: string): Promise<void> {
-  makeFolder(join(runDir, "pids"), 0o755);
+  makeDirectory(join(runDir, "pids"), 0o755);
   try {
     await holdDirectory(runDir);
   } catch (error) {
@@ -230,11 +230,11 @@ export function runFiles(options: NodeRunOptions, config: ClusterConfig): RunFil
 
 /** Rewrites the files whose content differs, and leaves the others alone. Throws QuorateError DISK_FULL. */
 export function writeRunFiles(options: NodeRunOptions, files: readonly RunFile[]): void {
-  makeFolder(join(options.stateDir, "log"), 0o750);
+  makeDirectory(join(options.stateDir, "log"), 0o750);
   for (const { path, content, mode } of files) writeRunFileSync(path, content, mode);
 }
 
-function makeFolder(path: string, mode: number): void {
+function makeDirectory(path: string, mode: number): void {
   try {
     mkdirSync(path, { recursive: true, mode });
   } catch (error) {

@@ -19,7 +19,7 @@ export interface Program {
 }
 
 /** No lease depends on the config store or the journal. */
-const UNHURRIED: readonly ServiceName[] = ["config-distributor", "journal"];
+const BACKGROUND_SERVICES: readonly ServiceName[] = ["config-distributor", "journal"];
 
 /** V8 flags for every service. ADR 45 lists what they save and cost. */
 const SMALL_NURSERY = [
@@ -30,7 +30,7 @@ const SMALL_NURSERY = [
   "--no-minor-gc-task",
 ];
 
-const UNHURRIED_FLAGS = [
+const BACKGROUND_FLAGS = [
   // Without JIT compilation a process uses 10 MB less and is a tenth slower. It also has no WebAssembly, and so no
   // fetch().
   "--lite-mode",
@@ -56,7 +56,7 @@ export const SMALL_HEAPS = {
   MALLOC_MMAP_THRESHOLD_: "32768",
 };
 
-export interface NodePaths {
+export interface ProgramPaths {
   nodeId: NodeId;
   stateDir: string;
   runDir: string;
@@ -113,8 +113,8 @@ function servicesRoot(from: string): string {
 }
 
 /** nats-server and the services, in the order in which they are started. */
-export function nodePrograms(places: NodePaths): Program[] {
-  const { nodeId, stateDir, runDir } = places;
+export function nodePrograms(paths: ProgramPaths): Program[] {
+  const { nodeId, stateDir, runDir } = paths;
   const nats: Program = {
     name: "nats-server",
     command: findTool("nats-server"),
@@ -136,7 +136,7 @@ export function nodePrograms(places: NodePaths): Program[] {
       args: [
         "--disable-warning=ExperimentalWarning",
         ...SMALL_NURSERY,
-        ...(UNHURRIED.includes(service) ? UNHURRIED_FLAGS : URGENT_FLAGS),
+        ...(BACKGROUND_SERVICES.includes(service) ? BACKGROUND_FLAGS : URGENT_FLAGS),
         entry,
         "--node-id",
         String(nodeId),
@@ -151,7 +151,7 @@ export function nodePrograms(places: NodePaths): Program[] {
         UV_THREADPOOL_SIZE: "3",
         ...SMALL_HEAPS,
       },
-      urgent: !UNHURRIED.includes(service),
+      urgent: !BACKGROUND_SERVICES.includes(service),
       hasSuccessors: true,
       content: () => [process.env["QUORATE_LOG_LEVEL"] ?? "", ...programFiles(entry)],
     };

@@ -1,14 +1,14 @@
 import { type NodeId, RenewalMessageSchema, renewalSubject } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
 
-const SAY_EVERY_MS = 200;
+const ANNOUNCE_EVERY_MS = 200;
 /**
  * A node that has been silent this long is neither waiting nor restarting. Each node also listens this long before it
  * starts.
  */
 const HEARD_MS = 1000;
 
-interface Other {
+interface PeerState {
   renews: boolean;
   heardMs: number;
 }
@@ -18,9 +18,9 @@ interface Other {
  * wait. If all evaluators restarted at once, none would remember the current master, and they would hold an election.
  * This is advisory and not a lock: at worst the cluster address moves.
  */
-export function mayRenew(
+export function mayRestart(
   self: NodeId,
-  others: ReadonlyMap<NodeId, Other>,
+  others: ReadonlyMap<NodeId, PeerState>,
   nowMs: number,
   waitingSinceMs: number,
 ): boolean {
@@ -31,28 +31,32 @@ export function mayRenew(
 }
 
 /** Runs `work` once this node may restart, or not at all if `signal` aborts first. */
-export async function inTurn(bus: Bus, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+export async function withRestartSlot(
+  bus: Bus,
+  signal: AbortSignal,
+  work: () => Promise<void>,
+): Promise<void> {
   const { clusterName, nodeId } = bus;
-  const others = new Map<NodeId, Other>();
+  const others = new Map<NodeId, PeerState>();
   const listening = bus.subscribe(renewalSubject(clusterName, "*"), RenewalMessageSchema, (message) => {
     const { node, renews } = message;
     if (node !== nodeId) others.set(node, { renews, heardMs: performance.now() });
   });
   let renews = false;
-  const say = () => {
+  const announce = () => {
     bus.publish(renewalSubject(clusterName, nodeId), RenewalMessageSchema, { node: nodeId, renews });
   };
-  const saying = setInterval(say, SAY_EVERY_MS);
+  const announcing = setInterval(announce, ANNOUNCE_EVERY_MS);
   try {
     const sinceMs = performance.now();
-    while (!signal.aborted && !mayRenew(nodeId, others, performance.now(), sinceMs))
-      await new Promise((resolve) => setTimeout(resolve, SAY_EVERY_MS / 2));
+    while (!signal.aborted && !mayRestart(nodeId, others, performance.now(), sinceMs))
+      await new Promise((resolve) => setTimeout(resolve, ANNOUNCE_EVERY_MS / 2));
     if (signal.aborted) return;
     renews = true;
-    say();
+    announce();
     await work();
   } finally {
-    clearInterval(saying);
+    clearInterval(announcing);
     listening.unsubscribe();
   }
 }

@@ -1,32 +1,32 @@
 import type { Successor, SupervisedProcess } from "./supervised-process.ts";
 
-export interface RenewalDeps {
+export interface RollingRestartDeps {
   /** Returns this node's current problems, as a map from name to message. */
-  troubles(): Promise<ReadonlyMap<string, string>>;
+  problems(): Promise<ReadonlyMap<string, string>>;
   /**
    * How long the node must be healthy before the next process is replaced: one token, in which every lease is renewed.
    */
   readonly settledMs: number;
   /** A node that is not healthy after this time counts as broken. */
-  readonly wellLimitMs: number;
+  readonly healthyLimitMs: number;
 }
 
-const LOOK_EVERY_MS = 250;
+const POLL_MS = 250;
 
 /**
  * Replaces these processes one at a time, as long as the node has no problem that it did not have at the start. Returns
  * why it stopped early, or null if all were replaced or `signal` aborted it.
  */
-export async function renewAll(
+export async function rollingRestart(
   processes: readonly SupervisedProcess[],
-  doors: RenewalDeps,
+  deps: RollingRestartDeps,
   signal: AbortSignal,
 ): Promise<{ process: string; why: string } | null> {
   const ending = new AbortController();
   const end = () => ending.abort();
   signal.addEventListener("abort", end, { once: true });
   try {
-    return await renewLoaded(processes, doors, signal, ending.signal);
+    return await replaceInOrder(processes, deps, signal, ending.signal);
   } finally {
     // This kills any successor that was loaded but not used.
     end();
@@ -34,20 +34,20 @@ export async function renewAll(
   }
 }
 
-async function renewLoaded(
+async function replaceInOrder(
   processes: readonly SupervisedProcess[],
-  doors: RenewalDeps,
+  deps: RollingRestartDeps,
   signal: AbortSignal,
   ending: AbortSignal,
 ): Promise<{ process: string; why: string } | null> {
   let loading = load(processes[0], ending);
   // Existing problems do not block the restart, because the old programs may be their cause.
-  const known = await settle(new Map(), doors, signal);
+  const known = await waitUntilSettled(new Map(), deps, signal);
   for (const [index, one] of processes.entries()) {
     if (signal.aborted) return null;
     const process = one.program.name;
     try {
-      await one.renew(await loading);
+      await one.replace(await loading);
     } catch (error) {
       if (signal.aborted) return null;
       const why = error instanceof Error ? error.message : String(error);
@@ -55,12 +55,13 @@ async function renewLoaded(
     }
     // The next successor loads once the node is healthy again, during the settling time. Loading it earlier would take
     // CPU from a process whose leases are running out.
-    const wellAgain = () => {
+    const onHealthy = () => {
       loading = load(processes[index + 1], ending);
     };
-    const troubles = await settle(known, doors, signal, wellAgain);
-    const [worse] = troubles.entries().filter(([name]) => !known.has(name));
-    if (worse !== undefined && !signal.aborted) return { process, why: `Since it was replaced: ${worse[1]}` };
+    const problems = await waitUntilSettled(known, deps, signal, onHealthy);
+    const [newProblem] = problems.entries().filter(([name]) => !known.has(name));
+    if (newProblem !== undefined && !signal.aborted)
+      return { process, why: `Since it was replaced: ${newProblem[1]}` };
   }
   return null;
 }
@@ -76,26 +77,26 @@ function load(one: SupervisedProcess | undefined, ending: AbortSignal): Promise<
  * Waits until the node has had only `known` problems for `settledMs`, or until the timeout, and returns its problems
  * then. Calls `onFirstHealthy` once, as soon as there are no others.
  */
-async function settle(
+async function waitUntilSettled(
   known: ReadonlyMap<string, string>,
-  doors: RenewalDeps,
+  deps: RollingRestartDeps,
   signal: AbortSignal,
-  wellFirst: () => void = () => {},
+  onFirstHealthy: () => void = () => {},
 ): Promise<ReadonlyMap<string, string>> {
-  const endMs = performance.now() + doors.wellLimitMs;
-  let wellSinceMs: number | null = null;
-  let wasWell = false;
+  const endMs = performance.now() + deps.healthyLimitMs;
+  let healthySinceMs: number | null = null;
+  let wasHealthy = false;
   for (;;) {
-    const troubles = await doors.troubles();
+    const problems = await deps.problems();
     const nowMs = performance.now();
-    const isWell = [...troubles.keys()].every((name) => known.has(name));
-    if (isWell && !wasWell) {
-      wasWell = true;
-      wellFirst();
+    const isHealthy = [...problems.keys()].every((name) => known.has(name));
+    if (isHealthy && !wasHealthy) {
+      wasHealthy = true;
+      onFirstHealthy();
     }
-    wellSinceMs = isWell ? (wellSinceMs ?? nowMs) : null;
-    const isSettled = wellSinceMs !== null && nowMs - wellSinceMs >= doors.settledMs;
-    if (isSettled || nowMs >= endMs || signal.aborted) return troubles;
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+    healthySinceMs = isHealthy ? (healthySinceMs ?? nowMs) : null;
+    const isSettled = healthySinceMs !== null && nowMs - healthySinceMs >= deps.settledMs;
+    if (isSettled || nowMs >= endMs || signal.aborted) return problems;
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
 }

@@ -8,7 +8,7 @@ import { issuerBehind, type Logger } from "@quorate/runtime";
 /**
  * With `restart`, only the supervisor exits. The other processes keep running until the next supervisor replaces them.
  */
-export interface StopWish {
+export interface StopRequest {
   kind: "stop" | "restart";
   /** The signal or command that caused it, for messages. */
   by: string;
@@ -24,7 +24,7 @@ const ASK_LIMIT_MS = 2000;
  * the unit. SIGUSR2 means restart, for other process managers. SIGHUP is ignored, because closing a terminal must not
  * stop a node.
  */
-export async function stopWish(logger: Logger): Promise<StopWish> {
+export async function waitForStopRequest(logger: Logger): Promise<StopRequest> {
   const signal = await new Promise<NodeJS.Signals>((resolve) => {
     for (const each of ["SIGTERM", "SIGINT", "SIGUSR2"] as const) process.once(each, resolve);
     process.on("SIGHUP", () => logger.info("SIGHUP has no effect here"));
@@ -33,7 +33,7 @@ export async function stopWish(logger: Logger): Promise<StopWish> {
   const unit = ownUnit();
   if (signal !== "SIGTERM" || unit === null) return { kind: "stop", by: signal, issuer: null };
   // The `systemctl` client is still running, because it waits for its job to finish.
-  const client = processIds().find((pid) => isAskedFor(argumentsOf(pid), unit));
+  const client = processIds().find((pid) => isStopCommand(argumentsOf(pid), unit));
   const issuer = client === undefined ? null : issuerBehind(client, hostname());
   try {
     const args = ["list-jobs", "--full", "--plain", "--no-legend", "--no-pager"];
@@ -65,9 +65,9 @@ function argumentsOf(pid: number): string[] {
 }
 
 /** Whether this is the command line of a `systemctl` that stops or restarts the unit. */
-export function isAskedFor([program = "", ...words]: readonly string[], unit: string): boolean {
+export function isStopCommand([program = "", ...args]: readonly string[], unit: string): boolean {
   if (program.split("/").at(-1) !== "systemctl") return false;
-  const [verb = "", ...units] = words.filter((word) => !word.startsWith("-"));
+  const [verb = "", ...units] = args.filter((arg) => !arg.startsWith("-"));
   return (
     /^(?:stop|kill|(?:try-|reload-or-|try-reload-or-)?restart|isolate)$/.test(verb) &&
     units.some((name) => name === unit || `${name}.service` === unit || name.endsWith(".target"))

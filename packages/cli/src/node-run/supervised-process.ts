@@ -15,7 +15,7 @@ import {
   writePidFile,
 } from "@quorate/runtime";
 import { BUILD_VARIABLE, buildOf } from "./build.ts";
-import { lastWordsOrWhyNone, openLog } from "./log-file.ts";
+import { exitMessage, openLog } from "./log-file.ts";
 import type { Program } from "./programs.ts";
 
 /** The delays before consecutive restarts. The first restart is immediate. */
@@ -25,7 +25,7 @@ const SETTLED_MS = 10_000;
 /** A successor that has not loaded its program by then never will. */
 const LOAD_LIMIT_MS = 300_000;
 /** A predecessor gets this long to flush its last messages, and is then killed. */
-const LAST_WORDS_LIMIT_MS = 500;
+const EXIT_LIMIT_MS = 500;
 const GONE_POLL_MS = 2;
 const LOADING_NICENESS = 0;
 
@@ -65,13 +65,13 @@ export class SupervisedProcess {
   #timer: NodeJS.Timeout | undefined;
   #stopping = false;
   /** True while the running process is being replaced. Its exit is then expected. */
-  #isChanging = false;
+  #isReplacing = false;
   #onEnd: (() => void) | undefined;
 
-  constructor(program: Program, places: { runDir: string; stateDir: string }, observer: ProcessObserver) {
+  constructor(program: Program, paths: { runDir: string; stateDir: string }, observer: ProcessObserver) {
     this.program = program;
-    this.logFile = join(places.stateDir, "log", `${program.name}.log`);
-    this.#pidFile = pidFilePath(places.runDir, program.name);
+    this.logFile = join(paths.stateDir, "log", `${program.name}.log`);
+    this.#pidFile = pidFilePath(paths.runDir, program.name);
     this.#observer = observer;
   }
 
@@ -98,7 +98,7 @@ export class SupervisedProcess {
 
   /** Checks whether an adopted process is still alive. */
   poll(): void {
-    if (this.#isChanging || !this.needsPolling || this.#current === null) return;
+    if (this.#isReplacing || !this.needsPolling || this.#current === null) return;
     if (!isAlive(this.#current)) this.#ended("ended");
   }
 
@@ -136,7 +136,7 @@ export class SupervisedProcess {
    * Replaces the running process with `successor`, or with a new process if that is null. The new one begins only after
    * the old one has exited, so the two are never active together.
    */
-  async renew(successor: Successor | null): Promise<void> {
+  async replace(successor: Successor | null): Promise<void> {
     const before = this.#current;
     if (before === null) return;
     // The process may have exited meanwhile. It was then restarted from the same build as the successor, which is not
@@ -146,10 +146,10 @@ export class SupervisedProcess {
       return;
     }
     successor?.keep();
-    this.#isChanging = true;
+    this.#isReplacing = true;
     this.#signal(before, successor === null ? "SIGTERM" : "SIGUSR2");
     await this.#untilGone(before);
-    this.#isChanging = false;
+    this.#isReplacing = false;
     this.#child = null;
     this.#current = null;
     this.#failures = 0;
@@ -160,15 +160,15 @@ export class SupervisedProcess {
   #promote(successor: Successor, after: ProcessIdentity): ProcessIdentity | null {
     const { child } = successor;
     successor.keep();
-    if (child.pid !== undefined) setUrgency(child.pid, getPriority());
+    if (child.pid !== undefined) setNiceness(child.pid, getPriority());
     const taken = this.#take(child);
-    const turn: SuccessorTurn = { after };
-    if (taken !== null) child.send(turn);
+    const handoff: SuccessorTurn = { after };
+    if (taken !== null) child.send(handoff);
     return taken;
   }
 
   async #untilGone(process: ProcessIdentity): Promise<void> {
-    const killAtMs = performance.now() + LAST_WORDS_LIMIT_MS;
+    const killAtMs = performance.now() + EXIT_LIMIT_MS;
     while (!isGone(process)) {
       if (performance.now() > killAtMs) this.#signal(process, "SIGKILL");
       await new Promise((resolve) => setTimeout(resolve, GONE_POLL_MS));
@@ -180,7 +180,7 @@ export class SupervisedProcess {
     const from = this.#logFrom;
     const child = this.#launch(true);
     // Loading is not urgent, and should not take CPU from the VMs of a busy host.
-    if (child.pid !== undefined) setUrgency(child.pid, LOADING_NICENESS);
+    if (child.pid !== undefined) setNiceness(child.pid, LOADING_NICENESS);
     const logFrom = this.#logFrom;
     this.#logFrom = from;
     return new Promise((resolve, reject) => {
@@ -193,8 +193,10 @@ export class SupervisedProcess {
       const limit = setTimeout(() => end("it did not start in time"), LOAD_LIMIT_MS);
       const failed = (error: Error) => end(error.message);
       const exited = (code: number | null, by: string | null) => {
-        const words = lastWordsOrWhyNone(this.logFile, logFrom);
-        end(`${by === null ? `exit ${code}` : `killed by ${by}`}${words === "" ? "" : `: ${words}`}`);
+        const lastMessage = exitMessage(this.logFile, logFrom);
+        end(
+          `${by === null ? `exit ${code}` : `killed by ${by}`}${lastMessage === "" ? "" : `: ${lastMessage}`}`,
+        );
       };
       const heard = (message: unknown) => {
         if (message !== SUCCESSOR_WAITS) return;
@@ -275,7 +277,7 @@ export class SupervisedProcess {
   #take(child: ChildProcess): ProcessIdentity | null {
     this.#startedMs = performance.now();
     const exited = (code: number | null, signal: string | null) => {
-      if (this.#child === child && !this.#isChanging)
+      if (this.#child === child && !this.#isReplacing)
         this.#ended(signal === null ? `exit ${code}` : `killed by ${signal}`);
     };
     child.once("error", (error) => {
@@ -290,7 +292,7 @@ export class SupervisedProcess {
     this.#child = child;
     this.#current = identity;
     this.#writePidFile(identity);
-    if (this.program.urgent) prefer(identity.pid);
+    if (this.program.urgent) raiseCpuShare(identity.pid);
     if (this.program.timerSlackUs !== undefined) setTimerSlack(identity.pid, this.program.timerSlackUs);
     return identity;
   }
@@ -311,15 +313,20 @@ export class SupervisedProcess {
     if (performance.now() - this.#startedMs > SETTLED_MS) this.#failures = 0;
     const delayMs = RESTART_DELAYS_MS[Math.min(this.#failures, RESTART_DELAYS_MS.length - 1)] ?? 0;
     this.#failures += 1;
-    const words = how.startsWith("exit") ? lastWordsOrWhyNone(this.logFile, this.#logFrom) : "";
-    this.#observer.ended(this.program.name, pid, words === "" ? how : `${how}: ${words}`, delayMs);
+    const lastMessage = how.startsWith("exit") ? exitMessage(this.logFile, this.#logFrom) : "";
+    this.#observer.ended(
+      this.program.name,
+      pid,
+      lastMessage === "" ? how : `${how}: ${lastMessage}`,
+      delayMs,
+    );
     if (delayMs === 0) this.#spawn();
     else this.#timer = setTimeout(() => this.#spawn(), delayMs);
   }
 }
 
 /** Sets the niceness of all threads of a process, because Linux keeps it per thread. */
-function setUrgency(pid: number, niceness: number): void {
+function setNiceness(pid: number, niceness: number): void {
   try {
     for (const thread of readdirSync(`/proc/${pid}/task`)) setPriority(Number(thread), niceness);
   } catch {
@@ -346,7 +353,7 @@ function setTimerSlack(pid: number, slackUs: number): void {
  * Raises the CPU share of the process's session (its scheduler autogroup), so that it runs first when the CPUs are
  * busy. This is best effort: a container may refuse it.
  */
-function prefer(pid: number): void {
+function raiseCpuShare(pid: number): void {
   try {
     writeFileSync(`/proc/${pid}/autogroup`, "-10");
   } catch {

@@ -18,9 +18,9 @@ import {
 import { evacuate } from "./evacuate.ts";
 import { rotateLogs } from "./log-file.ts";
 import { type NodeRunOptions, preflight, runFiles, writeRunFiles } from "./preflight.ts";
-import { renewOutdated } from "./renew-outdated.ts";
+import { restartOutdated } from "./renew-outdated.ts";
 import { keepStandby } from "./standby.ts";
-import { stopWish } from "./stop-wish.ts";
+import { waitForStopRequest } from "./stop-wish.ts";
 import { SupervisedProcess } from "./supervised-process.ts";
 
 /** How late the exit of an adopted process may be noticed. The exit of a child process is reported at once. */
@@ -40,7 +40,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   const logger = createLogger({ service: "supervisor", node: asked.nodeId });
   // The signal handlers are installed first, so that a stop during start-up still stops the processes that were
   // started.
-  const wished = stopWish(logger);
+  const stopRequested = waitForStopRequest(logger);
   const { config, programs, running, warnings } = await preflight(asked);
   const options = running.has("nats-server") ? { ...asked, busPort: servedPort(asked, warnings) } : asked;
   for (const warning of warnings) logger.warn(warning);
@@ -101,7 +101,7 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
         },
       }),
   );
-  preferSelf();
+  raiseOwnPriority();
   const started = startReason(running.size, wasKilled, options.nodeId, config.clusterName);
   events.publish("node", "node_started", {
     old: null,
@@ -119,31 +119,31 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
   }, ADOPTED_POLL_MS);
   const rotation = setInterval(() => rotateLogs(join(options.stateDir, "log")), LOG_CHECK_MS);
 
-  const tell = (reason: Reason) => {
+  const recordReason = (reason: Reason) => {
     logger.info({ code: reason.code }, reason.message);
     decisions.record({ reason });
   };
   const adopted = supervised.filter((one) => running.has(one.program.name));
   const { clusterName, tokenMs } = config;
-  const renewal = new AbortController();
-  const renewing = renewOutdated(
-    { node: options, clusterName, tokenMs, bus, adopted, isRestart: !wasKilled, tell },
-    renewal.signal,
+  const restartControl = new AbortController();
+  const restarting = restartOutdated(
+    { node: options, clusterName, tokenMs, bus, adopted, isRestart: !wasKilled, recordReason },
+    restartControl.signal,
   ).then(async () => {
     const actuator = supervised.find(({ program }) => program.name === "failover-actuator");
-    if (actuator !== undefined) await keepStandby(actuator, { ...options, logger }, renewal.signal);
+    if (actuator !== undefined) await keepStandby(actuator, { ...options, logger }, restartControl.signal);
   });
 
-  const wish = await wished;
-  renewal.abort();
-  await renewing;
+  const request = await stopRequested;
+  restartControl.abort();
+  await restarting;
   clearInterval(rotation);
-  const ended = wish.issuer === null ? ` (${wish.by})` : "";
-  if (wish.kind === "restart") {
+  const ended = request.issuer === null ? ` (${request.by})` : "";
+  if (request.kind === "restart") {
     // The missing pid file tells the next supervisor that this was a requested restart and not a crash.
     rmSync(pidFile, { force: true });
     const message = `The supervisor of node ${node} is being restarted${ended}. All other processes run on.`;
-    tell(issuedBy({ code: "restart_ordered", message }, wish.issuer));
+    recordReason(issuedBy({ code: "restart_ordered", message }, request.issuer));
     decisions.close();
     clearInterval(poll);
     await bus.close();
@@ -154,12 +154,12 @@ export async function runNode(asked: NodeRunOptions): Promise<void> {
     new: "stopped",
     reason: issuedBy(
       { code: "signal", message: `Node ${options.nodeId} is being stopped${ended}.` },
-      wish.issuer,
+      request.issuer,
     ),
     facts: {},
   });
   await evacuate(bus, options, logger);
-  await leave(bus, options, wish.issuer, logger);
+  await leave(bus, options, request.issuer, logger);
   await stopAll(supervised);
   decisions.close();
   await stopJournal(supervised);
@@ -256,7 +256,7 @@ async function stopJournal(supervised: SupervisedProcess[]): Promise<void> {
   await supervised.find((one) => one.program.name === "journal")?.stop(STOP_LIMIT_MS);
 }
 
-function preferSelf(): void {
+function raiseOwnPriority(): void {
   try {
     setPriority(0, -10);
   } catch {

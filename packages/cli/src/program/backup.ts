@@ -1,23 +1,23 @@
 import type { Command } from "commander";
 import { backUp } from "../commands/backup.ts";
 import { restoreBackup } from "../commands/restore.ts";
-import { located, type Shows } from "./registration.ts";
+import { withNodeOptions, type SetAction } from "./registration.ts";
 
-export function addBackup(program: Command, shows: Shows): void {
-  const backup = located(program.command("backup"), "act")
+export function addBackup(program: Command, setAction: SetAction): void {
+  const backup = withNodeOptions(program.command("backup"), "act")
     .summary("save the configuration and the VMs' definitions")
     .description("save the configuration and the VMs' definitions and policies to a file, which is a secret")
     .argument("<file>")
     .option("--force", "save what this node knows, even without a master");
-  shows(backup, (options) =>
+  setAction(backup, (options) =>
     backUp(options, backup.args[0] ?? "", backup.opts<{ force?: boolean }>().force === true),
   );
-  const restore = located(program.command("restore"), "act")
+  const restore = withNodeOptions(program.command("restore"), "act")
     .summary("bring back what a backup has")
     .description("add the settings and VMs of a backup that the cluster lacks; the VMs come back stopped")
     .argument("<file>")
     .option("--node <node>", "the host for VMs with local disks whose own host is not in the cluster")
     .option("--force", "restore VMs although a host, which may still run them, is not a member")
     .option("--print-config", "print the saved configuration, and change nothing");
-  shows(restore, (options) => restoreBackup(options, restore.args[0] ?? "", restore.opts()));
+  setAction(restore, (options) => restoreBackup(options, restore.args[0] ?? "", restore.opts()));
 }

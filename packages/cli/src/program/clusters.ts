@@ -1,7 +1,7 @@
 /** Registers the commands that work on several hosts at once, mostly over ssh. */
 import { DEFAULT_KEYS_DIR } from "@quorate/runtime";
 import { type Command, Option } from "commander";
-import { nodeId, several, wholeNumber } from "../argument-types.ts";
+import { nodeId, collectList, wholeNumber } from "../argument-types.ts";
 import { check } from "../commands/check.ts";
 import { invite } from "../commands/invite.ts";
 import { join } from "../commands/join.ts";
@@ -12,37 +12,37 @@ import { inviteWitness } from "../commands/witness.ts";
 import { upgrade } from "../commands/upgrade.ts";
 import type { UpOptions } from "../commands/up-wish.ts";
 import type { Output } from "../output.ts";
-import { located as withPlaces, type Shows } from "./registration.ts";
+import { withNodeOptions, type SetAction } from "./registration.ts";
 
-export function addCheck(program: Command, output: Output, shows: Shows): void {
+export function addCheck(program: Command, output: Output, setAction: SetAction): void {
   const checking = program
     .command("check")
     .summary("find what would go wrong at the next failover")
     .description("check all hosts for anything that would go wrong at the next failover")
     .argument("[host...]", "hosts of the cluster, by their names for ssh (default: this host)")
     .option("--json", "print JSON");
-  shows(checking, (options) => check(checking.args, options, output));
+  setAction(checking, (options) => check(checking.args, options, output));
 }
 
-export function addKeys(program: Command, output: Output, shows: Shows): void {
-  const located = (command: Command) =>
+export function addKeys(program: Command, output: Output, setAction: SetAction): void {
+  const withViaOptions = (command: Command) =>
     command
-      .option("--via <host...>", "a host of the cluster, if this machine is not one", several)
+      .option("--via <host...>", "a host of the cluster, if this machine is not one", collectList)
       .option("--json", "print JSON");
-  const keys = located(program.command("keys"))
+  const keys = withViaOptions(program.command("keys"))
     .summary("show and change the hosts' keys")
     .description("show each host's key, its age, and when its certificate expires")
     // Otherwise `keys` would consume the options of its subcommands.
     .enablePositionalOptions();
-  shows(keys, () => showKeys(keys.opts(), output));
-  const rotate = located(keys.command("rotate"))
+  setAction(keys, () => showKeys(keys.opts(), output));
+  const rotate = withViaOptions(keys.command("rotate"))
     .summary("give each host a new key")
     .description("give each host a new key while the cluster runs; continues if interrupted")
-    .option("--without <node...>", "nodes that keep their keys", several)
+    .option("--without <node...>", "nodes that keep their keys", collectList)
     .option("--common", "go back to one common key, for versions that support nothing else")
     .option("--dry-run", "show what would be done, and change nothing")
     .option("--yes", "do not ask for confirmation");
-  shows(rotate, () => rotateKeys(rotate.opts(), output));
+  setAction(rotate, () => rotateKeys(rotate.opts(), output));
   const own = keys
     .command("make")
     .summary("create this host's own key")
@@ -50,29 +50,33 @@ export function addKeys(program: Command, output: Output, shows: Shows): void {
     .requiredOption("--node-id <id>", "this node's id in the node list", nodeId)
     .option("--keys-dir <dir>", "where the keys are", DEFAULT_KEYS_DIR)
     .option("--json", "print JSON");
-  shows(own, async () => ownKey(own.opts<{ nodeId: number; keysDir: string }>()));
-  const accept = withPlaces(keys.command("accept"), "act")
+  setAction(own, async () => ownKey(own.opts<{ nodeId: number; keysDir: string }>()));
+  const accept = withNodeOptions(keys.command("accept"), "act")
     .summary("accept a new key for a node")
     .description("accept a new key for a node that has lost its old one")
     .argument("<node>", "id, name or address")
     .argument("<key>", "the line that `quorate keys make` prints on that host");
-  shows(accept, (options) => acceptKey(options, accept.args[0] ?? "", accept.args[1] ?? ""));
+  setAction(accept, (options) => acceptKey(options, accept.args[0] ?? "", accept.args[1] ?? ""));
 }
 
-export function addRecover(program: Command, output: Output, shows: Shows): void {
+export function addRecover(program: Command, output: Output, setAction: SetAction): void {
   const recovering = program
     .command("recover")
     .summary("rebuild a cluster that lost most of its hosts")
     .description("rebuild the cluster from the remaining hosts, when more than half are gone for good")
-    .option("--via <host...>", "remaining hosts, if this machine is not one", several)
-    .option("--off <node...>", "ids of nodes that are certainly switched off; asked for if omitted", several)
+    .option("--via <host...>", "remaining hosts, if this machine is not one", collectList)
+    .option(
+      "--off <node...>",
+      "ids of nodes that are certainly switched off; asked for if omitted",
+      collectList,
+    )
     .option("--dry-run", "show what would be done, and change nothing")
     .option("--json", "print JSON");
-  shows(recovering, () => recover(recovering.opts(), output));
+  setAction(recovering, () => recover(recovering.opts(), output));
 }
 
 /** Adds `invite` and `join`, the two sides of adding a host without ssh. */
-export function addInvitation(program: Command, output: Output, shows: Shows): void {
+export function addInvitation(program: Command, output: Output, setAction: SetAction): void {
   const inviting = program
     .command("invite")
     .summary("invite a new host, without ssh")
@@ -82,7 +86,7 @@ export function addInvitation(program: Command, output: Output, shows: Shows): v
     .option("--port <port>", "TCP port on which this host waits", wholeNumber(1, 65_535), 5408)
     .option("--yes", "do not ask for confirmation when the host connects")
     .option("--json", "print JSON");
-  shows(inviting, () =>
+  setAction(inviting, () =>
     inviting.opts<{ witness?: boolean }>().witness === true
       ? inviteWitness(inviting.opts(), output)
       : invite(inviting.opts(), output),
@@ -93,25 +97,25 @@ export function addInvitation(program: Command, output: Output, shows: Shows): v
     .description("add this host to a cluster, with the invitation that `quorate invite` printed there")
     .argument("<invitation>", "the invitation, as printed")
     .option("--json", "print JSON");
-  shows(joining, () => join(joining.args[0] ?? "", output));
+  setAction(joining, () => join(joining.args[0] ?? "", output));
 }
 
-export function addUpgrade(program: Command, output: Output, shows: Shows): void {
+export function addUpgrade(program: Command, output: Output, setAction: SetAction): void {
   const upgrading = program
     .command("upgrade")
     .summary("install another version on all hosts")
     .description("install another version on all hosts while the cluster runs; continues if interrupted")
     .argument("[file...]", "Quorate's Debian package; one for each architecture")
     .option("--back", "go back to the previous version, which each host has kept")
-    .option("--via <host...>", "hosts of the cluster, if this machine is not one", several)
-    .option("--without <node...>", "nodes that are down and will be upgraded later", several)
+    .option("--via <host...>", "hosts of the cluster, if this machine is not one", collectList)
+    .option("--without <node...>", "nodes that are down and will be upgraded later", collectList)
     .option("--dry-run", "show what would be done, and change nothing")
     .option("--yes", "do not ask for confirmation")
     .option("--json", "print JSON");
-  shows(upgrading, () => upgrade(upgrading.args, upgrading.opts(), output));
+  setAction(upgrading, () => upgrade(upgrading.args, upgrading.opts(), output));
 }
 
-export function addUp(program: Command, output: Output, shows: Shows): void {
+export function addUp(program: Command, output: Output, setAction: SetAction): void {
   const up = program
     .command("up")
     .summary("create a cluster from these hosts, over ssh")
@@ -125,16 +129,16 @@ export function addUp(program: Command, output: Output, shows: Shows): void {
         (text, before: readonly number[] | undefined) => [...(before ?? []), wholeNumber(1, 65_535)(text)],
       ),
     )
-    .option("--voter <host...>", "a host that votes but never becomes master", several)
+    .option("--voter <host...>", "a host that votes but never becomes master", collectList)
     .option("--name <name>", "the cluster's name", "quorate")
     .option(
       "--token <ms>",
       "how long a host may be silent before the others take over",
       wholeNumber(102, 600_000),
     )
-    .option("--package <file...>", "Quorate's Debian package, for hosts that lack it", several)
+    .option("--package <file...>", "Quorate's Debian package, for hosts that lack it", collectList)
     .option("--dry-run", "show what would be done, and change nothing")
     .option("--yes", "do not ask for confirmation, nor about new ssh host keys")
     .option("--json", "print JSON");
-  shows(up, () => bringUp(up.args, up.opts<UpOptions>(), output));
+  setAction(up, () => bringUp(up.args, up.opts<UpOptions>(), output));
 }

@@ -3,35 +3,32 @@ import { wholeNumber } from "../argument-types.ts";
 import { applyFile } from "../commands/change.ts";
 import { checkFile, showConfiguration, showHistory } from "../commands/config.ts";
 import { restoreVersion } from "../commands/restore-version.ts";
-import { located, type Shows } from "./registration.ts";
+import { withNodeOptions, type SetAction } from "./registration.ts";
 
-export function addConfig(program: Command, shows: Shows): void {
+export function addConfig(program: Command, setAction: SetAction): void {
   const config = program.command("config").description("show and change the configuration");
   const check = config
     .command("check")
     .description("check a file; exit code 78 if it has errors")
     .argument("<file>")
     .option("--json", "print JSON");
-  shows(check, async () => checkFile(check.args[0] ?? ""));
-  const showing = located(
+  setAction(check, async () => checkFile(check.args[0] ?? ""));
+  const showing = withNodeOptions(
     config.command("show").description("show the configuration that is in force"),
   ).option("--effective", "show every value in effect, and whether it is a default");
-  shows(showing, (options) =>
+  setAction(showing, (options) =>
     showConfiguration(options, showing.opts<{ effective?: boolean }>().effective === true),
   );
-  const log = located(config.command("log").description("list the versions that this node has had")).option(
-    "-n, --limit <number>",
-    "how many",
-    wholeNumber(1, 1000),
-    20,
-  );
-  shows(log, (options) => showHistory(options, log.opts<{ limit: number }>().limit));
-  const apply = located(config.command("apply"), "act")
+  const log = withNodeOptions(
+    config.command("log").description("list the versions that this node has had"),
+  ).option("-n, --limit <number>", "how many", wholeNumber(1, 1000), 20);
+  setAction(log, (options) => showHistory(options, log.opts<{ limit: number }>().limit));
+  const apply = withNodeOptions(config.command("apply"), "act")
     .description("put a file in force, on all nodes")
     .argument("<file>");
-  shows(apply, (options) => applyFile(options, apply.args[0] ?? ""));
-  const restore = located(config.command("restore"), "act")
+  setAction(apply, (options) => applyFile(options, apply.args[0] ?? ""));
+  const restore = withNodeOptions(config.command("restore"), "act")
     .description("put an earlier version in force again")
     .argument("<version>", "its number or the start of its digest, from `quorate config log`");
-  shows(restore, (options) => restoreVersion(options, restore.args[0] ?? ""));
+  setAction(restore, (options) => restoreVersion(options, restore.args[0] ?? ""));
 }

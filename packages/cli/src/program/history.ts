@@ -1,7 +1,7 @@
 /** Registers the commands that show what was decided, and why. */
 import { type DecisionWeight, EVENT_DOMAINS, QuorateError, SERVICES } from "@quorate/contracts";
 import type { Command } from "commander";
-import { choiceOption, choicesOption, moment, several, wholeNumber } from "../argument-types.ts";
+import { choiceOption, choicesOption, moment, collectList, wholeNumber } from "../argument-types.ts";
 import { followEvents } from "../commands/events.ts";
 import { LEVELS, showJournal } from "../commands/journal-log.ts";
 import { showLog } from "../commands/log.ts";
@@ -10,20 +10,20 @@ import { bundleIncident, listIncidents, showIncident } from "../commands/inciden
 import { showWhy, showWhyOfBundle } from "../commands/why.ts";
 import { PAGE_FORMATS, type PageFormat } from "../incident/page.ts";
 import type { Output } from "../output.ts";
-import { type Common, located, type Shows } from "./registration.ts";
+import { type CommonOptions, withNodeOptions, type SetAction } from "./registration.ts";
 
 export function addEvents(program: Command, output: Output): void {
-  const events = located(program.command("events"), "act")
+  const events = withNodeOptions(program.command("events"), "act")
     .description("print the events of all nodes as they happen")
     .addOption(choicesOption("--domain <name...>", "only these", EVENT_DOMAINS));
   events.action(async () => {
-    const options = events.opts<Common & { domain?: Array<(typeof EVENT_DOMAINS)[number]> }>();
+    const options = events.opts<CommonOptions & { domain?: Array<(typeof EVENT_DOMAINS)[number]> }>();
     await followEvents(output, options, { json: options.json, domains: options.domain ?? [] });
   });
 }
 
-export function addHistory(program: Command, output: Output, shows: Shows): void {
-  const why = located(program.command("why"), "act")
+export function addHistory(program: Command, output: Output, setAction: SetAction): void {
+  const why = withNodeOptions(program.command("why"), "act")
     .summary("explain what happened, and why")
     .description(
       "explain what happened and why, from the journals of all hosts; works while this node is down",
@@ -37,7 +37,7 @@ export function addHistory(program: Command, output: Output, shows: Shows): void
       "read a file that `quorate incident --bundle` wrote, instead of asking this cluster",
     )
     .option("--node <node>", "with --bundle: as seen by this host (default: the one that wrote the file)");
-  shows(why, (options) => {
+  setAction(why, (options) => {
     const { bundle, node } = why.opts<{ bundle?: string; node?: string }>();
     const [about] = why.args;
     if (bundle !== undefined) return showWhyOfBundle(bundle, { about, node }, output);
@@ -48,7 +48,7 @@ export function addHistory(program: Command, output: Output, shows: Shows): void
       `On that host: quorate why. About it: quorate why node:${node}`,
     );
   });
-  const incident = located(program.command("incident"), "act")
+  const incident = withNodeOptions(program.command("incident"), "act")
     .summary("list recent incidents, or show one of them")
     .description("list recent incidents; with an argument, show one of them with what all hosts saw")
     .argument("[about]", "as for `why`: 10:15, '5m ago', node:4, term:7")
@@ -58,13 +58,13 @@ export function addHistory(program: Command, output: Output, shows: Shows): void
       "--bundle <file>",
       "write a file about it for support, with the journals of all hosts (default: the last incident)",
     );
-  shows(incident, (options) => {
+  setAction(incident, (options) => {
     const { limit, format, bundle } = incident.opts<{ limit: number; format: PageFormat; bundle?: string }>();
     const [about] = incident.args;
     if (bundle !== undefined) return bundleIncident(options, about, bundle);
     return about === undefined ? listIncidents(options, limit) : showIncident(options, about, format);
   });
-  const log = located(program.command("log"), "act")
+  const log = withNodeOptions(program.command("log"), "act")
     .summary("show what this node decided")
     .description("show what this node decided, from its journal; with names or --raw, its processes' logs")
     .argument("[name...]", "show the raw log of this process: nats-server, membership, quorum-evaluator …")
@@ -77,7 +77,7 @@ export function addHistory(program: Command, output: Output, shows: Shows): void
     .option("-f, --follow", "keep printing new entries");
   log.action(async () => {
     const options = log.opts<
-      Common & {
+      CommonOptions & {
         limit: number;
         follow?: boolean;
         raw?: boolean;
@@ -96,15 +96,15 @@ export function addHistory(program: Command, output: Output, shows: Shows): void
   });
 }
 
-export function addRecording(program: Command, shows: Shows): void {
-  const recording = located(program.command("record"), "act")
+export function addRecording(program: Command, setAction: SetAction): void {
+  const recording = withNodeOptions(program.command("record"), "act")
     .summary("record the last minute, for a bug report")
     .description(
       "save what this node's services received and decided in about the last minute, for a bug report",
     )
     .option("--out <file>", "file to write (default: named after cluster and time, in this folder)")
-    .option("--node <node...>", "record these nodes instead: id, name or address", several);
-  shows(recording, (options) => record(options, recording.opts<{ out?: string; node?: string[] }>()));
+    .option("--node <node...>", "record these nodes instead: id, name or address", collectList);
+  setAction(recording, (options) => record(options, recording.opts<{ out?: string; node?: string[] }>()));
   const replaying = program
     .command("replay")
     .summary("replay a recording")
@@ -112,7 +112,7 @@ export function addRecording(program: Command, shows: Shows): void {
     .argument("<file>")
     .option("--force", "also replay a recording of another version")
     .option("--json", "print JSON");
-  shows(replaying, async () =>
+  setAction(replaying, async () =>
     replay(replaying.args[0] ?? "", replaying.opts<{ force?: boolean }>().force === true),
   );
 }

@@ -11,18 +11,18 @@ import { choiceOption, relocateAfter, wholeNumber } from "../argument-types.ts";
 import { adoptVms } from "../commands/adopt.ts";
 import { defineVms } from "../commands/define.ts";
 import { dumpDefinition } from "../commands/dumpxml.ts";
-import { discoverVms, listVms, planVms, showMachine, wishVm } from "../commands/machines.ts";
+import { discoverVms, listVms, planVms, showVm, setVmDesiredState } from "../commands/machines.ts";
 import { cancelMove, moveVm, type MoveOptions } from "../commands/move.ts";
 import { protectVms } from "../commands/protection.ts";
 import { renameVm } from "../commands/rename.ts";
 import type { Output } from "../output.ts";
-import { located, type Shows } from "./registration.ts";
+import { withNodeOptions, type SetAction } from "./registration.ts";
 
 /** Adds `quorate vm` and `quorate plan`. */
-export function addVms(program: Command, output: Output, shows: Shows): void {
+export function addVms(program: Command, output: Output, setAction: SetAction): void {
   const vm = program.command("vm").description("manage virtual machines");
-  shows(
-    located(
+  setAction(
+    withNodeOptions(
       vm
         .command("list")
         .summary("list all VMs")
@@ -30,13 +30,13 @@ export function addVms(program: Command, output: Output, shows: Shows): void {
     ),
     listVms,
   );
-  const showing = located(vm.command("show").description("show one VM").argument("<name>"));
-  shows(showing, (options) => showMachine(options, showing.args[0] ?? ""));
-  const dumping = located(vm.command("dumpxml"), "act")
+  const showing = withNodeOptions(vm.command("show").description("show one VM").argument("<name>"));
+  setAction(showing, (options) => showVm(options, showing.args[0] ?? ""));
+  const dumping = withNodeOptions(vm.command("dumpxml"), "act")
     .description("print a VM's definition (libvirt XML)")
     .argument("<name>");
-  shows(dumping, (options) => dumpDefinition(options, dumping.args[0] ?? ""));
-  const defining = located(vm.command("define"), "act")
+  setAction(dumping, (options) => dumpDefinition(options, dumping.args[0] ?? ""));
+  const defining = withNodeOptions(vm.command("define"), "act")
     .summary("let Quorate manage VMs, or change them")
     .description("let Quorate manage VMs, or change their definitions (libvirt XML)")
     .argument("[file...]", "XML files on this host")
@@ -44,13 +44,13 @@ export function addVms(program: Command, output: Output, shows: Shows): void {
     .option("--prio <number>", "higher is started first", wholeNumber(0, PRIO_MAXIMUM))
     .option("--stopped", "do not start the VM")
     .option("--node <node>", "first start: id, name or address (default: this host; any for several files)");
-  shows(defining, (options) => defineVms(options, defining.args, defining.opts()));
-  const discovering = located(vm.command("discover"))
+  setAction(defining, (options) => defineVms(options, defining.args, defining.opts()));
+  const discovering = withNodeOptions(vm.command("discover"))
     .summary("list VMs that Quorate does not manage yet")
     .description("list VMs of libvirt that Quorate does not manage yet")
     .option("--node <node>", "look on this node: id, name or address (default: this host)");
-  shows(discovering, (options) => discoverVms(options, discovering.opts<{ node?: string }>().node));
-  const adopting = located(vm.command("adopt"), "act")
+  setAction(discovering, (options) => discoverVms(options, discovering.opts<{ node?: string }>().node));
+  const adopting = withNodeOptions(vm.command("adopt"), "act")
     .summary("let Quorate manage VMs without a restart")
     .description(
       "let Quorate manage running VMs of this host without a restart, by a live move to another host",
@@ -59,34 +59,34 @@ export function addVms(program: Command, output: Output, shows: Shows): void {
     .option("--all", "all VMs that Quorate does not manage yet")
     .option("--dry-run", "show what would be done, and change nothing")
     .option("--yes", "do not ask for confirmation");
-  shows(adopting, (options) => adoptVms(options, adopting.args, adopting.opts(), output));
-  const wishes: [string, Wish, string][] = [
+  setAction(adopting, (options) => adoptVms(options, adopting.args, adopting.opts(), output));
+  const stateCommands: [string, Wish, string][] = [
     ["start", "running", "start a VM, on a host that has room for it"],
     ["stop", "stopped", "shut a VM down; it stays off"],
     ["forget", "undefined", "shut a VM down and stop managing it"],
   ];
-  for (const [name, wanted, description] of wishes) {
-    const command = located(vm.command(name).description(description).argument("<name>"), "act");
-    shows(command, (options) => wishVm(options, command.args[0] ?? "", { wanted }));
+  for (const [name, wanted, description] of stateCommands) {
+    const command = withNodeOptions(vm.command(name).description(description).argument("<name>"), "act");
+    setAction(command, (options) => setVmDesiredState(options, command.args[0] ?? "", { wanted }));
   }
-  const renaming = located(vm.command("rename"), "act")
+  const renaming = withNodeOptions(vm.command("rename"), "act")
     .description("rename a stopped VM, in its groups too")
     .argument("<name>")
     .argument("<new-name>");
-  shows(renaming, (options) => renameVm(options, renaming.args[0] ?? "", renaming.args[1] ?? ""));
+  setAction(renaming, (options) => renameVm(options, renaming.args[0] ?? "", renaming.args[1] ?? ""));
   const protections: [string, boolean, string][] = [
     ["unprotect", false, "let running VMs run on without Quorate, and without failover"],
     ["protect", true, "protect such VMs again, while they run"],
   ];
   for (const [name, isWanted, description] of protections) {
-    const command = located(vm.command(name).description(description), "act")
+    const command = withNodeOptions(vm.command(name).description(description), "act")
       .argument("[name...]")
       .option("--all", "all of them, on all hosts");
-    shows(command, (options) =>
+    setAction(command, (options) =>
       protectVms(options, command.args, { ...command.opts<{ all?: boolean }>(), isWanted }),
     );
   }
-  const moving = located(vm.command("move"), "act")
+  const moving = withNodeOptions(vm.command("move"), "act")
     .summary("move a VM to another node")
     .description("move a VM to another node, live or by a restart (see policy), and wait until it runs there")
     .argument("<name>")
@@ -96,18 +96,18 @@ export function addVms(program: Command, output: Output, shows: Shows): void {
       "limit for this live migration; 0 for none (default: migration_bandwidth)",
       wholeNumber(0, MIGRATION_BANDWIDTH_MAXIMUM),
     );
-  shows(moving, (options) => {
+  setAction(moving, (options) => {
     const progress = (text: string) => {
       if (options.json !== true) output.write(text);
     };
     return moveVm(options, moving.args[0] ?? "", moving.args[1] ?? "", progress, moving.opts<MoveOptions>());
   });
-  const cancelling = located(vm.command("cancel"), "act")
+  const cancelling = withNodeOptions(vm.command("cancel"), "act")
     .summary("cancel a VM's live migration")
     .description("cancel a VM's live migration; the VM runs on where it is")
     .argument("<name>");
-  shows(cancelling, (options) => cancelMove(options, cancelling.args[0] ?? ""));
-  const policy = located(vm.command("policy"), "act")
+  setAction(cancelling, (options) => cancelMove(options, cancelling.args[0] ?? ""));
+  const policy = withNodeOptions(vm.command("policy"), "act")
     .description("set how a VM is started and moved")
     .argument("<name>")
     .option("--prio <number>", "higher is started first", wholeNumber(0, PRIO_MAXIMUM))
@@ -123,24 +123,25 @@ export function addVms(program: Command, output: Output, shows: Shows): void {
       "how long it waits for a lost host to return: 30s, 0, or default",
       relocateAfter,
     );
-  shows(policy, (options) => {
+  setAction(policy, (options) => {
     const { relocateAfter: wait, ...rest } = policy.opts<{
       prio?: number;
       move?: VmMove;
       relocateAfter?: number | "default";
     }>();
-    const wish = wait === undefined ? rest : { ...rest, relocateAfterMs: wait === "default" ? null : wait };
+    const desired =
+      wait === undefined ? rest : { ...rest, relocateAfterMs: wait === "default" ? null : wait };
     if (rest.prio !== undefined || rest.move !== undefined || wait !== undefined)
-      return wishVm(options, policy.args[0] ?? "", wish);
+      return setVmDesiredState(options, policy.args[0] ?? "", desired);
     throw new QuorateError(
       "USAGE",
       "None of --prio, --move and --relocate-after was given.",
       "Add one of them; `quorate vm policy --help` explains them.",
     );
   });
-  const planning = located(program.command("plan"), "act")
+  const planning = withNodeOptions(program.command("plan"), "act")
     .summary("show where VMs would run after a failure")
     .description("show where the VMs would run after a failure, without changing anything")
     .option("--if <what...>", '"node 4 down", or "node 4 loses vmbr0" (default: how many hosts may fail)');
-  shows(planning, (options) => planVms(options, planning.opts<{ if?: string[] }>().if ?? []));
+  setAction(planning, (options) => planVms(options, planning.opts<{ if?: string[] }>().if ?? []));
 }

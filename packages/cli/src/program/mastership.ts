@@ -2,27 +2,31 @@
 import { parseDuration } from "@quorate/answers";
 import type { Command } from "commander";
 import { arm, disarm, moveMaster } from "../commands/change.ts";
-import { askOnTerminal } from "../commands/confirm-off.ts";
+import { terminalPrompt } from "../commands/confirm-off.ts";
 import { drill, listDrills } from "../commands/drill.ts";
 import { drillHostLoss } from "../commands/host-loss.ts";
 import type { Output } from "../output.ts";
-import { located, type Shows } from "./registration.ts";
+import { withNodeOptions, type SetAction } from "./registration.ts";
 
-export function addMastership(program: Command, output: Output, shows: Shows): void {
+export function addMastership(program: Command, output: Output, setAction: SetAction): void {
   const move = program.command("master").description("manage the master role");
-  const moveTo = located(move.command("move").argument("<node>", "id, name or address"), "act").description(
-    "make a node master, and wait until it is",
-  );
-  shows(moveTo, (options) => moveMaster(options, moveTo.args[0] ?? ""));
-  addDrill(program, output, shows);
-  const disarmCommand = located(program.command("disarm"), "act")
+  const moveTo = withNodeOptions(
+    move.command("move").argument("<node>", "id, name or address"),
+    "act",
+  ).description("make a node master, and wait until it is");
+  setAction(moveTo, (options) => moveMaster(options, moveTo.args[0] ?? ""));
+  addDrill(program, output, setAction);
+  const disarmCommand = withNodeOptions(program.command("disarm"), "act")
     .summary("switch automatic failover off for a while")
     .description("switch automatic failover off on all nodes, for a limited time")
     .requiredOption("--for <time>", "30m, 90s or 2h");
-  shows(disarmCommand, (options) =>
+  setAction(disarmCommand, (options) =>
     disarm(options, parseDuration(disarmCommand.opts<{ for: string }>().for)),
   );
-  shows(located(program.command("arm").description("switch automatic failover on again"), "act"), arm);
+  setAction(
+    withNodeOptions(program.command("arm").description("switch automatic failover on again"), "act"),
+    arm,
+  );
 }
 
 interface DrillFlags {
@@ -32,8 +36,8 @@ interface DrillFlags {
   yes?: boolean;
 }
 
-function addDrill(program: Command, output: Output, shows: Shows): void {
-  const drilling = located(program.command("drill"), "act")
+function addDrill(program: Command, output: Output, setAction: SetAction): void {
+  const drilling = withNodeOptions(program.command("drill"), "act")
     .summary("test a failover and measure the interruption")
     .description("test a failover: move the master role away and back, and measure the interruption")
     .argument("[node...]", "test these nodes in turn: id, name or address (default: the next master)")
@@ -44,10 +48,10 @@ function addDrill(program: Command, output: Output, shows: Shows): void {
     )
     .option("--list", "show earlier measurements instead")
     .option("--yes", "do not ask for confirmation");
-  shows(drilling, async (options) => {
+  setAction(drilling, async (options) => {
     const { all = false, list, yes, hostLoss } = drilling.opts<DrillFlags>();
     if (list === true) return listDrills(options);
-    const ask = yes === true ? null : askOnTerminal(output);
+    const ask = yes === true ? null : terminalPrompt(output);
     if (hostLoss === true) {
       const [wanted] = drilling.args;
       return drillHostLoss(options, { wanted, ask, json: options.json === true }, output);

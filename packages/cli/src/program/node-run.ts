@@ -13,14 +13,14 @@ import { nodeId, wholeNumber } from "../argument-types.ts";
 import { runNode } from "../node-run/supervisor.ts";
 
 /** The options that identify the local node and its files. */
-export interface Own {
+export interface LocalNodeOptions {
   config: string;
   nodeId: number;
   stateDir: string;
   keysDir: string;
 }
 
-export function own(command: Command): Command {
+export function withLocalNodeOptions(command: Command): Command {
   return command
     .requiredOption("--config <file>", "the configuration file", DEFAULT_CONFIG_FILE)
     .option("--state-dir <dir>", "folder for state that survives a reboot", DEFAULT_STATE_DIR)
@@ -28,7 +28,7 @@ export function own(command: Command): Command {
 }
 
 export function addNodeRun(node: Command): void {
-  const run = own(node.command("run"))
+  const run = withLocalNodeOptions(node.command("run"))
     .description("run this node in the foreground, until SIGTERM")
     .requiredOption("--node-id <id>", "this node's id in the node list", nodeId)
     .option("--run-dir <dir>", "folder for state that is discarded at boot", DEFAULT_RUN_DIR)
@@ -45,7 +45,7 @@ export function addNodeRun(node: Command): void {
     );
   run.action(async () => {
     const options = run.opts<
-      Own & { runDir: string; busPort: number; healthBase: number; keepLocalMachines?: boolean }
+      LocalNodeOptions & { runDir: string; busPort: number; healthBase: number; keepLocalMachines?: boolean }
     >();
     await runNode({
       ...options,

@@ -1,80 +1,80 @@
 import { parseDuration } from "@quorate/answers";
 import { PRIO_MAXIMUM } from "@quorate/contracts";
 import type { Command } from "commander";
-import { several, wholeNumber } from "../argument-types.ts";
+import { collectList, wholeNumber } from "../argument-types.ts";
 import { changePrio } from "../commands/change.ts";
-import { askOnTerminal, confirmOff } from "../commands/confirm-off.ts";
+import { terminalPrompt, confirmOff } from "../commands/confirm-off.ts";
 import { drain, undrain } from "../commands/drain.ts";
 import { changeNodes } from "../commands/node-change.ts";
 import type { Output } from "../output.ts";
 import { addOwnNode } from "./own-node.ts";
-import { located, type Shows } from "./registration.ts";
+import { withNodeOptions, type SetAction } from "./registration.ts";
 
-export function addNodes(program: Command, output: Output, shows: Shows): void {
+export function addNodes(program: Command, output: Output, setAction: SetAction): void {
   const node = program.command("node").description("manage the nodes of the cluster");
-  const prio = located(node.command("prio"), "act")
+  const prio = withNodeOptions(node.command("prio"), "act")
     .summary("set a node's priority for the master role")
     .description("set a node's priority: the highest becomes master, 0 never does")
     .argument("<node>", "id, name or address")
     .argument("<prio>", "a whole number", wholeNumber(0, PRIO_MAXIMUM));
-  shows(prio, (options) => changePrio(options, prio.args[0] ?? "", Number(prio.args[1])));
-  const drained = located(node.command("drain"), "act")
+  setAction(prio, (options) => changePrio(options, prio.args[0] ?? "", Number(prio.args[1])));
+  const drained = withNodeOptions(node.command("drain"), "act")
     .summary("empty a node for maintenance")
     .description("move the master role and all VMs off a node for maintenance, and wait until it is empty")
     .argument("<node>", "id, name or address")
     .requiredOption("--for <time>", "30m, 2h or 7d; then the drain ends automatically", "1d")
     .option("--no-wait", "do not wait for the VMs");
-  shows(drained, (options) => {
+  setAction(drained, (options) => {
     const { for: time, wait } = drained.opts<{ for: string; wait: boolean }>();
     const progress = (text: string) => {
       if (options.json !== true) output.write(text);
     };
     return drain(options, drained.args[0] ?? "", parseDuration(time), { wait, progress });
   });
-  const undrained = located(node.command("undrain"), "act")
+  const undrained = withNodeOptions(node.command("undrain"), "act")
     .description("end a node's maintenance: it gets VMs again")
     .argument("<node>", "id, name or address");
-  shows(undrained, (options) => undrain(options, undrained.args[0] ?? ""));
-  const confirmed = located(node.command("confirm-off"), "act")
+  setAction(undrained, (options) => undrain(options, undrained.args[0] ?? ""));
+  const confirmed = withNodeOptions(node.command("confirm-off"), "act")
     .summary("confirm that a node's host is switched off")
     .description("confirm that a node's host is switched off, so that all its VMs may start elsewhere")
     .argument("<node>", "id, name or address")
     .option("--yes", "do not ask for confirmation");
-  shows(confirmed, (options) => {
+  setAction(confirmed, (options) => {
     const isSure = confirmed.opts<{ yes?: boolean }>().yes === true;
-    return confirmOff(options, confirmed.args[0] ?? "", isSure ? null : askOnTerminal(output));
+    return confirmOff(options, confirmed.args[0] ?? "", isSure ? null : terminalPrompt(output));
   });
-  addChanges(node, output, shows);
-  addOwnNode(program, node, output, shows);
+  addChanges(node, output, setAction);
+  addOwnNode(program, node, output, setAction);
 }
 
 /** Adds the commands that add, remove and replace hosts over ssh. */
-function addChanges(node: Command, output: Output, shows: Shows): void {
+function addChanges(node: Command, output: Output, setAction: SetAction): void {
   const changing = (command: Command) =>
     command
-      .option("--via <host...>", "hosts of the cluster, if this machine is not one", several)
+      .option("--via <host...>", "hosts of the cluster, if this machine is not one", collectList)
       .option("--dry-run", "show what would be done, and change nothing")
       .option("--yes", "do not ask for confirmation, nor about a joining host's new ssh key")
       .option("--json", "print JSON");
   const joining = (command: Command) =>
     changing(command)
       .option("--voter", "the node votes but never becomes master")
-      .option("--package <file...>", "Quorate's Debian package, for a host that lacks it", several);
+      .option("--package <file...>", "Quorate's Debian package, for a host that lacks it", collectList);
   const added = joining(node.command("add"))
     .summary("add a host to the cluster, over ssh")
     .description("add a host to the cluster, over ssh; also one that has lost its disk")
     .argument("<host>", "the host, by its name for ssh");
-  shows(added, () => changeNodes({ join: added.args[0] ?? "", leave: null }, added.opts(), output));
+  setAction(added, () => changeNodes({ join: added.args[0] ?? "", leave: null }, added.opts(), output));
   const removed = changing(node.command("remove"))
     .summary("remove a node from the cluster")
     .description("remove a node from the cluster, and the keys from its host")
     .argument("<node>", "id, name or address");
-  shows(removed, () => changeNodes({ join: null, leave: removed.args[0] ?? "" }, removed.opts(), output));
+  setAction(removed, () => changeNodes({ join: null, leave: removed.args[0] ?? "" }, removed.opts(), output));
   const replaced = joining(node.command("replace"))
     .description("replace a node, dead or alive, by another host")
     .argument("<old>", "id, name or address of the node")
     .argument("<new>", "the new host, by its name for ssh");
-  shows(replaced, () => {
+  setAction(replaced, () => {
     const [leave = "", join = ""] = replaced.args;
     return changeNodes({ join, leave }, replaced.opts(), output);
   });

@@ -7,19 +7,21 @@ import { beginCluster } from "../commands/begin.ts";
 import { initNode } from "../commands/init.ts";
 import { loadGates } from "../node-run/load-gates.ts";
 import type { Output } from "../output.ts";
-import { addNodeRun, type Own, own } from "./node-run.ts";
-import type { Shows } from "./registration.ts";
+import { addNodeRun, type LocalNodeOptions, withLocalNodeOptions } from "./node-run.ts";
+import type { SetAction } from "./registration.ts";
 
 /** `node` is the `quorate node` command, which gets the subcommands. */
-export function addOwnNode(program: Command, node: Command, output: Output, shows: Shows): void {
-  const init = own(program.command("init"))
+export function addOwnNode(program: Command, node: Command, output: Output, setAction: SetAction): void {
+  const init = withLocalNodeOptions(program.command("init"))
     .summary("prepare this host as a node")
     .description("prepare this host as a node: create missing keys and its first state")
     .option("--node-id <id>", "this node's id in the node list", nodeId)
     .option("--force", "discard this node's stored votes", false)
     .option("--json", "print JSON");
-  shows(init, async () => {
-    const options = init.opts<Partial<Own> & Omit<Own, "nodeId"> & { force: boolean }>();
+  setAction(init, async () => {
+    const options = init.opts<
+      Partial<LocalNodeOptions> & Omit<LocalNodeOptions, "nodeId"> & { force: boolean }
+    >();
     if (options.nodeId === undefined) return await beginCluster(options.config, output);
     const lines = await initNode({ ...options, nodeId: options.nodeId });
     return { json: lines, text: `${lines.join("\n")}\n` };
@@ -32,7 +34,7 @@ export function addOwnNode(program: Command, node: Command, output: Output, show
     .requiredOption("--node-id <id>", "this node's id in the node list", nodeId)
     .option("--state-dir <dir>", "folder for state that survives a reboot", DEFAULT_STATE_DIR)
     .option("--json", "print JSON");
-  shows(gates, async () => {
+  setAction(gates, async () => {
     const options = gates.opts<{ config: string; nodeId: number; stateDir: string }>();
     const { config, stateDir } = options;
     return loadGates({ ...options, config: resolve(config), stateDir: resolve(stateDir) });

@@ -1,8 +1,8 @@
 import { DEFAULT_RUN_DIR } from "@quorate/runtime";
 import type { Command } from "commander";
-import type { Shown } from "../output.ts";
+import type { CommandResult } from "../output.ts";
 
-export interface Common {
+export interface CommonOptions {
   runDir?: string;
   stateDir?: string;
   json?: boolean;
@@ -10,10 +10,10 @@ export interface Common {
 }
 
 /** Sets a command's action to a function whose result is printed as text or JSON. */
-export type Shows = (command: Command, look: (options: Common) => Promise<Shown>) => void;
+export type SetAction = (command: Command, run: (options: CommonOptions) => Promise<CommandResult>) => void;
 
 /** Adds the options that locate the node. The kind "act" also adds `--json`, and "show" adds `--json` and `--watch`. */
-export function located(command: Command, kind: "show" | "act" | "place" = "show"): Command {
+export function withNodeOptions(command: Command, kind: "show" | "act" | "place" = "show"): Command {
   command
     .option("--run-dir <dir>", `the node's run folder (default ${DEFAULT_RUN_DIR})`)
     .option("--state-dir <dir>", `the node's state folder (default: the one that the running node uses)`);

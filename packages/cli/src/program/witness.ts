@@ -2,20 +2,20 @@ import type { Command } from "commander";
 import { wholeNumber } from "../argument-types.ts";
 import { joinAsWitness, removeWitness, runWitness, WITNESS_DIR, WITNESS_PORT } from "../commands/witness.ts";
 import type { Output } from "../output.ts";
-import type { Shows } from "./registration.ts";
+import type { SetAction } from "./registration.ts";
 
-export function addWitness(program: Command, output: Output, shows: Shows): void {
+export function addWitness(program: Command, output: Output, setAction: SetAction): void {
   const witness = program
     .command("witness")
     .summary("manage the witness, a third vote for two hosts")
     .description("manage the witness: a third vote for two hosts, on any small machine")
     // Otherwise `witness` would consume the options of its subcommands.
     .enablePositionalOptions();
-  const placed = (command: Command) =>
+  const withWitnessOptions = (command: Command) =>
     command
       .option("--state-dir <dir>", "folder for the witness's state", WITNESS_DIR)
       .option("--port <port>", "UDP port of the witness", wholeNumber(1, 65_535), WITNESS_PORT);
-  const joining = placed(witness.command("join"))
+  const joining = withWitnessOptions(witness.command("join"))
     .summary("make this machine a cluster's witness")
     .description(
       "make this machine a cluster's witness, with the invitation that `quorate invite --witness` printed there",
@@ -23,8 +23,8 @@ export function addWitness(program: Command, output: Output, shows: Shows): void
     .argument("<invitation>", "the invitation, as printed")
     .option("--address <address>", "address at which the hosts reach this machine, if it is behind NAT")
     .option("--json", "print JSON");
-  shows(joining, () => joinAsWitness(joining.args[0] ?? "", joining.opts(), output));
-  const running = placed(witness.command("run"))
+  setAction(joining, () => joinAsWitness(joining.args[0] ?? "", joining.opts(), output));
+  const running = withWitnessOptions(witness.command("run"))
     .summary("run the witness")
     .description("run the witness, for every cluster that this machine has joined")
     .option("--listen <address>", "listen on this address only");
@@ -34,5 +34,5 @@ export function addWitness(program: Command, output: Output, shows: Shows): void
     .summary("remove the witness from the cluster")
     .description("remove the witness from the cluster; run this on a host")
     .option("--json", "print JSON");
-  shows(removing, () => removeWitness());
+  setAction(removing, () => removeWitness());
 }

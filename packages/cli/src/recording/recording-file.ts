@@ -71,7 +71,7 @@ function invalid(path: string, what: string, hint: string): QuorateError {
   return new QuorateError("RECORDING_INVALID", `${path}: ${what}`, hint);
 }
 
-const AGAIN = "If it was copied, copy it again. Else make a new one: quorate record";
+const RETRY_HINT = "If it was copied, copy it again. Else make a new one: quorate record";
 
 /** Builds a recording file from the services' gzipped dumps. Throws if a dump is damaged. */
 export function recordingBytes(origin: RecordingOrigin, parts: Uint8Array[]): Uint8Array {
@@ -98,7 +98,7 @@ export function readRecording(path: string, force: boolean): Recording {
   for (const [index, text] of lines.slice(1).entries()) {
     const number = index + 2;
     const line: Line = parseLine(path, text, number, LineSchema);
-    const out = (what: string) => invalid(path, `line ${number}: ${what}`, AGAIN);
+    const out = (what: string) => invalid(path, `line ${number}: ${what}`, RETRY_HINT);
     switch (line.kind) {
       case "service":
         if (open !== null) throw out("a service begins before the last one has ended");
@@ -121,7 +121,7 @@ export function readRecording(path: string, force: boolean): Recording {
         break;
     }
   }
-  if (open !== null) throw invalid(path, `line ${lines.length}: the last service has no end.`, AGAIN);
+  if (open !== null) throw invalid(path, `line ${lines.length}: the last service has no end.`, RETRY_HINT);
   return { header, services };
 }
 
@@ -140,21 +140,21 @@ function inflate(path: string): string {
     return gunzipSync(bytes).toString("utf8");
   } catch (error) {
     const what = bytes[0] === 0x1f && bytes[1] === 0x8b ? "damaged or cut off" : "not a recording (not gzip)";
-    throw invalid(path, `is ${what}: ${(error as Error).message}.`, AGAIN);
+    throw invalid(path, `is ${what}: ${(error as Error).message}.`, RETRY_HINT);
   }
 }
 
 /** Verifies the digest on the last line, and returns the lines before it. */
 function sealedLines(path: string, text: string): string[] {
   const lines = text.split("\n");
-  if (lines.pop() !== "") throw invalid(path, `line ${lines.length + 1} ends in the middle.`, AGAIN);
+  if (lines.pop() !== "") throw invalid(path, `line ${lines.length + 1} ends in the middle.`, RETRY_HINT);
   const seal = parseLine(path, lines.pop() ?? "", lines.length + 1, SealSchema);
   const body = `${lines.join("\n")}\n`;
   if (seal.lines !== lines.length || createHash("sha256").update(body).digest("hex") !== seal.sha256) {
     throw invalid(
       path,
       `the ${lines.length} lines do not match the digest on line ${lines.length + 1}.`,
-      AGAIN,
+      RETRY_HINT,
     );
   }
   return lines;
@@ -170,7 +170,7 @@ function parseLine<Schema extends z.ZodType>(
   try {
     value = decodeTagged(text);
   } catch (error) {
-    throw invalid(path, `line ${number}: ${(error as Error).message}.`, AGAIN);
+    throw invalid(path, `line ${number}: ${(error as Error).message}.`, RETRY_HINT);
   }
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
@@ -178,7 +178,7 @@ function parseLine<Schema extends z.ZodType>(
   throw invalid(
     path,
     `line ${number}: ${issue?.path.join(".") ?? ""}: ${issue?.message ?? "not understood"}.`,
-    AGAIN,
+    RETRY_HINT,
   );
 }
 

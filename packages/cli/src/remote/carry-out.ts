@@ -1,33 +1,33 @@
 import { QuorateError } from "@quorate/contracts";
 import { CHANGED_MEANWHILE, type Hosts } from "@quorate/setup";
-import { failedOn } from "./host-set.ts";
+import { scriptError } from "./host-set.ts";
 import type { ShellResult } from "./ssh.ts";
 
 /** Steps that run concurrently, on one host or on several. */
-export interface Part<Step> {
+export interface Batch<Step> {
   steps: readonly Step[];
   act(step: Step): Promise<ShellResult>;
 }
 
 /** The progress and error texts for each kind of step. */
-export type StepWords<Kind extends string> = Readonly<
+export type StepLabels<Kind extends string> = Readonly<
   Record<Kind, { begin: string; done: string; failed: string }>
 >;
 
-export interface Work<Step, Kind extends string> {
+export interface PlanRunner<Step, Kind extends string> {
   /**
    * Returns the next batch for the inspected state, or null if nothing is left. Throws QuorateError if the plan cannot
    * continue.
    */
-  next(hosts: Hosts): Part<Step> | null;
-  look(): Promise<Hosts>;
-  words: StepWords<Kind>;
-  tell(text: string): void;
+  next(hosts: Hosts): Batch<Step> | null;
+  inspect(): Promise<Hosts>;
+  labels: StepLabels<Kind>;
+  progress(text: string): void;
   /** A limit above what the plan needs. Reaching it means that someone else is changing the hosts at the same time. */
-  partsMax?: number;
+  maxBatches?: number;
 }
 
-const PARTS_MAX = 16;
+const MAX_BATCHES = 16;
 
 /**
  * Runs a plan batch by batch. The hosts are inspected after each batch, so that the next one depends on their real
@@ -35,31 +35,33 @@ const PARTS_MAX = 16;
  */
 export async function carryOut<Kind extends string, Step extends { kind: Kind; host: string }>(
   seen: Hosts,
-  { next, look, words, tell, partsMax = PARTS_MAX }: Work<Step, Kind>,
+  { next, inspect, labels, progress, maxBatches = MAX_BATCHES }: PlanRunner<Step, Kind>,
 ): Promise<Hosts> {
   let hosts = seen;
-  for (let parts = 0; parts < partsMax; parts += 1) {
-    const part = next(hosts);
-    if (part === null) return hosts;
-    for (const kind of new Set(part.steps.map((step) => step.kind))) tell(`${words[kind].begin}…`);
-    let underWay = part.steps.length;
-    const ends = await Promise.allSettled(
-      part.steps.map(async (step) => {
-        const result = await part.act(step);
-        underWay -= 1;
+  for (let batches = 0; batches < maxBatches; batches += 1) {
+    const batch = next(hosts);
+    if (batch === null) return hosts;
+    for (const kind of new Set(batch.steps.map((step) => step.kind))) progress(`${labels[kind].begin}…`);
+    let inFlight = batch.steps.length;
+    const outcomes = await Promise.allSettled(
+      batch.steps.map(async (step) => {
+        const result = await batch.act(step);
+        inFlight -= 1;
         if (result.code === CHANGED_MEANWHILE) return;
         if (result.code !== 0) {
-          const failure = failedOn(step.host, words[step.kind].failed, result);
+          const failure = scriptError(step.host, labels[step.kind].failed, result);
           // The failure is reported now, because an installation on another host may take minutes more.
-          if (underWay > 0) tell(`${failure.message} The other hosts finish their current step…`);
+          if (inFlight > 0) progress(`${failure.message} The other hosts finish their current step…`);
           throw failure;
         }
-        tell(`${step.host}: ${words[step.kind].done}`);
+        progress(`${step.host}: ${labels[step.kind].done}`);
       }),
     );
-    const failures = ends.flatMap((end) => (end.status === "rejected" ? [end.reason as unknown] : []));
-    if (failures.length > 0) throw together(failures);
-    hosts = await look();
+    const failures = outcomes.flatMap((outcome) =>
+      outcome.status === "rejected" ? [outcome.reason as unknown] : [],
+    );
+    if (failures.length > 0) throw combineFailures(failures);
+    hosts = await inspect();
   }
   throw new QuorateError(
     "TOOL_FAILED",
@@ -69,7 +71,7 @@ export async function carryOut<Kind extends string, Step extends { kind: Kind; h
 }
 
 /** Combines the failures of all hosts into one error. */
-function together(failures: readonly unknown[]): unknown {
+function combineFailures(failures: readonly unknown[]): unknown {
   const [first] = failures;
   const expected = failures.filter((failure) => failure instanceof QuorateError);
   if (!(first instanceof QuorateError) || expected.length < failures.length) return first;

@@ -25,11 +25,11 @@ import { type HostShell, type ShellResult, SSH_FAILED } from "./ssh.ts";
 
 export class HostSet {
   readonly #shells: readonly HostShell[];
-  readonly #look: LookOptions;
+  readonly #options: LookOptions;
 
-  constructor(shells: readonly HostShell[], look: LookOptions) {
+  constructor(shells: readonly HostShell[], options: LookOptions) {
     this.#shells = shells;
-    this.#look = look;
+    this.#options = options;
   }
 
   shell(name: string): HostShell {
@@ -39,45 +39,48 @@ export class HostSet {
   }
 
   /** Inspects the named hosts again, and reuses the earlier facts for the others. */
-  async lookAgain(names: readonly string[], before: Hosts, { isQuick = false } = {}): Promise<Hosts> {
+  async reinspect(names: readonly string[], before: Hosts, { isQuick = false } = {}): Promise<Hosts> {
     const chosen = this.#shells.filter(({ name }) => names.includes(name));
-    return new Map([...before, ...(await this.#lookOnce(chosen, isQuick ? this.#quick : this.#look))]);
+    return new Map([
+      ...before,
+      ...(await this.#inspectOnce(chosen, isQuick ? this.#quickOptions : this.#options)),
+    ]);
   }
 
   /** Inspects only what is on the hosts' disks. It neither queries the nodes nor checks who has the cluster address. */
-  async lookQuickly(): Promise<Hosts> {
-    return await this.#lookOnce(this.#shells, this.#quick);
+  async inspectQuickly(): Promise<Hosts> {
+    return await this.#inspectOnce(this.#shells, this.#quickOptions);
   }
 
-  get #quick(): LookOptions {
-    return { ...this.#look, address: null, isQuick: true };
+  get #quickOptions(): LookOptions {
+    return { ...this.#options, address: null, isQuick: true };
   }
 
   /**
    * Inspects all hosts. If they were just starting it does so again, so that the facts are consistent with each other.
    */
-  async look(): Promise<Hosts> {
-    const seen = await this.#lookOnce();
-    return isBeingStarted(seen) ? await this.#lookOnce() : seen;
+  async inspect(): Promise<Hosts> {
+    const seen = await this.#inspectOnce();
+    return isBeingStarted(seen) ? await this.#inspectOnce() : seen;
   }
 
-  async #lookOnce(shells = this.#shells, options = this.#look): Promise<Hosts> {
+  async #inspectOnce(shells = this.#shells, options = this.#options): Promise<Hosts> {
     const seen = await Promise.all(
-      shells.map(async (shell) => [shell.name, await lookAt(shell, options)] as const),
+      shells.map(async (shell) => [shell.name, await inspectHost(shell, options)] as const),
     );
     return new Map(seen);
   }
 
   /** Probes the ports between a joining host and the running nodes, in both directions at once. */
   async probeJoin(
-    newcomer: Place,
-    nodes: readonly Place[],
+    newcomer: Endpoint,
+    nodes: readonly Endpoint[],
     config: ClusterConfig,
     hosts: Hosts,
   ): Promise<Probed[]> {
     const mark = randomUUID();
     const ports = portsOf(config);
-    const scriptOf = ({ host, address }: Place) => {
+    const scriptOf = ({ host, address }: Endpoint) => {
       const mtu = interfaceOf(hosts, host, address).mtu;
       return host === newcomer.host
         ? newcomerScript(
@@ -89,11 +92,11 @@ export class HostSet {
         : nodeScript(mark, { address, mtu }, ports, newcomer.address);
     };
     return await Promise.all(
-      [newcomer, ...nodes].map(async (place): Promise<Probed> => {
-        const said = await this.shell(place.host).run(scriptOf(place));
-        const peers = (place === newcomer ? readNewcomer : readNode)(said.stdout, mark);
-        if (peers === null) throw failedOn(place.host, "try the ports of the cluster", said);
-        return { ...place, probe: { lateMs: 0, peers } };
+      [newcomer, ...nodes].map(async (endpoint): Promise<Probed> => {
+        const result = await this.shell(endpoint.host).run(scriptOf(endpoint));
+        const peers = (endpoint === newcomer ? readNewcomer : readNode)(result.stdout, mark);
+        if (peers === null) throw scriptError(endpoint.host, "try the ports of the cluster", result);
+        return { ...endpoint, probe: { lateMs: 0, peers } };
       }),
     );
   }
@@ -105,28 +108,28 @@ export class HostSet {
       members.map(async ({ host, address }): Promise<Probed> => {
         const { mtu } = interfaceOf(hosts, host, address);
         const peers = members.flatMap((other) => (other.host === host ? [] : [other.address]));
-        const said = await this.shell(host).run(
+        const result = await this.shell(host).run(
           probeScript(mark, { address, mtu, ports: portsOf(config) }, peers),
         );
-        const probe = readProbe(said.stdout, mark);
-        if (probe === null) throw failedOn(host, "try the ports of the cluster", said);
+        const probe = readProbe(result.stdout, mark);
+        if (probe === null) throw scriptError(host, "try the ports of the cluster", result);
         return { host, address, probe };
       }),
     );
   }
 }
 
-interface Place {
+interface Endpoint {
   host: string;
   address: string;
 }
 
 /** Collects a host's facts. Throws QuorateError TOOL_FAILED, or HOST_UNREACHABLE if the connection broke. */
-export async function lookAt(shell: HostShell, options: LookOptions): Promise<HostFacts> {
+export async function inspectHost(shell: HostShell, options: LookOptions): Promise<HostFacts> {
   const mark = randomUUID();
-  const said = await shell.run(lookScript(mark, options));
-  const facts = readLook(said.stdout, mark, Date.now());
-  if (facts === null) throw failedOn(shell.name, "look at it", said);
+  const result = await shell.run(lookScript(mark, options));
+  const facts = readLook(result.stdout, mark, Date.now());
+  if (facts === null) throw scriptError(shell.name, "look at it", result);
   return facts;
 }
 
@@ -138,16 +141,16 @@ function interfaceOf(hosts: Hosts, host: string, address: string): HostInterface
 }
 
 /** Converts the result of a failed script into an error for the user. */
-export function failedOn(host: string, what: string, { code, stderr }: ShellResult): QuorateError {
+export function scriptError(host: string, what: string, { code, stderr }: ShellResult): QuorateError {
   const own = stderr.split("\n").find((line) => line.startsWith(FAILURE_MARK));
-  const said = own?.slice(FAILURE_MARK.length) ?? stderr.trim().split("\n").at(-1) ?? "";
+  const cause = own?.slice(FAILURE_MARK.length) ?? stderr.trim().split("\n").at(-1) ?? "";
   const silent =
     code === SSH_FAILED
       ? "the connection was lost. Does the host still have power and network?"
       : `it ended with ${code}.`;
   return new QuorateError(
     code === SSH_FAILED ? "HOST_UNREACHABLE" : "TOOL_FAILED",
-    `${host}: could not ${what}: ${said === "" ? silent : `${said}.`}`,
+    `${host}: could not ${what}: ${cause === "" ? silent : `${cause}.`}`,
     "Fix that and run the same command again: it continues from here. Nothing half-done is in force.",
   );
 }

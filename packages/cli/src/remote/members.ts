@@ -10,8 +10,8 @@ import {
   type RunningCluster,
   sshNamesOf,
 } from "@quorate/setup";
-import { refusal } from "../finding-text.ts";
-import { lookAt } from "./host-set.ts";
+import { refusalError } from "../finding-text.ts";
+import { inspectHost } from "./host-set.ts";
 import { chooseSshNames } from "./ssh-names.ts";
 import type { Connections, HostShell } from "./ssh.ts";
 
@@ -22,10 +22,10 @@ export interface Members {
   /** The shells of the hosts that could be inspected, by host name. */
   shells: ReadonlyMap<string, HostShell>;
   hosts: Hosts;
-  look: LookOptions;
+  inspectOptions: LookOptions;
 }
 
-const HERE = "localhost";
+const LOCAL_HOST = "localhost";
 
 /**
  * Connects to the named hosts, reads the node list from them, and connects to the other nodes by the names that
@@ -37,8 +37,12 @@ export async function findMembers(
   named: readonly string[],
   { isAlone = false } = {},
 ): Promise<Members> {
-  const first = named.length === 0 ? [HERE] : named;
-  const known = await Found.look(connections, first, { address: null, service: null, isQuick: true });
+  const first = named.length === 0 ? [LOCAL_HOST] : named;
+  const known = await InspectedHosts.inspect(connections, first, {
+    address: null,
+    service: null,
+    isQuick: true,
+  });
   const [problem] = known.problems.values();
   if (known.hosts.size === 0 && problem !== undefined) throw problem;
   const listed = clusterIn(known.hosts);
@@ -50,15 +54,15 @@ export async function findMembers(
   const chosen = await chooseSshNames(connections, others, sshNamesOf(known.hosts), user);
   const nameOf = ({ id, addresses }: (typeof nodes)[number]) => {
     const host = namedAs(id) ?? chosen.get(id);
-    return host === undefined || host === HERE ? `${user}${addresses[0]}` : host;
+    return host === undefined || host === LOCAL_HOST ? `${user}${addresses[0]}` : host;
   };
-  const look: LookOptions = {
+  const inspectOptions: LookOptions = {
     address: clusterIps[0]?.address ?? null,
     service: managedService.kind === "unit" ? managedService.unit : null,
   };
-  const own = known.hosts.get(HERE)?.nodeEnv;
+  const own = known.hosts.get(LOCAL_HOST)?.nodeEnv;
   const asked = isAlone ? nodes.filter(({ id }) => id === own) : nodes;
-  const found = await Found.look(connections, asked.map(nameOf), look);
+  const found = await InspectedHosts.inspect(connections, asked.map(nameOf), inspectOptions);
   const cluster = clusterIn(found.hosts.size === 0 ? known.hosts : found.hosts);
   const members = cluster.config.nodes.map((node): Member => {
     const host = hostOf(cluster, node, found.hosts) ?? nameOf(node);
@@ -66,34 +70,38 @@ export async function findMembers(
     const why = found.problems.get(host)?.message.replace(`${host}: `, "") ?? "it was not asked";
     return { node, host, facts, problem: facts === null ? why : null };
   });
-  return { cluster, members, shells: found.shells, hosts: found.hosts, look };
+  return { cluster, members, shells: found.shells, hosts: found.hosts, inspectOptions };
 }
 
 /** Returns the ssh name by which this host reaches one node, without connecting to the other nodes. */
 export async function sshNameOf(connections: Connections, node: NodeConfig): Promise<string> {
-  const { hosts } = await Found.look(connections, [HERE], { address: null, service: null, isQuick: true });
+  const { hosts } = await InspectedHosts.inspect(connections, [LOCAL_HOST], {
+    address: null,
+    service: null,
+    isQuick: true,
+  });
   const chosen = await chooseSshNames(connections, [node], sshNamesOf(hosts), "");
   return chosen.get(node.id) ?? node.addresses[0] ?? "";
 }
 
 function clusterIn(hosts: Hosts): RunningCluster {
   const cluster = clusterOf(hosts);
-  if ("isFatal" in cluster) throw refusal([cluster]);
+  if ("isFatal" in cluster) throw refusalError([cluster]);
   return cluster;
 }
 
 /** The hosts that could be reached and inspected, and the errors of those that could not. */
-class Found {
+class InspectedHosts {
   readonly shells = new Map<string, HostShell>();
   readonly hosts = new Map<string, HostFacts>();
   readonly problems = new Map<string, QuorateError>();
 
-  static async look(
+  static async inspect(
     connections: Connections,
     names: readonly string[],
     options: LookOptions,
-  ): Promise<Found> {
-    const found = new Found();
+  ): Promise<InspectedHosts> {
+    const found = new InspectedHosts();
     const ends = await connections.reach(names, process.stdin.isTTY);
     await Promise.all(ends.map((end, index) => found.#add(names[index] ?? "", end, options)));
     return found;
@@ -102,7 +110,7 @@ class Found {
   async #add(name: string, end: HostShell | QuorateError, options: LookOptions): Promise<void> {
     try {
       if (end instanceof QuorateError) throw end;
-      this.hosts.set(name, await lookAt(end, options));
+      this.hosts.set(name, await inspectHost(end, options));
       this.shells.set(name, end);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;

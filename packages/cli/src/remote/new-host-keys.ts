@@ -7,9 +7,9 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname } from "node:path";
 import { QuorateError } from "@quorate/contracts";
-import { askOnTerminal } from "../commands/confirm-off.ts";
+import { terminalPrompt } from "../commands/confirm-off.ts";
 import type { Output } from "../output.ts";
-import { tabular } from "../table.ts";
+import { formatTable } from "../table.ts";
 import type { SessionOptions } from "./session.ts";
 import { type Connections, type HostShell, outputOf, sshSettings } from "./ssh.ts";
 
@@ -36,7 +36,7 @@ export async function connectToNewHosts(
   if (keys.length > 0) {
     const rows = keys.map(({ name, fingerprint }) => [`  ${name}`, fingerprint]);
     output.complain(
-      `These ssh host keys are new here:\n${tabular(rows)}To compare, on each host's console: for key in /etc/ssh/ssh_host_*.pub; do ssh-keygen -lf $key; done\n`,
+      `These ssh host keys are new here:\n${formatTable(rows)}To compare, on each host's console: for key in /etc/ssh/ssh_host_*.pub; do ssh-keygen -lf $key; done\n`,
     );
     if (yes !== true) await askToTrust(output);
     for (const key of keys) {
@@ -75,7 +75,7 @@ function knownHostsOption(files: readonly string[]): string[] {
 
 async function askToTrust(output: Output): Promise<void> {
   const canAsk = output.isTerminal && process.stdin.isTTY;
-  if (canAsk && /^y(es)?$/i.test((await askOnTerminal(output)("Trust these keys? [y/N] ")).trim())) return;
+  if (canAsk && /^y(es)?$/i.test((await terminalPrompt(output)("Trust these keys? [y/N] ")).trim())) return;
   throw new QuorateError(
     "USAGE",
     "Nothing was done: the new ssh host keys were not accepted.",

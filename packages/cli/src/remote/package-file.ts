@@ -12,7 +12,7 @@ export interface PackageFile {
   features: string[];
 }
 
-const MAKE =
+const BUILD_HINT =
   "Name Quorate's package. In a checkout `npm run package` creates it: dist/quorate_VERSION_ARCH.deb";
 
 /** Throws QuorateError USAGE if the file is missing or is not a Quorate package. */
@@ -23,12 +23,12 @@ export function readPackage(file: string): PackageFile {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const what = code === "ENOENT" ? `There is no ${file}.` : `${file} cannot be read: ${code}.`;
-    throw new QuorateError("USAGE", what, MAKE);
+    throw new QuorateError("USAGE", what, BUILD_HINT);
   }
   const control = controlOf(bytes);
   const field = (name: string) => new RegExp(`^${name}: (.+)$`, "m").exec(control ?? "")?.[1] ?? "";
   if (field("Package") !== "quorate")
-    throw new QuorateError("USAGE", `${file} is not a package of Quorate, or is incomplete.`, MAKE);
+    throw new QuorateError("USAGE", `${file} is not a package of Quorate, or is incomplete.`, BUILD_HINT);
   return {
     file,
     version: field("Version"),

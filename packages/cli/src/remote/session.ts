@@ -2,7 +2,7 @@
  * What all commands that work on several hosts share: connections, progress output, confirmation and Ctrl-C handling.
  */
 import { QuorateError } from "@quorate/contracts";
-import { askOnTerminal } from "../commands/confirm-off.ts";
+import { terminalPrompt } from "../commands/confirm-off.ts";
 import type { Output } from "../output.ts";
 import { Connections } from "./ssh.ts";
 
@@ -15,20 +15,20 @@ export interface SessionOptions {
 export interface Session {
   connections: Connections;
   /** Prints text for the user. It does nothing with --json. */
-  say(text: string): void;
+  print(text: string): void;
   /** Like `print`, but as a line that starts with the seconds since `confirm`. */
-  tell(text: string): void;
+  progress(text: string): void;
   /** Returns the seconds since `confirm`. */
   seconds(): number;
   /** Asks for confirmation if `isNeeded`, unless --yes was given. Throws QuorateError USAGE for any answer but yes. */
-  consent(isNeeded: boolean): Promise<void>;
+  confirm(isNeeded: boolean): Promise<void>;
 }
 
 /** The exit code that shells use for a program ended by Ctrl-C. */
 const INTERRUPTED = 130;
 
 /** `afterInterruption` is printed after Ctrl-C. It tells the user what state the hosts are in, and what to do. */
-export async function inSession<Result>(
+export async function withSession<Result>(
   options: SessionOptions,
   output: Output,
   act: (session: Session) => Promise<Result>,
@@ -41,7 +41,7 @@ export async function inSession<Result>(
     process.exit(INTERRUPTED);
   };
   process.once("SIGINT", interrupted);
-  const say = (text: string) => {
+  const print = (text: string) => {
     if (options.json !== true) output.write(text);
   };
   let beganAt = Date.now();
@@ -49,10 +49,10 @@ export async function inSession<Result>(
   try {
     return await act({
       connections,
-      say,
-      tell: (text) => say(`${spent().toFixed(1).padStart(6)} s  ${text}\n`),
+      print,
+      progress: (text) => print(`${spent().toFixed(1).padStart(6)} s  ${text}\n`),
       seconds: () => Math.round(spent() * 10) / 10,
-      async consent(isNeeded) {
+      async confirm(isNeeded) {
         if (isNeeded && options.yes !== true) await ask(output);
         beganAt = Date.now();
       },
@@ -64,7 +64,7 @@ export async function inSession<Result>(
 }
 
 async function ask(output: Output): Promise<void> {
-  const answer = await askOnTerminal(output)("Continue? [y/N] ");
+  const answer = await terminalPrompt(output)("Continue? [y/N] ");
   if (!/^y(es)?$/i.test(answer.trim()))
     throw new QuorateError("USAGE", "Nothing was done.", "Answer y, or add --yes.");
 }

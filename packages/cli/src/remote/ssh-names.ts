@@ -1,7 +1,7 @@
 /** The names by which ssh reaches the nodes. They are often not the addresses of the node list. */
 import { type NodeConfig, QuorateError } from "@quorate/contracts";
 import { hasAddressScript, type Hosts, sshNamesOf, storeSshNamesScript } from "@quorate/setup";
-import { failedOn, type HostSet } from "./host-set.ts";
+import { scriptError, type HostSet } from "./host-set.ts";
 import type { Connections } from "./ssh.ts";
 
 /**
@@ -56,7 +56,7 @@ export async function storeSshNames(
   await Promise.all(
     outdated.map(async ([host]) => {
       const result = await set.shell(host).run(script);
-      if (result.code !== 0) report(failedOn(host, "store the hosts' names for ssh", result).message);
+      if (result.code !== 0) report(scriptError(host, "store the hosts' names for ssh", result).message);
     }),
   );
 }

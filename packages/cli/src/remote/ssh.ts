@@ -68,9 +68,9 @@ const SHARED = Object.entries({
 /** The exit code when ssh itself fails, as opposed to the remote command. */
 export const SSH_FAILED = 255;
 
-const WHO = "echo uid=$(id -u); sudo -n true 2>/dev/null && echo sudo=yes";
+const IDENTIFY_SCRIPT = "echo uid=$(id -u); sudo -n true 2>/dev/null && echo sudo=yes";
 
-interface HostPlace {
+interface SshTarget {
   name: string;
   /** The control socket of the shared connection. Null for the local host. */
   socket: string | null;
@@ -78,18 +78,18 @@ interface HostPlace {
   options: readonly string[];
 }
 
-interface Greeting {
-  place: HostPlace;
-  said: ShellResult;
+interface Login {
+  target: SshTarget;
+  result: ShellResult;
 }
 
 /** A pool of ssh connections, which stay open until `close`. */
 export class Connections {
   readonly #directory = mkdtempSync(join(tmpdir(), "quorate-"));
-  readonly #places: HostPlace[] = [];
+  readonly #targets: SshTarget[] = [];
   /** The open shells by ssh name. They are reused so that the user is not asked for a password twice. */
   readonly #shells = new Map<string, HostShell>();
-  readonly #greetings = new Map<string, Promise<Greeting>>();
+  readonly #logins = new Map<string, Promise<Login>>();
   readonly #options = new Map<string, readonly string[]>();
   readonly #waiting: (() => void)[] = [];
   #opening = 0;
@@ -116,7 +116,7 @@ export class Connections {
    */
   async reach(names: readonly string[], mayAsk: boolean): Promise<(HostShell | QuorateError)[]> {
     const quiet = await Promise.all(
-      names.map(async (name) => this.#shells.get(name) ?? (await this.#greetQuietly(name))),
+      names.map(async (name) => this.#shells.get(name) ?? (await this.#loginQuietly(name))),
     );
     const ends: (HostShell | QuorateError)[] = [];
     for (const first of quiet) {
@@ -130,21 +130,21 @@ export class Connections {
   /** The hosts whose ssh key is unknown here, or has changed. */
   async withRefusedKey(names: readonly string[]): Promise<string[]> {
     const remote = [...new Set(names)].filter((name) => !this.#shells.has(name));
-    const greetings = await Promise.all(remote.map((name) => this.#greetQuietly(name)));
-    return greetings.flatMap(({ place, said }) => (KEY_REFUSED.test(said.stderr) ? [place.name] : []));
+    const logins = await Promise.all(remote.map((name) => this.#loginQuietly(name)));
+    return logins.flatMap(({ target, result }) => (KEY_REFUSED.test(result.stderr) ? [target.name] : []));
   }
 
   /** Exchanges keys with the host, and offers it no credentials. */
   async handshake(name: string, options: readonly string[]): Promise<void> {
     const anonymous = ["-o", "PreferredAuthentications=none", "-o", `ConnectTimeout=${CONNECT_LIMIT_S}`];
-    const place = { name, socket: null, options };
-    await this.#open(() => ssh(place, [...QUIET, ...NO_SESSION_SETTINGS, ...anonymous], "true"));
+    const target = { name, socket: null, options };
+    await this.#open(() => ssh(target, [...QUIET, ...NO_SESSION_SETTINGS, ...anonymous], "true"));
   }
 
   /** Uses these options, which tell ssh the host's key, for all later connections to the host. */
   trust(name: string, options: readonly string[]): void {
     this.#options.set(name, options);
-    this.#greetings.delete(name);
+    this.#logins.delete(name);
   }
 
   /**
@@ -156,39 +156,40 @@ export class Connections {
     return join(this.#directory, String(this.#files));
   }
 
-  async #finish({ place, said }: Greeting, mayAsk: boolean): Promise<HostShell | QuorateError> {
-    if (said.code !== SSH_FAILED || !mayAsk || !isQuestion(said.stderr)) return shellOf(place, said);
-    return shellOf(place, await greet(place, []));
+  async #finish({ target, result }: Login, mayAsk: boolean): Promise<HostShell | QuorateError> {
+    if (result.code !== SSH_FAILED || !mayAsk || !needsUserInput(result.stderr))
+      return shellOf(target, result);
+    return shellOf(target, await logIn(target, []));
   }
 
   /** Tries a login without prompts. The result is cached, because a dead host takes the whole timeout each time. */
-  #greetQuietly(name: string): Promise<Greeting> {
-    const greeting = this.#greetings.get(name) ?? this.#greetAnew(name);
-    this.#greetings.set(name, greeting);
-    return greeting;
+  #loginQuietly(name: string): Promise<Login> {
+    const login = this.#logins.get(name) ?? this.#loginAnew(name);
+    this.#logins.set(name, login);
+    return login;
   }
 
-  async #greetAnew(name: string): Promise<Greeting> {
+  async #loginAnew(name: string): Promise<Login> {
     const socket = (await isThisHost(name)) ? null : this.temporaryFile();
-    const place = { name, socket, options: this.#options.get(name) ?? [] };
-    this.#places.push(place);
-    return { place, said: await this.#open(() => greet(place, QUIET)) };
+    const target = { name, socket, options: this.#options.get(name) ?? [] };
+    this.#targets.push(target);
+    return { target, result: await this.#open(() => logIn(target, QUIET)) };
   }
 
   /** Opens a connection when fewer than `OPENING_MAX` are being opened, and again if an sshd drops it before the key exchange. */
   async #open(attempt: () => Promise<ShellResult>): Promise<ShellResult> {
     if (this.#opening < OPENING_MAX) this.#opening += 1;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    let said = await attempt();
+    let result = await attempt();
     for (const pauseMs of RETRY_PAUSES_MS) {
-      if (said.code !== SSH_FAILED || !DROPPED.test(said.stderr) || UNANSWERED.test(said.stderr)) break;
+      if (result.code !== SSH_FAILED || !DROPPED.test(result.stderr) || UNANSWERED.test(result.stderr)) break;
       await setTimeout(pauseMs);
-      said = await attempt();
+      result = await attempt();
     }
     const next = this.#waiting.shift();
     if (next === undefined) this.#opening -= 1;
     else next();
-    return said;
+    return result;
   }
 
   /** Cleans up without waiting. The connections close themselves after their idle time. */
@@ -197,14 +198,14 @@ export class Connections {
   }
 
   async close(): Promise<void> {
-    const remote = this.#places.filter(({ socket }) => socket !== null);
-    await Promise.all(remote.map((place) => ssh(place, ["-O", "exit"])));
+    const remote = this.#targets.filter(({ socket }) => socket !== null);
+    await Promise.all(remote.map((target) => ssh(target, ["-O", "exit"])));
     this.abandon();
   }
 }
 
 function ssh(
-  { name, socket, options: own }: HostPlace,
+  { name, socket, options: own }: SshTarget,
   options: readonly string[],
   command?: string,
 ): Promise<ShellResult> {
@@ -212,24 +213,24 @@ function ssh(
   return outputOf(spawn("ssh", command === undefined ? args : [...args, command]));
 }
 
-async function greet(place: HostPlace, options: readonly string[]): Promise<ShellResult> {
-  if (place.socket === null) return await outputOf(spawn("sh", ["-c", WHO]));
-  return await ssh(place, [...SHARED, ...options], `sh -c '${WHO}'`);
+async function logIn(target: SshTarget, options: readonly string[]): Promise<ShellResult> {
+  if (target.socket === null) return await outputOf(spawn("sh", ["-c", IDENTIFY_SCRIPT]));
+  return await ssh(target, [...SHARED, ...options], `sh -c '${IDENTIFY_SCRIPT}'`);
 }
 
 /**
  * Whether ssh failed for lack of something that the user can supply: a password, a passphrase, or trust in a new host
  * key.
  */
-function isQuestion(stderr: string): boolean {
+function needsUserInput(stderr: string): boolean {
   return /Permission denied|verification failed/i.test(stderr) && !KEY_CHANGED.test(stderr);
 }
 
-function shellOf(place: HostPlace, said: ShellResult): HostShell | QuorateError {
-  const { name } = place;
-  const uid = /^uid=(\d+)$/m.exec(said.stdout)?.[1];
-  if (uid === undefined) return unreachable(name, said);
-  if (uid !== "0" && !/^sudo=yes$/m.test(said.stdout)) {
+function shellOf(target: SshTarget, result: ShellResult): HostShell | QuorateError {
+  const { name } = target;
+  const uid = /^uid=(\d+)$/m.exec(result.stdout)?.[1];
+  if (uid === undefined) return unreachable(name, result);
+  if (uid !== "0" && !/^sudo=yes$/m.test(result.stdout)) {
     return new QuorateError(
       "NOT_ROOT",
       `${name}: this user is not root there, and sudo is missing or asks for a password.`,
@@ -238,29 +239,29 @@ function shellOf(place: HostPlace, said: ShellResult): HostShell | QuorateError 
     );
   }
   const root = uid === "0" ? [] : ["sudo", "-n"];
-  return { name, run: (script, input) => runAs(root, place, script, input) };
+  return { name, run: (script, input) => runAs(root, target, script, input) };
 }
 
 /**
  * Runs a script as root. The script is sent first on standard input and read by its exact length, so that `input` can
  * follow it.
  */
-function runAs(root: string[], place: HostPlace, script: string, input?: Readable): Promise<ShellResult> {
+function runAs(root: string[], target: SshTarget, script: string, input?: Readable): Promise<ShellResult> {
   const bytes = Buffer.from(
     `export ${ISSUER_VARIABLE}=${quotedForShell(JSON.stringify(issuer()))}\n${script}`,
   );
   const read = `eval "$(head -c ${bytes.length})"`;
   const [file = "", ...args] =
-    place.socket === null
+    target.socket === null
       ? [...root, "sh", "-c", read]
       : [
           "ssh",
           "-S",
-          place.socket,
-          ...place.options,
+          target.socket,
+          ...target.options,
           ...SHARED,
           "--",
-          place.name,
+          target.name,
           [...root, "sh", "-c", `'${read}'`].join(" "),
         ];
   const child = spawn(file, args);
@@ -273,7 +274,7 @@ function runAs(root: string[], place: HostPlace, script: string, input?: Readabl
 }
 
 function unreachable(name: string, { code, stderr }: ShellResult): QuorateError {
-  const words = stderr.trim().split("\n").at(-1) ?? "";
+  const lastLine = stderr.trim().split("\n").at(-1) ?? "";
   const remedies: [RegExp, string][] = [
     [
       KEY_CHANGED,
@@ -286,7 +287,7 @@ function unreachable(name: string, { code, stderr }: ShellResult): QuorateError 
   const remedy = remedies.find(([pattern]) => pattern.test(stderr))?.[1] ?? "Try the connection alone: ssh";
   return new QuorateError(
     "HOST_UNREACHABLE",
-    `${name}: ${words === "" ? `ssh ended with ${code} and without a message` : words}`,
+    `${name}: ${lastLine === "" ? `ssh ended with ${code} and without a message` : lastLine}`,
     `${remedy} ${name}`,
   );
 }

@@ -3,36 +3,36 @@ import type { Hosts } from "@quorate/setup";
 import type { HostSet } from "./host-set.ts";
 
 /** If no host has taken the address by then, none will without intervention. */
-const WHOLE_LIMIT_MS = 90_000;
-const LOOK_EVERY_MS = 500;
+const CLUSTER_READY_LIMIT_MS = 90_000;
+const POLL_MS = 500;
 
 /**
  * Waits until one of these hosts holds the cluster address, all have joined, and another host gets a response from the
  * address. Returns the master's host.
  */
 export async function untilWhole(names: readonly string[], set: HostSet): Promise<string> {
-  const endsAt = Date.now() + WHOLE_LIMIT_MS;
+  const endsAt = Date.now() + CLUSTER_READY_LIMIT_MS;
   for (;;) {
-    const hosts = await set.look();
+    const hosts = await set.inspect();
     const master = names.find((host) => hosts.get(host)?.status?.holdsAddress === true);
     const all = names.map((host) => hosts.get(host));
-    const isWhole = all.every((facts) => facts?.status?.members.length === names.length);
+    const allJoined = all.every((facts) => facts?.status?.members.length === names.length);
     const isHeard = all.length === 1 || all.some((facts) => (facts?.claim ?? null) !== null);
-    if (master !== undefined && isWhole && isHeard) return master;
-    if (Date.now() > endsAt) throw notWhole(names, hosts);
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+    if (master !== undefined && allJoined && isHeard) return master;
+    if (Date.now() > endsAt) throw clusterNotReady(names, hosts);
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
 }
 
-function notWhole(names: readonly string[], hosts: Hosts): QuorateError {
-  const said = names.map((host) => {
+function clusterNotReady(names: readonly string[], hosts: Hosts): QuorateError {
+  const reasons = names.map((host) => {
     const status = hosts.get(host)?.status;
     const why = status?.degraded.map(({ message }) => message).join(" ") ?? "";
     return `  ${host}: ${status === null || status === undefined ? "gives no reason" : why || status.summary}`;
   });
   return new QuorateError(
     "REQUEST_TIMEOUT",
-    `All hosts were started, but the cluster address does not answer after ${WHOLE_LIMIT_MS / 1000} s.\n${said.join("\n")}`,
+    `All hosts were started, but the cluster address does not answer after ${CLUSTER_READY_LIMIT_MS / 1000} s.\n${reasons.join("\n")}`,
     "Run on these hosts: quorate status; journalctl -u quorate -n 50. Run this command again to go on waiting.",
   );
 }

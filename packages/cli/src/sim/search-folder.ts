@@ -20,12 +20,16 @@ export type SearchProgress = z.infer<typeof ProgressSchema>;
 /**
  * The schedule is not validated here. An action that this version of the simulator does not know fails when it is run.
  */
-const KeptRunSchema = z.object({
+const SavedRunSchema = z.object({
   run: z.looseObject({ seed: z.int().min(0) }),
   isShrunk: z.boolean(),
   violations: z.array(z.object({ invariant: z.string(), message: z.string() })).min(1),
 });
-export type KeptRun = { readonly run: RunOptions; readonly isShrunk: boolean; readonly violations: string[] };
+export type SavedRun = {
+  readonly run: RunOptions;
+  readonly isShrunk: boolean;
+  readonly violations: string[];
+};
 
 const PROGRESS_FILE = "search.json";
 const RUN_FILE = /^seed-\d+\.json$/;
@@ -56,8 +60,8 @@ export class SearchDirectory {
     const file = join(this.path, `seed-${run.seed}.json`);
     const { cluster, schedule } = result;
     const violations = result.violations.map(({ invariant, message }) => ({ invariant, message }));
-    const kept = { run: { ...run, cluster, schedule }, isShrunk, violations };
-    writeFileDurablySync(file, `${JSON.stringify(kept, null, 1)}\n`);
+    const saved = { run: { ...run, cluster, schedule }, isShrunk, violations };
+    writeFileDurablySync(file, `${JSON.stringify(saved, null, 1)}\n`);
     return file;
   }
 
@@ -68,8 +72,8 @@ export class SearchDirectory {
   }
 }
 
-export function readKeptRun(file: string): KeptRun {
-  const { run, isShrunk, violations } = parse(KeptRunSchema, file);
+export function readSavedRun(file: string): SavedRun {
+  const { run, isShrunk, violations } = parse(SavedRunSchema, file);
   return { run, isShrunk, violations: violations.map(({ invariant }) => invariant) };
 }
 

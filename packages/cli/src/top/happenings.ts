@@ -1,6 +1,6 @@
 import { clock } from "@quorate/answers";
 
-export interface Happening {
+export interface TopEvent {
   wallMs: number;
   node: number;
   message: string;
@@ -10,20 +10,20 @@ export interface Happening {
 const SAME_MS = 5000;
 
 /** Formats one line per event, in order of arrival, and merges duplicates. */
-export function happeningLines(all: readonly Happening[]): string[] {
-  const told: { first: Happening; nodes: Set<number> }[] = [];
-  const last = new Map<string, (typeof told)[number]>();
-  for (const happening of all) {
-    const known = last.get(happening.message);
-    if (known !== undefined && Math.abs(happening.wallMs - known.first.wallMs) < SAME_MS) {
-      known.nodes.add(happening.node);
+export function eventLines(all: readonly TopEvent[]): string[] {
+  const merged: { first: TopEvent; nodes: Set<number> }[] = [];
+  const last = new Map<string, (typeof merged)[number]>();
+  for (const event of all) {
+    const known = last.get(event.message);
+    if (known !== undefined && Math.abs(event.wallMs - known.first.wallMs) < SAME_MS) {
+      known.nodes.add(event.node);
       continue;
     }
-    const begun = { first: happening, nodes: new Set([happening.node]) };
-    last.set(happening.message, begun);
-    told.push(begun);
+    const begun = { first: event, nodes: new Set([event.node]) };
+    last.set(event.message, begun);
+    merged.push(begun);
   }
-  return told.map(({ first, nodes }) => {
+  return merged.map(({ first, nodes }) => {
     return `${clock(first.wallMs).slice(0, 8)} node ${[...nodes].join(", ")}  ${first.message}`;
   });
 }

@@ -1,15 +1,15 @@
 import type { VmLine, VmList, NodeLine, Status } from "@quorate/answers";
 import { printable } from "@quorate/contracts";
-import type { Paint } from "../status-text.ts";
-import { tabular } from "../table.ts";
-import { type Happening, happeningLines } from "./happenings.ts";
+import type { Colors } from "../status-text.ts";
+import { formatTable } from "../table.ts";
+import { type TopEvent, eventLines } from "./happenings.ts";
 
-export interface Picture {
+export interface TopData {
   status: Status;
   /** Null if VM management is off, or the failover-actuator did not answer. */
   machines: VmList | null;
   /** The events of all nodes, newest last. */
-  events: readonly Happening[];
+  events: readonly TopEvent[];
 }
 
 interface Size {
@@ -30,10 +30,10 @@ interface Row {
 }
 
 /** Renders one screen: the summary, the votes, the hosts and VMs with their problems first, and the latest events. */
-export function topText({ status, machines, events }: Picture, size: Size, paint: Paint): string {
+export function topText({ status, machines, events }: TopData, size: Size, colors: Colors): string {
   const isGood = status.degraded.length === 0;
   const head = [
-    ...wrapped(status.summary, size, SUMMARY_MAX).map(isGood ? paint.good : paint.bad),
+    ...wrapped(status.summary, size, SUMMARY_MAX).map(isGood ? colors.good : colors.bad),
     ...votesOf(status).map((text) => cut(text, size)),
     ...capped(
       status.degraded.map(({ message }) => cut(`  ${message}`, size)),
@@ -42,12 +42,12 @@ export function topText({ status, machines, events }: Picture, size: Size, paint
     "",
   ];
   const hostsMax = Math.max(HOSTS_MIN, Math.floor((size.rows - head.length) / 2));
-  const hosts = section(HOST_TITLES, hostRows(status, machines, hostsMax), size, paint);
+  const hosts = section(HOST_TITLES, hostRows(status, machines, hostsMax), size, colors);
   const above = [...head, ...capped(hosts, hostsMax), ""];
   const left = Math.max(0, size.rows - above.length);
-  const vms = section(VM_TITLES, vmRows(machines?.machines ?? [], status), size, paint);
+  const vms = section(VM_TITLES, vmRows(machines?.machines ?? [], status), size, colors);
   const middle = vms.length === 0 ? [] : [...capped(vms, Math.max(2, left - EVENTS_MIN - 1)), ""];
-  const newest = happeningLines(events)
+  const newest = eventLines(events)
     .slice(-Math.max(EVENTS_MIN, left - middle.length))
     .map((text) => cut(text, size));
   return [...above, ...middle, ...newest].slice(0, size.rows).join("\n");
@@ -62,7 +62,7 @@ function votesOf({ votes, endurance }: Status): string[] {
 const HOST_TITLES = ["HOST", "ADDRESS", "STATE", "ROLE", "LINK", "VMS", "MEMORY"];
 
 /** Returns a row per host. If not all fit, those that need attention come first. */
-function hostRows(status: Status, machines: VmList | null, room: number): Row[] {
+function hostRows(status: Status, machines: VmList | null, maxRows: number): Row[] {
   const rows = status.nodes.map((node) => {
     const here = (machines?.machines ?? []).filter(
       (vm) => vm.node === node.id && vm.state !== "stopped" && vm.state !== "down",
@@ -80,7 +80,9 @@ function hostRows(status: Status, machines: VmList | null, room: number): Row[] 
     ];
     return { cells, isBad: node.state !== "joined" };
   });
-  return rows.length < room ? rows : rows.toSorted((one, other) => Number(other.isBad) - Number(one.isBad));
+  return rows.length < maxRows
+    ? rows
+    : rows.toSorted((one, other) => Number(other.isBad) - Number(one.isBad));
 }
 
 /** Describes the links between this node and the given one. */
@@ -117,21 +119,21 @@ function stateOf({ state, movingTo }: VmLine): string {
 }
 
 /** The sort key of a VM: those that need attention come first, then those that are starting or moving. */
-function rankOf({ wanted, state, blocked, troubles, movingTo }: VmLine): number {
-  if (blocked !== null || troubles.length > 0) return 0;
+function rankOf({ wanted, state, blocked, troubles: failures, movingTo }: VmLine): number {
+  if (blocked !== null || failures.length > 0) return 0;
   if (movingTo !== null || state === "starting" || state === "migrating") return 1;
   return wanted === "running" && state !== "running" ? 0 : 2;
 }
 
 /** Formats a table with its titles, or nothing if it has no rows. */
-function section(titles: string[], rows: readonly Row[], size: Size, paint: Paint): string[] {
+function section(titles: string[], rows: readonly Row[], size: Size, colors: Colors): string[] {
   if (rows.length === 0) return [];
-  const [title = "", ...lines] = tabular([titles, ...rows.map(({ cells }) => cells.map(printable))])
+  const [title = "", ...lines] = formatTable([titles, ...rows.map(({ cells }) => cells.map(printable))])
     .trimEnd()
     .split("\n");
   return [
-    paint.faint(cut(title, size)),
-    ...lines.map((line, index) => (rows[index]?.isBad === true ? paint.bad : plain)(cut(line, size))),
+    colors.faint(cut(title, size)),
+    ...lines.map((line, index) => (rows[index]?.isBad === true ? colors.bad : plain)(cut(line, size))),
   ];
 }
 

@@ -1,14 +1,14 @@
 import { ask, locateNode, lookIntoJournal, vmList, openBus, type Places, statusOf } from "@quorate/answers";
 import { EVENT_DOMAINS, EventEnvelopeSchema, eventSubject } from "@quorate/contracts";
 import type { Bus } from "@quorate/runtime";
-import { type Output, paintFor } from "../output.ts";
-import type { Happening } from "./happenings.ts";
+import { type Output, colorsFor } from "../output.ts";
+import type { TopEvent } from "./happenings.ts";
 import { topText } from "./picture.ts";
 
-const LOOK_EVERY_MS = 1000;
-const EVENTS_KEPT = 200;
+const POLL_MS = 1000;
+const RETAINED_EVENTS = 200;
 /** The size used without a terminal: wide enough for most lines, and long enough for all rows. */
-const PAPER = { columns: 200, rows: 1000 };
+const UNBOUNDED_SIZE = { columns: 200, rows: 1000 };
 
 /** In raw mode Ctrl-C arrives as a key and not as a signal. */
 const QUIT = ["q", "Q", "\u0003"];
@@ -17,10 +17,10 @@ const ENTER = "\u001b[?1049h\u001b[?25l";
 const LEAVE = "\u001b[?25h\u001b[?1049l";
 
 /** Shows the whole cluster on one screen until `q` is pressed. Without a terminal it prints the screen once. */
-export async function showTop(places: Places, output: Output): Promise<void> {
-  const where = locateNode(places);
-  const journal = await lookIntoJournal(where, { limit: EVENTS_KEPT }).catch(() => ({ rows: [] }));
-  const events: Happening[] = journal.rows.filter(({ weight }) => weight !== "detail");
+export async function showTop(paths: Places, output: Output): Promise<void> {
+  const where = locateNode(paths);
+  const journal = await lookIntoJournal(where, { limit: RETAINED_EVENTS }).catch(() => ({ rows: [] }));
+  const events: TopEvent[] = journal.rows.filter(({ weight }) => weight !== "detail");
   let bus: Bus | null = null;
   /** Returns null while nats-server is down. The screen is then drawn from the node's files. */
   const connected = async (): Promise<Bus | null> => {
@@ -30,19 +30,19 @@ export async function showTop(places: Places, output: Output): Promise<void> {
       bus?.subscribe(eventSubject(where.clusterName, "*", domain, "*"), EventEnvelopeSchema, (event) => {
         const { message } = event.data;
         events.push({ wallMs: Date.parse(event.time), node: Number(event.nodeid), message });
-        events.splice(0, events.length - EVENTS_KEPT);
+        events.splice(0, events.length - RETAINED_EVENTS);
       });
     }
     return bus;
   };
-  const draw = async (size: typeof PAPER) => {
+  const draw = async (size: typeof UNBOUNDED_SIZE) => {
     const snapshot = await ask(await connected(), where);
     const around = snapshot.machines?.value ?? null;
     const machines = around === null ? null : vmList(around);
-    return topText({ status: statusOf(snapshot), machines, events }, size, paintFor(output));
+    return topText({ status: statusOf(snapshot), machines, events }, size, colorsFor(output));
   };
   if (!output.isTerminal) {
-    output.write(`${await draw(PAPER)}\n`);
+    output.write(`${await draw(UNBOUNDED_SIZE)}\n`);
     return;
   }
   const end = untilQuit();
@@ -63,7 +63,7 @@ export async function showTop(places: Places, output: Output): Promise<void> {
 }
 
 function later(): Promise<boolean> {
-  return new Promise((resolve) => setTimeout(() => resolve(false), LOOK_EVERY_MS));
+  return new Promise((resolve) => setTimeout(() => resolve(false), POLL_MS));
 }
 
 /** Resolves on `q`, Ctrl-C or a signal. */

@@ -1,6 +1,6 @@
 import { accountText, awayText, clock, day, type WhyAnswer } from "@quorate/answers";
 import type { JournalRow } from "@quorate/journal-file";
-import type { Paint } from "../status-text.ts";
+import type { Colors } from "../status-text.ts";
 
 const WIDTH = 110;
 const INDENT = 11;
@@ -8,7 +8,7 @@ const INDENT = 11;
 /** Formats the output of `quorate why`: the conclusion first, then the evidence. */
 export function explanationText(
   { explanation, accounts, away, advice, wrongNow, notes }: WhyAnswer,
-  paint: Paint,
+  colors: Colors,
 ): string {
   const { decision, cause, before, after } = explanation;
   const lines: string[] = [...wrap(explanation.sentence, 0)];
@@ -34,7 +34,7 @@ export function explanationText(
     for (const row of rows) {
       const mark = causes.has(row) ? ">" : " ";
       const text = rowText(row, decision);
-      lines.push(mark === ">" ? paint.bad(`${mark} ${text}`) : `${mark} ${text}`);
+      lines.push(mark === ">" ? colors.bad(`${mark} ${text}`) : `${mark} ${text}`);
     }
   };
   chain("What led to it (> the cause)", before);
@@ -51,14 +51,14 @@ function rowText(row: JournalRow, decision: JournalRow): string {
 
 function factsText(row: JournalRow): string {
   const facts = Object.entries(row.facts).map(([name, value]) => `${name} ${String(value)}`);
-  if (row.old !== null || row.new !== null) facts.unshift(`${word(row.old)} -> ${word(row.new)}`);
+  if (row.old !== null || row.new !== null) facts.unshift(`${valueText(row.old)} -> ${valueText(row.new)}`);
   if (row.term !== null && row.facts["term"] === undefined) facts.push(`term ${row.term}`);
   if (row.view !== null) facts.push(`view ${row.view}`);
   if (row.config !== null) facts.push(`configuration ${row.config}`);
   return facts.length === 0 ? "none" : facts.join("; ");
 }
 
-export function word(value: unknown): string {
+export function valueText(value: unknown): string {
   if (value === null || value === undefined) return "none";
   return typeof value === "string" ? value : JSON.stringify(value);
 }
