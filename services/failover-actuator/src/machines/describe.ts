@@ -55,9 +55,9 @@ export function describe(components: VmComponents) {
     ),
     groups: { together: relocator.config.policy.together, apart: relocator.config.policy.apart },
     powerDevices: components.devices.configured.map((device) => device.node),
-    offProofs: Object.entries(relocator.masterState?.proofs ?? {}).map(([node, { witness, atUs }]) => ({
+    offProofs: Object.entries(relocator.masterState?.proofs ?? {}).map(([node, { source, atUs }]) => ({
       node: Number(node),
-      witness,
+      witness: source,
       agoMs: agoMs(atUs),
     })),
     offAttempts: Object.entries(relocator.masterState?.attempts ?? {})
