@@ -10,16 +10,16 @@ export interface Draft {
   readonly tools: DocumentTools;
 }
 
-export function change(draft: Draft, part: Partial<ConfigStoreState>): void {
-  draft.state = { ...draft.state, ...part };
+export function change(context: Draft, part: Partial<ConfigStoreState>): void {
+  context.state = { ...context.state, ...part };
 }
 
-export function tell(draft: Draft, event: ConfigStoreEvent, reason: Reason): void {
-  draft.effects.push({ kind: "event", event, reason });
+export function tell(context: Draft, event: ConfigStoreEvent, reason: Reason): void {
+  context.effects.push({ kind: "event", event, reason });
 }
 
-export function answer(draft: Draft, id: number, result: ProposalResult): void {
-  draft.effects.push({ kind: "answer", id, result });
+export function answer(context: Draft, id: number, result: ProposalResult): void {
+  context.effects.push({ kind: "answer", id, result });
 }
 
 /** The evaluator's status, or null when there is none or it is too old to rely on. */
@@ -42,34 +42,34 @@ export function isBehindEvaluator(state: ConfigStoreState, quorum: QuorumMessage
   return compareConfigRefs(quorum.stored, state.stored.ref) > 0;
 }
 
-export function startPersist(draft: Draft, document: StoredDocument): void {
-  change(draft, { persisting: document, persistingMayExist: false });
-  draft.effects.push({ kind: "persist", document });
+export function startPersist(context: Draft, revision: StoredDocument): void {
+  change(context, { persisting: revision, persistingMayExist: false });
+  context.effects.push({ kind: "persist", revision });
 }
 
 /** Retries the write of a revision that may already be on disk. */
-export function persistAgain(draft: Draft, document: StoredDocument): void {
-  change(draft, { persisting: document, persistingMayExist: true, persistAgain: null });
-  draft.effects.push({ kind: "persist", document });
+export function persistAgain(context: Draft, revision: StoredDocument): void {
+  change(context, { persisting: revision, persistingMayExist: true, persistAgain: null });
+  context.effects.push({ kind: "persist", revision });
 }
 
 /** Whether a new revision may be written now. Only one write runs at a time, and a failure is followed by a pause. */
-export function canPersist(draft: Draft): boolean {
-  const { persisting, persistAgain, persistNotBeforeUs } = draft.state;
-  return persisting === null && persistAgain === null && draft.nowUs >= persistNotBeforeUs;
+export function canPersist(context: Draft): boolean {
+  const { persisting, persistAgain, persistNotBeforeUs } = context.state;
+  return persisting === null && persistAgain === null && context.nowUs >= persistNotBeforeUs;
 }
 
 export function refuse(
-  draft: Draft,
+  context: Draft,
   ref: ConfigRef,
   from: number | null,
   reason: Reason,
   forUs: number,
 ): void {
-  const known = draft.state.refused;
+  const known = context.state.refused;
   const isNews = known === null || known.reason.code !== reason.code || known.ref.digest !== ref.digest;
-  change(draft, { refused: { ref, reason, untilUs: draft.nowUs + forUs } });
-  if (isNews) tell(draft, { type: "rejected", ref, from }, reason);
+  change(context, { refused: { ref, reason, untilUs: context.nowUs + forUs } });
+  if (isNews) tell(context, { type: "rejected", ref, from }, reason);
 }
 
 export function refFacts(ref: ConfigRef): { term: number; version: number; digest: string } {

@@ -29,8 +29,8 @@ import {
 } from "./state.ts";
 
 /** The newest revision that the master is known to have under the current term. */
-function wantedFromLeader(draft: Draft, quorum: QuorumMessage): ConfigRef | null {
-  const hint = draft.state.hints.find((candidate) => candidate.node === quorum.leader)?.ref ?? null;
+function wantedFromLeader(context: Draft, quorum: QuorumMessage): ConfigRef | null {
+  const hint = context.state.hints.find((candidate) => candidate.node === quorum.leader)?.ref ?? null;
   const committed = committedRef(quorum);
   // A revision stamped with an older term is ignored. The master is about to restamp it, and only the new stamp counts.
   const candidates = [hint, committed].filter((ref) => ref !== null && ref.term === quorum.term);
@@ -41,22 +41,22 @@ function wantedFromLeader(draft: Draft, quorum: QuorumMessage): ConfigRef | null
 }
 
 function startFetch(
-  draft: Draft,
+  context: Draft,
   from: number,
   term: number,
   ref: ConfigRef,
   why: { repairing: ConfigRef | null; leaderless: boolean } = { repairing: null, leaderless: false },
 ): void {
-  const attempt = draft.state.nextAttempt;
-  change(draft, {
+  const attempt = context.state.nextAttempt;
+  change(context, {
     nextAttempt: attempt + 1,
-    fetching: { attempt, from, term, sinceUs: draft.nowUs, ...why },
+    fetching: { attempt, from, term, sinceUs: context.nowUs, ...why },
   });
-  draft.effects.push({ kind: "fetch", attempt, from, term, ref });
+  context.effects.push({ kind: "fetch", attempt, from, term, ref });
 }
 
-function mayFetch(draft: Draft, ref: ConfigRef): boolean {
-  const { state, nowUs } = draft;
+function mayFetch(context: Draft, ref: ConfigRef): boolean {
+  const { state, nowUs } = context;
   if (state.fetching !== null && nowUs - state.fetching.sinceUs <= FETCH_LIMIT_US) return false;
   if (nowUs < state.fetchNotBeforeUs) return false;
   const { refused } = state;
@@ -64,22 +64,22 @@ function mayFetch(draft: Draft, ref: ConfigRef): boolean {
 }
 
 /** Brings this node up to the master's revision, by fetching it or by restamping the same content. */
-export function follow(draft: Draft, quorum: QuorumMessage): void {
-  if (!canPersist(draft)) return;
+export function follow(context: Draft, quorum: QuorumMessage): void {
+  if (!canPersist(context)) return;
   const { leader } = quorum;
-  if (leader === null) return followAnybody(draft, quorum);
-  if (leader === draft.state.self) return;
-  const wanted = wantedFromLeader(draft, quorum);
+  if (leader === null) return followAnyPeer(context, quorum);
+  if (leader === context.state.self) return;
+  const wanted = wantedFromLeader(context, quorum);
   if (wanted === null) return;
-  const { stored } = draft.state;
+  const { stored } = context.state;
   const order = compareConfigRefs(wanted, stored.ref);
   if (order < 0) return;
   if (order === 0) {
     if (wanted.digest !== stored.ref.digest) {
-      refuse(draft, wanted, leader, forked(stored.ref, wanted), REFUSED_FOR_US);
+      refuse(context, wanted, leader, forked(stored.ref, wanted), REFUSED_FOR_US);
     } else if (stored.from !== leader && compareConfigRefs(quorum.stored, stored.ref) < 0) {
       // The revision came from a peer while no master was known, and the evaluator accepts it only as the master's.
-      startPersist(draft, { ...stored, from: leader });
+      startPersist(context, { ...stored, from: leader });
     }
     return;
   }
@@ -89,10 +89,10 @@ export function follow(draft: Draft, quorum: QuorumMessage): void {
       message: `Node ${leader}, master of term ${wanted.term}, goes on with version ${wanted.version} of the configuration unchanged.`,
       facts: refFacts(wanted),
     };
-    startPersist(draft, { ref: wanted, text: stored.text, from: leader, reason, stickinessDue: false });
+    startPersist(context, { ref: wanted, text: stored.text, from: leader, reason, stickinessDue: false });
     return;
   }
-  if (mayFetch(draft, wanted)) startFetch(draft, leader, quorum.term, wanted);
+  if (mayFetch(context, wanted)) startFetch(context, leader, quorum.term, wanted);
 }
 
 /**
@@ -101,8 +101,8 @@ export function follow(draft: Draft, quorum: QuorumMessage): void {
  * accepted. The revision takes effect at once, as every revision does before it is committed. The evaluator accepts it
  * only when the master turns out to have it.
  */
-function followAnybody(draft: Draft, quorum: QuorumMessage): void {
-  const { state, nowUs } = draft;
+function followAnyPeer(context: Draft, quorum: QuorumMessage): void {
+  const { state, nowUs } = context;
   const waitUs = Math.max(LEADERLESS_LEAST_US, LEADERLESS_TOKENS * state.config.tokenMs * 1000);
   if (state.leaderlessSinceUs === null || nowUs - state.leaderlessSinceUs < waitUs) return;
   const newest = state.hints.reduce<Hint | null>(
@@ -111,14 +111,14 @@ function followAnybody(draft: Draft, quorum: QuorumMessage): void {
   );
   if (newest === null || compareConfigRefs(newest.ref, state.stored.ref) <= 0) return;
   // A revision older than the one that the evaluator has reported as stored is never fetched.
-  if (compareConfigRefs(newest.ref, quorum.stored) < 0 || !mayFetch(draft, newest.ref)) return;
-  startFetch(draft, newest.node, quorum.term, newest.ref, { repairing: null, leaderless: true });
+  if (compareConfigRefs(newest.ref, quorum.stored) < 0 || !mayFetch(context, newest.ref)) return;
+  startFetch(context, newest.node, quorum.term, newest.ref, { repairing: null, leaderless: true });
 }
 
 /** Whether the master's revision is at least as new as the one that the evaluator has reported as stored. */
-export function canCatchUp(draft: Draft, quorum: QuorumMessage): boolean {
-  if (quorum.leader === null || quorum.leader === draft.state.self) return false;
-  const wanted = wantedFromLeader(draft, quorum);
+export function canCatchUp(context: Draft, quorum: QuorumMessage): boolean {
+  if (quorum.leader === null || quorum.leader === context.state.self) return false;
+  const wanted = wantedFromLeader(context, quorum);
   return wanted !== null && compareConfigRefs(wanted, quorum.stored) >= 0;
 }
 
@@ -127,19 +127,22 @@ export function canCatchUp(draft: Draft, quorum: QuorumMessage): boolean {
  * restored backup. Any peer with that content will do as a source, because the evaluator's digest verifies it. Until
  * then this node creates no revision, even as master.
  */
-export function repair(draft: Draft, quorum: QuorumMessage): void {
-  if (!canPersist(draft)) return;
-  const { stored } = draft.state;
+export function repair(context: Draft, quorum: QuorumMessage): void {
+  if (!canPersist(context)) return;
+  const { stored } = context.state;
   if (sameContent(stored.ref, quorum.stored)) {
     const message = `The disk of this node had lost a part of its configuration, which was written again: ${formatRef(quorum.stored)}.`;
-    startPersist(draft, { ...stored, ref: quorum.stored, reason: { code: "REPAIRED", message } });
+    startPersist(context, { ...stored, ref: quorum.stored, reason: { code: "REPAIRED", message } });
     return;
   }
-  const source = draft.state.hints.find((hint) => sameContent(hint.ref, quorum.stored));
+  const source = context.state.hints.find((hint) => sameContent(hint.ref, quorum.stored));
   // No peer has that content. The cluster may have moved on, under a master that the local node list does not name.
-  if (source === undefined) return followAnybody(draft, quorum);
-  if (!mayFetch(draft, quorum.stored)) return;
-  startFetch(draft, source.node, quorum.term, quorum.stored, { repairing: quorum.stored, leaderless: false });
+  if (source === undefined) return followAnyPeer(context, quorum);
+  if (!mayFetch(context, quorum.stored)) return;
+  startFetch(context, source.node, quorum.term, quorum.stored, {
+    repairing: quorum.stored,
+    leaderless: false,
+  });
 }
 
 function forked(ours: ConfigRef, theirs: ConfigRef): Reason {
@@ -150,47 +153,47 @@ function forked(ours: ConfigRef, theirs: ConfigRef): Reason {
   };
 }
 
-function failed(draft: Draft): void {
-  const fetchFailures = draft.state.fetchFailures + 1;
-  change(draft, {
+function failed(context: Draft): void {
+  const fetchFailures = context.state.fetchFailures + 1;
+  change(context, {
     fetching: null,
     fetchFailures,
-    fetchNotBeforeUs: draft.nowUs + fetchRetryUs(fetchFailures),
+    fetchNotBeforeUs: context.nowUs + fetchRetryUs(fetchFailures),
   });
 }
 
 export function onFetchFailed(
-  draft: Draft,
+  context: Draft,
   input: Extract<ConfigStoreInput, { kind: "fetch-failed" }>,
 ): void {
-  if (draft.state.fetching?.attempt === input.attempt) failed(draft);
+  if (context.state.fetching?.attempt === input.attempt) failed(context);
 }
 
 /** Why a fetched revision is refused. Null when it is acceptable. */
 function objectionToFetched(
-  draft: Draft,
+  context: Draft,
   fetching: Fetching,
   ref: ConfigRef,
   text: string,
 ): { reason: Reason; forUs: number } | null {
   const facts = { ...refFacts(ref), from: fetching.from };
-  const digest = draft.tools.digest(text);
+  const digest = context.tools.digest(text);
   if (digest !== ref.digest) {
     const message = `Node ${fetching.from} sent a configuration that does not match the digest it had announced.`;
     return { reason: { code: "DIGEST_MISMATCH", message, facts: { ...facts, actual: digest } }, forUs: 0 };
   }
-  const verdict = draft.tools.read(text, `node ${fetching.from}, version ${ref.version}`);
+  const verdict = context.tools.read(text, `node ${fetching.from}, version ${ref.version}`);
   if (!verdict.ok) return { reason: { ...verdict.reason, facts }, forUs: REFUSED_FOR_US };
   const { config } = verdict;
-  if (config.clusterName !== draft.state.config.clusterName) {
-    const message = `The configuration is for cluster ${config.clusterName}, but this node belongs to ${draft.state.config.clusterName}.`;
+  if (config.clusterName !== context.state.config.clusterName) {
+    const message = `The configuration is for cluster ${config.clusterName}, but this node belongs to ${context.state.config.clusterName}.`;
     return { reason: { code: "FOREIGN_CLUSTER", message, facts }, forUs: REFUSED_FOR_US };
   }
   if (config.configVersion !== ref.version) {
     const message = `The configuration says config_version ${config.configVersion}, but was announced as version ${ref.version}.`;
     return { reason: { code: "VERSION_MISMATCH", message, facts }, forUs: REFUSED_FOR_US };
   }
-  const missing = objectionToMissingFrom(config, draft, fetching, ref);
+  const missing = objectionToMissingFrom(config, context, fetching, ref);
   if (missing !== null)
     return { reason: { code: "NOT_LISTED", message: missing, facts }, forUs: REFUSED_FOR_US };
   const dangerous = config.notHonoured.find((entry) => entry.dangerous);
@@ -223,12 +226,12 @@ function objectionToMissingFrom(
 
 /** Whether a fetch still applies. An answer to a request under one mastership must not be accepted under the next. */
 function isStillWanted(
-  draft: Draft,
+  context: Draft,
   quorum: QuorumMessage,
   { from, term, repairing, leaderless }: Fetching,
   ref: ConfigRef,
 ): boolean {
-  if (repairing !== null) return isBehindEvaluator(draft.state, quorum) && sameContent(ref, repairing);
+  if (repairing !== null) return isBehindEvaluator(context.state, quorum) && sameContent(ref, repairing);
   if (leaderless) return quorum.leader === null;
   return quorum.leader === from && quorum.term === term && ref.term === term;
 }
@@ -246,23 +249,23 @@ function reasonToTake({ from, leaderless }: Fetching, ref: ConfigRef): Reason {
       };
 }
 
-export function onFetched(draft: Draft, input: Extract<ConfigStoreInput, { kind: "fetched" }>): void {
-  const { fetching, stored } = draft.state;
+export function onFetched(context: Draft, input: Extract<ConfigStoreInput, { kind: "fetched" }>): void {
+  const { fetching, stored } = context.state;
   if (fetching === null || fetching.attempt !== input.attempt) return;
-  const quorum = freshQuorum(draft.state, draft.nowUs);
-  if (quorum === null || !canPersist(draft)) return failed(draft);
+  const quorum = freshQuorum(context.state, context.nowUs);
+  if (quorum === null || !canPersist(context)) return failed(context);
   const ref = fetching.repairing ?? input.ref;
-  const isCurrent = isStillWanted(draft, quorum, fetching, input.ref);
-  if (!isCurrent || compareConfigRefs(ref, stored.ref) <= 0) return failed(draft);
-  const objection = objectionToFetched(draft, fetching, ref, input.text);
+  const isCurrent = isStillWanted(context, quorum, fetching, input.ref);
+  if (!isCurrent || compareConfigRefs(ref, stored.ref) <= 0) return failed(context);
+  const objection = objectionToFetched(context, fetching, ref, input.text);
   if (objection !== null) {
-    failed(draft);
-    refuse(draft, ref, fetching.from, objection.reason, objection.forUs);
+    failed(context);
+    refuse(context, ref, fetching.from, objection.reason, objection.forUs);
     return;
   }
-  change(draft, { fetching: null, fetchFailures: 0, refused: null });
+  change(context, { fetching: null, fetchFailures: 0, refused: null });
   const isLeaders = fetching.repairing === null && !fetching.leaderless;
   const reason = isLeaders ? input.reason : reasonToTake(fetching, ref);
   const from = isLeaders ? fetching.from : null;
-  startPersist(draft, { ref, text: input.text, from, reason, stickinessDue: false });
+  startPersist(context, { ref, text: input.text, from, reason, stickinessDue: false });
 }

@@ -24,14 +24,14 @@ function failure(code: Failed["code"], message: string, hint: string): Failed {
  * Stamps this node's newest revision with its own term. The election ensured that it is at least as new as those of a
  * quorum. No change may follow until it is committed, because a commit counts voter states of one term only.
  */
-function restamp(draft: Draft, quorum: QuorumMessage): void {
-  const { stored, self, mastershipIsNew } = draft.state;
+function restamp(context: Draft, quorum: QuorumMessage): void {
+  const { stored, self, mastershipIsNew } = context.state;
   const ref: ConfigRef = { ...stored.ref, term: quorum.term };
   // A master that only raises its term has won no new mastership, so priorities that an operator has set since must
   // stay.
   const isContinuation = stored.from === self && !mastershipIsNew;
-  change(draft, { mastershipIsNew: false });
-  startPersist(draft, {
+  change(context, { mastershipIsNew: false });
+  startPersist(context, {
     ref,
     text: stored.text,
     from: self,
@@ -47,37 +47,37 @@ function restamp(draft: Draft, quorum: QuorumMessage): void {
 /**
  * Proposes the next version. It is stored here first, then fetched by the others, and committed once a quorum has it.
  */
-function proposeDocument(draft: Draft, document: StoredDocument): void {
-  tell(draft, { type: "proposed", old: draft.state.stored.ref, new: document.ref }, document.reason);
-  startPersist(draft, document);
+function proposeRevision(context: Draft, revision: StoredDocument): void {
+  tell(context, { type: "proposed", old: context.state.stored.ref, new: revision.ref }, revision.reason);
+  startPersist(context, revision);
 }
 
 /**
  * Makes the mastership sticky: a master that won while another node ranked higher takes the highest priority itself.
  * Returns whether it proposed a revision.
  */
-function stick(draft: Draft, quorum: QuorumMessage): boolean {
-  const { stored, self } = draft.state;
+function takeHighestPriority(context: Draft, quorum: QuorumMessage): boolean {
+  const { stored, self } = context.state;
   const settled = () => {
-    change(draft, { stored: { ...stored, stickinessDue: false } });
+    change(context, { stored: { ...stored, stickinessDue: false } });
     return false;
   };
-  const swapped = draft.tools.swapPrioWithHighest(stored.text, self);
+  const swapped = context.tools.swapPrioWithHighest(stored.text, self);
   if (swapped.ok && swapped.text === stored.text) return settled();
   const version = stored.ref.version + 1;
-  const edited = swapped.ok ? draft.tools.withVersion(swapped.text, version) : swapped;
-  const verdict = edited.ok ? draft.tools.read(edited.text, `version ${version}`) : edited;
+  const edited = swapped.ok ? context.tools.withVersion(swapped.text, version) : swapped;
+  const verdict = edited.ok ? context.tools.read(edited.text, `version ${version}`) : edited;
   if (!edited.ok || !verdict.ok) {
     const reason = verdict.ok
       ? { code: "STICKINESS_FAILED", message: "The priorities could not be swapped." }
       : verdict.reason;
-    refuse(draft, { ...stored.ref, version }, self, reason, REFUSED_FOR_US);
+    refuse(context, { ...stored.ref, version }, self, reason, REFUSED_FOR_US);
     return settled();
   }
-  const ref = { term: quorum.term, version, digest: draft.tools.digest(edited.text) };
-  const before = draft.state.config.nodes.find((node) => node.id === self)?.prio ?? 0;
+  const ref = { term: quorum.term, version, digest: context.tools.digest(edited.text) };
+  const before = context.state.config.nodes.find((node) => node.id === self)?.prio ?? 0;
   const after = verdict.config.nodes.find((node) => node.id === self)?.prio ?? 0;
-  proposeDocument(draft, {
+  proposeRevision(context, {
     ref,
     text: edited.text,
     from: self,
@@ -96,25 +96,25 @@ function stick(draft: Draft, quorum: QuorumMessage): boolean {
  * newer than the first one that it saw is committed. The pauses grow, so that a node that never recovers does not fill
  * the history.
  */
-function readmit(draft: Draft, quorum: QuorumMessage): boolean {
-  const { stored, readmissions } = draft.state;
+function readmit(context: Draft, quorum: QuorumMessage): boolean {
+  const { stored, readmissions } = context.state;
   if (quorum.readmit.length === 0) {
-    if (readmissions.inARow > 0) change(draft, { readmissions: { inARow: 0, notBeforeUs: draft.nowUs } });
+    if (readmissions.inARow > 0) change(context, { readmissions: { inARow: 0, notBeforeUs: context.nowUs } });
     return false;
   }
-  if (draft.nowUs < readmissions.notBeforeUs) return false;
+  if (context.nowUs < readmissions.notBeforeUs) return false;
   const inARow = readmissions.inARow + 1;
   const pauseUs = READMISSION_PAUSE_US * 2 ** Math.min(inARow - 1, 8);
-  change(draft, { readmissions: { inARow, notBeforeUs: draft.nowUs + pauseUs } });
+  change(context, { readmissions: { inARow, notBeforeUs: context.nowUs + pauseUs } });
   const version = stored.ref.version + 1;
-  const edited = draft.tools.withVersion(stored.text, version);
+  const edited = context.tools.withVersion(stored.text, version);
   if (!edited.ok) return false;
-  const ref = { term: quorum.term, version, digest: draft.tools.digest(edited.text) };
+  const ref = { term: quorum.term, version, digest: context.tools.digest(edited.text) };
   const who = quorum.readmit.join(", ");
-  proposeDocument(draft, {
+  proposeRevision(context, {
     ref,
     text: edited.text,
-    from: draft.state.self,
+    from: context.state.self,
     stickinessDue: false,
     reason: {
       code: "READMISSION",
@@ -126,10 +126,10 @@ function readmit(draft: Draft, quorum: QuorumMessage): boolean {
 }
 
 /** Makes a revision from the oldest waiting proposal, or answers why it cannot. */
-function takeProposal(draft: Draft, quorum: QuorumMessage, proposal: Proposal): void {
-  const { stored, config } = draft.state;
-  change(draft, { proposals: draft.state.proposals.slice(1) });
-  const reply = (result: ProposalResult) => answer(draft, proposal.id, result);
+function takeProposal(context: Draft, quorum: QuorumMessage, proposal: Proposal): void {
+  const { stored, config } = context.state;
+  change(context, { proposals: context.state.proposals.slice(1) });
+  const reply = (result: ProposalResult) => answer(context, proposal.id, result);
   // Content is compared and not the term, because a new master's stamp changes nothing that the proposer saw.
   if (!sameContent(proposal.base, stored.ref)) {
     return reply(
@@ -140,10 +140,10 @@ function takeProposal(draft: Draft, quorum: QuorumMessage, proposal: Proposal): 
       ),
     );
   }
-  const asIs = draft.tools.withVersion(proposal.text, stored.ref.version);
+  const asIs = context.tools.withVersion(proposal.text, stored.ref.version);
   if (asIs.ok && asIs.text === stored.text && proposal.renews !== true)
     return reply({ ok: true, ref: stored.ref });
-  const verdict = draft.tools.read(proposal.text, "proposal");
+  const verdict = context.tools.read(proposal.text, "proposal");
   if (!verdict.ok) {
     const code = verdict.reason.code === "CONFIG_SYNTAX" ? "CONFIG_SYNTAX" : "CONFIG_INVALID";
     return reply(
@@ -157,18 +157,18 @@ function takeProposal(draft: Draft, quorum: QuorumMessage, proposal: Proposal): 
   const objection = objectionToChange(config, verdict.config, quorum);
   if (objection !== null) return reply(failure(objection.code, objection.message, objection.hint));
   const version = stored.ref.version + 1;
-  const edited = draft.tools.withVersion(proposal.text, version);
+  const edited = context.tools.withVersion(proposal.text, version);
   if (!edited.ok) {
     return reply(
       failure("CONFIG_INVALID", edited.reason.message, "Set config_version in the totem section."),
     );
   }
-  const ref = { term: quorum.term, version, digest: draft.tools.digest(edited.text) };
-  change(draft, { inFlight: { id: proposal.id, ref, deadlineUs: proposal.deadlineUs } });
-  proposeDocument(draft, {
+  const ref = { term: quorum.term, version, digest: context.tools.digest(edited.text) };
+  change(context, { inFlight: { id: proposal.id, ref, deadlineUs: proposal.deadlineUs } });
+  proposeRevision(context, {
     ref,
     text: edited.text,
-    from: draft.state.self,
+    from: context.state.self,
     reason: proposal.reason,
     stickinessDue: false,
   });
@@ -177,13 +177,13 @@ function takeProposal(draft: Draft, quorum: QuorumMessage, proposal: Proposal): 
 /**
  * Takes the master's next action: restamp, wait for the commit, take the highest priority, then one change at a time.
  */
-export function lead(draft: Draft, quorum: QuorumMessage): void {
-  if (!canPersist(draft)) return;
-  const { stored } = draft.state;
+export function lead(context: Draft, quorum: QuorumMessage): void {
+  if (!canPersist(context)) return;
+  const { stored } = context.state;
   // A later master's revision is stored, so this mastership is over, although the evaluator has not reported that yet.
   if (stored.ref.term > quorum.term) return;
   if (stored.ref.term < quorum.term) {
-    if (draft.nowUs >= draft.state.stampNotBeforeUs) restamp(draft, quorum);
+    if (context.nowUs >= context.state.stampNotBeforeUs) restamp(context, quorum);
     return;
   }
   const committed = committedRef(quorum);
@@ -191,8 +191,8 @@ export function lead(draft: Draft, quorum: QuorumMessage): void {
   if (!sameRef(committed, stored.ref)) return;
   // No change may follow until a joint change has ended.
   if (quorum.joint) return;
-  if (stored.stickinessDue && stick(draft, quorum)) return;
-  if (readmit(draft, quorum)) return;
-  const [proposal] = draft.state.proposals;
-  if (proposal !== undefined) takeProposal(draft, quorum, proposal);
+  if (stored.stickinessDue && takeHighestPriority(context, quorum)) return;
+  if (readmit(context, quorum)) return;
+  const [proposal] = context.state.proposals;
+  if (proposal !== undefined) takeProposal(context, quorum, proposal);
 }

@@ -52,9 +52,9 @@ export interface ConfigStoreWorld extends LoopWorld {
   readonly recorder: StepRecorder<ConfigStoreState, ConfigStoreGiven>;
   readonly tools: DocumentTools;
   /** Makes the revision durable in the background, without blocking the loop. */
-  write(document: StoredDocument, answer: (result: WriteResult) => void): void;
+  write(revision: StoredDocument, answer: (result: WriteResult) => void): void;
   /** Publishes the stored revision to the node's other services. */
-  announce(document: StoredDocument): void;
+  announce(revision: StoredDocument): void;
   /** Fetches the revision from another node, and calls back within the time limit. */
   fetch(
     effect: Extract<ConfigStoreEffect, { kind: "fetch" }>,
@@ -68,7 +68,7 @@ export interface ConfigStoreWorld extends LoopWorld {
     limitMs: number,
     answer: (result: ProposalResult) => void,
   ): void;
-  tell(event: ConfigStoreEvent, reason: Reason, document: StoredDocument): void;
+  tell(event: ConfigStoreEvent, reason: Reason, revision: StoredDocument): void;
   /** Called after each batch of steps. */
   stepped(): void;
 }
@@ -79,7 +79,7 @@ const FORWARD_LIMIT_MS = 6500;
 
 /** Drives the config store's core, and carries out its effects on the disk and the bus. */
 export class ConfigStoreLoop {
-  readonly #world: ConfigStoreWorld;
+  readonly #deps: ConfigStoreWorld;
   readonly #tools: RecordedTools;
   readonly #waiting = new Map<number, (result: ProposalResult) => void>();
   #state: ConfigStoreState;
@@ -88,10 +88,10 @@ export class ConfigStoreLoop {
   #isStepping = false;
   readonly #tick = () => this.#input({ kind: "tick" });
 
-  constructor(self: NodeId, document: StoredDocument, config: ClusterConfig, world: ConfigStoreWorld) {
-    this.#world = world;
-    this.#tools = new RecordedTools(world.tools);
-    this.#state = createConfigStore(self, document, config);
+  constructor(self: NodeId, revision: StoredDocument, config: ClusterConfig, deps: ConfigStoreWorld) {
+    this.#deps = deps;
+    this.#tools = new RecordedTools(deps.tools);
+    this.#state = createConfigStore(self, revision, config);
   }
 
   get state(): ConfigStoreState {
@@ -99,7 +99,7 @@ export class ConfigStoreLoop {
   }
 
   problems(): Reason[] {
-    return configStoreProblems(this.#state, this.#world.nowUs());
+    return configStoreProblems(this.#state, this.#deps.nowUs());
   }
 
   start(): void {
@@ -116,7 +116,7 @@ export class ConfigStoreLoop {
 
   /** Publishes the stored revision again, for use after the bus has reconnected. */
   announce(): void {
-    this.#world.announce(this.#state.stored);
+    this.#deps.announce(this.#state.stored);
   }
 
   /** Proposes a change, which succeeds only if `request.base` is still the current revision (compare-and-swap). */
@@ -136,7 +136,7 @@ export class ConfigStoreLoop {
   }
 
   #input(input: ConfigStoreInput): void {
-    this.#queue.push({ input, nowUs: this.#world.nowUs() });
+    this.#queue.push({ input, nowUs: this.#deps.nowUs() });
     // An effect may call back while its step is still running, so inputs are queued and processed in order.
     if (this.#isStepping) return;
     this.#isStepping = true;
@@ -145,7 +145,7 @@ export class ConfigStoreLoop {
       for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
         const { input, nowUs } = next;
         const given = { input, nowUs, answers: this.#tools.begin() };
-        const result = this.#world.recorder.run(this.#state, given, () =>
+        const result = this.#deps.recorder.run(this.#state, given, () =>
           stepConfigStore(this.#state, input, nowUs, this.#tools),
         );
         this.#state = result.state;
@@ -155,26 +155,26 @@ export class ConfigStoreLoop {
     } finally {
       this.#isStepping = false;
     }
-    this.#world.wakeAfter(wakeAtUs - this.#world.nowUs(), this.#tick);
-    this.#world.stepped();
+    this.#deps.wakeAfter(wakeAtUs - this.#deps.nowUs(), this.#tick);
+    this.#deps.stepped();
   }
 
   #perform(effect: ConfigStoreEffect): void {
-    const world = this.#world;
+    const deps = this.#deps;
     switch (effect.kind) {
       case "persist": {
-        const { ref } = effect.document;
-        return world.write(effect.document, (result) => {
+        const { ref } = effect.revision;
+        return deps.write(effect.revision, (result) => {
           if (result.ok) return this.#input({ kind: "persisted", ref });
           const { surelyAbsent, reason } = result;
           this.#input({ kind: "persist-failed", ref, surelyAbsent, reason });
         });
       }
       case "announce":
-        return world.announce(effect.document);
+        return deps.announce(effect.revision);
       case "fetch": {
         const { attempt } = effect;
-        return world.fetch(effect, FETCH_LIMIT_MS, (result) => {
+        return deps.fetch(effect, FETCH_LIMIT_MS, (result) => {
           if (!result.ok) return this.#input({ kind: "fetch-failed", attempt, reason: result.reason });
           const { ref, text, reason } = result;
           this.#input({ kind: "fetched", attempt, ref, text, reason });
@@ -184,12 +184,12 @@ export class ConfigStoreLoop {
         const { id, to } = effect;
         const { base, text, reason } = effect.proposal;
         const request = { base, text, reason, forwarded: true };
-        return world.forward(to, request, FORWARD_LIMIT_MS, (result) => this.#answer(id, result));
+        return deps.forward(to, request, FORWARD_LIMIT_MS, (result) => this.#answer(id, result));
       }
       case "answer":
         return this.#answer(effect.id, effect.result);
       case "event":
-        return world.tell(effect.event, effect.reason, this.#state.stored);
+        return deps.tell(effect.event, effect.reason, this.#state.stored);
       default:
         assertNever(effect);
     }

@@ -14,30 +14,30 @@ export function isMaster(quorum: QuorumMessage | null, self: number): boolean {
 }
 
 /** The refusal for a proposal that this node can neither decide nor forward. */
-function notHere(draft: Draft, quorum: QuorumMessage | null): ProposalResult {
+function notHere(context: Draft, quorum: QuorumMessage | null): ProposalResult {
   if (quorum === null || quorum.quorate === "no") {
     return {
       ok: false,
       code: "NOT_QUORATE",
       message:
         quorum === null
-          ? `Node ${draft.state.self} does not know who is master: its quorum-evaluator does not answer.`
-          : `Node ${draft.state.self} has no quorum, so nothing can be committed. Nothing was changed.`,
+          ? `Node ${context.state.self} does not know who is master: its quorum-evaluator does not answer.`
+          : `Node ${context.state.self} has no quorum, so nothing can be committed. Nothing was changed.`,
       hint: "`quorate status` shows which nodes are missing, and `quorate log` says why.",
     };
   }
   return {
     ok: false,
     code: "NOT_MASTER",
-    message: `Node ${draft.state.self} is not the master${
+    message: `Node ${context.state.self} is not the master${
       quorum.leader === null ? ", and there is no master at present" : `; node ${quorum.leader} is`
     }. Nothing was changed.`,
     hint: "Wait until there is a master (`quorate status`), then try again.",
   };
 }
 
-export function onPropose(draft: Draft, input: Extract<ConfigStoreInput, { kind: "propose" }>): void {
-  const quorum = freshQuorum(draft.state, draft.nowUs);
+export function onPropose(context: Draft, input: Extract<ConfigStoreInput, { kind: "propose" }>): void {
+  const quorum = freshQuorum(context.state, context.nowUs);
   const proposal: Proposal = {
     id: input.id,
     base: input.base,
@@ -45,18 +45,23 @@ export function onPropose(draft: Draft, input: Extract<ConfigStoreInput, { kind:
     reason: input.reason,
     forwarded: input.forwarded,
     ...(input.renews === true ? { renews: true } : {}),
-    deadlineUs: draft.nowUs + PROPOSAL_LIMIT_US,
+    deadlineUs: context.nowUs + PROPOSAL_LIMIT_US,
   };
-  if (!isMaster(quorum, draft.state.self)) {
-    if (quorum !== null && quorum.leader !== null && quorum.leader !== draft.state.self && !input.forwarded) {
-      draft.effects.push({ kind: "forward", id: input.id, to: quorum.leader, proposal });
+  if (!isMaster(quorum, context.state.self)) {
+    if (
+      quorum !== null &&
+      quorum.leader !== null &&
+      quorum.leader !== context.state.self &&
+      !input.forwarded
+    ) {
+      context.effects.push({ kind: "forward", id: input.id, to: quorum.leader, proposal });
     } else {
-      answer(draft, input.id, notHere(draft, quorum));
+      answer(context, input.id, notHere(context, quorum));
     }
     return;
   }
-  if (draft.state.proposals.length >= PROPOSALS_MAX) {
-    answer(draft, input.id, {
+  if (context.state.proposals.length >= PROPOSALS_MAX) {
+    answer(context, input.id, {
       ok: false,
       code: "ALREADY_RUNNING",
       message: `${PROPOSALS_MAX} changes are waiting already. Nothing was changed.`,
@@ -64,7 +69,7 @@ export function onPropose(draft: Draft, input: Extract<ConfigStoreInput, { kind:
     });
     return;
   }
-  change(draft, { proposals: [...draft.state.proposals, proposal] });
+  change(context, { proposals: [...context.state.proposals, proposal] });
 }
 
 function unknownOutcome(ref: ConfigRef): ProposalResult {
@@ -77,22 +82,22 @@ function unknownOutcome(ref: ConfigRef): ProposalResult {
 }
 
 /** Fails and forgets the proposal in flight when its revision certainly never reached the disk. */
-export function dropUnstored(draft: Draft, ref: ConfigRef, message: string): void {
-  const { inFlight } = draft.state;
+export function dropUnstored(context: Draft, ref: ConfigRef, message: string): void {
+  const { inFlight } = context.state;
   // Refs must match exactly. If only a later restamp failed, the proposal's own revision is stored.
   if (inFlight === null || !sameRef(inFlight.ref, ref)) return;
-  change(draft, { inFlight: null });
-  answer(draft, inFlight.id, {
+  change(context, { inFlight: null });
+  answer(context, inFlight.id, {
     ok: false,
     code: "DISK_FULL",
     message: `The master could not store the change: ${message} Nothing was changed.`,
-    hint: `Free space in the state folder of node ${draft.state.self}, then try again.`,
+    hint: `Free space in the state folder of node ${context.state.self}, then try again.`,
   });
 }
 
 /** Answers every proposal whose outcome is known: committed, superseded, timed out, or waiting on a former master. */
-export function settleProposals(draft: Draft): void {
-  const { state, nowUs } = draft;
+export function settleProposals(context: Draft): void {
+  const { state, nowUs } = context;
   const quorum = freshQuorum(state, nowUs);
   const committed = quorum === null ? null : committedRef(quorum);
   const { inFlight } = state;
@@ -112,19 +117,19 @@ export function settleProposals(draft: Draft): void {
       result = unknownOutcome(inFlight.ref);
     }
     if (result !== null) {
-      change(draft, { inFlight: null });
-      answer(draft, inFlight.id, result);
+      change(context, { inFlight: null });
+      answer(context, inFlight.id, result);
     }
   }
   const leads = isMaster(quorum, state.self);
   const waiting: Proposal[] = [];
   for (const proposal of state.proposals) {
-    if (!leads) answer(draft, proposal.id, notHere(draft, quorum));
+    if (!leads) answer(context, proposal.id, notHere(context, quorum));
     else if (nowUs >= proposal.deadlineUs) {
-      answer(draft, proposal.id, whyNotTaken(quorum));
+      answer(context, proposal.id, whyNotTaken(quorum));
     } else waiting.push(proposal);
   }
-  if (waiting.length !== state.proposals.length) change(draft, { proposals: waiting });
+  if (waiting.length !== state.proposals.length) change(context, { proposals: waiting });
 }
 
 /** The answer to a proposal that timed out while it was waiting in the queue. */

@@ -83,7 +83,7 @@ export interface ConfigStoreState {
   readonly inFlight: ProposalInFlight | null;
   readonly readmissions: { readonly inARow: number; readonly notBeforeUs: number };
   /** The newest committed ref that has been considered for a `committed` event. */
-  readonly committedTold: ConfigRef | null;
+  readonly lastCommitted: ConfigRef | null;
   readonly announcedAtUs: number;
 }
 
@@ -129,9 +129,9 @@ export type ConfigStoreEffect =
   /**
    * The shell makes the revision durable and then reports `persisted`. Until then it must not be announced or served.
    */
-  | { readonly kind: "persist"; readonly document: StoredDocument }
+  | { readonly kind: "persist"; readonly revision: StoredDocument }
   /** The shell publishes `local.stored` and `local.config`. */
-  | { readonly kind: "announce"; readonly document: StoredDocument }
+  | { readonly kind: "announce"; readonly revision: StoredDocument }
   | {
       readonly kind: "fetch";
       readonly attempt: number;
@@ -206,7 +206,7 @@ export function createConfigStore(
     proposals: [],
     inFlight: null,
     readmissions: { inARow: 0, notBeforeUs: Number.NEGATIVE_INFINITY },
-    committedTold: null,
+    lastCommitted: null,
     announcedAtUs: Number.NEGATIVE_INFINITY,
   };
 }

@@ -37,119 +37,119 @@ const STAMP_WAIT_US_PER_TOKEN_MS = 333;
 /** A fifth of a token, within which a running evaluator has received an announcement. */
 const HEARD_WITHIN_US_PER_TOKEN_MS = 200;
 
-function onQuorum(draft: Draft, message: QuorumMessage): void {
-  const before = draft.state.quorum;
+function onQuorum(context: Draft, message: QuorumMessage): void {
+  const before = context.state.quorum;
   // Both stamps come from this host's clock, so an older one is a reordered message.
   if (before !== null && message.stampUs < before.stampUs) return;
-  const { self } = draft.state;
+  const { self } = context.state;
   const leads = isMaster(message, self);
   const hasWon = leads && before !== null && !isMaster(before, self);
   const isOtherLeader = before === null || before.leader !== message.leader || before.term !== message.term;
-  change(draft, {
+  change(context, {
     quorum: message,
-    leaderlessSinceUs: message.leader === null ? (draft.state.leaderlessSinceUs ?? draft.nowUs) : null,
-    mastershipIsNew: leads && (hasWon || draft.state.mastershipIsNew),
+    leaderlessSinceUs: message.leader === null ? (context.state.leaderlessSinceUs ?? context.nowUs) : null,
+    mastershipIsNew: leads && (hasWon || context.state.mastershipIsNew),
     ...(hasWon
-      ? { stampNotBeforeUs: draft.nowUs + draft.state.config.tokenMs * STAMP_WAIT_US_PER_TOKEN_MS }
+      ? { stampNotBeforeUs: context.nowUs + context.state.config.tokenMs * STAMP_WAIT_US_PER_TOKEN_MS }
       : {}),
-    ...(isOtherLeader ? { fetching: null, fetchFailures: 0, fetchNotBeforeUs: draft.nowUs } : {}),
+    ...(isOtherLeader ? { fetching: null, fetchFailures: 0, fetchNotBeforeUs: context.nowUs } : {}),
   });
-  announceMissed(draft);
+  announceMissed(context);
 }
 
 /**
  * Repeats an announcement that the evaluator missed, as after a restart. Its vote does not count for the revision until
  * it knows of it.
  */
-function announceMissed(draft: Draft): void {
-  const { quorum, stored, announcedAtUs, config } = draft.state;
+function announceMissed(context: Draft): void {
+  const { quorum, stored, announcedAtUs, config } = context.state;
   if (quorum === null || quorum.term !== stored.ref.term) return;
   const isOlder = compareConfigRefs(quorum.stored, stored.ref) < 0;
   if (isOlder && quorum.stampUs > announcedAtUs + config.tokenMs * HEARD_WITHIN_US_PER_TOKEN_MS)
-    announce(draft);
+    announce(context);
 }
 
-function onPeers(draft: Draft, message: PeersMessage): void {
+function onPeers(context: Draft, message: PeersMessage): void {
   const hints: Hint[] = [];
   for (const peer of message.peers)
     if (peer.config !== null) hints.push({ node: peer.node, ref: peer.config });
-  change(draft, { hints: hints.sort((left, right) => left.node - right.node) });
+  change(context, { hints: hints.sort((left, right) => left.node - right.node) });
 }
 
-function announce(draft: Draft): void {
-  change(draft, { announcedAtUs: draft.nowUs });
-  draft.effects.push({ kind: "announce", document: draft.state.stored });
+function announce(context: Draft): void {
+  change(context, { announcedAtUs: context.nowUs });
+  context.effects.push({ kind: "announce", revision: context.state.stored });
 }
 
-function onPersisted(draft: Draft, input: Extract<ConfigStoreInput, { kind: "persisted" }>): void {
-  const { persisting, stored, storeProblem } = draft.state;
+function onPersisted(context: Draft, input: Extract<ConfigStoreInput, { kind: "persisted" }>): void {
+  const { persisting, stored, storeProblem } = context.state;
   if (persisting === null || !sameRef(persisting.ref, input.ref)) return;
-  const verdict = draft.tools.read(persisting.text, `version ${persisting.ref.version}`);
-  change(draft, {
+  const verdict = context.tools.read(persisting.text, `version ${persisting.ref.version}`);
+  change(context, {
     persisting: null,
     stored: persisting,
     storeProblem: null,
     refused: null,
     ...(verdict.ok ? { config: verdict.config } : {}),
   });
-  announce(draft);
+  announce(context);
   tell(
-    draft,
+    context,
     { type: "stored", old: stored.ref, new: persisting.ref, from: persisting.from },
     persisting.reason,
   );
   if (storeProblem !== null) {
     const message = "The disk of the state folder accepts the configuration again.";
-    tell(draft, { type: "store-recovered", ref: persisting.ref }, { code: "STORE_RECOVERED", message });
+    tell(context, { type: "store-recovered", ref: persisting.ref }, { code: "STORE_RECOVERED", message });
   }
 }
 
-function onPersistFailed(draft: Draft, input: Extract<ConfigStoreInput, { kind: "persist-failed" }>): void {
-  const { persisting, persistingMayExist, storeProblem } = draft.state;
+function onPersistFailed(context: Draft, input: Extract<ConfigStoreInput, { kind: "persist-failed" }>): void {
+  const { persisting, persistingMayExist, storeProblem } = context.state;
   if (persisting === null || !sameRef(persisting.ref, input.ref)) return;
   const isAbsent = input.surelyAbsent && !persistingMayExist;
-  change(draft, {
+  change(context, {
     persisting: null,
     // A revision that may be on disk keeps its (term, version), because other content there would fork the config
     // store.
     persistAgain: isAbsent ? null : persisting,
-    persistNotBeforeUs: draft.nowUs + PERSIST_RETRY_US,
+    persistNotBeforeUs: context.nowUs + PERSIST_RETRY_US,
     storeProblem: input.reason,
   });
-  if (storeProblem === null) tell(draft, { type: "store-failed", ref: input.ref }, input.reason);
-  if (isAbsent) dropUnstored(draft, input.ref, input.reason.message);
+  if (storeProblem === null) tell(context, { type: "store-failed", ref: input.ref }, input.reason);
+  if (isAbsent) dropUnstored(context, input.ref, input.reason.message);
 }
 
-function tellCommitted(draft: Draft, quorum: QuorumMessage): void {
+function emitCommitted(context: Draft, quorum: QuorumMessage): void {
   const committed = committedRef(quorum);
-  const { committedTold } = draft.state;
-  if (committed === null || (committedTold !== null && compareConfigRefs(committed, committedTold) <= 0))
+  const { lastCommitted } = context.state;
+  if (committed === null || (lastCommitted !== null && compareConfigRefs(committed, lastCommitted) <= 0))
     return;
-  change(draft, { committedTold: committed });
+  change(context, { lastCommitted: committed });
   // A new master's stamp on the same content is reported as stored, but not as another commit.
-  if (committedTold !== null && sameContent(committed, committedTold)) return;
+  if (lastCommitted !== null && sameContent(committed, lastCommitted)) return;
   const message = `A quorum has stored the configuration: ${formatRef(committed)}.`;
   tell(
-    draft,
-    { type: "committed", old: committedTold, new: committed },
+    context,
+    { type: "committed", old: lastCommitted, new: committed },
     { code: "COMMITTED", message, facts: refFacts(committed) },
   );
 }
 
 /** Compares the desired state with the actual one and takes the next action. Every step ends with this. */
-function converge(draft: Draft): void {
-  const { state, nowUs } = draft;
-  if (nowUs - state.announcedAtUs >= ANNOUNCE_EVERY_US) announce(draft);
-  settleProposals(draft);
+function converge(context: Draft): void {
+  const { state, nowUs } = context;
+  if (nowUs - state.announcedAtUs >= ANNOUNCE_EVERY_US) announce(context);
+  settleProposals(context);
   if (state.persistAgain !== null && state.persisting === null && nowUs >= state.persistNotBeforeUs) {
-    persistAgain(draft, state.persistAgain);
+    persistAgain(context, state.persistAgain);
   }
-  const quorum = freshQuorum(draft.state, nowUs);
+  const quorum = freshQuorum(context.state, nowUs);
   if (quorum === null) return;
-  tellCommitted(draft, quorum);
-  if (isBehindEvaluator(draft.state, quorum) && !canCatchUp(draft, quorum)) repair(draft, quorum);
-  else if (isMaster(quorum, draft.state.self)) lead(draft, quorum);
-  else follow(draft, quorum);
+  emitCommitted(context, quorum);
+  if (isBehindEvaluator(context.state, quorum) && !canCatchUp(context, quorum)) repair(context, quorum);
+  else if (isMaster(quorum, context.state.self)) lead(context, quorum);
+  else follow(context, quorum);
 }
 
 /**
@@ -176,36 +176,36 @@ export function stepConfigStore(
   nowUs: number,
   tools: DocumentTools,
 ): Stepped<ConfigStoreState, ConfigStoreEffect> {
-  const draft: Draft = { state, effects: [], nowUs, tools };
+  const context: Draft = { state, effects: [], nowUs, tools };
   switch (input.kind) {
     case "tick":
       break;
     case "quorum":
-      onQuorum(draft, input.message);
+      onQuorum(context, input.message);
       break;
     case "peers":
-      onPeers(draft, input.message);
+      onPeers(context, input.message);
       break;
     case "fetched":
-      onFetched(draft, input);
+      onFetched(context, input);
       break;
     case "fetch-failed":
-      onFetchFailed(draft, input);
+      onFetchFailed(context, input);
       break;
     case "persisted":
-      onPersisted(draft, input);
+      onPersisted(context, input);
       break;
     case "persist-failed":
-      onPersistFailed(draft, input);
+      onPersistFailed(context, input);
       break;
     case "propose":
-      onPropose(draft, input);
+      onPropose(context, input);
       break;
     default:
       assertNever(input);
   }
-  converge(draft);
-  const { effects } = draft;
+  converge(context);
+  const { effects } = context;
   const reasons = effects.filter((effect) => effect.kind === "event").map(({ reason }) => reason);
-  return { state: draft.state, effects, reasons, wakeAtUs: nowUs + tickUs(draft.state, nowUs) };
+  return { state: context.state, effects, reasons, wakeAtUs: nowUs + tickUs(context.state, nowUs) };
 }

@@ -1,8 +1,8 @@
 import { beforeEach, expect, it } from "vitest";
 import { ConfigStoreLoop, type ConfigStoreWorld, type WriteResult } from "../src/index.ts";
-import { configFrom, documentText, modelTools, quorumMessage, storedDocument } from "./model-document.ts";
+import { configFrom, configText, modelTools, quorumMessage, storedRevision } from "./model-document.ts";
 
-const text = documentText(1, [{ id: 1, prio: 100 }]);
+const text = configText(1, [{ id: 1, prio: 100 }]);
 let nowUs = 0;
 let waitUs = 0;
 let calls: string[];
@@ -28,11 +28,11 @@ const world: ConfigStoreWorld = {
 
 /** A loop that is master of term 1, and so restamps its revision and writes it. */
 function lead(): ConfigStoreLoop {
-  const document = storedDocument(0, text);
-  const loop = new ConfigStoreLoop(1, document, configFrom(text), world);
+  const revision = storedRevision(0, text);
+  const loop = new ConfigStoreLoop(1, revision, configFrom(text), world);
   loop.start();
   calls = [];
-  const message = quorumMessage({ stored: document.ref, node: 1, role: "master", term: 1, leader: 1 });
+  const message = quorumMessage({ stored: revision.ref, node: 1, role: "master", term: 1, leader: 1 });
   for (let second = 1; calls.length === 0 && second < 5; second += 1) {
     nowUs += 1_000_000;
     loop.quorum({ ...message, stampUs: nowUs });

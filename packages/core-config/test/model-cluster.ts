@@ -1,7 +1,7 @@
 /**
  * A small seeded model of everything around the config store: evaluators that vote, follow and count; a bus and
  * heartbeats that lose, delay, duplicate and reorder messages; disks that fail; and processes that crash at any point.
- * It checks INV-5 as it runs, and throws with the seed's trace on a violation.
+ * It checks INV-5 as it runs, and throws on a violation.
  */
 import { compareConfigRefs, type ConfigRef, type NodeId } from "@quorate/contracts";
 import {
@@ -14,7 +14,7 @@ import {
   sameRef,
   stepConfigStore,
 } from "../src/index.ts";
-import { configFrom, documentText, modelTools, quorumMessage, storedDocument } from "./model-document.ts";
+import { configFrom, configText, modelTools, quorumMessage, storedRevision } from "./model-document.ts";
 
 interface Evaluator {
   term: number;
@@ -29,7 +29,7 @@ interface Evaluator {
 interface Node {
   readonly id: NodeId;
   disk: StoredDocument;
-  register: ConfigStoreState;
+  store: ConfigStoreState;
   evaluator: Evaluator;
   pendingPersist: StoredDocument | null;
   /** Counts the distributor's crashes, so that messages in transit to an earlier process are dropped. */
@@ -66,16 +66,16 @@ export class ModelCluster {
   constructor(seed: number, size: number, faults: Faults) {
     this.#random = mulberry32(seed);
     this.#faults = faults;
-    const text = documentText(
+    const text = configText(
       1,
       Array.from({ length: size }, (_, index) => ({ id: index + 1, prio: 100 - index })),
     );
     for (let id = 1; id <= size; id++) {
-      const disk = storedDocument(0, text);
+      const disk = storedRevision(0, text);
       this.nodes.push({
         id,
         disk,
-        register: createConfigStore(id, disk, configFrom(text)),
+        store: createConfigStore(id, disk, configFrom(text)),
         evaluator: {
           term: 0,
           follows: null,
@@ -156,7 +156,7 @@ export class ModelCluster {
     if (node.pendingPersist !== null && this.#happens(0.5)) this.#write(node, node.pendingPersist);
     node.pendingPersist = null;
     node.process += 1;
-    node.register = createConfigStore(node.id, node.disk, configFrom(node.disk.text));
+    node.store = createConfigStore(node.id, node.disk, configFrom(node.disk.text));
   }
 
   #crashEvaluator(node: Node): void {
@@ -190,7 +190,7 @@ export class ModelCluster {
       if (peer === node) continue;
       this.#send(`ballot ${node.id} to ${peer.id}`, () => {
         this.#hearVoterState(peer, node.id, voterState);
-        const known = peer.register.hints.filter((hint) => hint.node !== node.id);
+        const known = peer.store.hints.filter((hint) => hint.node !== node.id);
         const peers = [...known, { node: node.id, ref: voterState.stored }].map((hint) => ({
           node: hint.node,
           state: "joined" as const,
@@ -244,8 +244,9 @@ export class ModelCluster {
       evaluator.ballots.set(from, voterState);
     }
     if (!evaluator.master) {
-      const isTold = voterState.master && voterState.term === evaluator.term && evaluator.follows === from;
-      if (isTold && voterState.committed !== null) evaluator.committed = voterState.committed;
+      const isFromMaster =
+        voterState.master && voterState.term === evaluator.term && evaluator.follows === from;
+      if (isFromMaster && voterState.committed !== null) evaluator.committed = voterState.committed;
       return;
     }
     const votes = [...evaluator.ballots].filter(
@@ -259,21 +260,21 @@ export class ModelCluster {
   }
 
   /** The evaluator persists the revision that its distributor announces, if it came from the master that it follows. */
-  #takeStored(node: Node, document: StoredDocument): void {
+  #takeStored(node: Node, revision: StoredDocument): void {
     const { evaluator } = node;
-    const { ref, from } = document;
+    const { ref, from } = revision;
     if (ref.term !== evaluator.term || from !== evaluator.follows) return;
     if (compareConfigRefs(ref, evaluator.stored) > 0) evaluator.stored = ref;
   }
 
   #propose(node: Node): void {
     const id = this.#nextProposal++;
-    const base = node.register.stored;
+    const base = node.store.stored;
     const nodes = configFrom(base.text).nodes.map((entry) => ({
       ...entry,
       prio: 1 + Math.floor(this.#random() * 5),
     }));
-    const text = documentText(base.ref.version, nodes, `proposal ${id}`);
+    const text = configText(base.ref.version, nodes, `proposal ${id}`);
     this.#input(node, {
       kind: "propose",
 
@@ -286,8 +287,8 @@ export class ModelCluster {
   }
 
   #input(node: Node, input: ConfigStoreInput): void {
-    const { state, effects } = stepConfigStore(node.register, input, this.nowUs, modelTools);
-    node.register = state;
+    const { state, effects } = stepConfigStore(node.store, input, this.nowUs, modelTools);
+    node.store = state;
     for (const effect of effects) this.#perform(node, effect);
   }
 
@@ -296,16 +297,16 @@ export class ModelCluster {
     switch (effect.kind) {
       case "persist":
         if (node.pendingPersist !== null) throw new Error("two documents are written at once");
-        node.pendingPersist = effect.document;
-        this.#recordMade(node, effect.document);
+        node.pendingPersist = effect.revision;
+        this.#recordMade(node, effect.revision);
         return;
       case "announce":
-        this.#send(`stored ${node.id}`, () => this.#takeStored(node, effect.document));
+        this.#send(`stored ${node.id}`, () => this.#takeStored(node, effect.revision));
         return;
       case "fetch":
         this.#send(`get ${node.id} from ${effect.from}`, () => {
           const source = this.nodes.find((candidate) => candidate.id === effect.from);
-          const answer = source?.register.stored;
+          const answer = source?.store.stored;
           if (answer === undefined || compareConfigRefs(answer.ref, effect.ref) < 0) return;
           this.#send(`got ${node.id}`, () => {
             if (node.process !== process) return;
@@ -347,18 +348,18 @@ export class ModelCluster {
   }
 
   #finishPersist(node: Node): void {
-    const document = node.pendingPersist;
-    if (document === null) return;
+    const revision = node.pendingPersist;
+    if (revision === null) return;
     node.pendingPersist = null;
-    const { ref } = document;
+    const { ref } = revision;
     if (this.#happens(this.#faults.diskFailure)) {
       const surelyAbsent = this.#happens(0.5);
-      if (!surelyAbsent && this.#happens(0.5)) this.#write(node, document);
+      if (!surelyAbsent && this.#happens(0.5)) this.#write(node, revision);
       const reason = { code: "DISK_FULL", message: "full" };
       this.#input(node, { kind: "persist-failed", ref, surelyAbsent, reason });
       return;
     }
-    this.#write(node, document);
+    this.#write(node, revision);
     this.#input(node, { kind: "persisted", ref });
   }
 
@@ -379,23 +380,23 @@ export class ModelCluster {
   }
 
   /** Writes a revision, and checks that no disk ever holds other content for its (term, version). */
-  #write(node: Node, document: StoredDocument): void {
-    const { ref } = document;
+  #write(node: Node, revision: StoredDocument): void {
+    const { ref } = revision;
     const place = `${ref.term}/${ref.version}`;
     const known = this.#contents.get(place);
     if (known !== undefined && known !== ref.digest) throw new Error(`two contents of ${place}`);
     this.#contents.set(place, ref.digest);
-    node.disk = document;
+    node.disk = revision;
   }
 
-  #recordMade(node: Node, document: StoredDocument): void {
-    const { ref } = document;
-    if (document.from !== node.id || ref.digest === node.register.stored.ref.digest) return;
+  #recordMade(node: Node, revision: StoredDocument): void {
+    const { ref } = revision;
+    if (revision.from !== node.id || ref.digest === node.store.stored.ref.digest) return;
     const parents = this.#parents.get(ref.digest) ?? new Set<string>();
-    parents.add(node.register.stored.ref.digest);
+    parents.add(node.store.stored.ref.digest);
     this.#parents.set(ref.digest, parents);
-    const proposal = /^note proposal (\d+)$/m.exec(document.text)?.[1];
-    if (proposal !== undefined && document.reason.code === "OPERATOR") {
+    const proposal = /^note proposal (\d+)$/m.exec(revision.text)?.[1];
+    if (proposal !== undefined && revision.reason.code === "OPERATOR") {
       this.#madeFrom.set(Number(proposal), ref.digest);
     }
   }

@@ -3,7 +3,7 @@ import { type ClusterConfig, type ConfigRef, type QuorumMessage, quorumOf } from
 import type { DocumentTools, StoredDocument } from "../src/index.ts";
 
 /** A configuration in a minimal test grammar: `cluster NAME`, `version N`, `note TEXT`, `node ID PRIO VOTES`. */
-export function documentText(
+export function configText(
   version: number,
   nodes: ReadonlyArray<{ id: number; prio: number; votes?: number }>,
   note = "",
@@ -41,10 +41,10 @@ function parse(text: string): ClusterConfig | null {
   let clusterName = "";
   let configVersion = -1;
   for (const line of text.split("\n")) {
-    const [word, ...rest] = line.split(" ");
-    if (word === "cluster") clusterName = rest[0] ?? "";
-    else if (word === "version") configVersion = Number(rest[0]);
-    else if (word === "node") {
+    const [keyword, ...rest] = line.split(" ");
+    if (keyword === "cluster") clusterName = rest[0] ?? "";
+    else if (keyword === "version") configVersion = Number(rest[0]);
+    else if (keyword === "node") {
       const [id, prio, votes] = rest.map(Number);
       nodes.push({
         id: id ?? 0,
@@ -53,7 +53,7 @@ function parse(text: string): ClusterConfig | null {
         addresses: [`10.0.0.${id}`],
         replication: true,
       });
-    } else if (word !== "note" && line !== "") return null;
+    } else if (keyword !== "note" && line !== "") return null;
   }
   if (clusterName === "" || !Number.isInteger(configVersion) || nodes.length === 0) return null;
   return configOf({ clusterName, configVersion, nodes });
@@ -93,7 +93,7 @@ export function configFrom(text: string): ClusterConfig {
   return config;
 }
 
-export function storedDocument(
+export function storedRevision(
   term: number,
   text: string,
   part: Partial<StoredDocument> = {},

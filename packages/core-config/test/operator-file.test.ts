@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
 import { evaluateOperatorFile, type OperatorFileContent } from "../src/index.ts";
-import { digestOf, documentText, modelTools, refOf } from "./model-document.ts";
+import { digestOf, configText, modelTools, refOf } from "./model-document.ts";
 
 const nodes = [{ id: 1, prio: 100 }];
-const old = documentText(1, nodes, "old");
-const running = documentText(2, nodes, "running");
+const old = configText(1, nodes, "old");
+const running = configText(2, nodes, "running");
 
-function judge(content: OperatorFileContent, isCommitted = true) {
+function evaluate(content: OperatorFileContent, isCommitted = true) {
   const isKnownDigest = (digest: string) => [old, running].some((text) => digestOf(text) === digest);
   return evaluateOperatorFile(
     { fileName: "cluster.conf", content, ref: refOf(1, running), text: running, isCommitted, isKnownDigest },
@@ -16,28 +16,28 @@ function judge(content: OperatorFileContent, isCommitted = true) {
 
 describe("the operator's file", () => {
   it("is left alone when it equals the running revision", () => {
-    expect(judge({ kind: "text", text: running })).toEqual({ write: false, note: null });
+    expect(evaluate({ kind: "text", text: running })).toEqual({ write: false, note: null });
   });
 
   it("is updated after the commit when it is old, missing, or differs only in its version", () => {
-    const sameButNumber = documentText(1, nodes, "running");
+    const sameButNumber = configText(1, nodes, "running");
     for (const content of [
       { kind: "missing" as const },
       ...[old, sameButNumber].map((text) => ({ kind: "text" as const, text })),
     ]) {
-      expect(judge(content)).toEqual({ write: true, note: null });
-      expect(judge(content, false)).toEqual({ write: false, note: null });
+      expect(evaluate(content)).toEqual({ write: true, note: null });
+      expect(evaluate(content, false)).toEqual({ write: false, note: null });
     }
   });
 
   it("is never overwritten when edited: a valid one is offered for applying, and a broken one is reported", () => {
-    const offered = judge({ kind: "text", text: documentText(1, nodes, "edited") });
+    const offered = evaluate({ kind: "text", text: configText(1, nodes, "edited") });
     expect(offered).toMatchObject({ write: false, note: { code: "FILE_OFFERED" } });
     expect(offered.note?.message).toContain("quorate config apply cluster.conf");
-    const broken = judge({ kind: "text", text: "rubbish" });
+    const broken = evaluate({ kind: "text", text: "rubbish" });
     expect(broken).toMatchObject({ write: false, note: { code: "FILE_BROKEN" } });
     expect(broken.note?.message).toContain("cluster.conf:1:1");
-    expect(judge({ kind: "unreadable", message: "EACCES" })).toMatchObject({
+    expect(evaluate({ kind: "unreadable", message: "EACCES" })).toMatchObject({
       write: false,
       note: { code: "FILE_UNREADABLE" },
     });

@@ -76,7 +76,7 @@ export class RecordsModel {
     const term = Math.max(...[...this.voters.values()].map((voter) => voter.term)) + 1;
     for (const node of members) Object.assign(this.voters.get(node) ?? {}, { term });
     host.leads = { term, members };
-    for (const node of members) if (this.hosts.has(node)) this.#tellCluster(node);
+    for (const node of members) if (this.hosts.has(node)) this.#sendCluster(node);
     return true;
   }
 
@@ -84,7 +84,7 @@ export class RecordsModel {
   follow(id: NodeId, master: NodeId): void {
     const host = this.host(id);
     host.term = Math.max(host.term, this.host(master).term);
-    this.#tellCluster(id);
+    this.#sendCluster(id);
   }
 
   /** Restarts the process from what is on its disk. */
@@ -93,7 +93,7 @@ export class RecordsModel {
     host.isUp = true;
     host.replies = new Map();
     host.state = createRecordsState(id, `${id}-${this.#next++}`, host.disk);
-    this.#tellCluster(id);
+    this.#sendCluster(id);
   }
 
   powerOff(id: NodeId): void {
@@ -134,7 +134,7 @@ export class RecordsModel {
     }
   }
 
-  #tellCluster(id: NodeId): void {
+  #sendCluster(id: NodeId): void {
     const { term, leads } = this.host(id);
     const cluster = {
       term,

@@ -48,8 +48,10 @@ describe.each([
         const outcome = model.outcomes.get(proposal) ?? "unknown";
         if (outcome === "unknown") continue;
         const later = model.commits.filter(({ term }) => term > (model.terms.get(proposal) ?? 0));
-        const isAsSaid = later.every(({ table }) => table.entries.has(key) === (outcome === "committed"));
-        expect(isAsSaid, `${key} was answered with ${outcome}`).toBe(true);
+        const matchesOutcome = later.every(
+          ({ table }) => table.entries.has(key) === (outcome === "committed"),
+        );
+        expect(matchesOutcome, `${key} was answered with ${outcome}`).toBe(true);
         if (outcome === "committed") acknowledged += 1;
       }
     };

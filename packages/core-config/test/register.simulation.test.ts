@@ -30,11 +30,11 @@ describe("the config store under random schedules", () => {
         expect(master).toBeDefined();
         cluster.settle(60);
         for (const node of cluster.nodes) {
-          expect(sameRef(node.evaluator.stored, node.register.stored.ref)).toBe(true);
-          expect(node.register.stored.ref).toEqual(master?.register.stored.ref);
-          expect(node.evaluator.committed).toEqual(master?.register.stored.ref);
-          expect(node.disk.ref).toEqual(node.register.stored.ref);
-          expect(node.register.proposals).toEqual([]);
+          expect(sameRef(node.evaluator.stored, node.store.stored.ref)).toBe(true);
+          expect(node.store.stored.ref).toEqual(master?.store.stored.ref);
+          expect(node.evaluator.committed).toEqual(master?.store.stored.ref);
+          expect(node.disk.ref).toEqual(node.store.stored.ref);
+          expect(node.store.proposals).toEqual([]);
         }
         const nodes = configFrom(master?.disk.text ?? "").nodes;
         const first = nodes.sort((left, right) => right.prio - left.prio || left.id - right.id)[0];

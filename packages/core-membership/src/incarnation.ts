@@ -13,7 +13,7 @@ const CLOCK_MAX_MS = 2 ** 47 - 1;
 /**
  * The incarnation of a process that starts now: `max(persisted + 1, clock)`. The persisted number keeps it rising when
  * the clock was set back, and the clock keeps it rising when the state was lost. If both happen, peers refuse this node
- * as stale and report the incarnation that they know, and the node raises its own above that (`liftedIncarnation`).
+ * as stale and report the incarnation that they know, and the node raises its own above that (`raisedIncarnation`).
  */
 export function nextIncarnation(persisted: number | null, wallClockMs: number): number {
   const clock = Number.isFinite(wallClockMs) && wallClockMs > 0 ? Math.floor(wallClockMs) : 1;
@@ -23,7 +23,7 @@ export function nextIncarnation(persisted: number | null, wallClockMs: number): 
 }
 
 /** An incarnation above `known`, which a peer knows for this node. Null when the numbers are used up. */
-export function liftedIncarnation(known: number, nowUs: number): number | null {
+export function raisedIncarnation(known: number, nowUs: number): number | null {
   // `known + 1` is not enough: another peer may know exactly that number from an earlier process. It would refuse the
   // heartbeats, and would have no higher number to report.
   const leap = LEAP + (Math.floor(nowUs) % LEAP);

@@ -4,7 +4,7 @@ export { INCARNATION_MAX, nextIncarnation } from "./incarnation.ts";
 export { isFlapping } from "./judge.ts";
 export { type KeyKnowledge, nextKeys } from "./key-plan.ts";
 export type { MembershipEffect } from "./turn.ts";
-export { MembershipLoop, type MembershipNotice, type MembershipWorld } from "./loop.ts";
+export { MembershipLoop, type MembershipNotice, type MembershipDeps } from "./loop.ts";
 export { peersMessage } from "./publish.ts";
 export { evaluateProbe } from "./probes.ts";
 export { evaluateEnvelope } from "./receive.ts";

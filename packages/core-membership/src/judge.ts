@@ -27,7 +27,7 @@ export interface LinkVerdict {
 }
 
 export function evaluateLink(state: MembershipState, link: LinkState, nowUs: number): LinkVerdict {
-  const limitUs = state.config.timing.suspectUs * state.health.patience;
+  const limitUs = state.config.timing.suspectUs * state.health.timeoutMultiplier;
   const silence = (instant: Instant | null): number =>
     instant === null ? Number.POSITIVE_INFINITY : silenceSince(instant, nowUs, state);
   const hearsUs = silence(link.heard);
@@ -39,7 +39,7 @@ export function evaluateLink(state: MembershipState, link: LinkState, nowUs: num
 
 /** The fast path for the usual case: the peer is still joined on the same rings, so no new reason has to be built. */
 export function isJoinedAsBefore(state: MembershipState, peer: PeerRecord, nowUs: number): boolean {
-  if (peer.state !== "joined" || peer.saidGoodbye) return false;
+  if (peer.state !== "joined" || peer.sentGoodbye) return false;
   let rings = "";
   for (const link of peer.links) {
     const { hears, heard } = evaluateLink(state, link, nowUs);
@@ -59,9 +59,9 @@ const ms = (us: number): number => Math.round(us / 1000);
 /** Determines a peer's state and the reason for it. The first matching rule decides. */
 export function evaluatePeer(state: MembershipState, peer: PeerRecord, nowUs: number): Verdict {
   const { timing } = state.config;
-  const deadUs = timing.deadUs * state.health.patience;
+  const deadUs = timing.deadUs * state.health.timeoutMultiplier;
   const links = peer.links.map((link) => evaluateLink(state, link, nowUs));
-  if (peer.saidGoodbye) return left(peer);
+  if (peer.sentGoodbye) return left(peer);
   const working = links.filter((link) => link.hears && link.heard);
   if (working.length > 0) {
     return joined(
@@ -133,7 +133,11 @@ function silent(state: MembershipState, peer: PeerRecord, nowUs: number, silentU
       nowUs,
       "silent",
       `Node ${peer.node} has been silent for longer than the token of ${ms(state.config.timing.tokenUs)} ms.`,
-      { silentMs: ms(silentUs), patience: Math.round(state.health.patience * 100) / 100, ...flapFacts(peer) },
+      {
+        silentMs: ms(silentUs),
+        patience: Math.round(state.health.timeoutMultiplier * 100) / 100,
+        ...flapFacts(peer),
+      },
     ),
   };
 }
@@ -208,17 +212,17 @@ function withHints(
       facts: { ...facts, node: peer.node, refused: refused.code },
     };
   }
-  const witnesses = heardBy(state, peer.node, nowUs);
+  const observers = heardBy(state, peer.node, nowUs);
   const here = hearsNobody(state, nowUs)
     ? `${message} No other node is heard either: check this node's firewall, cable and switch port.`
     : message;
   return {
     code,
     message:
-      witnesses.length === 0
+      observers.length === 0
         ? here
-        : `${message} It is still heard by ${witnesses.length > 1 ? "nodes" : "node"} ${witnesses.join(", ")}.`,
-    facts: { ...facts, node: peer.node, ...(witnesses.length > 0 ? { heardBy: witnesses.join(",") } : {}) },
+        : `${message} It is still heard by ${observers.length > 1 ? "nodes" : "node"} ${observers.join(", ")}.`,
+    facts: { ...facts, node: peer.node, ...(observers.length > 0 ? { heardBy: observers.join(",") } : {}) },
   };
 }
 

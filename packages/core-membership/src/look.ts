@@ -7,12 +7,12 @@ import type { Instant, MembershipState } from "./state.ts";
  */
 export function nextTickUs(state: MembershipState, nowUs: number): number {
   const { timing } = state.config;
-  let nextUs = nowUs + timing.lookUs;
+  let nextUs = nowUs + timing.idleTickUs;
   if (!state.leaving) nextUs = Math.min(nextUs, ahead(Math.ceil(sendDueUs(state)), nowUs));
   if (state.waitingVoterState !== null)
     nextUs = Math.min(nextUs, ahead(state.budget.filledAtUs + timing.refillUs, nowUs));
-  for (const { sinceUs } of state.partings)
-    nextUs = Math.min(nextUs, ahead(sinceUs + timing.partedUs, nowUs));
+  for (const { sinceUs } of state.pendingPartitions)
+    nextUs = Math.min(nextUs, ahead(sinceUs + timing.partitionDelayUs, nowUs));
   for (const { watched, links } of state.peers) {
     nextUs = Math.min(nextUs, nextLimitUs(state, watched, nowUs));
     for (const { heard, confirmed } of links)
@@ -25,9 +25,9 @@ export function nextTickUs(state: MembershipState, nowUs: number): number {
 function nextLimitUs({ config, health }: MembershipState, since: Instant | null, nowUs: number): number {
   if (since === null) return Infinity;
   const fromUs = since.atUs + (health.blindUs - since.blindUs);
-  const suspectUs = Math.ceil(fromUs + config.timing.suspectUs * health.patience) + 1;
+  const suspectUs = Math.ceil(fromUs + config.timing.suspectUs * health.timeoutMultiplier) + 1;
   if (suspectUs > nowUs) return suspectUs;
-  return ahead(Math.ceil(fromUs + config.timing.deadUs * health.patience) + 1, nowUs);
+  return ahead(Math.ceil(fromUs + config.timing.deadUs * health.timeoutMultiplier) + 1, nowUs);
 }
 
 /** Maps a past instant to Infinity, so that it sets no deadline. */

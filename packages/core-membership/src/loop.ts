@@ -15,7 +15,7 @@ import { type MembershipInput, type StartOptions, startMembership, stepMembershi
 /** The effects that do not concern heartbeats: bus messages, events, and resetting the TCP routes of the bus. */
 export type MembershipNotice = Exclude<MembershipEffect, { kind: "persist" | "send" | "probe" }>;
 
-export interface MembershipWorld extends LoopWorld {
+export interface MembershipDeps extends LoopWorld {
   readonly recorder: StepRecorder<MembershipState, Given<MembershipInput>>;
   /**
    * Calls back with an instant once every datagram that had arrived by then has been delivered. Timers fire before
@@ -41,7 +41,7 @@ const RETRY_TICKS = 50;
 
 /** Drives the membership core. Every input is one step, whose effects are carried out in order. */
 export class MembershipLoop {
-  readonly #world: MembershipWorld;
+  readonly #deps: MembershipDeps;
   readonly #begin: Stepped<MembershipState, MembershipEffect>;
   #state: MembershipState;
   #wakeAtUs: number;
@@ -52,14 +52,14 @@ export class MembershipLoop {
   readonly #tickWhenRead = () => {
     if (this.#isTicking) return;
     this.#isTicking = true;
-    this.#world.whenRead((untilUs) => {
+    this.#deps.whenRead((untilUs) => {
       if (!this.#hasLeft) this.#tick(untilUs);
     });
   };
 
   /** The caller has already stored `options.incarnation`. */
-  constructor(options: StartOptions, world: MembershipWorld) {
-    this.#world = world;
+  constructor(options: StartOptions, deps: MembershipDeps) {
+    this.#deps = deps;
     this.#begin = startMembership(options);
     this.#state = this.#begin.state;
     this.#wakeAtUs = this.#begin.wakeAtUs;
@@ -82,7 +82,7 @@ export class MembershipLoop {
 
   input(input: Exclude<MembershipInput, { kind: "tick" }>): void {
     const { waitingVoterState, health, config } = this.#state;
-    const nowUs = this.#world.nowUs();
+    const nowUs = this.#deps.nowUs();
     this.#step(input, nowUs);
     const waits = waitingVoterState === null && this.#state.waitingVoterState !== null;
     if (waits || this.#state.health.nextTickUs !== health.nextTickUs) this.#arm();
@@ -110,26 +110,24 @@ export class MembershipLoop {
 
   #arm(): void {
     if (this.#hasLeft) return;
-    this.#world.wakeAfter(this.#wakeAtUs - this.#world.nowUs(), this.#tickWhenRead);
+    this.#deps.wakeAfter(this.#wakeAtUs - this.#deps.nowUs(), this.#tickWhenRead);
   }
 
   #tick(readUntilUs: number): void {
     this.#isTicking = false;
     this.#step({ kind: "tick" }, readUntilUs);
     this.#ticks += 1;
-    if (this.#ticks % RETRY_TICKS === 0) this.#world.retryPersist();
+    if (this.#ticks % RETRY_TICKS === 0) this.#deps.retryPersist();
     this.#arm();
   }
 
   #step(input: MembershipInput, nowUs: number): void {
-    const { state, effects, reasons, wakeAtUs } = this.#world.recorder.run(
-      this.#state,
-      { input, nowUs },
-      () => stepMembership(this.#state, input, nowUs),
+    const { state, effects, reasons, wakeAtUs } = this.#deps.recorder.run(this.#state, { input, nowUs }, () =>
+      stepMembership(this.#state, input, nowUs),
     );
     this.#state = state;
     this.#wakeAtUs = wakeAtUs;
-    for (const reason of reasons) this.#world.tell(reason);
+    for (const reason of reasons) this.#deps.tell(reason);
     this.#perform(effects);
   }
 
@@ -138,13 +136,13 @@ export class MembershipLoop {
       switch (effect.kind) {
         case "persist":
           // The write is synchronous, so that it precedes every heartbeat under the new incarnation.
-          this.#world.persist(effect.incarnation);
+          this.#deps.persist(effect.incarnation);
           break;
         case "send":
-          this.#world.send(effect.heartbeat);
+          this.#deps.send(effect.heartbeat);
           break;
         case "probe":
-          this.#world.probe(effect.device, effect.addresses);
+          this.#deps.probe(effect.device, effect.addresses);
           break;
         case "publish-heard":
         case "publish-peers":
@@ -152,7 +150,7 @@ export class MembershipLoop {
         case "link-changed":
         case "reach-changed":
         case "break-route":
-          this.#world.perform(effect);
+          this.#deps.perform(effect);
           break;
         default:
           assertNever(effect);

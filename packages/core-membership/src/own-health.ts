@@ -3,7 +3,7 @@ import type { Timing } from "./timing.ts";
 /**
  * Local health awareness, as in Lifeguard. A node whose own loop ran late cannot tell a silent peer from its own stall,
  * so it suspects itself first. Time in which it was not listening does not count as a peer's silence (`blindUs`), and
- * for a while all timeouts are stretched by a factor of up to three (`patience`). Safety does not depend on this,
+ * for a while all timeouts are stretched by a factor of up to three (`timeoutMultiplier`). Safety does not depend on this,
  * because leases and promises expire by the clock whatever membership concludes.
  */
 export interface OwnHealth {
@@ -12,14 +12,14 @@ export interface OwnHealth {
   readonly nextTickUs: number;
   /** The total time so far during which the loop should have run and did not. It never decreases. */
   readonly blindUs: number;
-  /** The multiplier for the suspect and failure timeouts, from 1 (healthy) to `PATIENCE_MAX`. */
-  readonly patience: number;
+  /** The multiplier for the suspect and failure timeouts, from 1 (healthy) to `TIMEOUT_MULTIPLIER_MAX`. */
+  readonly timeoutMultiplier: number;
   /** The worst lateness since the start, and how often the loop was late. */
   readonly worstLateUs: number;
   readonly lateCount: number;
 }
 
-export const PATIENCE_MAX = 3;
+export const TIMEOUT_MULTIPLIER_MAX = 3;
 
 /** The time in which the timeout multiplier falls from its maximum back to 1, in tokens. */
 const RECOVERY_TOKENS = 20;
@@ -34,7 +34,14 @@ export function earliestArrivalUs(health: OwnHealth, timing: Timing, receivedAtU
 }
 
 export function healthyAt(nowUs: number): OwnHealth {
-  return { lastTickUs: nowUs, nextTickUs: nowUs, blindUs: 0, patience: 1, worstLateUs: 0, lateCount: 0 };
+  return {
+    lastTickUs: nowUs,
+    nextTickUs: nowUs,
+    blindUs: 0,
+    timeoutMultiplier: 1,
+    worstLateUs: 0,
+    lateCount: 0,
+  };
 }
 
 /** Updates the loop's health at a tick. `lateUs` is 0 when the tick came within `tickUs` of its due time. */
@@ -53,15 +60,22 @@ export function tickHealth(
         ...health,
         lastTickUs: nowUs,
         blindUs: health.blindUs + lateUs,
-        patience: Math.min(PATIENCE_MAX, health.patience + lateUs / timing.tokenUs),
+        timeoutMultiplier: Math.min(
+          TIMEOUT_MULTIPLIER_MAX,
+          health.timeoutMultiplier + lateUs / timing.tokenUs,
+        ),
         worstLateUs: Math.max(health.worstLateUs, lateUs),
         lateCount: health.lateCount + 1,
       },
     };
   }
-  const recovered = ((PATIENCE_MAX - 1) * passedUs) / (RECOVERY_TOKENS * timing.tokenUs);
+  const recovered = ((TIMEOUT_MULTIPLIER_MAX - 1) * passedUs) / (RECOVERY_TOKENS * timing.tokenUs);
   return {
     lateUs,
-    health: { ...health, lastTickUs: nowUs, patience: Math.max(1, health.patience - recovered) },
+    health: {
+      ...health,
+      lastTickUs: nowUs,
+      timeoutMultiplier: Math.max(1, health.timeoutMultiplier - recovered),
+    },
   };
 }

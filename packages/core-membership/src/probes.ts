@@ -11,11 +11,11 @@ import { type Draft, type MembershipEffect, replacePeer } from "./turn.ts";
  */
 
 /** Whether both lists observe the same networks by the same ring or probe address. */
-export function sameWays(left: readonly Observed[], right: readonly Observed[]): boolean {
-  return left.length === right.length && left.every((each, index) => isSameWay(each, right[index]));
+export function sameMethods(left: readonly Observed[], right: readonly Observed[]): boolean {
+  return left.length === right.length && left.every((each, index) => isSameMethod(each, right[index]));
 }
 
-function isSameWay(left: Observed, right: Observed | undefined): boolean {
+function isSameMethod(left: Observed, right: Observed | undefined): boolean {
   if (left.device !== right?.device) return false;
   return "ring" in left
     ? "ring" in right && left.ring === right.ring

@@ -39,7 +39,7 @@ function messageOf(state: MembershipState, peers: readonly Peer[]): PeersMessage
     node: state.self,
     bootId: state.bootId,
     incarnation: state.incarnation,
-    patience: Math.round(state.health.patience * 1000) / 1000,
+    patience: Math.round(state.health.timeoutMultiplier * 1000) / 1000,
     // The witness has only an excerpt of the configuration, so it must not appear as a source to fetch from.
     peers: peers.map((peer) => (peer.node === state.config.witness ? { ...peer, config: null } : peer)),
     networks: [...state.networks],
@@ -47,23 +47,23 @@ function messageOf(state: MembershipState, peers: readonly Peer[]): PeersMessage
 }
 
 /** Whether a peer has changed since it was last published. Ages and loss rates are ignored. */
-export function isNews(state: MembershipState, peer: PeerRecord, nowUs: number): boolean {
-  const { told } = peer;
-  if (told === null || told.state !== peer.state || told.sinceUs !== peer.sinceUs) return true;
-  if (told.incarnation !== peer.incarnation || told.bootId !== peer.bootId) return true;
-  if (told.reason.code !== peer.reason.code || !isSameJson(told.config, peer.config)) return true;
+export function hasChanged(state: MembershipState, peer: PeerRecord, nowUs: number): boolean {
+  const { published } = peer;
+  if (published === null || published.state !== peer.state || published.sinceUs !== peer.sinceUs) return true;
+  if (published.incarnation !== peer.incarnation || published.bootId !== peer.bootId) return true;
+  if (published.reason.code !== peer.reason.code || !isSameJson(published.config, peer.config)) return true;
   // The links can be compared by index, because rings change only with a configuration, which always publishes.
   return peer.links.some((link, index) => {
     const { hears, heard } = evaluateLink(state, link, nowUs);
-    return hears !== told.links[index]?.hears || heard !== told.links[index].heard;
+    return hears !== published.links[index]?.hears || heard !== published.links[index].heard;
   });
 }
 
 /** Publishes the full membership status to the node's other services. */
 export function publish({ state, nowUs, effects }: Turn): void {
-  const peers = state.peers.map((peer) => ({ ...peer, told: peerOf(state, peer, nowUs) }));
+  const peers = state.peers.map((peer) => ({ ...peer, published: peerOf(state, peer, nowUs) }));
   state.peers = peers;
   state.lastPublishedUs = nowUs;
-  const told = peers.map((peer) => peer.told);
-  effects.push({ kind: "publish-peers", message: messageOf(state, told) });
+  const published = peers.map((peer) => peer.published);
+  effects.push({ kind: "publish-peers", message: messageOf(state, published) });
 }

@@ -1,7 +1,7 @@
 import { memoized, type Network, type NodeId, type Reason } from "@quorate/contracts";
 import type { Observation, Observed } from "./heartbeat.ts";
 import { silenceSince } from "./judge.ts";
-import type { Instant, MembershipState, PeerRecord, Parting } from "./state.ts";
+import type { Instant, MembershipState, PeerRecord, PendingPartition } from "./state.ts";
 import type { Turn } from "./turn.ts";
 
 /**
@@ -15,20 +15,20 @@ import type { Turn } from "./turn.ts";
  * notice a dead switch one after the other, and the last to notice is no better placed.
  */
 export function evaluateNetworks({ state, nowUs, effects, reasons }: Turn): void {
-  const partings: Parting[] = [];
+  const pendingPartitions: PendingPartition[] = [];
   const networks = state.config.networks.map((network): Network => {
     const { device } = network;
     const known = state.networks.find((each) => each.device === device);
     const { ring, sides, unknown } = groupsOn(state, device, nowUs);
     const seen: Network = { device, addresses: [...network.addresses], ring, sides, unknown };
-    if (!isShared(seen, known)) return { ...seen, sides: [], unknown: everybody(seen) };
+    if (!isShared(seen, known)) return { ...seen, sides: [], unknown: allNodes(seen) };
     const text = sidesText(seen);
     const before = known === undefined ? null : sidesText(known);
     if (text !== null && text !== before) {
-      const sinceUs = state.partings.find((each) => each.device === device)?.sinceUs ?? nowUs;
-      if (nowUs < sinceUs + state.config.timing.partedUs) {
-        partings.push({ device, sinceUs });
-        return known ?? { ...seen, sides: [], unknown: everybody(seen) };
+      const sinceUs = state.pendingPartitions.find((each) => each.device === device)?.sinceUs ?? nowUs;
+      if (nowUs < sinceUs + state.config.timing.partitionDelayUs) {
+        pendingPartitions.push({ device, sinceUs });
+        return known ?? { ...seen, sides: [], unknown: allNodes(seen) };
       }
     }
     if (text !== before) {
@@ -39,7 +39,7 @@ export function evaluateNetworks({ state, nowUs, effects, reasons }: Turn): void
     return seen;
   });
   state.networks = networks;
-  state.partings = partings;
+  state.pendingPartitions = pendingPartitions;
 }
 
 /**
@@ -55,7 +55,7 @@ function sidesText({ sides }: Network): string | null {
   return sides.length < 2 ? null : sides.map((side) => side.join(" ")).join(" | ");
 }
 
-function everybody({ sides, unknown }: Network): NodeId[] {
+function allNodes({ sides, unknown }: Network): NodeId[] {
   return [...sides.flat(), ...unknown].sort((left, right) => left - right);
 }
 
@@ -73,7 +73,7 @@ function reasonOf(network: Network): Reason {
   };
 }
 
-type Witness = { readonly node: NodeId; readonly hears: (node: NodeId) => boolean };
+type Observer = { readonly node: NodeId; readonly hears: (node: NodeId) => boolean };
 
 function groupsOn(
   state: MembershipState,
@@ -87,22 +87,22 @@ function groupsOn(
   if (own === undefined || isNew(state, state.observesSinceUs, nowUs)) {
     return { ring, sides: [], unknown: [self, ...present.map(({ node }) => node)].sort((a, b) => a - b) };
   }
-  const witnesses: Witness[] = [];
+  const observers: Observer[] = [];
   const unknown: NodeId[] = [];
   for (const peer of present) {
     const theirs = peer.observes.find((each) => each.device === device);
     const sinceUs = Math.max(peer.sinceUs, peer.observesSinceUs);
     // A peer that observes this network by another method does not hear this node's packets, even if the network works.
-    if (theirs === undefined || !isSameWay(own, theirs) || isNew(state, sinceUs, nowUs))
+    if (theirs === undefined || !isSameMethod(own, theirs) || isNew(state, sinceUs, nowUs))
       unknown.push(peer.node);
-    else witnesses.push({ node: peer.node, hears: hearingOf(state, peer, theirs, nowUs) });
+    else observers.push({ node: peer.node, hears: hearingOf(state, peer, theirs, nowUs) });
   }
-  const before = witnesses.findLastIndex(({ node }) => node < self);
-  witnesses.splice(before + 1, 0, { node: self, hears: ownHearing(state, own, nowUs) });
-  return { ring, sides: sidesOf(witnesses), unknown };
+  const before = observers.findLastIndex(({ node }) => node < self);
+  observers.splice(before + 1, 0, { node: self, hears: ownHearing(state, own, nowUs) });
+  return { ring, sides: sidesOf(observers), unknown };
 }
 
-function isSameWay(own: Observed, theirs: Observation): boolean {
+function isSameMethod(own: Observed, theirs: Observation): boolean {
   return "ring" in own ? "ring" in theirs && own.ring === theirs.ring : "address" in theirs;
 }
 
@@ -112,8 +112,8 @@ function isNew(state: MembershipState, sinceUs: number, nowUs: number): boolean 
 }
 
 /** Tests whether this node has heard a given node on the network within the failure timeout. */
-function ownHearing(state: MembershipState, own: Observed, nowUs: number): Witness["hears"] {
-  const limitUs = state.config.timing.deadUs * state.health.patience;
+function ownHearing(state: MembershipState, own: Observed, nowUs: number): Observer["hears"] {
+  const limitUs = state.config.timing.deadUs * state.health.timeoutMultiplier;
   const heardOf = ({ links, probes }: PeerRecord): Instant | null =>
     "ring" in own
       ? (links.find(({ ring }) => ring === own.ring)?.heard ?? null)
@@ -131,32 +131,32 @@ function hearingOf(
   peer: PeerRecord,
   theirs: Observation,
   nowUs: number,
-): Witness["hears"] {
-  const limitUs = state.config.timing.deadUs * state.health.patience;
-  let saidUs = Infinity;
+): Observer["hears"] {
+  const limitUs = state.config.timing.deadUs * state.health.timeoutMultiplier;
+  let reportAgeUs = Infinity;
   for (const { heard } of peer.links)
-    if (heard !== null) saidUs = Math.min(saidUs, silenceSince(heard, nowUs, state));
+    if (heard !== null) reportAgeUs = Math.min(reportAgeUs, silenceSince(heard, nowUs, state));
   return (node) => {
-    const said =
+    const reported =
       "ring" in theirs
         ? entryOf(peer.hears, node)?.links.find(({ ring }) => ring === theirs.ring)
         : entryOf(theirs.hears, node);
-    return said !== undefined && said.ageUs + saidUs <= limitUs;
+    return reported !== undefined && reported.ageUs + reportAgeUs <= limitUs;
   };
 }
 
 /** Longer lists get an index, because in a partition every node is looked up in every other node's list. */
 const SHORT_LIST = 8;
-const placesIn = memoized(
-  (list: readonly { node: NodeId }[]) => new Map(list.map(({ node }, place) => [node, place])),
+const indexOfNodes = memoized(
+  (list: readonly { node: NodeId }[]) => new Map(list.map(({ node }, index) => [node, index])),
 );
 
 function entryOf<Entry extends { node: NodeId }>(list: readonly Entry[], node: NodeId): Entry | undefined {
   if (list.length <= SHORT_LIST) return list.find((each) => each.node === node);
-  return list[placesIn(list).get(node) ?? -1];
+  return list[indexOfNodes(list).get(node) ?? -1];
 }
 
-function hearEachOther(one: Witness, other: Witness): boolean {
+function hearEachOther(one: Observer, other: Observer): boolean {
   return one.hears(other.node) && other.hears(one.node);
 }
 
@@ -164,14 +164,14 @@ function hearEachOther(one: Witness, other: Witness): boolean {
  * Groups the nodes that hear each other in both directions, directly or through others. Input and groups are sorted by
  * node, and the largest group comes first.
  */
-function sidesOf(witnesses: readonly Witness[]): NodeId[][] {
-  const [first] = witnesses;
-  if (first !== undefined && witnesses.every((other) => other === first || hearEachOther(first, other)))
-    return [witnesses.map(({ node }) => node)];
-  let left = witnesses;
+function sidesOf(observers: readonly Observer[]): NodeId[][] {
+  const [first] = observers;
+  if (first !== undefined && observers.every((other) => other === first || hearEachOther(first, other)))
+    return [observers.map(({ node }) => node)];
+  let left = observers;
   const sides: NodeId[][] = [];
   while (left.length > 0) {
-    const side: Witness[] = left.slice(0, 1);
+    const side: Observer[] = left.slice(0, 1);
     left = left.slice(1);
     for (const member of side) {
       const reached = left.filter((other) => hearEachOther(member, other));

@@ -1,9 +1,9 @@
 import type { CarriedVoterState, NodeId } from "@quorate/contracts";
 import type { Envelope, Hears, Heartbeat } from "./heartbeat.ts";
-import { liftedIncarnation } from "./incarnation.ts";
+import { raisedIncarnation } from "./incarnation.ts";
 import { earliestArrivalUs } from "./own-health.ts";
 import { publish } from "./publish.ts";
-import { sameWays } from "./probes.ts";
+import { sameMethods } from "./probes.ts";
 import { accept, EMPTY_WINDOW, isFresh } from "./replay-window.ts";
 import { answerAtOnce, isNewerVoterState } from "./send.ts";
 import type { CounterName, Instant, LinkState, MembershipState, PeerRecord } from "./state.ts";
@@ -33,13 +33,18 @@ export function evaluateEnvelope(state: MembershipState, envelope: Envelope): Co
   if (link === undefined) return "refused_unknown_ring";
   if (peer.incarnation === null || envelope.incarnation > peer.incarnation) return null;
   if (envelope.incarnation < peer.incarnation) return "refused_stale_incarnation";
-  if (peer.saidGoodbye) return "refused_after_goodbye";
+  if (peer.sentGoodbye) return "refused_after_goodbye";
   return isFresh(link.window, envelope.counter) ? null : "refused_replayed";
 }
 
 /** Handles a decrypted and authenticated heartbeat. The caller must re-evaluate the peer afterwards. */
-export function onDatagram(turn: Turn, receivedAtUs: number, envelope: Envelope, heartbeat: Heartbeat): void {
-  const { state, nowUs } = turn;
+export function onDatagram(
+  context: Turn,
+  receivedAtUs: number,
+  envelope: Envelope,
+  heartbeat: Heartbeat,
+): void {
+  const { state, nowUs } = context;
   const refusal = evaluateEnvelope(state, envelope);
   if (refusal !== null) state.counters[refusal] += 1;
   const known = state.peers.find((peer) => peer.node === envelope.node);
@@ -51,7 +56,7 @@ export function onDatagram(turn: Turn, receivedAtUs: number, envelope: Envelope,
   }
   const greeted = restarted ? withNewIncarnation(state, known, heartbeat, nowUs) : known;
   const about = heartbeat.hears.find((hears) => hears.node === state.self);
-  const voterState = newVoterStateOf(turn, greeted, heartbeat);
+  const voterState = newVoterStateOf(context, greeted, heartbeat);
   const peer = withHeartbeat(state, greeted, {
     receivedAtUs,
     envelope,
@@ -65,14 +70,14 @@ export function onDatagram(turn: Turn, receivedAtUs: number, envelope: Envelope,
 
   // The evaluator needs to know since when the sender is joined, so a change of that is published before the voter
   // state.
-  if (peer.sinceUs !== greeted.sinceUs) publish(turn);
+  if (peer.sinceUs !== greeted.sinceUs) publish(context);
   if (voterState !== null) {
     const message = { stampUs: nowUs, receivedAtUs, from: peer.node, ballot: voterState };
-    turn.effects.push({ kind: "publish-heard", message });
+    context.effects.push({ kind: "publish-heard", message });
   }
   if (about !== undefined && about.incarnation > state.incarnation)
-    liftAbove(turn, about.incarnation, heartbeat.node);
-  if (restarted && !heartbeat.goodbye) answerAtOnce(turn);
+    raiseIncarnationAbove(context, about.incarnation, heartbeat.node);
+  if (restarted && !heartbeat.goodbye) answerAtOnce(context);
 }
 
 function withNewIncarnation(
@@ -86,14 +91,14 @@ function withNewIncarnation(
     ...peer,
     incarnation: heartbeat.incarnation,
     bootId: heartbeat.bootId,
-    saidGoodbye: false,
+    sentGoodbye: false,
     newestVoterState: sameBoot ? peer.newestVoterState : null,
     hears: [],
     probes: peer.probes.map((probe) => ({ ...probe, window: EMPTY_WINDOW })),
     watched: { atUs: nowUs, blindUs: state.health.blindUs },
     // After a reboot or a goodbye the old TCP routes are already gone, so the outage does not call for resetting them.
     notJoinedSinceUs:
-      peer.notJoinedSinceUs !== null && (!sameBoot || peer.saidGoodbye) ? nowUs : peer.notJoinedSinceUs,
+      peer.notJoinedSinceUs !== null && (!sameBoot || peer.sentGoodbye) ? nowUs : peer.notJoinedSinceUs,
     links: peer.links.map((link) => ({
       ...link,
       // A confirmation from an earlier boot proves nothing about this one.
@@ -125,12 +130,14 @@ function withHeartbeat(
   const confirmations = about?.incarnation === state.incarnation ? about.links : [];
   const links = peer.links.map(({ ring, heard, confirmed, window, up }): LinkState => {
     const isHere = ring === envelope.ring;
-    const said = confirmations.find((candidate) => candidate.ring === ring);
+    const confirmation = confirmations.find((candidate) => candidate.ring === ring);
     return {
       ring,
       heard: isHere ? later(heard, cameAtUs, blindUs) : heard,
       confirmed:
-        said === undefined ? confirmed : later(confirmed, cameAtUs - Math.max(0, said.ageUs), blindUs),
+        confirmation === undefined
+          ? confirmed
+          : later(confirmed, cameAtUs - Math.max(0, confirmation.ageUs), blindUs),
       window: isHere ? accept(window, envelope.counter) : window,
       up,
     };
@@ -143,12 +150,12 @@ function withHeartbeat(
     sinceUs: wasBroken(state, peer, links, cameAtUs) ? receivedAtUs : peer.sinceUs,
     watched: cameBack ? { atUs: receivedAtUs, blindUs } : peer.watched,
     lastHeardUs: Math.max(peer.lastHeardUs ?? cameAtUs, cameAtUs),
-    saidGoodbye: peer.saidGoodbye || heartbeat.goodbye,
+    sentGoodbye: peer.sentGoodbye || heartbeat.goodbye,
     newestVoterState: voterState?.name ?? peer.newestVoterState,
     config: heartbeat.config ?? peer.config,
     hears: heartbeat.hears,
     observes,
-    observesSinceUs: sameWays(peer.observes, observes) ? peer.observesSinceUs : receivedAtUs,
+    observesSinceUs: sameMethods(peer.observes, observes) ? peer.observesSinceUs : receivedAtUs,
   };
 }
 
@@ -197,36 +204,36 @@ function newVoterStateOf(
 }
 
 /** A need to raise the incarnation more often than this within 60 T means that two hosts use the same node id. */
-const LIFTS_MAX = 3;
+const RAISES_MAX = 3;
 
 /**
  * Raises this node's incarnation above a higher one that a peer knows for it. That happens when the state was lost and
  * the clock was set back, and the peers then refuse this node as stale. The number can be trusted, because it came in a
  * fresh, authenticated heartbeat.
  */
-function liftAbove(turn: Turn, known: number, witness: NodeId): void {
-  const { state, nowUs } = turn;
-  const lifts = state.lifts.filter((atUs) => nowUs - atUs <= state.config.timing.memoryUs);
-  const lifted = liftedIncarnation(known, nowUs);
-  if (lifts.length >= LIFTS_MAX || lifted === null) return noteDuplicateNode(turn, witness, known);
-  turn.effects.push({ kind: "persist", incarnation: lifted });
-  turn.reasons.push({
+function raiseIncarnationAbove(context: Turn, known: number, reporter: NodeId): void {
+  const { state, nowUs } = context;
+  const raises = state.raises.filter((atUs) => nowUs - atUs <= state.config.timing.memoryUs);
+  const lifted = raisedIncarnation(known, nowUs);
+  if (raises.length >= RAISES_MAX || lifted === null) return noteDuplicateNode(context, reporter, known);
+  context.effects.push({ kind: "persist", incarnation: lifted });
+  context.reasons.push({
     code: "incarnation-lifted",
-    message: `Node ${witness} ignored this node's heartbeats as outdated, because this host's clock was set back and its stored state was lost. That is corrected now.`,
+    message: `Node ${reporter} ignored this node's heartbeats as outdated, because this host's clock was set back and its stored state was lost. That is corrected now.`,
     facts: { known, own: state.incarnation, lifted },
   });
   state.incarnation = lifted;
-  state.lifts = [...lifts, nowUs];
+  state.raises = [...raises, nowUs];
   state.counters.incarnation_lifted += 1;
-  answerAtOnce(turn);
+  answerAtOnce(context);
 }
 
-function noteDuplicateNode({ state, reasons }: Turn, witness: NodeId, known: number): void {
+function noteDuplicateNode({ state, reasons }: Turn, reporter: NodeId, known: number): void {
   if (state.identityProblem !== null) return;
   state.identityProblem = {
     code: "duplicate-node-id",
     message: `Another host also uses node id ${state.self}. Give every node its own id.`,
-    facts: { node: state.self, witness, known, own: state.incarnation },
+    facts: { node: state.self, witness: reporter, known, own: state.incarnation },
   };
   reasons.push(state.identityProblem);
 }

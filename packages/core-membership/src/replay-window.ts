@@ -47,10 +47,10 @@ export function lossPercent(window: ReplayWindow): number {
 function countBits(bits: bigint): number {
   let count = 0;
   for (let rest = bits; rest > 0n; rest >>= 32n) {
-    let word = Number(BigInt.asUintN(32, rest));
-    word -= (word >>> 1) & 0x55555555;
-    word = (word & 0x33333333) + ((word >>> 2) & 0x33333333);
-    count += Math.imul((word + (word >>> 4)) & 0x0f0f0f0f, 0x01010101) >>> 24;
+    let chunk = Number(BigInt.asUintN(32, rest));
+    chunk -= (chunk >>> 1) & 0x55555555;
+    chunk = (chunk & 0x33333333) + ((chunk >>> 2) & 0x33333333);
+    count += Math.imul((chunk + (chunk >>> 4)) & 0x0f0f0f0f, 0x01010101) >>> 24;
   }
   return count;
 }

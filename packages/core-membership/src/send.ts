@@ -77,30 +77,30 @@ function refill({ state, nowUs }: Turn): void {
  * Sends an extra heartbeat without a voter state, so that the peers learn of a new incarnation, theirs or this node's,
  * at once.
  */
-export function answerAtOnce(turn: Turn): void {
-  refill(turn);
-  if (turn.state.budget.tokens > 0 && !turn.state.leaving) send(turn, null);
+export function answerAtOnce(context: Turn): void {
+  refill(context);
+  if (context.state.budget.tokens > 0 && !context.state.leaving) send(context, null);
 }
 
 /** Handles a voter state from the local evaluator. It is sent at once if the budget allows, and never twice. */
-export function onVoterState(turn: Turn, stampUs: number, voterState: CarriedVoterState): void {
-  const { state, nowUs } = turn;
+export function onVoterState(context: Turn, stampUs: number, voterState: CarriedVoterState): void {
+  const { state, nowUs } = context;
   const { counters } = state;
   if (voterState.node !== state.self || voterState.name.bootId !== state.bootId)
     counters.ballots_refused += 1;
   else if (Math.abs(nowUs - stampUs) > state.config.timing.staleUs) counters.ballots_dropped_stale += 1;
   else if (!isNewerVoterState(voterState.name, state.newestOwnVoterState)) counters.ballots_repeated += 1;
-  else if (!state.leaving) takeVoterState(turn, stampUs, voterState);
+  else if (!state.leaving) takeVoterState(context, stampUs, voterState);
 }
 
-function takeVoterState(turn: Turn, stampUs: number, voterState: CarriedVoterState): void {
-  const { state, nowUs } = turn;
+function takeVoterState(context: Turn, stampUs: number, voterState: CarriedVoterState): void {
+  const { state, nowUs } = context;
   state.newestOwnVoterState = voterState.name;
   state.storedConfig = voterState.stored;
   state.lastVoterStateUs = nowUs;
-  state.voterStateSaysLeaving = voterState.leaving;
-  refill(turn);
-  if (state.budget.tokens > 0) return send(turn, voterState);
+  state.isEvaluatorLeaving = voterState.leaving;
+  refill(context);
+  if (state.budget.tokens > 0) return send(context, voterState);
   state.waitingVoterState = { ballot: voterState, stampUs };
   state.counters.sends_delayed += 1;
 }
@@ -109,16 +109,16 @@ function takeVoterState(turn: Turn, stampUs: number, voterState: CarriedVoterSta
  * Sends what is due at a tick. Normally the evaluator's voter states trigger the heartbeats, every T/4 or T/10, so that
  * each carries a fresh one. Only when they stop does this node send heartbeats by its own clock, without a voter state.
  */
-export function sendByClock(turn: Turn): void {
-  const { state, nowUs } = turn;
+export function sendByClock(context: Turn): void {
+  const { state, nowUs } = context;
   if (state.leaving) return;
-  refill(turn);
+  refill(context);
   if (state.waitingVoterState !== null && state.budget.tokens > 0) {
     const { ballot: voterState, stampUs } = state.waitingVoterState;
-    if (nowUs - stampUs <= state.config.timing.staleUs) return send(turn, voterState);
+    if (nowUs - stampUs <= state.config.timing.staleUs) return send(context, voterState);
     state.waitingVoterState = null;
     state.counters.ballots_dropped_stale += 1;
-  } else if (nowUs >= sendDueUs(state)) send(turn, null);
+  } else if (nowUs >= sendDueUs(state)) send(context, null);
 }
 
 /** When a heartbeat is due by this node's own clock, unless a voter state triggers one first. */
@@ -139,13 +139,13 @@ export function sendDueUs(state: MembershipState): number {
  * none, and is over before the peers time out. Each call sends one goodbye, and the shell calls several times because
  * datagrams can be lost.
  */
-export function onLeave(turn: Turn): void {
-  const { state, nowUs, reasons } = turn;
+export function onLeave(context: Turn): void {
+  const { state, nowUs, reasons } = context;
   const alone =
     state.lastVoterStateUs === null || nowUs - state.lastVoterStateUs > state.config.timing.tokenUs;
   state.leaving = true;
-  if (state.voterStateSaysLeaving || alone) {
-    send(turn, null, true);
+  if (state.isEvaluatorLeaving || alone) {
+    send(context, null, true);
     const message = "This node is being stopped and leaves the cluster.";
     reasons.push({ code: "goodbye", message, facts: { evaluator: !alone } });
   } else {

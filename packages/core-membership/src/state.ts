@@ -51,7 +51,7 @@ export interface PeerRecord {
   readonly bootId: string | null;
   readonly lastHeardUs: number | null;
   /** This incarnation's goodbye has arrived, so any further datagram from it is a late one. */
-  readonly saidGoodbye: boolean;
+  readonly sentGoodbye: boolean;
   /** The name of the newest voter state that was passed on to the evaluator. */
   readonly newestVoterState: VoterStateName | null;
   readonly config: ConfigRef | null;
@@ -69,11 +69,11 @@ export interface PeerRecord {
   /** Sorted by ring. */
   readonly links: readonly LinkState[];
   /** What was last published about the peer to the other services. */
-  readonly told: Peer | null;
+  readonly published: Peer | null;
 }
 
 /** A partition that this node has seen since `sinceUs`, and that has not lasted long enough to be reported. */
-export interface Parting {
+export interface PendingPartition {
   readonly device: string;
   readonly sinceUs: number;
 }
@@ -97,7 +97,7 @@ export interface MembershipState {
   readonly observesSinceUs: number;
   /** Which hosts reach each other on each network, and the partitions that are not reported yet. */
   readonly networks: readonly Network[];
-  readonly partings: readonly Parting[];
+  readonly pendingPartitions: readonly PendingPartition[];
   /** The revision that the local evaluator reports as stored. */
   readonly storedConfig: ConfigRef | null;
   /**
@@ -110,13 +110,13 @@ export interface MembershipState {
   readonly newestOwnVoterState: VoterStateName | null;
   /** When the local evaluator's newest voter state arrived, and whether it shows this node as leaving. */
   readonly lastVoterStateUs: number | null;
-  readonly voterStateSaysLeaving: boolean;
+  readonly isEvaluatorLeaving: boolean;
   readonly lastSentUs: number;
   readonly lastProbedUs: number;
   readonly lastPublishedUs: number;
   readonly budget: SendBudget;
   /** The instants within the last 60 T at which this node raised its incarnation. */
-  readonly lifts: readonly number[];
+  readonly raises: readonly number[];
   /** A fault of this node's sockets, which is added to the reason of every silent peer. Null when there is none. */
   readonly ownProblem: Reason | null;
   /** Set while another host uses this node's id. */

@@ -5,15 +5,15 @@ import type { Envelope, Heartbeat, Observed, WitnessNote } from "./heartbeat.ts"
 import { isJoinedAsBefore, evaluateLink, type LinkVerdict, evaluatePeer } from "./judge.ts";
 import { nextTickUs } from "./look.ts";
 import { healthyAt, type OwnHealth, tickHealth } from "./own-health.ts";
-import { isNews, publish } from "./publish.ts";
-import { onProbe, sameWays } from "./probes.ts";
+import { hasChanged, publish } from "./publish.ts";
+import { onProbe, sameMethods } from "./probes.ts";
 import { evaluateNetworks } from "./reach.ts";
 import { onDatagram } from "./receive.ts";
 import { EMPTY_WINDOW } from "./replay-window.ts";
 import { onVoterState, onLeave, sendByClock } from "./send.ts";
 import { type MembershipState, noCounters, type PeerRecord } from "./state.ts";
 import { SEND_BURST } from "./timing.ts";
-import { beginTurn, type MembershipEffect, replacePeer, type Turn } from "./turn.ts";
+import { beginStep, type MembershipEffect, replacePeer, type Turn } from "./turn.ts";
 
 export type MembershipInput =
   /**
@@ -70,28 +70,28 @@ export function startMembership(options: StartOptions): Stepped<MembershipState,
     observes: [],
     observesSinceUs: nowUs,
     networks: [],
-    partings: [],
+    pendingPartitions: [],
     storedConfig: null,
     witnessNote: null,
     waitingVoterState: null,
     newestOwnVoterState: null,
     lastVoterStateUs: null,
-    voterStateSaysLeaving: false,
+    isEvaluatorLeaving: false,
     lastSentUs: nowUs - config.timing.tokenUs,
     lastProbedUs: nowUs - config.timing.tokenUs,
     lastPublishedUs: nowUs,
     budget: { tokens: SEND_BURST, filledAtUs: nowUs },
-    lifts: [],
+    raises: [],
     ownProblem: null,
     identityProblem: null,
     leaving: false,
     counters: noCounters(),
   };
-  const turn = beginTurn(empty, nowUs);
-  turn.effects.push({ kind: "persist", incarnation });
-  onConfigured(turn, config);
-  sendByClock(turn);
-  return stepped(turn);
+  const context = beginStep(empty, nowUs);
+  context.effects.push({ kind: "persist", incarnation });
+  onConfigured(context, config);
+  sendByClock(context);
+  return stepped(context);
 }
 
 /**
@@ -102,9 +102,9 @@ export function stepMembership(
   input: MembershipInput,
   nowUs: number,
 ): Stepped<MembershipState, MembershipEffect> {
-  const turn = beginTurn(state, nowUs);
-  take(turn, input);
-  return stepped(turn);
+  const context = beginStep(state, nowUs);
+  take(context, input);
+  return stepped(context);
 }
 
 function stepped({ state, nowUs, effects, reasons }: Turn): Stepped<MembershipState, MembershipEffect> {
@@ -114,67 +114,70 @@ function stepped({ state, nowUs, effects, reasons }: Turn): Stepped<MembershipSt
   return { state, effects, reasons, wakeAtUs };
 }
 
-function take(turn: Turn, input: MembershipInput): void {
-  const { state, nowUs } = turn;
+function take(context: Turn, input: MembershipInput): void {
+  const { state, nowUs } = context;
   switch (input.kind) {
     case "tick":
-      return onTick(turn);
+      return onTick(context);
     case "datagram": {
       const { envelope, heartbeat, receivedAtUs } = input;
-      onDatagram(turn, receivedAtUs, envelope, heartbeat);
-      evaluateOne(turn, envelope.node);
-      publishNews(turn, envelope.node);
-      return lookLater(turn);
+      onDatagram(context, receivedAtUs, envelope, heartbeat);
+      evaluateOne(context, envelope.node);
+      publishChanges(context, envelope.node);
+      return postponeTick(context);
     }
     case "probe":
       return onProbe(state, input.receivedAtUs, input.envelope, input.device);
     case "refused":
-      return onRefused(turn, input.node, input.code);
+      return onRefused(context, input.node, input.code);
     case "ballot":
-      return onVoterState(turn, input.stampUs, input.ballot);
+      return onVoterState(context, input.stampUs, input.ballot);
     case "configured":
-      return onConfigured(turn, input.config);
+      return onConfigured(context, input.config);
     case "witness-note":
       if (state.witnessNote === null || compareConfigRefs(state.witnessNote.ref, input.note.ref) !== 0)
         state.witnessNote = { ...input.note, sinceUs: nowUs };
       return;
     case "observes":
-      if (sameWays(state.observes, input.observes)) return;
+      if (sameMethods(state.observes, input.observes)) return;
       state.observes = input.observes;
       state.observesSinceUs = nowUs;
       return;
     case "own-problem":
       state.ownProblem = input.problem;
-      return evaluateAll(turn);
+      return evaluateAll(context);
     case "leave":
-      return onLeave(turn);
+      return onLeave(context);
     default:
       return assertNever(input);
   }
 }
 
 /** A heartbeat postpones timeouts, so the next tick is postponed with them to avoid waking an idle process. */
-function lookLater({ state }: Turn): void {
+function postponeTick({ state }: Turn): void {
   const laterUs = nextTickUs(state, state.health.lastTickUs);
   if (laterUs > state.health.nextTickUs) state.health = { ...state.health, nextTickUs: laterUs };
 }
 
-function onTick(turn: Turn): void {
-  const { state, nowUs } = turn;
+function onTick(context: Turn): void {
+  const { state, nowUs } = context;
   const { health, lateUs } = tickHealth(state.health, nowUs, state.config.timing);
   state.health = health;
   if (lateUs > 0) {
     state.counters.loop_late += 1;
-    turn.reasons.push({
+    context.reasons.push({
       code: "own-loop-late",
       message:
         "Quorate could not run for a moment on this host (busy or paused). Silence of other nodes in that time is not counted.",
-      facts: { lateMs: Math.round(lateUs / 1000), patience: Math.round(health.patience * 100) / 100 },
+      facts: {
+        lateMs: Math.round(lateUs / 1000),
+        patience: Math.round(health.timeoutMultiplier * 100) / 100,
+      },
     });
   }
-  forgetOld(turn);
-  sendByClock(turn);
-  evaluateAll(turn);
+  forgetOld(context);
+  sendByClock(context);
+  evaluateAll(context);
   state.health = { ...health, nextTickUs: nextTickUs(state, nowUs) };
 }
 
@@ -182,9 +185,9 @@ function onTick(turn: Turn): void {
  * Clears the duplicate-id problem 60 T after the incarnation was last raised, when the other host is presumably gone.
  */
 function forgetOld({ state, nowUs }: Turn): void {
-  const newest = state.lifts.at(-1);
+  const newest = state.raises.at(-1);
   if (newest === undefined || nowUs - newest <= state.config.timing.memoryUs) return;
-  state.lifts = [];
+  state.raises = [];
   state.identityProblem = null;
 }
 
@@ -196,10 +199,10 @@ function onRefused({ state, nowUs }: Turn, node: NodeId, code: string): void {
 /**
  * Applies a configuration. Remaining peers keep their state, and a ring that is new for a peer starts as never heard.
  */
-function onConfigured(turn: Turn, config: MembershipConfig): void {
-  const { state, nowUs } = turn;
+function onConfigured(context: Turn, config: MembershipConfig): void {
+  const { state, nowUs } = context;
   state.peers = config.peers.map(({ node, rings }): PeerRecord => {
-    const known = state.peers.find((peer) => peer.node === node) ?? strangerAt(state, node, nowUs);
+    const known = state.peers.find((peer) => peer.node === node) ?? newPeerRecord(state, node, nowUs);
     const links = rings.map(
       (ring) =>
         known.links.find((link) => link.ring === ring) ?? {
@@ -214,8 +217,8 @@ function onConfigured(turn: Turn, config: MembershipConfig): void {
   });
   state.health = withoutOldSilence(state, config);
   state.config = config;
-  evaluateEach(turn);
-  publish(turn);
+  evaluateEach(context);
+  publish(context);
 }
 
 /**
@@ -227,7 +230,7 @@ function withoutOldSilence({ config: before, health }: MembershipState, config: 
   return { ...health, blindUs: health.blindUs + before.timing.suspectUs - config.timing.suspectUs };
 }
 
-function strangerAt(state: MembershipState, node: NodeId, nowUs: number): PeerRecord {
+function newPeerRecord(state: MembershipState, node: NodeId, nowUs: number): PeerRecord {
   return {
     node,
     state: "suspect",
@@ -238,7 +241,7 @@ function strangerAt(state: MembershipState, node: NodeId, nowUs: number): PeerRe
     incarnation: null,
     bootId: null,
     lastHeardUs: null,
-    saidGoodbye: false,
+    sentGoodbye: false,
     newestVoterState: null,
     config: null,
     hears: [],
@@ -248,29 +251,29 @@ function strangerAt(state: MembershipState, node: NodeId, nowUs: number): PeerRe
     losses: [],
     refused: null,
     links: [],
-    told: null,
+    published: null,
   };
 }
 
-function evaluateAll(turn: Turn): void {
-  evaluateEach(turn);
-  evaluateNetworks(turn);
-  publishNews(turn);
+function evaluateAll(context: Turn): void {
+  evaluateEach(context);
+  evaluateNetworks(context);
+  publishChanges(context);
 }
 
-function evaluateEach(turn: Turn): void {
-  for (const { node } of turn.state.peers) evaluateOne(turn, node);
+function evaluateEach(context: Turn): void {
+  for (const { node } of context.state.peers) evaluateOne(context, node);
 }
 
 /** How many losses are remembered per peer, which is enough to distinguish flapping from a single outage. */
 const LOSSES_MAX = 16;
 
-function evaluateOne(turn: Turn, node: NodeId): void {
-  const { state, nowUs } = turn;
+function evaluateOne(context: Turn, node: NodeId): void {
+  const { state, nowUs } = context;
   const peer = state.peers.find((candidate) => candidate.node === node);
   if (peer === undefined || isJoinedAsBefore(state, peer, nowUs)) return;
-  const judged = evaluateState(turn, evaluateLinks(turn, peer));
-  if (judged !== peer) replacePeer(state, judged);
+  const evaluated = evaluateState(context, evaluateLinks(context, peer));
+  if (evaluated !== peer) replacePeer(state, evaluated);
 }
 
 function evaluateLinks({ state, nowUs, effects }: Turn, peer: PeerRecord): PeerRecord {
@@ -334,12 +337,12 @@ function evaluateState({ state, nowUs, effects, reasons }: Turn, peer: PeerRecor
 }
 
 /** Publishes the membership status at once when it has changed, and otherwise every T. */
-function publishNews(turn: Turn, only?: NodeId): void {
-  const { state, nowUs, effects } = turn;
+function publishChanges(context: Turn, only?: NodeId): void {
+  const { state, nowUs, effects } = context;
   const due = nowUs - state.lastPublishedUs >= state.config.timing.publishUs;
-  const news =
+  const shouldPublish =
     due ||
     effects.some(({ kind }) => kind === "reach-changed") ||
-    state.peers.some((peer) => (only === undefined || only === peer.node) && isNews(state, peer, nowUs));
-  if (news) publish(turn);
+    state.peers.some((peer) => (only === undefined || only === peer.node) && hasChanged(state, peer, nowUs));
+  if (shouldPublish) publish(context);
 }

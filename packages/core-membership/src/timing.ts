@@ -13,13 +13,13 @@ export interface Timing {
   /**
    * The interval between ticks when no timeout is near: 0.3 T, so that they coincide with heartbeats. See `nextTickUs`.
    */
-  readonly lookUs: number;
+  readonly idleTickUs: number;
   /** The silence after which a peer is suspect: 0.6 T, or six heartbeats. A restarting process is back sooner. */
   readonly suspectUs: number;
   /** The silence after which a peer has failed: T. */
   readonly deadUs: number;
   /** How long a partition of a network must last before it counts: 0.3 T, more than the heartbeat interval at rest. */
-  readonly partedUs: number;
+  readonly partitionDelayUs: number;
   /** A local message older than this is dropped: T/5. */
   readonly staleUs: number;
   /** The interval at which an unchanged membership status is published: T. */
@@ -45,10 +45,10 @@ export function timingOf(tokenMs: number): Timing {
     heartbeatUs: heartbeatUsOf(tokenUs),
     calmUs: calmUsOf(tokenUs),
     tickUs: Math.round(tokenUs / 20),
-    lookUs: Math.round(tokenUs * 0.3),
+    idleTickUs: Math.round(tokenUs * 0.3),
     suspectUs: Math.round(tokenUs * 0.6),
     deadUs: tokenUs,
-    partedUs: Math.round(tokenUs * 0.3),
+    partitionDelayUs: Math.round(tokenUs * 0.3),
     staleUs: staleUsOf(tokenUs),
     publishUs: tokenUs,
     refillUs: Math.min(REFILL_MOST_US, Math.round(tokenUs / 40)),

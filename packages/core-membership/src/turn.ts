@@ -54,7 +54,7 @@ export interface Turn {
   readonly reasons: Reason[];
 }
 
-export function beginTurn(before: MembershipState, nowUs: number): Turn {
+export function beginStep(before: MembershipState, nowUs: number): Turn {
   return { state: { ...before, counters: { ...before.counters } }, nowUs, effects: [], reasons: [] };
 }
 

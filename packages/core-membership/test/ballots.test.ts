@@ -131,13 +131,15 @@ describe("leaving", () => {
     expect(quiet.reasons[0]?.code).toBe("quiet-stop");
 
     const atUs = world.nowUs + 1;
-    const told = stepMembership(
+    const notified = stepMembership(
       state,
       { kind: "ballot", stampUs: atUs, ballot: voterStateOf(1, atUs, { leaving: true }) },
       atUs,
     );
-    const said = stepMembership(told.state, { kind: "leave" }, atUs);
-    expect(said.effects.map((effect) => effect.kind === "send" && effect.heartbeat.goodbye)).toEqual([true]);
+    const stopped = stepMembership(notified.state, { kind: "leave" }, atUs);
+    expect(stopped.effects.map((effect) => effect.kind === "send" && effect.heartbeat.goodbye)).toEqual([
+      true,
+    ]);
 
     const alone = stepMembership(state, { kind: "leave" }, world.nowUs + 2 * T);
     expect(alone.effects.length).toBe(1);

@@ -261,15 +261,15 @@ describe("own health", () => {
     world.run(T / 2);
     const later = world.host(1).effects.slice(before);
     const heard = later.findIndex((effect) => effect.kind === "publish-heard" && effect.message.from === 2);
-    const told = later.findIndex(
+    const published = later.findIndex(
       (effect) =>
         effect.kind === "publish-peers" &&
         effect.message.peers.some(
           ({ node, state, sinceUs }) => node === 2 && state === "joined" && sinceUs > silentUntilUs,
         ),
     );
-    expect(told).toBeGreaterThanOrEqual(0);
-    expect(told).toBeLessThan(heard);
+    expect(published).toBeGreaterThanOrEqual(0);
+    expect(published).toBeLessThan(heard);
   });
 
   it("blames no peer when a datagram or a new configuration comes before the first tick after a freeze", () => {
@@ -319,11 +319,11 @@ describe("own health", () => {
     }
     world.input(1, { kind: "tick" });
     world.run(T / 5);
-    const said = world
+    const reported = world
       .effectsOf(1, "send")
       .at(-1)
       ?.heartbeat.hears.find(({ node }) => node === 2);
-    expect(said?.links[0]?.ageUs).toBeGreaterThanOrEqual(T);
+    expect(reported?.links[0]?.ageUs).toBeGreaterThanOrEqual(T);
     expect(world.seen(1, 2).state).toBe("joined");
   });
 

@@ -1,6 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import { beforeEach, expect, it } from "vitest";
-import { type Heartbeat, type MembershipInput, MembershipLoop, type MembershipWorld } from "../src/index.ts";
+import { type Heartbeat, type MembershipInput, MembershipLoop, type MembershipDeps } from "../src/index.ts";
 import { voterStateOf, bootOf, configOf, T } from "./world.ts";
 
 let nowUs: number;
@@ -19,7 +19,7 @@ class Member {
 
   constructor(node: NodeId) {
     this.node = node;
-    const world: MembershipWorld = {
+    const deps: MembershipDeps = {
       recorder: {
         run: (_state, input, step) => {
           this.given.push(input);
@@ -42,7 +42,7 @@ class Member {
       tell: () => undefined,
     };
     const start = { self: node, bootId: bootOf(node), incarnation: 1, config: configOf(node, [1, 2]), nowUs };
-    this.loop = new MembershipLoop(start, world);
+    this.loop = new MembershipLoop(start, deps);
     this.loop.start();
   }
 

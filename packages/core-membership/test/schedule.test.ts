@@ -69,8 +69,8 @@ describe("random schedules", () => {
               const host = world.host(node);
               const watching = host.alive && !host.frozen && host.state.lastSentUs > sinceUs;
               if (node === dead || !watching) continue;
-              const patienceUs = T * host.state.health.patience;
-              if (world.nowUs - sinceUs - host.state.health.blindUs > patienceUs + 2 * TICK) {
+              const timeoutUs = T * host.state.health.timeoutMultiplier;
+              if (world.nowUs - sinceUs - host.state.health.blindUs > timeoutUs + 2 * TICK) {
                 expect(world.seen(node, dead).state).not.toBe("joined");
               }
             }

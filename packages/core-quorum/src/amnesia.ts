@@ -1,5 +1,5 @@
 import { type VoterState, compareConfigRefs, type Reason } from "@quorate/contracts";
-import { type QuorumState, remember } from "./state.ts";
+import { type QuorumState, updateDurable } from "./state.ts";
 
 /**
  * Gives an amnesic node its vote back when that is safe. The node may have voted for any candidate before it lost its
@@ -21,13 +21,13 @@ export function considerReadmission(state: QuorumState, voterState: VoterState):
   const { committed } = voterState;
   if (committed === null) return null;
   if (durable.amnesicSinceVersion === null) {
-    remember(state, { amnesicSinceVersion: committed.version });
+    updateDurable(state, { amnesicSinceVersion: committed.version });
     return null;
   }
   const stored =
     compareConfigRefs(committed, durable.stored) === 0 && committed.digest === durable.stored.digest;
   if (!stored || committed.version <= durable.amnesicSinceVersion) return null;
-  remember(state, { amnesic: false, amnesicSinceVersion: null });
+  updateDurable(state, { amnesic: false, amnesicSinceVersion: null });
   return {
     code: "READMITTED",
     message: `This node has its vote back. It had lost its stored votes, and the others have committed version ${committed.version} of the configuration without it.`,

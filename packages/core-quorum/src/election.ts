@@ -9,7 +9,7 @@ import {
   type PeerRecord,
   promiseTiming,
   type QuorumState,
-  remember,
+  updateDurable,
   votersEntry,
 } from "./state.ts";
 import { whyNotAlone } from "./two-hosts.ts";
@@ -37,7 +37,7 @@ export function mayVote(state: QuorumState, nowUs: number): boolean {
 }
 
 /** Whether this node is eligible to be master, as it reports in its voter state. */
-export function ownAbility(state: QuorumState, nowUs: number): VoterState["able"] {
+export function ownEligibility(state: QuorumState, nowUs: number): VoterState["able"] {
   const { report, trouble } = state;
   if (trouble !== null) return { ok: false, code: trouble.code, message: trouble.message };
   if (report === null)
@@ -54,12 +54,12 @@ export function ownAbility(state: QuorumState, nowUs: number): VoterState["able"
 }
 
 /** Whether the disk has lost a revision that this node reported as stored. As master it could then commit no change. */
-export function isConfigStoreBehind({ register, durable }: QuorumState): boolean {
-  return register !== null && compareConfigRefs(register, durable.stored) < 0;
+export function isConfigStoreBehind({ configStoreRef, durable }: QuorumState): boolean {
+  return configStoreRef !== null && compareConfigRefs(configStoreRef, durable.stored) < 0;
 }
 
 /** Causes of ineligibility that probably affect every node, so no node is tried twice for them. */
-const SHARED_INABILITIES: readonly string[] = [
+const SHARED_FAULTS: readonly string[] = [
   "SERVICE_FAILED",
   "SERVICE_SLOW",
   "ADDRESS_IN_USE",
@@ -73,7 +73,7 @@ const SHARED_INABILITIES: readonly string[] = [
  * Faults of the cluster address's network. A host detects these whether or not it is master, so a host that reports
  * none has none.
  */
-const OF_THE_NETWORK: readonly string[] = [
+const NETWORK_FAULTS: readonly string[] = [
   "INTERFACE_MISSING",
   "NO_CARRIER",
   "NOT_REACHED",
@@ -81,14 +81,14 @@ const OF_THE_NETWORK: readonly string[] = [
 ];
 
 /** Further causes that do not bar a node: when no node is eligible, one with such a cause may still become master. */
-const LAST_RESORTS = [...OF_THE_NETWORK, "SERVICE_STOPPING", "NODE_STOPPING", DRAINED];
+const LAST_RESORTS = [...NETWORK_FAULTS, "SERVICE_STOPPING", "NODE_STOPPING", DRAINED];
 
-export function isOfTheNetwork(code: string): boolean {
-  return OF_THE_NETWORK.includes(code);
+export function isNetworkFault(code: string): boolean {
+  return NETWORK_FAULTS.includes(code);
 }
 
-export function isSharedInability(code: string): boolean {
-  return SHARED_INABILITIES.includes(code);
+export function isSharedFault(code: string): boolean {
+  return SHARED_FAULTS.includes(code);
 }
 
 /**
@@ -98,11 +98,11 @@ export function isSharedInability(code: string): boolean {
  * and the master hands over as soon as one appears.
  */
 function isLastResort(code: string): boolean {
-  return isSharedInability(code) || LAST_RESORTS.includes(code);
+  return isSharedFault(code) || LAST_RESORTS.includes(code);
 }
 
 /** Why this node may not stand now, or null when it may. The delay for its rank is not considered here. */
-function obstacle(state: QuorumState, nowUs: number): Reason | null {
+function findStandBlocker(state: QuorumState, nowUs: number): Reason | null {
   const { durable } = state;
   const own = votersEntry(durable.voters, durable.node);
   const say = (code: string, message: string): Reason => ({ code, message });
@@ -126,8 +126,8 @@ function obstacle(state: QuorumState, nowUs: number): Reason | null {
       "Automatic failover is off: only the last master, or a node that it names, may become master.",
     );
   }
-  const ability = ownAbility(state, nowUs);
-  if (!ability.ok && !isLastResort(ability.code)) return say(ability.code, ability.message);
+  const eligibility = ownEligibility(state, nowUs);
+  if (!eligibility.ok && !isLastResort(eligibility.code)) return say(eligibility.code, eligibility.message);
   const promised = runningPromise(state, nowUs);
   if (promised !== null)
     return say(
@@ -177,22 +177,22 @@ function releasedFor(state: QuorumState, successor: NodeId): { releasedBy?: Node
  */
 function nodesAhead(state: QuorumState, nowUs: number): NodeId[] {
   const { durable } = state;
-  const rankOf = (node: NodeId, bootId: string | undefined, able: boolean) => {
+  const rankOf = (node: NodeId, bootId: string | undefined, eligible: boolean) => {
     const entry = votersEntry(durable.voters, node);
     return {
       id: node,
       prio: entry?.prio ?? 0,
       absent: bootId === undefined || !isMember(state, node, bootId) ? 1 : 0,
-      unable: able ? 0 : 1,
+      ineligible: eligible ? 0 : 1,
     };
   };
-  const own = rankOf(durable.node, state.bootId, ownAbility(state, nowUs).ok);
+  const own = rankOf(durable.node, state.bootId, ownEligibility(state, nowUs).ok);
   const ahead: NodeId[] = [];
   for (const entry of durable.voters.nodes) {
     const peer = entry.id === durable.node || entry.prio === 0 ? null : freshPeer(state, entry.id, nowUs);
     if (peer === null || peer.ballot.leaving) continue;
     const other = rankOf(entry.id, peer.ballot.name.bootId, peer.ballot.able.ok);
-    if ((own.unable - other.unable || own.absent - other.absent || compareRank(other, own) * -1) > 0)
+    if ((own.ineligible - other.ineligible || own.absent - other.absent || compareRank(other, own) * -1) > 0)
       ahead.push(entry.id);
   }
   return ahead;
@@ -206,7 +206,7 @@ function nodesAhead(state: QuorumState, nowUs: number): NodeId[] {
 function standDelayUs(state: QuorumState, nowUs: number): number {
   const named = namedSuccessor(state);
   if (named === state.durable.node) return 0;
-  const lastResort = ownAbility(state, nowUs).ok ? 0 : LAST_RESORT_HEARTBEATS;
+  const lastResort = ownEligibility(state, nowUs).ok ? 0 : LAST_RESORT_HEARTBEATS;
   const extra = (named === null ? 0 : SUCCESSOR_HEARTBEATS) + lastResort;
   return (nodesAhead(state, nowUs).length + extra) * promiseTiming(state).heartbeatUs;
 }
@@ -216,11 +216,11 @@ function standDelayUs(state: QuorumState, nowUs: number): number {
  * both would stand and neither would win. This holds only for its first attempt, so that a node that no peer hears
  * cannot block elections.
  */
-function isOwnTurn(state: QuorumState, rival: NodeId, nowUs: number): boolean {
-  const { eligibleSinceUs } = state;
-  if (eligibleSinceUs === null || nodesAhead(state, nowUs).includes(rival)) return false;
-  const turnUs = CANDIDACY_HEARTBEATS * promiseTiming(state).heartbeatUs;
-  return nowUs < eligibleSinceUs + standDelayUs(state, nowUs) + turnUs;
+function hasPrecedenceOver(state: QuorumState, rival: NodeId, nowUs: number): boolean {
+  const { mayStandSinceUs } = state;
+  if (mayStandSinceUs === null || nodesAhead(state, nowUs).includes(rival)) return false;
+  const attemptUs = CANDIDACY_HEARTBEATS * promiseTiming(state).heartbeatUs;
+  return nowUs < mayStandSinceUs + standDelayUs(state, nowUs) + attemptUs;
 }
 
 /**
@@ -241,16 +241,16 @@ export function expireCandidacy(state: QuorumState, nowUs: number): Reason[] {
 /** Advances an election with time: this node waits for its rank's delay, asks for pre-votes, and then stands. */
 export function advanceElection(state: QuorumState, nowUs: number): Reason[] {
   const timing = promiseTiming(state);
-  const hindrance = obstacle(state, nowUs);
-  if (hindrance !== null) {
-    state.eligibleSinceUs = null;
+  const standBlocker = findStandBlocker(state, nowUs);
+  if (standBlocker !== null) {
+    state.mayStandSinceUs = null;
     state.preVote = null;
-    state.hindrance = hindrance;
+    state.standBlocker = standBlocker;
     return [];
   }
-  state.hindrance = null;
-  state.eligibleSinceUs ??= nowUs;
-  if (nowUs < state.eligibleSinceUs + standDelayUs(state, nowUs)) return [];
+  state.standBlocker = null;
+  state.mayStandSinceUs ??= nowUs;
+  if (nowUs < state.mayStandSinceUs + standDelayUs(state, nowUs)) return [];
   const askedLongEnough =
     state.preVote !== null && nowUs >= state.preVote.sinceUs + CANDIDACY_HEARTBEATS * timing.heartbeatUs;
   if (askedLongEnough && isRivalAsking(state, nowUs)) {
@@ -280,7 +280,7 @@ function randomWaitUs(state: QuorumState): number {
 /** Stands for election once a quorum has granted the pre-vote. */
 export function tryStand(state: QuorumState, nowUs: number): Reason[] {
   const { preVote, durable } = state;
-  if (preVote === null || obstacle(state, nowUs) !== null) return [];
+  if (preVote === null || findStandBlocker(state, nowUs) !== null) return [];
   const wouldVote = (node: NodeId) => {
     if (node === durable.node) return true;
     const answer = freshPeer(state, node, nowUs)?.ballot.preVoteFor;
@@ -290,7 +290,7 @@ export function tryStand(state: QuorumState, nowUs: number): Reason[] {
   if (namedSuccessor(state) !== durable.node && !isQuorum(electoratesOf(state), wouldVote)) return [];
   state.preVote = null;
   const released = releasedFor(state, durable.node);
-  remember(state, { term: preVote.term, follows: durable.node });
+  updateDurable(state, { term: preVote.term, follows: durable.node });
   state.candidacy = { term: preVote.term, sinceUs: nowUs };
   const why =
     released.releasedBy === undefined
@@ -317,7 +317,7 @@ function highestTerm(state: QuorumState, nowUs: number): number {
 /** Ends this node's candidacy of the current term for good, and backs off for a random time. */
 export function abandon(state: QuorumState, nowUs: number): Reason {
   const { term } = state.durable;
-  remember(state, { overTerm: term, successor: null, tried: [] });
+  updateDurable(state, { overTerm: term, successor: null, tried: [] });
   state.candidacy = null;
   state.standNotBeforeUs = nowUs + randomWaitUs(state);
   return {
@@ -352,7 +352,7 @@ export function considerPreVote(state: QuorumState, voterState: VoterState, nowU
     voterState.preVote.term > durable.term &&
     isFreeFor(state, voterState.node, nowUs) &&
     configIsAsNew(state, voterState) &&
-    !isOwnTurn(state, voterState.node, nowUs);
+    !hasPrecedenceOver(state, voterState.node, nowUs);
   // The first node to ask keeps the pre-vote while it goes on asking, so that rivals do not take it from each other.
   const rival =
     state.preVoteFor !== null &&
@@ -399,7 +399,7 @@ export function considerFollowing(state: QuorumState, voterState: VoterState, no
 
 function follow(state: QuorumState, voterState: VoterState, nowUs: number): void {
   const ownCandidacy = state.durable.follows === state.durable.node;
-  remember(state, {
+  updateDurable(state, {
     term: voterState.term,
     follows: voterState.node,
     overTerm: ownCandidacy ? Math.max(state.durable.overTerm, state.durable.term) : state.durable.overTerm,
@@ -434,7 +434,7 @@ export function tryWin(state: QuorumState, nowUs: number, resumed = false): Reas
   const fresh = state.wonTerm === null && !resumed;
   if (fresh) {
     state.handedTo = new Set(inheritedFailures(state));
-    state.ableSinceUs = null;
+    state.eligibleSinceUs = null;
     state.wonAtUs = nowUs;
     state.slowAfterUs = null;
   }
@@ -453,7 +453,7 @@ export function tryWin(state: QuorumState, nowUs: number, resumed = false): Reas
         .join(" "),
     },
   };
-  remember(state, {
+  updateDurable(state, {
     generation: durable.generation + 1,
     stickyVersion: fresh ? null : durable.stickyVersion,
     tried: [],

@@ -41,21 +41,22 @@ export function bootStateOf(state: EvaluatorState): BootState {
  */
 export function withBootState(
   onDisk: EvaluatorState,
-  kept: BootState | null,
+  bootState: BootState | null,
   bootId: string,
 ): EvaluatorState {
-  if (kept === null || kept.bootId !== bootId || onDisk.bootId !== bootId) return onDisk;
+  if (bootState === null || bootState.bootId !== bootId || onDisk.bootId !== bootId) return onDisk;
   const isOlder =
-    kept.term < onDisk.term ||
-    (kept.term === onDisk.term && (kept.overTerm < onDisk.overTerm || kept.generation < onDisk.generation));
-  return isOlder ? onDisk : { ...onDisk, ...kept };
+    bootState.term < onDisk.term ||
+    (bootState.term === onDisk.term &&
+      (bootState.overTerm < onDisk.overTerm || bootState.generation < onDisk.generation));
+  return isOlder ? onDisk : { ...onDisk, ...bootState };
 }
 
 /**
  * Rolls back a step that could not be persisted, and of which nothing was sent. Its commitments are undone as if its
  * input had been lost in transit. A mastership or candidacy that it ended stays ended.
  */
-export function takeBack(state: QuorumState, saved: EvaluatorState): void {
+export function rollBack(state: QuorumState, saved: EvaluatorState): void {
   const { overTerm, successor, tried, stickyVersion, generation, other } = state.durable;
   state.durable = {
     ...saved,

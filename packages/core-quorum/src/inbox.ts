@@ -5,8 +5,8 @@ import { promiseTiming, type QuorumState } from "./state.ts";
  * The loop then finds out how far its inbox has been read (`drainedUs` of the next inputs), because messages sent while
  * this process was frozen are still waiting there and must not be taken for silence.
  */
-export function judgesBySilence(state: QuorumState, nowUs: number): boolean {
-  if (!isJudge(state)) return false;
+export function needsInboxBarrier(state: QuorumState, nowUs: number): boolean {
+  if (!actsOnSilence(state)) return false;
   const longAgoUs = nowUs - promiseTiming(state).tokenUs / 2;
   if (state.peers.size < state.durable.voters.nodes.length - 1 || reportedAtUs(state) < longAgoUs)
     return true;
@@ -25,7 +25,7 @@ export function isActuatorSilent(state: QuorumState, drainedUs: number): boolean
  * is empty unless this node is master or one of two hosts.
  */
 export function silencesEndUs(state: QuorumState): number[] {
-  if (!isJudge(state)) return [];
+  if (!actsOnSilence(state)) return [];
   const silenceUs = promiseTiming(state).tokenUs + 1;
   const endsUs = [reportedAtUs(state) + silenceUs];
   for (const { receivedAtUs } of state.peers.values()) endsUs.push(receivedAtUs + silenceUs);
@@ -36,11 +36,11 @@ export function silencesEndUs(state: QuorumState): number[] {
  * Whether reading the inbox from `beforeUs` up to `untilUs` would prove a silence of one token, which calls for a step
  * at once.
  */
-export function isSilenceShown(state: QuorumState, beforeUs: number, untilUs: number): boolean {
+export function isSilenceProved(state: QuorumState, beforeUs: number, untilUs: number): boolean {
   return silencesEndUs(state).some((endUs) => beforeUs < endUs && endUs <= untilUs);
 }
 
-function isJudge({ wonTerm, durable }: QuorumState): boolean {
+function actsOnSilence({ wonTerm, durable }: QuorumState): boolean {
   return wonTerm !== null || durable.other !== undefined;
 }
 

@@ -1,5 +1,5 @@
 export { type BootState, withBootState } from "./health.ts";
-export { isSilenceShown, judgesBySilence } from "./inbox.ts";
+export { isSilenceProved, needsInboxBarrier } from "./inbox.ts";
 export { QuorumLoop, type QuorumWorld } from "./loop.ts";
 export { buildQuorumMessage, roleOf } from "./outgoing.ts";
 export { compareRank, countVotes, isQuorum, quorumValue, sameElectorate } from "./quorum.ts";

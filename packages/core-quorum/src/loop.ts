@@ -15,7 +15,7 @@ import {
   staleUsOf,
 } from "@quorate/contracts";
 import { type BootState, bootStateOf, DRAINED } from "./health.ts";
-import { isSilenceShown, judgesBySilence } from "./inbox.ts";
+import { isSilenceProved, needsInboxBarrier } from "./inbox.ts";
 import { buildQuorumMessage } from "./outgoing.ts";
 import type { HostTrouble, QuorumEffect, QuorumInput, QuorumLoopInput, QuorumState } from "./state.ts";
 import { stepQuorum } from "./step.ts";
@@ -68,24 +68,24 @@ const SUSPENDED_CHECK_US = 50_000;
  * that cannot be stored, nothing is sent, and the leases expire.
  */
 export class QuorumLoop {
-  readonly #world: QuorumWorld;
+  readonly #deps: QuorumWorld;
   #state: QuorumState;
   #config: ClusterConfig;
   #unsaved: EvaluatorState | null = null;
   /** The last state that was stored during this boot. */
   #saved: EvaluatorState | null;
-  #held: Reason[] = [];
+  #pendingReasons: Reason[] = [];
   #drainedUs = 0;
-  #isAsking = false;
-  #askAgainUs = 0;
+  #isBarrierPending = false;
+  #nextBarrierUs = 0;
   #suspendedCheckUs = 0;
   #message: QuorumMessage | null = null;
   readonly #tick = () => void this.step({ kind: "tick" });
 
-  constructor(state: QuorumState, config: ClusterConfig, world: QuorumWorld) {
+  constructor(state: QuorumState, config: ClusterConfig, deps: QuorumWorld) {
     this.#state = state;
     this.#config = config;
-    this.#world = world;
+    this.#deps = deps;
     this.#saved = state.isBootKnown ? state.durable : null;
   }
 
@@ -95,10 +95,10 @@ export class QuorumLoop {
   }
 
   /** Computes the status as of now. The published one can be a token old, so that its leases seem to have expired. */
-  judge(): QuorumMessage | null {
+  currentStatus(): QuorumMessage | null {
     // State that has not been persisted yet must not be reported.
     if (this.#message === null || this.#unsaved !== null) return this.#message;
-    return buildQuorumMessage(this.#state, this.#world.nowUs());
+    return buildQuorumMessage(this.#state, this.#deps.nowUs());
   }
 
   get snapshot(): Readonly<QuorumState> {
@@ -118,7 +118,7 @@ export class QuorumLoop {
 
   heard({ stampUs, ballot: voterState, receivedAtUs }: HeardMessage): void {
     if (this.#isStale(stampUs)) return;
-    const read = this.#world.readVoterState(voterState);
+    const read = this.#deps.readVoterState(voterState);
     if (read !== null) this.step({ kind: "heard", ballot: read, receivedAtUs });
   }
 
@@ -132,7 +132,7 @@ export class QuorumLoop {
   }
 
   stored(message: StoredMessage): void {
-    const config = this.#world.readDocument(message);
+    const config = this.#deps.readDocument(message);
     if (config === null) return;
     this.#config = config;
     this.step({ kind: "stored", ref: message.ref, from: message.from, config });
@@ -152,10 +152,10 @@ export class QuorumLoop {
 
   /** Runs one step. Returns why an operator's command was refused, or null. */
   step(input: QuorumLoopInput): Reason | null {
-    const nowUs = this.#world.nowUs();
+    const nowUs = this.#deps.nowUs();
     if (nowUs >= this.#suspendedCheckUs) {
       this.#suspendedCheckUs = nowUs + SUSPENDED_CHECK_US;
-      const jumpUs = this.#world.suspendedUs();
+      const jumpUs = this.#deps.suspendedUs();
       if (jumpUs > 0) this.#decide({ kind: "suspended-host", jumpUs });
     }
     return this.#decide(input);
@@ -163,59 +163,59 @@ export class QuorumLoop {
 
   #isStale(stampUs: number): boolean {
     // The token is read each time, because it may change at run time.
-    return this.#world.nowUs() - stampUs > staleUsOf(this.#config.tokenMs * 1000);
+    return this.#deps.nowUs() - stampUs > staleUsOf(this.#config.tokenMs * 1000);
   }
 
   /** A drained host is about to be switched off, so making it master would cost another handover. */
   #drained(): HostTrouble | null {
     const { node } = this.#state.durable;
     const until = this.#config.nodes.find(({ id }) => id === node)?.maintenanceUntil;
-    if (until === undefined || !this.#world.isAhead(until)) return null;
+    if (until === undefined || !this.#deps.isAhead(until)) return null;
     const message = `Node ${node} is drained until ${until}: it becomes master only if no other node can.`;
     return { code: DRAINED, message, refusesWrites: false };
   }
 
   #checkDisarmed(): void {
     const { disarmedUntil = null } = this.#config;
-    const disarmed = disarmedUntil !== null && this.#world.isAhead(disarmedUntil);
+    const disarmed = disarmedUntil !== null && this.#deps.isAhead(disarmedUntil);
     const until = disarmed ? disarmedUntil : null;
     if (until !== this.#state.disarmedUntil) this.step({ kind: "disarmed", disarmed, until });
   }
 
   #decide(input: QuorumLoopInput): Reason | null {
-    const nowUs = this.#world.nowUs();
+    const nowUs = this.#deps.nowUs();
     const whole = { ...input, drainedUs: this.#drainedUs };
-    const result = this.#world.recorder.run(this.#state, { input: whole, nowUs }, () =>
+    const result = this.#deps.recorder.run(this.#state, { input: whole, nowUs }, () =>
       stepQuorum(this.#state, whole, nowUs),
     );
     const refused = result.effects.find((effect) => effect.kind === "refused")?.reason ?? null;
     this.#state = result.state;
-    this.#readAhead(nowUs);
-    const held = this.#held.length;
-    for (const reason of result.reasons) this.#held.push(reason);
+    this.#requestBarrier(nowUs);
+    const pendingCount = this.#pendingReasons.length;
+    for (const reason of result.reasons) this.#pendingReasons.push(reason);
     const persist = result.effects.find((effect) => effect.kind === "persist");
     if (persist !== undefined) this.#unsaved = persist.state;
     const refusal = this.#save();
     if (refusal === null) this.#emit(result.effects);
     else if (this.#saved !== null && this.#state.trouble?.refusesWrites !== true) {
       this.#unsaved = null;
-      this.#held.length = held;
+      this.#pendingReasons.length = pendingCount;
       const trouble = { code: "DISK_REFUSED", message: refusal.message, refusesWrites: true };
       this.#decide({ kind: "health", trouble, saved: this.#saved });
       return refused;
-    } else this.#world.diskTrouble(refusal);
+    } else this.#deps.diskTrouble(refusal);
     const waitUs = result.wakeAtUs - nowUs;
-    this.#world.wakeAfter(this.#unsaved === null ? waitUs : Math.min(waitUs, DISK_RETRY_US), this.#tick);
+    this.#deps.wakeAfter(this.#unsaved === null ? waitUs : Math.min(waitUs, DISK_RETRY_US), this.#tick);
     return refused;
   }
 
-  #readAhead(nowUs: number): void {
-    if (this.#isAsking || !judgesBySilence(this.#state, nowUs)) return;
-    if (nowUs < this.#askAgainUs && !isSilenceShown(this.#state, this.#drainedUs, nowUs)) return;
-    this.#isAsking = true;
-    this.#world.barrier((reached) => {
-      this.#isAsking = false;
-      this.#askAgainUs = nowUs + BARRIER_EVERY_US;
+  #requestBarrier(nowUs: number): void {
+    if (this.#isBarrierPending || !needsInboxBarrier(this.#state, nowUs)) return;
+    if (nowUs < this.#nextBarrierUs && !isSilenceProved(this.#state, this.#drainedUs, nowUs)) return;
+    this.#isBarrierPending = true;
+    this.#deps.barrier((reached) => {
+      this.#isBarrierPending = false;
+      this.#nextBarrierUs = nowUs + BARRIER_EVERY_US;
       if (reached) this.#readUntil(nowUs);
     });
   }
@@ -223,7 +223,7 @@ export class QuorumLoop {
   #readUntil(untilUs: number): void {
     const beforeUs = this.#drainedUs;
     this.#drainedUs = Math.max(beforeUs, untilUs);
-    if (isSilenceShown(this.#state, beforeUs, untilUs)) this.step({ kind: "tick" });
+    if (isSilenceProved(this.#state, beforeUs, untilUs)) this.step({ kind: "tick" });
   }
 
   /** Stores any unsaved state. Returns the error if that fails, otherwise null. */
@@ -233,14 +233,14 @@ export class QuorumLoop {
     // A failing disk is bypassed, because it may take seconds to refuse a write.
     const isForBoot = this.#saved !== null && this.#state.trouble?.refusesWrites === true;
     try {
-      if (isForBoot) this.#world.keepForBoot(bootStateOf(state));
-      else this.#world.persist(state);
+      if (isForBoot) this.#deps.keepForBoot(bootStateOf(state));
+      else this.#deps.persist(state);
     } catch (error) {
       return error as Error;
     }
     this.#unsaved = null;
     this.#saved = state;
-    this.#world.diskTrouble(null);
+    this.#deps.diskTrouble(null);
     return null;
   }
 
@@ -249,36 +249,36 @@ export class QuorumLoop {
     const state = this.#unsaved ?? this.#saved;
     if (state === null) return true;
     try {
-      this.#world.persist(state);
-      this.#world.keepForBoot(null);
+      this.#deps.persist(state);
+      this.#deps.keepForBoot(null);
     } catch {
       return false;
     }
     this.#unsaved = null;
     this.#saved = state;
-    this.#world.diskTrouble(null);
+    this.#deps.diskTrouble(null);
     return true;
   }
 
   #emit(effects: readonly QuorumEffect[]): void {
-    const world = this.#world;
+    const deps = this.#deps;
     const before = this.#message;
     for (const effect of effects) {
       if (effect.kind === "persist" || effect.kind === "refused") continue;
       if (effect.kind === "quorum") this.#message = effect.message;
-      else world.send(effect);
+      else deps.send(effect);
     }
-    const reasons = this.#held;
-    this.#held = [];
+    const reasons = this.#pendingReasons;
+    this.#pendingReasons = [];
     const message = this.#message;
     if (message === null) return;
     const isNew = message !== before;
-    if (isNew && isPassing(message) && before?.role !== "master") {
-      world.later(() => {
-        if (this.#message === message) world.publish(message);
+    if (isNew && isTransient(message) && before?.role !== "master") {
+      deps.later(() => {
+        if (this.#message === message) deps.publish(message);
       });
-    } else if (isNew) world.soon(() => world.publish(message));
-    if (isNew || reasons.length > 0) world.tell(message, reasons);
+    } else if (isNew) deps.soon(() => deps.publish(message));
+    if (isNew || reasons.length > 0) deps.tell(message, reasons);
   }
 }
 
@@ -287,6 +287,6 @@ export class QuorumLoop {
  * follows in a moment, so it is published late or not at all. A status that ends this node's mastership is never
  * delayed, or the config-distributor would go on accepting changes.
  */
-function isPassing({ role, leader }: QuorumMessage): boolean {
+function isTransient({ role, leader }: QuorumMessage): boolean {
   return leader === null && role !== "suspended";
 }

@@ -9,10 +9,10 @@ import {
 } from "@quorate/contracts";
 import {
   abandon,
-  isOfTheNetwork,
+  isNetworkFault,
   isConfigStoreBehind,
-  isSharedInability,
-  ownAbility,
+  isSharedFault,
+  ownEligibility,
   tryWin,
 } from "./election.ts";
 import { mayPromise } from "./health.ts";
@@ -22,14 +22,14 @@ import { compareRank, isQuorum } from "./quorum.ts";
 import { apartFrom } from "./reach.ts";
 import { raisedAboveMaster } from "./register.ts";
 import { isElectionPossible } from "./spare-hosts.ts";
-import { leaseElectoratesOf, promiseTiming, type QuorumState, remember, votersEntry } from "./state.ts";
+import { leaseElectoratesOf, promiseTiming, type QuorumState, updateDurable, votersEntry } from "./state.ts";
 
 /**
  * How long a master with a host problem waits before it hands over. Hosts may share the cause, above all a storage, and
  * notice it one after the other. A master that cannot write still serves, so it waits until it is known which nodes
  * could be elected.
  */
-const SHARED_TROUBLE_US = 3_000_000;
+const SHARED_PROBLEM_WAIT_US = 3_000_000;
 /** How long a restarted master listens for echoes. It sends nothing meanwhile, so the wait is safe. */
 const RESUME_HEARTBEATS = 5;
 /** After this long in office, a master with a fault of its own may hand over to nodes that were already tried. */
@@ -39,13 +39,13 @@ const TRY_AGAIN_US = 30_000_000;
  */
 const STEADY_TOKENS = 5;
 /** A master that has continuously been eligible for this long forgets which nodes were tried. */
-const FORGIVE_US = 60_000_000;
+const FORGET_TRIED_US = 60_000_000;
 /** After a release, a node does not stand again until another node has won or this many tokens have passed. */
 const RELEASE_WAIT_TOKENS = 2;
 
 /** Ends this node's mastership or candidacy of the current term for good. */
 function endMastership(state: QuorumState): void {
-  remember(state, { overTerm: state.durable.term, successor: null });
+  updateDurable(state, { overTerm: state.durable.term, successor: null });
   state.wonTerm = null;
   state.candidacy = null;
   state.closing = null;
@@ -64,11 +64,11 @@ export function expireMastership(state: QuorumState, nowUs: number): Reason[] {
   const timing = promiseTiming(state);
   if (state.resuming) {
     const leaseUs = leaseFromPredecessorUs(state);
-    const voices = isQuorum(
+    const hasQuorum = isQuorum(
       leaseElectoratesOf(state),
       (node) => node === durable.node || state.receivedBy.has(node),
     );
-    if (voices && leaseUs + timing.tokenUs > nowUs) {
+    if (hasQuorum && leaseUs + timing.tokenUs > nowUs) {
       state.resuming = false;
       // The lease belongs to the previous process. The next acknowledgements decide whether it continues.
       state.candidacy = { term: durable.term, sinceUs: nowUs };
@@ -99,8 +99,8 @@ export function expireMastership(state: QuorumState, nowUs: number): Reason[] {
       release(state, nowUs, "The kernel did not confirm that the gate is closed, but its lease has expired."),
     ];
   }
-  const lifting = state.wonTerm !== durable.term;
-  const graceUs = lifting ? 0 : timing.tokenUs;
+  const isRaisingTerm = state.wonTerm !== durable.term;
+  const graceUs = isRaisingTerm ? 0 : timing.tokenUs;
   if (state.masterLeaseEndUs === 0 || nowUs < state.masterLeaseEndUs + graceUs) return [];
   const { term } = durable;
   endMastership(state);
@@ -136,9 +136,9 @@ export function yieldTo(state: QuorumState, voterState: VoterState, nowUs: numbe
  * Raises this master's term above a higher one that a joined peer reports. Its followers may vote in the new term at
  * once, because their promise is to the node.
  */
-export function liftTerm(state: QuorumState, voterState: VoterState, nowUs: number): Reason | null {
+export function raiseTerm(state: QuorumState, voterState: VoterState, nowUs: number): Reason | null {
   if (voterState.amnesic || state.peerStates.get(voterState.node)?.state !== "joined") return null;
-  return liftAbove(
+  return raiseTermAbove(
     state,
     voterState.term,
     `Node ${voterState.node} is already in term ${voterState.term}`,
@@ -151,13 +151,19 @@ export function liftTerm(state: QuorumState, voterState: VoterState, nowUs: numb
  * Raises this master's term above the one that its actuator knows, which survives a lost or re-created state directory.
  * The actuator rightly refuses grants of an older term, because they may be late messages of an earlier mastership.
  */
-export function outgrowActuator(state: QuorumState, nowUs: number): Reason | null {
+export function raiseTermAboveActuator(state: QuorumState, nowUs: number): Reason | null {
   const term = state.report?.term ?? 0;
   const { node } = state.durable;
-  return liftAbove(state, term, `The failover-actuator of this node already knows term ${term}`, node, nowUs);
+  return raiseTermAbove(
+    state,
+    term,
+    `The failover-actuator of this node already knows term ${term}`,
+    node,
+    nowUs,
+  );
 }
 
-function liftAbove(
+function raiseTermAbove(
   state: QuorumState,
   known: number,
   why: string,
@@ -168,7 +174,7 @@ function liftAbove(
   if (state.wonTerm === null || state.closing !== null || !mayPromise(state)) return null;
   if (known <= durable.term || nowUs >= state.masterLeaseEndUs) return null;
   const term = known + 1;
-  remember(state, { term, follows: durable.node });
+  updateDurable(state, { term, follows: durable.node });
   state.candidacy = { term, sinceUs: nowUs };
   return {
     code: "TERM_LIFTED",
@@ -211,7 +217,7 @@ function bestSuccessor(state: QuorumState, nowUs: number, accept: (node: NodeId)
 
 /** Starts a handover. The next grant orders the actuator to close the gate, and the lease is no longer renewed. */
 export function startClosing(state: QuorumState, successor: NodeId | null, reason: Reason): void {
-  remember(state, { generation: state.durable.generation + 1 });
+  updateDurable(state, { generation: state.durable.generation + 1 });
   state.closing = { successor, reason };
   state.masterLeaseEndUs = 0;
 }
@@ -236,7 +242,7 @@ function release(state: QuorumState, nowUs: number, how: string): Reason {
   const { term } = state.durable;
   const successor = state.closing?.successor ?? null;
   endMastership(state);
-  remember(state, { successor });
+  updateDurable(state, { successor });
   state.selfPromiseUntilUs = nowUs;
   state.standNotBeforeUs = nowUs + RELEASE_WAIT_TOKENS * promiseTiming(state).tokenUs;
   return {
@@ -264,31 +270,38 @@ export function considerHandOver(state: QuorumState, nowUs: number, drainedUs: n
     startClosing(state, raised, reason);
     return reason;
   }
-  const ability = ownAbility(state, nowUs);
-  if (ability.ok) {
-    state.ableSinceUs ??= nowUs;
-    if (state.handedTo.size > 0 && nowUs - state.ableSinceUs >= FORGIVE_US) state.handedTo = new Set();
+  const eligibility = ownEligibility(state, nowUs);
+  if (eligibility.ok) {
+    state.eligibleSinceUs ??= nowUs;
+    if (state.handedTo.size > 0 && nowUs - state.eligibleSinceUs >= FORGET_TRIED_US)
+      state.handedTo = new Set();
     return null;
   }
-  state.ableSinceUs = null;
-  if (ability.code === "NO_ACTUATOR" && !isActuatorSilent(state, drainedUs)) return null;
-  if (state.trouble !== null && nowUs - state.troubleSinceUs < SHARED_TROUBLE_US) return null;
-  if (ability.code === "SERVICE_SLOW" && isGivenTime(state, nowUs)) return null;
+  state.eligibleSinceUs = null;
+  if (eligibility.code === "NO_ACTUATOR" && !isActuatorSilent(state, drainedUs)) return null;
+  if (state.trouble !== null && nowUs - state.hostProblemSinceUs < SHARED_PROBLEM_WAIT_US) return null;
+  if (eligibility.code === "SERVICE_SLOW" && isSlowStartTolerated(state, nowUs)) return null;
   // A broken service is probably broken elsewhere too, but a missing carrier or actuator is this node's own fault.
-  const again = !isSharedInability(ability.code) && nowUs - state.wonAtUs >= TRY_AGAIN_US;
-  const steadyUs = isOfTheNetwork(ability.code) ? STEADY_TOKENS * promiseTiming(state).tokenUs : Infinity;
-  const mayHave = (node: NodeId) =>
-    again || !state.handedTo.has(node) || nowUs - (state.peers.get(node)?.ableSinceUs ?? nowUs) >= steadyUs;
+  const again = !isSharedFault(eligibility.code) && nowUs - state.wonAtUs >= TRY_AGAIN_US;
+  const steadyUs = isNetworkFault(eligibility.code) ? STEADY_TOKENS * promiseTiming(state).tokenUs : Infinity;
+  const mayTakeOver = (node: NodeId) =>
+    again ||
+    !state.handedTo.has(node) ||
+    nowUs - (state.peers.get(node)?.eligibleSinceUs ?? nowUs) >= steadyUs;
   // A node whose reach on that network is unknown might do no better, so only the better-placed group qualifies.
-  const reached = ability.code === "NOT_REACHED" ? apartFrom(state)?.others : undefined;
-  const successor = bestSuccessor(state, nowUs, (node) => mayHave(node) && reached?.includes(node) !== false);
+  const reached = eligibility.code === "NOT_REACHED" ? apartFrom(state)?.others : undefined;
+  const successor = bestSuccessor(
+    state,
+    nowUs,
+    (node) => mayTakeOver(node) && reached?.includes(node) !== false,
+  );
   if (successor === null) return null;
   const reason: Reason = {
-    code: ability.code,
-    message: `This master hands over to node ${successor}: ${ability.message}`,
+    code: eligibility.code,
+    message: `This master hands over to node ${successor}: ${eligibility.message}`,
     facts: { node: successor },
   };
-  remember(state, { tried: [...state.handedTo, durable.node].toSorted((left, right) => left - right) });
+  updateDurable(state, { tried: [...state.handedTo, durable.node].toSorted((left, right) => left - right) });
   startClosing(state, successor, reason);
   return reason;
 }
@@ -297,14 +310,14 @@ export function considerHandOver(state: QuorumState, nowUs: number, drainedUs: n
  * Whether a slow start of the managed service is still tolerated. It may be slow on every host, so the time doubles for
  * each host that was tried.
  */
-function isGivenTime(state: QuorumState, nowUs: number): boolean {
+function isSlowStartTolerated(state: QuorumState, nowUs: number): boolean {
   const sinceUs = nowUs - state.wonAtUs;
   state.slowAfterUs ??= sinceUs;
   return sinceUs < state.slowAfterUs * 2 ** state.handedTo.size;
 }
 
 /** Handles an operator's command to hand over to `target`. Returns why it is refused, or null when it is accepted. */
-export function orderMove(
+export function orderHandover(
   state: QuorumState,
   { target, by }: { target: NodeId; by?: Issuer | undefined },
   nowUs: number,

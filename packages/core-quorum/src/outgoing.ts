@@ -9,16 +9,16 @@ import type {
   Role,
 } from "@quorate/contracts";
 import { compareConfigRefs, compareViews, isSameJson } from "@quorate/contracts";
-import { mayVote, ownAbility } from "./election.ts";
+import { mayVote, ownEligibility } from "./election.ts";
 import { absentNodes } from "./fencing.ts";
 import { DRAINED } from "./health.ts";
 import { runningPromise } from "./promise.ts";
 import { countVotes } from "./quorum.ts";
 import { absenceOf } from "./removals.ts";
-import { setBackReason } from "./set-back.ts";
-import { costOfDisks, unhealthyHosts } from "./spare-hosts.ts";
+import { rollbackReason } from "./set-back.ts";
+import { missingVotesProblem, unhealthyHosts } from "./spare-hosts.ts";
 import { leaseElectoratesOf, listedNodes, promiseTiming, type QuorumState } from "./state.ts";
-import { standingToOther } from "./two-hosts.ts";
+import { otherHostField } from "./two-hosts.ts";
 import { isClean, quarantines } from "./view.ts";
 
 /** This node's role at `nowUs`, which follows from its leases. */
@@ -35,7 +35,7 @@ export function buildVoterState(state: QuorumState, nowUs: number): VoterState {
     durable.overTerm > 0 && nowUs >= state.selfPromiseUntilUs
       ? { term: durable.overTerm, successor: durable.successor, tried: durable.tried }
       : null;
-  const other = standingToOther(state);
+  const other = otherHostField(state);
   const voterState: VoterState = {
     node: durable.node,
     name: { bootId: state.bootId, atUs },
@@ -54,7 +54,7 @@ export function buildVoterState(state: QuorumState, nowUs: number): VoterState {
       : null,
     stored: durable.stored,
     committed: state.wonTerm === durable.term ? state.committed : null,
-    able: ownAbility(state, nowUs),
+    able: ownEligibility(state, nowUs),
     amnesic: durable.amnesic,
     leaving: state.leaving,
     votesSince: [durable.electorateRef.term, durable.electorateRef.version],
@@ -87,7 +87,7 @@ function receivedOf({ bootId, atUs }: VoterStateName, ageUs: number): Echo["rece
 }
 
 /** Whether a voter state is unchanged from the last one. Names, echoes and the text of an ineligibility are ignored. */
-export function saysTheSame(voterState: VoterState, last: VoterState): boolean {
+export function isSameVoterState(voterState: VoterState, last: VoterState): boolean {
   if (voterState.able.ok !== last.able.ok || (!voterState.able.ok && voterState.able.code !== last.able.code))
     return false;
   // This runs in every step, so it compares field by field. A test checks the list of fields against the schema.
@@ -135,7 +135,7 @@ export function buildGrant(state: QuorumState, nowUs: number): GrantMessage {
 }
 
 /** Whether a grant has no change that must reach the actuator at once. */
-export function grantsTheSame(grant: GrantMessage, last: GrantMessage): boolean {
+export function isSameGrant(grant: GrantMessage, last: GrantMessage): boolean {
   return (
     grant.term === last.term &&
     grant.generation === last.generation &&
@@ -163,12 +163,12 @@ export function roleReason(state: QuorumState, nowUs: number): Reason {
       if (state.closing !== null) return state.closing.reason;
       if (state.wonTerm !== null) return lapsed(state.wonTerm);
       if (knownMaster(state, nowUs) === null)
-        return state.hindrance === null
+        return state.standBlocker === null
           ? {
               code: "SLAVE",
               message: "A master has to be elected. This node is about to stand for election.",
             }
-          : withHindrance(state, "SLAVE", "A master has to be elected.");
+          : withStandBlocker(state, "SLAVE", "A master has to be elected.");
       return {
         code: "SLAVE",
         message: `Node ${durable.follows} is master, and this node follows it.`,
@@ -187,7 +187,7 @@ export function roleReason(state: QuorumState, nowUs: number): Reason {
           message: "This node was removed from the cluster, and the master has not taken it back yet.",
         };
       if (state.wonTerm !== null) return lapsed(state.wonTerm);
-      return withHindrance(state, "NO_LEASE", "No quorum has confirmed this node lately.");
+      return withStandBlocker(state, "NO_LEASE", "No quorum has confirmed this node lately.");
   }
 }
 
@@ -197,9 +197,9 @@ function lapsed(term: number): Reason {
 }
 
 /** Describes the situation, and appends what keeps this node from standing for election. */
-function withHindrance({ hindrance }: QuorumState, code: string, what: string): Reason {
-  if (hindrance === null) return { code, message: what };
-  return { ...hindrance, message: `${what} ${hindrance.message}` };
+function withStandBlocker({ standBlocker }: QuorumState, code: string, what: string): Reason {
+  if (standBlocker === null) return { code, message: what };
+  return { ...standBlocker, message: `${what} ${standBlocker.message}` };
 }
 
 /** The node that this node is promised to, if its last voter state shows it as master. */
@@ -278,7 +278,7 @@ export function buildQuorumMessage(state: QuorumState, nowUs: number): QuorumMes
 function problems(state: QuorumState, nowUs: number): Reason[] {
   const list: Reason[] = [];
   const { durable } = state;
-  const ability = ownAbility(state, nowUs);
+  const eligibility = ownEligibility(state, nowUs);
   if (durable.amnesic)
     list.push({
       code: "AMNESIC",
@@ -307,9 +307,10 @@ function problems(state: QuorumState, nowUs: number): Reason[] {
     });
   }
   // A drain is deliberate. It is reported from the configuration instead, together with the way to end it.
-  if (!ability.ok && ability.code !== DRAINED) list.push({ code: ability.code, message: ability.message });
-  if (state.setBack !== null) list.push(setBackReason(state.setBack));
-  const cost = costOfDisks(state, nowUs);
+  if (!eligibility.ok && eligibility.code !== DRAINED)
+    list.push({ code: eligibility.code, message: eligibility.message });
+  if (state.rolledBackWitness !== null) list.push(rollbackReason(state.rolledBackWitness));
+  const cost = missingVotesProblem(state, nowUs);
   if (cost !== null) list.push(cost);
   if (durable.jointWith.length > 0)
     list.push({

@@ -3,7 +3,7 @@ import { leaseTiming, listedNodes, promiseTiming, type QuorumState } from "./sta
 import { type Timing, timingOf } from "./timing.ts";
 
 /** For this many tokens after the last loss, voter states are sent every T/10. */
-const RESTLESS_TOKENS = 3;
+const FAST_PACE_TOKENS = 3;
 
 /** A voter state counts as missed this many tokens after the previous one, which is T/20 after it was due. */
 const MISSED_TOKENS = 0.3;
@@ -17,8 +17,8 @@ const MISSED_TOKENS = 0.3;
 export function paceUs(state: QuorumState, nowUs: number): number {
   const { heartbeatUs, tokenUs } = renewalTiming(state);
   if (isUrgent(state, nowUs)) return heartbeatUs / URGENT_PARTS;
-  if (missesSomebody(state, nowUs)) state.restlessUntilUs = nowUs + RESTLESS_TOKENS * tokenUs;
-  const calm = nowUs >= state.restlessUntilUs && isSettled(state, nowUs);
+  if (isPeerOverdue(state, nowUs)) state.fastPaceUntilUs = nowUs + FAST_PACE_TOKENS * tokenUs;
+  const calm = nowUs >= state.fastPaceUntilUs && isSettled(state, nowUs);
   return calm ? calmUsOf(tokenUs) : heartbeatUs;
 }
 
@@ -72,7 +72,7 @@ export function missedAfterUs(state: QuorumState): number {
  * Whether a present peer's voter state, or its echo of this node's, is overdue, which indicates loss in either
  * direction. A peer that has been silent for a token counts as gone and is ignored.
  */
-function missesSomebody(state: QuorumState, nowUs: number): boolean {
+function isPeerOverdue(state: QuorumState, nowUs: number): boolean {
   const { tokenUs } = promiseTiming(state);
   const afterUs = missedAfterUs(state);
   for (const node of listedNodes(state)) {
@@ -107,7 +107,7 @@ export function isAnswerDue(state: QuorumState, voterState: VoterState): boolean
  * `sinceLastUs`, the time since the master's previous voter state, estimates its interval but is too long after a
  * silence.
  */
-export function ridesWithMaster(
+export function shouldSendWithMaster(
   state: QuorumState,
   master: VoterState,
   sinceLastUs: number,

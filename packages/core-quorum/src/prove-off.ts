@@ -1,11 +1,11 @@
 import { compareConfigRefs, type Reason } from "@quorate/contracts";
-import { mayVote, ownAbility } from "./election.ts";
+import { mayVote, ownEligibility } from "./election.ts";
 import { mayPromise } from "./health.ts";
 import { compareRank, otherHostOf } from "./quorum.ts";
 import { promiseTiming, type QuorumState, votersEntry } from "./state.ts";
 
 /** Tokens of silence before power may be cut, so that a restarting switch port or a busy host does not cause it. */
-const PATIENCE_TOKENS = 3;
+const POWER_CUT_TOKENS = 3;
 
 /** Decides whether the other of two hosts must be proved off, and whether its power may be cut for that. */
 export function considerProof(state: QuorumState, nowUs: number, drainedUs: number): Reason | null {
@@ -13,16 +13,16 @@ export function considerProof(state: QuorumState, nowUs: number, drainedUs: numb
   const silentUs = silenceOfOther(state, nowUs, drainedUs);
   const { other } = state.durable;
   const { tokenUs } = promiseTiming(state);
-  if (other === undefined || silentUs === null || silentUs < tokenUs * state.patience) {
+  if (other === undefined || silentUs === null || silentUs < tokenUs * state.timeoutMultiplier) {
     state.proveOff = null;
     return null;
   }
   // A host that stalled itself restarts the wait, because the other host may have been sending all the time.
-  const wasAwake = before !== null && nowUs - before.lookedAtUs < tokenUs;
+  const wasAwake = before !== null && nowUs - before.checkedAtUs < tokenUs;
   const sinceUs = wasAwake ? before.sinceUs : nowUs;
-  const patientUs = (PATIENCE_TOKENS - 1) * tokenUs * state.patience + holdBackUs(state);
-  const cut = nowUs - sinceUs >= patientUs && ownAbility(state, nowUs).ok;
-  state.proveOff = { node: other.node, cut, sinceUs, lookedAtUs: nowUs };
+  const timeoutUs = (POWER_CUT_TOKENS - 1) * tokenUs * state.timeoutMultiplier + holdBackUs(state);
+  const cut = nowUs - sinceUs >= timeoutUs && ownEligibility(state, nowUs).ok;
+  state.proveOff = { node: other.node, cut, sinceUs, checkedAtUs: nowUs };
   if (!cut || before?.cut === true) return null;
   const seconds = (silentUs / 1_000_000).toFixed(1);
   return {

@@ -15,10 +15,10 @@ import {
   electoratesOf,
   promiseTiming,
   type QuorumState,
-  remember,
+  updateDurable,
   type StoredInput,
   votersEntry,
-  withoutRights,
+  withoutTwoHostRights,
 } from "./state.ts";
 
 /**
@@ -28,7 +28,7 @@ import {
  */
 export function takeStored(state: QuorumState, stored: StoredInput): Reason | null {
   const { durable } = state;
-  state.storedAhead = null;
+  state.heldRevision = null;
   if (compareConfigRefs(stored.ref, durable.stored) <= 0 || !mayPromise(state)) return null;
   // This includes a node's own revision when a restart has ended its mastership of this term. The witness may have that
   // revision already, and would otherwise never vote for this node again.
@@ -36,12 +36,12 @@ export function takeStored(state: QuorumState, stored: StoredInput): Reason | nu
   const isOthers = stored.from !== null && stored.from !== durable.node;
   const master = isOthers ? state.peers.get(stored.from) : undefined;
   if (isOthers && !knowsOf(master?.ballot, stored.ref)) {
-    state.storedAhead = stored;
+    state.heldRevision = stored;
     return null;
   }
   const voters = votersOf(stored.config);
   const joined = joinedBy(durable, voters, master?.ballot);
-  remember(state, {
+  updateDurable(state, {
     stored: stored.ref,
     voters,
     jointWith: [...joined, ...durable.jointWith.filter((other) => !sameElectorate(other, voters))],
@@ -155,10 +155,11 @@ function settleJoint(state: QuorumState, nowUs: number): void {
   }
   state.jointCommittedAtUs ??= nowUs;
   if (nowUs >= state.jointCommittedAtUs + promiseTiming(state).promiseUs) {
-    remember(state, { jointWith: [] });
+    updateDurable(state, { jointWith: [] });
     state.jointCommittedAtUs = null;
     // What one of two hosts may do alone ends when the cluster is no longer such a pair.
-    if (otherHostOf(durable.voters, durable.node) === null) state.durable = withoutRights(state.durable);
+    if (otherHostOf(durable.voters, durable.node) === null)
+      state.durable = withoutTwoHostRights(state.durable);
   }
 }
 
@@ -167,7 +168,7 @@ function noteSticky(state: QuorumState, committed: ConfigRef): void {
   if (state.wonTerm !== durable.term || durable.stickyVersion !== null) return;
   const own = votersEntry(durable.voters, durable.node);
   const first = durable.voters.nodes.toSorted(compareRank)[0];
-  if (own !== undefined && first?.id === own.id) remember(state, { stickyVersion: committed.version });
+  if (own !== undefined && first?.id === own.id) updateDurable(state, { stickyVersion: committed.version });
 }
 
 /**

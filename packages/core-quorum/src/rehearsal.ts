@@ -9,15 +9,15 @@ import type {
 import { initialState, type QuorumLoopInput, type QuorumState, startQuorum } from "./state.ts";
 import { stepQuorum } from "./step.ts";
 
-type Tell = (message: QuorumMessage, reasons: readonly Reason[]) => void;
+type StatusListener = (message: QuorumMessage, reasons: readonly Reason[]) => void;
 
-interface Actor {
+interface WarmUpNode {
   readonly id: NodeId;
   state: QuorumState;
   wakeAtUs: number;
   /** The grant that the node's simulated actuator last obeyed, and the one for which it last closed the gate. */
   obeyed: { term: number; generation: number };
-  shut: { term: number; generation: number } | null;
+  closed: { term: number; generation: number } | null;
 }
 
 const TOKEN_MS = 1000;
@@ -42,36 +42,36 @@ const HAND_OVERS: readonly (readonly [NodeId, NodeId])[] = [
  * matters. A node's first handover was measured to take 15 ms longer than later ones, and a node may run for months
  * before its first.
  */
-export function* warmUpHandOvers(tell: Tell = () => {}): Generator<void, ReadonlySet<string>> {
-  const stage = new Stage(tell);
+export function* warmUpHandOvers(onStatus: StatusListener = () => {}): Generator<void, ReadonlySet<string>> {
+  const cluster = new WarmUpCluster(onStatus);
   for (let slice = 0; slice < ELECTION_SLICES; slice += 1) {
-    stage.run(STEPS_PER_SLICE);
+    cluster.run(STEPS_PER_SLICE);
     yield;
   }
   for (const [from, target] of HAND_OVERS) {
-    stage.give(from, { kind: "move", target });
+    cluster.give(from, { kind: "move", target });
     for (let slice = 0; slice < HAND_OVER_SLICES; slice += 1) {
-      stage.run(STEPS_PER_SLICE);
+      cluster.run(STEPS_PER_SLICE);
       yield;
     }
   }
-  return stage.codes;
+  return cluster.codes;
 }
 
-class Stage {
+class WarmUpCluster {
   readonly codes = new Set<string>();
   #nowUs = 10_000_000;
   #steps = 0;
-  readonly #actors: Actor[];
-  #post: { to: NodeId; ballot: VoterState }[] = [];
+  readonly #members: WarmUpNode[];
+  #inTransit: { to: NodeId; ballot: VoterState }[] = [];
 
-  readonly #tell: Tell;
+  readonly #onStatus: StatusListener;
 
-  constructor(tell: Tell) {
-    this.#tell = tell;
-    const config = stageConfig();
+  constructor(onStatus: StatusListener) {
+    this.#onStatus = onStatus;
+    const config = warmUpConfig();
     const ref = { term: 0, version: 1, digest: "0".repeat(64) };
-    this.#actors = IDS.map((id) => ({
+    this.#members = IDS.map((id) => ({
       id,
       state: startQuorum(initialState(config, ref, id), {
         nowUs: this.#nowUs,
@@ -80,7 +80,7 @@ class Stage {
       }),
       wakeAtUs: 0,
       obeyed: { term: 0, generation: 0 },
-      shut: null,
+      closed: null,
     }));
   }
 
@@ -88,56 +88,56 @@ class Stage {
     for (let step = 0; step < steps; step += 1) {
       this.#nowUs += STEP_US;
       this.#steps += 1;
-      const post = this.#post;
-      this.#post = [];
-      for (const { to, ballot: voterState } of post)
+      const inTransit = this.#inTransit;
+      this.#inTransit = [];
+      for (const { to, ballot: voterState } of inTransit)
         this.give(to, { kind: "heard", ballot: voterState, receivedAtUs: this.#nowUs });
-      for (const actor of this.#actors) {
-        if (this.#steps % OBSERVE_EVERY_STEPS === 0) this.#observe(actor);
-        if (this.#nowUs >= actor.wakeAtUs) this.give(actor.id, { kind: "tick" });
+      for (const member of this.#members) {
+        if (this.#steps % OBSERVE_EVERY_STEPS === 0) this.#observe(member);
+        if (this.#nowUs >= member.wakeAtUs) this.give(member.id, { kind: "tick" });
       }
     }
   }
 
   give(id: NodeId, input: QuorumLoopInput): void {
-    const actor = this.#actors.find((each) => each.id === id);
-    if (actor === undefined) return;
-    const result = stepQuorum(actor.state, { ...input, drainedUs: this.#nowUs }, this.#nowUs);
-    actor.state = result.state;
-    actor.wakeAtUs = result.wakeAtUs;
+    const member = this.#members.find((each) => each.id === id);
+    if (member === undefined) return;
+    const result = stepQuorum(member.state, { ...input, drainedUs: this.#nowUs }, this.#nowUs);
+    member.state = result.state;
+    member.wakeAtUs = result.wakeAtUs;
     for (const { code } of result.reasons) this.codes.add(code);
     for (const effect of result.effects) {
       if (effect.kind === "ballot") {
-        for (const to of IDS) if (to !== id) this.#post.push({ to, ballot: effect.ballot });
+        for (const to of IDS) if (to !== id) this.#inTransit.push({ to, ballot: effect.ballot });
       }
       if (effect.kind === "grant") {
         const { term, generation, close } = effect.grant;
-        actor.obeyed = { term, generation };
-        if (close) actor.shut = { term, generation };
+        member.obeyed = { term, generation };
+        if (close) member.closed = { term, generation };
       }
-      if (effect.kind === "quorum" && id === IDS[0]) this.#tell(effect.message, result.reasons);
+      if (effect.kind === "quorum" && id === IDS[0]) this.#onStatus(effect.message, result.reasons);
     }
   }
 
-  #observe(actor: Actor): void {
-    const peers = IDS.filter((id) => id !== actor.id).map((node) => ({
+  #observe(member: WarmUpNode): void {
+    const peers = IDS.filter((id) => id !== member.id).map((node) => ({
       node,
       state: "joined" as const,
-      sinceUs: actor.state.peerStates.get(node)?.sinceUs ?? this.#nowUs,
+      sinceUs: member.state.peerStates.get(node)?.sinceUs ?? this.#nowUs,
     }));
-    this.give(actor.id, { kind: "peers", stampUs: this.#nowUs, peers, patience: 1 });
-    this.give(actor.id, { kind: "report", report: reportOf(actor, this.#nowUs) });
+    this.give(member.id, { kind: "peers", stampUs: this.#nowUs, peers, patience: 1 });
+    this.give(member.id, { kind: "report", report: reportOf(member, this.#nowUs) });
   }
 }
 
-function reportOf(actor: Actor, stampUs: number): ReportMessage {
+function reportOf(member: WarmUpNode, stampUs: number): ReportMessage {
   return {
     stampUs,
-    ...actor.obeyed,
+    ...member.obeyed,
     gate: "shut",
-    shutConfirmed: actor.shut,
+    shutConfirmed: member.closed,
     able: { ok: true, code: "OK", message: "This node could serve as master." },
-    cleanUnderTerm: actor.obeyed.term,
+    cleanUnderTerm: member.obeyed.term,
     address: "absent",
     service: "none",
     problems: [],
@@ -145,7 +145,7 @@ function reportOf(actor: Actor, stampUs: number): ReportMessage {
   };
 }
 
-function stageConfig(): ClusterConfig {
+function warmUpConfig(): ClusterConfig {
   return {
     clusterName: "rehearsal",
     configVersion: 1,

@@ -12,7 +12,11 @@ import { electoratesOf, type PeerRecord, type QuorumState } from "./state.ts";
  * be restored from a snapshot, and has then forgotten votes, removals of members, and revisions that were committed
  * with its vote. It is ignored until the master's heartbeats have brought it up to date.
  */
-export function isSetBack(state: QuorumState, last: PeerRecord | undefined, voterState: VoterState): boolean {
+export function isRolledBack(
+  state: QuorumState,
+  last: PeerRecord | undefined,
+  voterState: VoterState,
+): boolean {
   if (last === undefined || voterState.amnesic || !isWitness(state, voterState.node)) return false;
   const { term, view, stored } = last.ballot;
   return (
@@ -29,13 +33,13 @@ function isWitness(state: QuorumState, node: NodeId): boolean {
 }
 
 /** Returns a reason only once for each rollback. */
-export function noteSetBack(state: QuorumState, { node }: VoterState): Reason | null {
-  if (state.setBack === node) return null;
-  state.setBack = node;
-  return setBackReason(node);
+export function noteRollback(state: QuorumState, { node }: VoterState): Reason | null {
+  if (state.rolledBackWitness === node) return null;
+  state.rolledBackWitness = node;
+  return rollbackReason(node);
 }
 
-export function setBackReason(node: NodeId): Reason {
+export function rollbackReason(node: NodeId): Reason {
   return {
     code: "WITNESS_SET_BACK",
     message: `Witness ${node} has lost its latest votes, as if it had been restored from a snapshot. It has no vote until the master has brought it up to date.`,

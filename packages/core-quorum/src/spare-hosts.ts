@@ -26,7 +26,7 @@ export function unhealthyHosts({ durable, peers, trouble, wonTerm }: QuorumState
   return unhealthy;
 }
 
-function hasDiskTrouble(state: QuorumState, node: NodeId, nowUs: number): boolean {
+function hasDiskProblem(state: QuorumState, node: NodeId, nowUs: number): boolean {
   if (node === state.durable.node) return !mayPromise(state);
   const code = freshPeer(state, node, nowUs)?.ballot.able.code;
   return code !== undefined && WITHOUT_A_VOTE.includes(code);
@@ -35,19 +35,19 @@ function hasDiskTrouble(state: QuorumState, node: NodeId, nowUs: number): boolea
 /** The nodes that are present and can persist a vote. */
 function electors(state: QuorumState, nowUs: number): { id: NodeId; votes: number }[] {
   const isThere = (node: NodeId) => node === state.durable.node || freshPeer(state, node, nowUs) !== null;
-  return state.durable.voters.nodes.filter(({ id }) => isThere(id) && !hasDiskTrouble(state, id, nowUs));
+  return state.durable.voters.nodes.filter(({ id }) => isThere(id) && !hasDiskProblem(state, id, nowUs));
 }
 
 /** Whether the nodes that can persist a vote form a quorum. The others can follow a master but cannot elect one. */
 export function isElectionPossible(state: QuorumState, nowUs: number): boolean {
-  const able = electors(state, nowUs);
-  return isQuorum(electoratesOf(state), (node) => able.some(({ id }) => id === node));
+  const writable = electors(state, nowUs);
+  return isQuorum(electoratesOf(state), (node) => writable.some(({ id }) => id === node));
 }
 
 /** Reports the hosts that cannot write, and how many more hosts may fail. Null when every present host can write. */
-export function costOfDisks(state: QuorumState, nowUs: number): Reason | null {
+export function missingVotesProblem(state: QuorumState, nowUs: number): Reason | null {
   const { voters } = state.durable;
-  const refusing = voters.nodes.map(({ id }) => id).filter((id) => hasDiskTrouble(state, id, nowUs));
+  const refusing = voters.nodes.map(({ id }) => id).filter((id) => hasDiskProblem(state, id, nowUs));
   if (refusing.length === 0) return null;
   // The nodes with the most votes are removed first, so that the count holds for the worst case.
   const left = electors(state, nowUs).toSorted((one, other) => one.votes - other.votes);

@@ -31,7 +31,7 @@ export type PeerRecord = {
   /** When this node first received that voter state, on its own clock. */
   receivedAtUs: number;
   /** Since when the peer has continuously reported itself eligible. Null while it is ineligible. */
-  ableSinceUs: number | null;
+  eligibleSinceUs: number | null;
   /** Since when the peer has continuously reported that its failover-actuator is silent. */
   silentActuatorSinceUs: number | null;
 };
@@ -75,7 +75,7 @@ export type QuorumState = {
   /** Which hosts reach each other on each network, according to the membership service. */
   networks: readonly Network[];
   /** The factor by which the membership service stretches failure timeouts. See `own-health.ts` in core-membership. */
-  patience: number;
+  timeoutMultiplier: number;
   /** The newest voter state of each node for which this node granted a node lease, and when it was received. */
   lastGrants: ReadonlyMap<NodeId, { name: VoterStateName; atUs: number }>;
   /** When the promise to `durable.follows` ends, if that is another node. */
@@ -97,7 +97,7 @@ export type QuorumState = {
   /** This node does not stand for election before this instant, unless it is the named successor. */
   standNotBeforeUs: number;
   /** Since when nothing has kept this node from standing. The delay for its rank counts from this instant. */
-  eligibleSinceUs: number | null;
+  mayStandSinceUs: number | null;
   closing: Closing | null;
   leaving: boolean;
   /**
@@ -107,7 +107,7 @@ export type QuorumState = {
   /**
    * Set while the other of two hosts must be proved off: whether its power may be cut, since when, and the last check.
    */
-  proveOff: { node: NodeId; cut: boolean; sinceUs: number; lookedAtUs: number } | null;
+  proveOff: { node: NodeId; cut: boolean; sinceUs: number; checkedAtUs: number } | null;
   /**
    * When this process learnt that the other of two hosts had stopped. As master, that host held its node lease without
    * a grant from this one, so fencing it counts from this instant.
@@ -115,11 +115,11 @@ export type QuorumState = {
   otherStoppedAtUs: number;
   report: ReportMessage | null;
   /** The revision that the config-distributor last reported on its disk. Null until the first report. */
-  register: ConfigRef | null;
+  configStoreRef: ConfigRef | null;
   /** A stored revision that is held back until the master's voter state shows which electorates count with it. */
-  storedAhead: StoredInput | null;
+  heldRevision: StoredInput | null;
   /** Whether VMs are managed, so that their gates depend on the node lease. True until the configuration is known. */
-  hasMachines: boolean;
+  managesVms: boolean;
   /** On the master, for each node outside the view: when each adopter of the view last granted it, and the verdict. */
   fencing: ReadonlyMap<NodeId, Fencing>;
   flaps: ReadonlyMap<NodeId, { count: number; lastUs: number }>;
@@ -134,7 +134,7 @@ export type QuorumState = {
   disarmedUntil: string | null;
   disarmed: boolean;
   /** The witness, while it reports an older state than it did before. Otherwise null. */
-  setBack: NodeId | null;
+  rolledBackWitness: NodeId | null;
   /**
    * A peer with different content for the same (term, version), as when nodes were initialised from different files.
    */
@@ -145,7 +145,7 @@ export type QuorumState = {
   readonly isBootKnown: boolean;
   /** The current problem of this host, and since when it has continuously had one. */
   trouble: HostTrouble | null;
-  troubleSinceUs: number;
+  hostProblemSinceUs: number;
   lastNameUs: number;
   /** When this process last sent a voter state, and when the next is due if nothing changes. */
   lastVoterStateUs: number;
@@ -155,7 +155,7 @@ export type QuorumState = {
   /** Until this instant, voter states may be repeated four times per heartbeat interval. See `pace.ts`. */
   urgentUntilUs: number;
   /** Until this instant, voter states are sent every T/10 instead of every T/4, because one was missed. */
-  restlessUntilUs: number;
+  fastPaceUntilUs: number;
   lastVoterState: VoterState | null;
   /** The last grant sent to the actuator, and whether the actuator may have missed it. */
   lastGrant: GrantMessage | null;
@@ -165,7 +165,7 @@ export type QuorumState = {
   nextQuorumUs: number;
   random: number;
   /** Why this node cannot stand for election now. Null when it can. */
-  hindrance: Reason | null;
+  standBlocker: Reason | null;
   /** The reason for the most recent transition. */
   reason: Reason;
   /**
@@ -174,7 +174,7 @@ export type QuorumState = {
    */
   handedTo: ReadonlySet<NodeId>;
   /** Since when this master has continuously been eligible. */
-  ableSinceUs: number | null;
+  eligibleSinceUs: number | null;
   /** When the current mastership was won. */
   wonAtUs: number;
   /** How long after the election the managed service was first reported to start slowly. Null if it was not. */
@@ -276,33 +276,33 @@ export function amnesicState(config: ClusterConfig, ref: ConfigRef, node: NodeId
 
 /** Builds the state of a new process from the persisted state. `seed` makes its random waits differ from its peers'. */
 export function startQuorum(
-  remembered: EvaluatorState,
-  world: { nowUs: number; bootId: string; seed: number },
+  persisted: EvaluatorState,
+  start: { nowUs: number; bootId: string; seed: number },
 ): QuorumState {
-  const newBoot = remembered.bootId !== world.bootId;
+  const newBoot = persisted.bootId !== start.bootId;
   // In a two-host cluster, the other host may have decided alone while this one was down.
-  const durable = newBoot ? withoutRights(remembered) : remembered;
+  const durable = newBoot ? withoutTwoHostRights(persisted) : persisted;
   const timing = termsOf(durable).promises;
   const ownTerm = durable.follows === durable.node && durable.overTerm < durable.term;
   return {
     durable: {
       ...durable,
-      bootId: world.bootId,
+      bootId: start.bootId,
       // A reboot ends any mastership, because the gates were lost with the kernel.
       overTerm: newBoot && ownTerm ? durable.term : durable.overTerm,
     },
-    bootId: world.bootId,
-    startedAtUs: world.nowUs,
-    silentUntilUs: newBoot || durable.amnesic ? world.nowUs + timing.promiseUs : world.nowUs,
+    bootId: start.bootId,
+    startedAtUs: start.nowUs,
+    silentUntilUs: newBoot || durable.amnesic ? start.nowUs + timing.promiseUs : start.nowUs,
     resuming: !newBoot && ownTerm,
     peers: new Map(),
     peerStates: new Map(),
     peersStampUs: 0,
     networks: [],
-    patience: 1,
+    timeoutMultiplier: 1,
     lastGrants: new Map(),
-    promiseUntilUs: world.nowUs + timing.promiseUs,
-    selfPromiseUntilUs: world.nowUs + timing.promiseUs,
+    promiseUntilUs: start.nowUs + timing.promiseUs,
+    selfPromiseUntilUs: start.nowUs + timing.promiseUs,
     receivedBy: new Map(),
     grantedBy: new Map(),
     voidBeforeUs: 0,
@@ -312,15 +312,15 @@ export function startQuorum(
     preVote: null,
     preVoteFor: null,
     candidacy: null,
-    standNotBeforeUs: world.nowUs,
-    eligibleSinceUs: null,
+    standNotBeforeUs: start.nowUs,
+    mayStandSinceUs: null,
     closing: null,
     leaving: false,
     headStartUs: null,
     proveOff: null,
     otherStoppedAtUs: 0,
     report: null,
-    hasMachines: true,
+    managesVms: true,
     fencing: new Map(),
     flaps: new Map(),
     removals: new Map(),
@@ -329,30 +329,30 @@ export function startQuorum(
     jointCommittedAtUs: null,
     disarmedUntil: null,
     disarmed: false,
-    setBack: null,
+    rolledBackWitness: null,
     forkedWith: null,
     unsaved: true,
     isBootKnown: !newBoot,
     trouble: null,
-    troubleSinceUs: world.nowUs,
+    hostProblemSinceUs: start.nowUs,
     lastNameUs: 0,
     lastVoterStateUs: 0,
     lastVoterStateTokenUs: timing.tokenUs,
     nextVoterStateUs: 0,
     urgentUntilUs: 0,
-    restlessUntilUs: 0,
+    fastPaceUntilUs: 0,
     lastVoterState: null,
     lastGrant: null,
     isGrantLost: false,
     lastQuorumKey: null,
     nextQuorumUs: 0,
-    random: world.seed | 0,
-    hindrance: null,
-    register: null,
-    storedAhead: null,
+    random: start.seed | 0,
+    standBlocker: null,
+    configStoreRef: null,
+    heldRevision: null,
     handedTo: new Set(),
-    ableSinceUs: null,
-    wonAtUs: world.nowUs,
+    eligibleSinceUs: null,
+    wonAtUs: start.nowUs,
     slowAfterUs: null,
     retiredBoots: new Map(),
     reason: {
@@ -374,7 +374,7 @@ export function withEntry<Value>(
 }
 
 /** Drops `other`, and with it what one of two hosts may do alone. See `two-hosts.ts`. */
-export function withoutRights({ other: _given, ...rest }: EvaluatorState): EvaluatorState {
+export function withoutTwoHostRights({ other: _given, ...rest }: EvaluatorState): EvaluatorState {
   return rest;
 }
 
@@ -431,6 +431,6 @@ export function votersEntry(
 }
 
 /** Changes the durable state. The step persists it before anything is sent. */
-export function remember(state: QuorumState, change: Partial<EvaluatorState>): void {
+export function updateDurable(state: QuorumState, change: Partial<EvaluatorState>): void {
   state.durable = { ...state.durable, ...change };
 }

@@ -20,16 +20,16 @@ import {
 import { absencesKey } from "./removals.ts";
 import { collectFenceReports, evaluateFences, nextFenceUs } from "./fencing.ts";
 import { silencesEndUs } from "./inbox.ts";
-import { changeOfHealth, mayPromise, takeBack } from "./health.ts";
+import { changeOfHealth, mayPromise, rollBack } from "./health.ts";
 import { isMember, renewLeases, takeAcknowledgements } from "./lease.ts";
 import {
   considerHandOver,
   considerLeaving,
   expireMastership,
-  liftTerm,
+  raiseTerm,
   orderDrain,
-  orderMove,
-  outgrowActuator,
+  orderHandover,
+  raiseTermAboveActuator,
   takeCloseConfirmation,
   voidLeases,
   yieldTo,
@@ -39,17 +39,17 @@ import {
   buildEchoes,
   buildGrant,
   buildQuorumMessage,
-  grantsTheSame,
+  isSameGrant,
   noteFork,
   roleOf,
   roleReason,
-  saysTheSame,
+  isSameVoterState,
 } from "./outgoing.ts";
-import { isAnswerDue, missedAfterUs, nextVoterStateAtUs, noteUrgency, ridesWithMaster } from "./pace.ts";
+import { isAnswerDue, missedAfterUs, nextVoterStateAtUs, noteUrgency, shouldSendWithMaster } from "./pace.ts";
 import { renewPromise, runningPromise } from "./promise.ts";
 import { considerProof } from "./prove-off.ts";
 import { learnCommitted, takeStored } from "./register.ts";
-import { isSetBack, noteSetBack } from "./set-back.ts";
+import { isRolledBack, noteRollback } from "./set-back.ts";
 import {
   leaseTiming,
   listedNodes,
@@ -58,10 +58,10 @@ import {
   type QuorumEffect,
   type QuorumInput,
   type QuorumState,
-  remember,
+  updateDurable,
   withEntry,
 } from "./state.ts";
-import { hearOther, standBack, takeProof } from "./two-hosts.ts";
+import { hearOther, giveUpDecidingAlone, takeProof } from "./two-hosts.ts";
 import { adoptView, reviseView } from "./view.ts";
 import { silentActuatorSinceUs } from "./without-actuator.ts";
 
@@ -95,14 +95,14 @@ export function stepQuorum(
     case "peers":
       if (input.stampUs < state.peersStampUs) break;
       state.peersStampUs = input.stampUs;
-      state.patience = Math.max(1, input.patience ?? 1);
+      state.timeoutMultiplier = Math.max(1, input.patience ?? 1);
       state.networks = input.networks ?? [];
       state.peerStates = withStatesOf(state.peerStates, input);
       break;
     case "report":
       if (state.report !== null && input.report.stampUs < state.report.stampUs) break;
       state.report = input.report;
-      outgrowGeneration(state);
+      raiseGenerationAboveActuator(state);
       // Both the grant and the status are sent again in this step, because the actuator manages VMs only once it has
       // both.
       if (isBehind(state, input.report)) {
@@ -113,8 +113,8 @@ export function stepQuorum(
       note(reasons, takeProof(state, input.report));
       break;
     case "stored":
-      state.register = input.ref;
-      state.hasMachines = input.config.machines !== undefined;
+      state.configStoreRef = input.ref;
+      state.managesVms = input.config.machines !== undefined;
       state.headStartUs = input.config.twoNode === undefined ? null : input.config.twoNode.headStartMs * 1000;
       note(reasons, takeStored(state, input));
       break;
@@ -123,13 +123,13 @@ export function stepQuorum(
       state.disarmedUntil = input.until;
       break;
     case "move":
-      refusal = orderMove(state, input, nowUs);
+      refusal = orderHandover(state, input, nowUs);
       break;
     case "health":
       note(reasons, changeOfHealth(state.trouble, input.trouble));
-      if (state.trouble === null) state.troubleSinceUs = nowUs;
+      if (state.trouble === null) state.hostProblemSinceUs = nowUs;
       state.trouble = input.trouble;
-      if (input.saved !== undefined) takeBack(state, input.saved);
+      if (input.saved !== undefined) rollBack(state, input.saved);
       break;
     case "drain":
       noteAll(reasons, orderDrain(state, nowUs));
@@ -150,13 +150,13 @@ export function stepQuorum(
   noteAll(reasons, expireMastership(state, nowUs));
   noteAll(reasons, tryWin(state, nowUs));
   renewLeases(state);
-  note(reasons, outgrowActuator(state, nowUs));
+  note(reasons, raiseTermAboveActuator(state, nowUs));
   note(reasons, learnCommitted(state, nowUs));
   noteAll(reasons, reviseView(state, nowUs, input.drainedUs));
   noteAll(reasons, evaluateFences(state, nowUs));
   note(reasons, considerLeaving(state, nowUs));
   note(reasons, considerHandOver(state, nowUs, input.drainedUs));
-  standBack(state, nowUs);
+  giveUpDecidingAlone(state, nowUs);
   note(reasons, considerProof(state, nowUs, input.drainedUs));
   reconsiderPreVotes(state, nowUs);
   noteAll(reasons, reconsiderVotes(state, nowUs));
@@ -213,11 +213,11 @@ function takeVoterState(
   const retired = state.retiredBoots.get(node) ?? [];
   if (retired.includes(voterState.name.bootId) && !isAliveAfterAll(state, last, voterState, nowUs))
     return false;
-  if (isSetBack(state, last, voterState)) {
-    note(reasons, noteSetBack(state, voterState));
+  if (isRolledBack(state, last, voterState)) {
+    note(reasons, noteRollback(state, voterState));
     return false;
   }
-  if (state.setBack === node) state.setBack = null;
+  if (state.rolledBackWitness === node) state.rolledBackWitness = null;
   if (known !== undefined) {
     if (known.bootId === voterState.name.bootId) {
       // A repeated or reordered voter state does not count as a sign of life, acknowledges nothing and renews nothing.
@@ -232,18 +232,20 @@ function takeVoterState(
     }
   }
   const wasThere = last !== undefined && receivedAtUs - last.receivedAtUs < timing.tokenUs;
-  const ableSinceUs = voterState.able.ok ? ((wasThere ? last.ableSinceUs : null) ?? receivedAtUs) : null;
+  const eligibleSinceUs = voterState.able.ok
+    ? ((wasThere ? last.eligibleSinceUs : null) ?? receivedAtUs)
+    : null;
   const silentSinceUs = silentActuatorSinceUs(last, voterState, receivedAtUs);
-  const peer = { ballot: voterState, receivedAtUs, ableSinceUs, silentActuatorSinceUs: silentSinceUs };
+  const peer = { ballot: voterState, receivedAtUs, eligibleSinceUs, silentActuatorSinceUs: silentSinceUs };
   state.peers = withEntry(state.peers, node, peer);
   noteFork(state, voterState);
   renewPromise(state, voterState, receivedAtUs);
   noteAll(reasons, yieldTo(state, voterState, nowUs));
-  note(reasons, liftTerm(state, voterState, nowUs));
+  note(reasons, raiseTerm(state, voterState, nowUs));
   note(reasons, considerFollowing(state, voterState, nowUs));
   considerPreVote(state, voterState, nowUs);
   note(reasons, adoptView(state, voterState));
-  if (state.storedAhead?.from === node) note(reasons, takeStored(state, state.storedAhead));
+  if (state.heldRevision?.from === node) note(reasons, takeStored(state, state.heldRevision));
   note(reasons, hearOther(state, voterState, nowUs));
   if (mayPromise(state)) note(reasons, considerReadmission(state, voterState));
   // A node that has not stored the last change of votes gets no grant, because it would count by the old votes.
@@ -256,7 +258,7 @@ function takeVoterState(
   noteAll(reasons, tryStand(state, nowUs));
   return (
     isAnswerDue(state, voterState) ||
-    ridesWithMaster(state, voterState, receivedAtUs - (last?.receivedAtUs ?? 0), nowUs)
+    shouldSendWithMaster(state, voterState, receivedAtUs - (last?.receivedAtUs ?? 0), nowUs)
   );
 }
 
@@ -278,10 +280,10 @@ function isAliveAfterAll(
 }
 
 /** Raises a generation that was lost above the actuator's, which would otherwise refuse every grant of this term. */
-function outgrowGeneration(state: QuorumState): void {
+function raiseGenerationAboveActuator(state: QuorumState): void {
   const { durable, report } = state;
   if (report !== null && report.term === durable.term && report.generation > durable.generation) {
-    remember(state, { generation: report.generation + 1 });
+    updateDurable(state, { generation: report.generation + 1 });
   }
 }
 
@@ -326,12 +328,12 @@ function isSilent({ silentUntilUs, resuming }: QuorumState, nowUs: number): bool
   return nowUs < silentUntilUs || resuming;
 }
 
-function outgoing(state: QuorumState, nowUs: number, answer: boolean, news: boolean): QuorumEffect[] {
+function outgoing(state: QuorumState, nowUs: number, answer: boolean, hasReasons: boolean): QuorumEffect[] {
   const { tokenUs } = leaseTiming(state);
   const effects: QuorumEffect[] = [];
   if (!isSilent(state, nowUs)) {
     const voterState = buildVoterState(state, nowUs);
-    voterState.changed = state.lastVoterState === null || !saysTheSame(voterState, state.lastVoterState);
+    voterState.changed = state.lastVoterState === null || !isSameVoterState(voterState, state.lastVoterState);
     state.nextVoterStateUs = nextVoterStateAtUs(state, nowUs);
     if (voterState.changed || answer || nowUs >= state.nextVoterStateUs) {
       voterState.echoes = buildEchoes(state, nowUs);
@@ -357,7 +359,7 @@ function outgoing(state: QuorumState, nowUs: number, answer: boolean, news: bool
     nowUs >= state.nextQuorumUs - (effects.length > 0 ? tokenUs * 0.22 : 0) ||
     effects.some((effect) => effect.kind === "ballot" && effect.ballot.changed);
   const key = quorumKey(state, nowUs);
-  if (due || news || key.some((part, index) => part !== state.lastQuorumKey?.[index])) {
+  if (due || hasReasons || key.some((part, index) => part !== state.lastQuorumKey?.[index])) {
     state.lastQuorumKey = key;
     // The status is repeated about every T along with a voter state. This deadline is reached only when none is sent.
     state.nextQuorumUs = nowUs + tokenUs * 1.1;
@@ -386,11 +388,11 @@ function isLeaseUnknown(state: QuorumState, grant: GrantMessage): boolean {
  */
 function isGrantDue(state: QuorumState, grant: GrantMessage): boolean {
   const { tokenUs } = leaseTiming(state);
-  if (state.lastGrant === null || state.isGrantLost || !grantsTheSame(grant, state.lastGrant)) return true;
+  if (state.lastGrant === null || state.isGrantLost || !isSameGrant(grant, state.lastGrant)) return true;
   const { stampUs, masterLeaseEndUs, nodeLeaseEndUs } = state.lastGrant;
   return (
     grant.masterLeaseEndUs - masterLeaseEndUs >= tokenUs / 10 ||
-    (state.hasMachines && grant.nodeLeaseEndUs - nodeLeaseEndUs >= tokenUs / 5) ||
+    (state.managesVms && grant.nodeLeaseEndUs - nodeLeaseEndUs >= tokenUs / 5) ||
     grant.stampUs - stampUs >= tokenUs * 0.45
   );
 }
@@ -399,12 +401,12 @@ function isGrantDue(state: QuorumState, grant: GrantMessage): boolean {
 function quorumKey(state: QuorumState, nowUs: number): (string | number | boolean | null)[] {
   const promised = runningPromise(state, nowUs)?.to ?? null;
   const leads = promised === null ? null : (state.peers.get(promised)?.ballot.master ?? null);
-  const { hindrance, committed, forkedWith, disarmedUntil } = state;
+  const { standBlocker, committed, forkedWith, disarmedUntil } = state;
   return [
     roleOf(state, nowUs),
     promised,
     leads,
-    hindrance?.code ?? null,
+    standBlocker?.code ?? null,
     committed?.version ?? null,
     forkedWith,
     disarmedUntil,
@@ -428,9 +430,9 @@ function wakeAtUs(state: QuorumState, nowUs: number): number {
     ahead(state.nodeLeaseEndUs),
     ahead(state.standNotBeforeUs),
   );
-  if (state.eligibleSinceUs !== null)
+  if (state.mayStandSinceUs !== null)
     for (let rank = 0; rank < 16; rank += 1)
-      nextUs = Math.min(nextUs, ahead(state.eligibleSinceUs + rank * heartbeatUs));
+      nextUs = Math.min(nextUs, ahead(state.mayStandSinceUs + rank * heartbeatUs));
   if (state.candidacy !== null) nextUs = Math.min(nextUs, ahead(state.candidacy.sinceUs + 3 * heartbeatUs));
   const missedUs = missedAfterUs(state) + 1;
   for (const { receivedAtUs } of state.peers.values())

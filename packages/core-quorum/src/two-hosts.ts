@@ -17,10 +17,10 @@ import {
 } from "@quorate/contracts";
 import { mayPromise } from "./health.ts";
 import { otherHostOf } from "./quorum.ts";
-import { promiseTiming, type QuorumState, remember, withoutRights } from "./state.ts";
+import { promiseTiming, type QuorumState, updateDurable, withoutTwoHostRights } from "./state.ts";
 
 /** The `other` field of this node's voter state. Undefined when the two-host rules do not apply to this cluster. */
-export function standingToOther({ durable, headStartUs }: QuorumState): OtherHost | undefined {
+export function otherHostField({ durable, headStartUs }: QuorumState): OtherHost | undefined {
   if (headStartUs === null || otherHostOf(durable.voters, durable.node) === null) return undefined;
   return durable.other?.is ?? "unknown";
 }
@@ -43,10 +43,10 @@ export function hearOther(state: QuorumState, voterState: VoterState, nowUs: num
     return decideAlone(state, node, "was stopped");
   }
   if (voterState.leaving || voterState.amnesic) return null;
-  if (known === "off") return countAgain(state, voterState);
+  if (known === "off") return countOtherAgain(state, voterState);
   if (voterState.other === undefined || voterState.other === "off" || knowsMore(state, voterState))
     return null;
-  remember(state, { other: { node, is: "met" } });
+  updateDurable(state, { other: { node, is: "met" } });
   return null;
 }
 
@@ -58,13 +58,13 @@ function knowsMore({ durable }: QuorumState, { term, stored, view }: VoterState)
 }
 
 /** Stops deciding alone once the other host has everything that was decided without it. */
-function countAgain(state: QuorumState, voterState: VoterState): Reason | null {
+function countOtherAgain(state: QuorumState, voterState: VoterState): Reason | null {
   const { durable } = state;
   const { node, term, follows, other } = voterState;
   const hasAll = compareConfigRefs(voterState.stored, durable.stored) === 0 && !knowsMore(state, voterState);
   if (term !== durable.term || follows !== durable.follows || !hasAll) return null;
   const isMet = other === "unknown" || other === "met";
-  state.durable = isMet ? { ...durable, other: { node, is: "met" } } : withoutRights(durable);
+  state.durable = isMet ? { ...durable, other: { node, is: "met" } } : withoutTwoHostRights(durable);
   return {
     code: "BOTH_VOTES_COUNT",
     message: `Node ${node} is back and has the current configuration: its vote counts again.`,
@@ -75,17 +75,17 @@ function countAgain(state: QuorumState, voterState: VoterState): Reason | null {
 /**
  * A stopping host gives up its right to decide alone, so that the other host can continue without cutting its power.
  */
-export function standBack(state: QuorumState, nowUs: number): void {
+export function giveUpDecidingAlone(state: QuorumState, nowUs: number): void {
   const { durable, leaving, wonTerm } = state;
   if (!leaving || wonTerm !== null || durable.other?.is !== "met" || !mayPromise(state)) return;
   const other = state.peers.get(durable.other.node);
   const isThere = other !== undefined && nowUs - other.receivedAtUs < promiseTiming(state).tokenUs;
   if (!isThere || other.ballot.leaving) return;
-  state.durable = withoutRights(durable);
+  state.durable = withoutTwoHostRights(durable);
 }
 
 function decideAlone(state: QuorumState, node: NodeId, why: string): Reason {
-  remember(state, { other: { node, is: "off" } });
+  updateDurable(state, { other: { node, is: "off" } });
   state.proveOff = null;
   return {
     code: "DECIDES_ALONE",

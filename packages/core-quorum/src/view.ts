@@ -9,7 +9,7 @@ import {
 } from "@quorate/contracts";
 import { mayPromise } from "./health.ts";
 import { noteRemovals } from "./removals.ts";
-import { listedNodes, promiseTiming, type QuorumState, remember, withEntry } from "./state.ts";
+import { listedNodes, promiseTiming, type QuorumState, updateDurable, withEntry } from "./state.ts";
 import { removalWithoutActuator } from "./without-actuator.ts";
 
 /**
@@ -36,7 +36,7 @@ function takeView(state: QuorumState, view: View): Reason | null {
   const out = entry === undefined || (entry.bootId !== null && entry.bootId !== state.bootId);
   noteRemovals(state, view);
   // A removed node starts a new generation, which proves that a later report of the actuator was made without a lease.
-  remember(state, { view, out, generation: out ? durable.generation + 1 : durable.generation });
+  updateDurable(state, { view, out, generation: out ? durable.generation + 1 : durable.generation });
   if (out) {
     // Grants to the removed boot are void, even if they have not expired.
     state.nodeLeaseEndUs = 0;
@@ -151,9 +151,9 @@ function removalReason(state: QuorumState, member: ViewMember, readUntilUs: numb
   if (peer?.ballot.amnesic === true)
     return { code: "NODE_AMNESIC", message: `Node ${node} has lost its stored votes.`, facts };
   // A master whose own loop ran late recently stretches the timeout. That delays failover but does not affect safety.
-  const patientUs = tokenUs * state.patience;
+  const timeoutUs = tokenUs * state.timeoutMultiplier;
   const silentSinceUs = peer?.receivedAtUs ?? state.startedAtUs;
-  if (readUntilUs - silentSinceUs >= patientUs) {
+  if (readUntilUs - silentSinceUs >= timeoutUs) {
     return {
       code: "NODE_SILENT",
       message: `Node ${node} has not been heard for a token.`,
@@ -161,7 +161,7 @@ function removalReason(state: QuorumState, member: ViewMember, readUntilUs: numb
     };
   }
   const membership = state.peerStates.get(node);
-  if (membership?.state === "one-way" && readUntilUs - membership.sinceUs >= patientUs) {
+  if (membership?.state === "one-way" && readUntilUs - membership.sinceUs >= timeoutUs) {
     return { code: "NODE_ONE_WAY", message: `Node ${node} is heard, but does not hear this node.`, facts };
   }
   if (membership?.state === "left")

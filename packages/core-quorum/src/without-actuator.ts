@@ -2,8 +2,8 @@ import type { VoterState, NodeId, Reason } from "@quorate/contracts";
 import { promiseTiming, type PeerRecord, type QuorumState } from "./state.ts";
 
 /** An actuator that was killed is back within a lease. This timeout catches one that keeps crashing. */
-const PATIENCE_TOKENS = 5;
-const LEAST_PATIENCE_US = 5_000_000;
+const TIMEOUT_TOKENS = 5;
+const MIN_TIMEOUT_US = 5_000_000;
 
 /** Since when a peer has continuously reported that its failover-actuator is silent. Null when it is not silent. */
 export function silentActuatorSinceUs(
@@ -22,15 +22,15 @@ export function silentActuatorSinceUs(
  * actuator is silent too.
  */
 export function removalWithoutActuator(state: QuorumState, node: NodeId): Reason | null {
-  const { hasMachines, disarmed, report } = state;
+  const { managesVms, disarmed, report } = state;
   const { silentActuatorSinceUs = null, receivedAtUs = 0 } = state.peers.get(node) ?? {};
-  if (silentActuatorSinceUs === null || !hasMachines || disarmed) return null;
+  if (silentActuatorSinceUs === null || !managesVms || disarmed) return null;
   const { tokenUs } = promiseTiming(state);
   if (report === null || receivedAtUs - report.stampUs > tokenUs) return null;
   // The silence is measured between the peer's voter states, not up to now, because unread ones may show that it has
   // ended.
   const silentUs = receivedAtUs - silentActuatorSinceUs;
-  if (silentUs < Math.max(LEAST_PATIENCE_US, PATIENCE_TOKENS * tokenUs)) return null;
+  if (silentUs < Math.max(MIN_TIMEOUT_US, TIMEOUT_TOKENS * tokenUs)) return null;
   const seconds = Math.round(silentUs / 1_000_000);
   return {
     code: "NODE_WITHOUT_ACTUATOR",

@@ -55,7 +55,7 @@ describe("a handover", () => {
     const behind = cluster.core(8).durable.stored;
     const core = cluster.core(4);
     core.durable = { ...core.durable, stored: { ...behind, term: behind.term + 1 } };
-    core.register = core.durable.stored;
+    core.configStoreRef = core.durable.stored;
     expect(cluster.give(4, { kind: "move", target: 8 })?.code).toBe("UNSAFE");
   });
 

@@ -7,23 +7,23 @@ import { makeConfig, refOf } from "./test-cluster.ts";
 const config = makeConfig([{ id: 1, prio: 100 }]);
 let nowUs = 0;
 let wallClock = "";
-let document: ClusterConfig;
+let currentConfig: ClusterConfig;
 let isDiskFull = false;
 /** Even the run directory refuses writes. */
 let isAllFull = false;
 /** A status that replaces the effects of the core's next step. */
-let judged: QuorumMessage | null = null;
+let nextStatus: QuorumMessage | null = null;
 let calls: string[];
 let published: QuorumMessage[];
-let putOff: (() => void)[];
+let deferred: (() => void)[];
 let wake: () => void;
 
-const world: QuorumWorld = {
+const deps: QuorumWorld = {
   recorder: {
     run: (_state, _input, step) => {
       const result = step();
-      const message = judged;
-      judged = null;
+      const message = nextStatus;
+      nextStatus = null;
       return message === null ? result : { ...result, effects: [{ kind: "quorum", message }] };
     },
   },
@@ -46,10 +46,10 @@ const world: QuorumWorld = {
   publish: (message) => published.push(message),
   tell: () => calls.push("tell"),
   soon: (work) => work(),
-  later: (work) => putOff.push(work),
+  later: (work) => deferred.push(work),
   barrier: () => undefined,
   readVoterState: () => null,
-  readDocument: () => document,
+  readDocument: () => currentConfig,
 };
 
 function start(): QuorumLoop {
@@ -57,7 +57,7 @@ function start(): QuorumLoop {
   const loop = new QuorumLoop(
     startQuorum(state, { nowUs, bootId: "00000000000000aa", seed: 1 }),
     config,
-    world,
+    deps,
   );
   loop.start();
   return loop;
@@ -87,12 +87,12 @@ function run(loop: QuorumLoop, forMs: number): void {
 beforeEach(() => {
   nowUs = 10_000_000;
   wallClock = "2026-01-01T00:00:00Z";
-  document = config;
+  currentConfig = config;
   isDiskFull = false;
   isAllFull = false;
   calls = [];
   published = [];
-  putOff = [];
+  deferred = [];
 });
 
 it("rolls back a step that the disk refuses, and continues without it", () => {
@@ -131,18 +131,18 @@ it("sends nothing while the state cannot be stored anywhere", () => {
 
 it("defers a status between two masters, and drops it when the next one exists", () => {
   const loop = start();
-  const judge = (role: QuorumMessage["role"], leader: number | null) => {
-    if (loop.quorum !== null) judged = { ...loop.quorum, role, leader };
+  const injectStatus = (role: QuorumMessage["role"], leader: number | null) => {
+    if (loop.quorum !== null) nextStatus = { ...loop.quorum, role, leader };
     wake();
   };
   published = [];
-  judge("slave", null);
+  injectStatus("slave", null);
   expect(published).toEqual([]);
-  judge("slave", 2);
-  for (const work of putOff.splice(0)) work();
+  injectStatus("slave", 2);
+  for (const work of deferred.splice(0)) work();
   expect(published.map(({ leader }) => leader)).toEqual([2]);
-  judge("slave", null);
-  for (const work of putOff.splice(0)) work();
+  injectStatus("slave", null);
+  for (const work of deferred.splice(0)) work();
   expect(published.map(({ leader }) => leader)).toEqual([2, null]);
 });
 
@@ -150,7 +150,7 @@ it("publishes the end of its mastership at once, so that the distributor stops a
   const loop = start();
   run(loop, 3000);
   expect(published.at(-1)?.role).toBe("master");
-  if (loop.quorum !== null) judged = { ...loop.quorum, role: "slave", leader: null };
+  if (loop.quorum !== null) nextStatus = { ...loop.quorum, role: "slave", leader: null };
   wake();
   expect(published.at(-1)).toMatchObject({ role: "slave", leader: null });
 });
@@ -165,11 +165,11 @@ it("rearms automatic failover by the wall clock, without a new revision", () => 
     patience: 1,
     peers: [],
   };
-  const stored = () => loop.stored({ stampUs: nowUs, ref: refOf(document, 0), from: null, text: "" });
-  document = { ...config, disarmedUntil: "2026-01-01T01:00:00Z" };
+  const stored = () => loop.stored({ stampUs: nowUs, ref: refOf(currentConfig, 0), from: null, text: "" });
+  currentConfig = { ...config, disarmedUntil: "2026-01-01T01:00:00Z" };
   stored();
   expect(loop.snapshot.disarmed).toBe(true);
-  document = { ...config, disarmedUntil: "2026-01-01T02:00:00Z" };
+  currentConfig = { ...config, disarmedUntil: "2026-01-01T02:00:00Z" };
   stored();
   expect(loop.snapshot.disarmedUntil).toBe("2026-01-01T02:00:00Z");
   wallClock = "2026-01-01T03:00:00Z";
@@ -181,8 +181,8 @@ it("ends a drain by the wall clock, and reports any other host problem in prefer
   const loop = start();
   const [node] = config.nodes;
   if (node === undefined) throw new Error("no node");
-  document = { ...config, nodes: [{ ...node, maintenanceUntil: "2026-01-01T01:00:00Z" }] };
-  loop.stored({ stampUs: nowUs, ref: refOf(document, 0), from: null, text: "" });
+  currentConfig = { ...config, nodes: [{ ...node, maintenanceUntil: "2026-01-01T01:00:00Z" }] };
+  loop.stored({ stampUs: nowUs, ref: refOf(currentConfig, 0), from: null, text: "" });
   expect(loop.snapshot.trouble?.code).toBe("NODE_DRAINED");
   const codeAfter = (trouble: Parameters<typeof loop.health>[0]) => {
     loop.health(trouble);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { ridesWithMaster } from "../src/pace.ts";
+import { shouldSendWithMaster } from "../src/pace.ts";
 import { TestCluster } from "./test-cluster.ts";
 
 const NODES = [
@@ -9,7 +9,7 @@ const NODES = [
 ];
 
 /** A seeded generator of numbers in [0, 1). */
-function dice(seed: number): () => number {
+function seededRandom(seed: number): () => number {
   let state = seed;
   return () => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
@@ -59,7 +59,7 @@ describe("the rate of voter states", () => {
     const master = state.peers.get(1)?.ballot;
     if (master === undefined) throw new Error("no master");
     const after = (us: number, sinceLastUs: number) =>
-      ridesWithMaster(state, master, sinceLastUs, state.lastVoterStateUs + us);
+      shouldSendWithMaster(state, master, sinceLastUs, state.lastVoterStateUs + us);
     expect(after(70_000, 5_000_000)).toBe(true);
     expect(after(10_000, 5_000_000)).toBe(false);
     // The master's token is shorter than this node's.
@@ -95,7 +95,7 @@ describe("the rate of voter states", () => {
     for (const seed of [1, 2, 3, 4, 5]) {
       const cluster = settled();
       const view = cluster.core(1).durable.view;
-      const random = dice(seed);
+      const random = seededRandom(seed);
       cluster.loses = () => random() < 0.3;
       cluster.run(60_000);
       const over = cluster.reasons.filter(({ reason }) => reason.code === "MASTERSHIP_OVER");

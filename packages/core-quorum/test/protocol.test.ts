@@ -68,8 +68,8 @@ describe("election", () => {
       cluster.run(120_000);
       expect(cluster.masters()).toEqual([4]);
       expect(cluster.reasons.filter(({ reason }) => reason.code === "ELECTED")).toHaveLength(1);
-      const told = buildQuorumMessage(cluster.core(2), cluster.nowUs).problems;
-      expect(told).toContainEqual(
+      const problems = buildQuorumMessage(cluster.core(2), cluster.nowUs).problems;
+      expect(problems).toContainEqual(
         expect.objectContaining({ code: "MASTER_UNABLE", facts: { master: 4, why: inability } }),
       );
       const corrected = makeConfig(three, 2);
@@ -87,14 +87,14 @@ describe("election", () => {
   test("rivals do not cause a split vote: the higher rank goes first, but only for one attempt", () => {
     const { cluster } = settled();
     cluster.kill(4);
-    cluster.runUntil(() => cluster.core(2).eligibleSinceUs !== null, 1400);
+    cluster.runUntil(() => cluster.core(2).mayStandSinceUs !== null, 1400);
     const asking = cluster.member(8).ballots.at(-1);
     if (asking === undefined) throw new Error("node 8 has sent nothing");
     const answerAfter = (microseconds: number) => {
       cluster.nowUs += 1;
       const name = { ...asking.name, atUs: cluster.nowUs };
       const preVote = { term: cluster.core(2).durable.term + 1 };
-      cluster.core(2).eligibleSinceUs = cluster.nowUs - microseconds;
+      cluster.core(2).mayStandSinceUs = cluster.nowUs - microseconds;
       cluster.give(2, { kind: "heard", ballot: { ...asking, name, preVote }, receivedAtUs: cluster.nowUs });
       return cluster.core(2).preVoteFor?.node ?? null;
     };

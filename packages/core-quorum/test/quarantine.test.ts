@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { buildQuorumMessage } from "../src/outgoing.ts";
 import { ledByFour, type TestCluster } from "./test-cluster.ts";
 
-function judgement(cluster: TestCluster): QuorumMessage {
+function statusOf(cluster: TestCluster): QuorumMessage {
   return buildQuorumMessage(cluster.core(4), cluster.nowUs);
 }
 
@@ -16,18 +16,18 @@ describe("quarantine", () => {
     for (let round = 0; round < 8; round += 1) {
       cluster.kill(8);
       cluster.runUntil(() => !isIn(cluster), 2000);
-      const [away] = judgement(cluster).quarantines ?? [];
+      const [away] = statusOf(cluster).quarantines ?? [];
       expect(away?.node).toBe(8);
       expect(away?.removals).toBe(round + 1);
       cluster.start(8);
       cluster.run(200);
-      const [waiting] = judgement(cluster).quarantines ?? [];
+      const [waiting] = statusOf(cluster).quarantines ?? [];
       const untilUs = waiting?.untilUs ?? 0;
       waits.push(Math.round((waiting?.waitUs ?? 0) / 1_000_000));
       cluster.runUntil(() => isIn(cluster), 40_000);
       // The announced end is met to within the time that a report and a voter state take.
       expect(Math.abs(cluster.nowUs - untilUs)).toBeLessThan(300_000);
-      expect(judgement(cluster).quarantines).toEqual([]);
+      expect(statusOf(cluster).quarantines).toEqual([]);
     }
     expect(waits).toEqual([1, 2, 4, 8, 16, 32, 32, 32]);
   });
@@ -48,7 +48,7 @@ describe("quarantine", () => {
     for (const patience of [1, 2.5]) {
       const cluster = ledByFour(3000);
       cluster.kill(8);
-      const tellPatience = (): void => {
+      const sendPeers = (): void => {
         const peers = [...cluster.core(4).peerStates].map(([node, { sinceUs }]) => {
           const state: PeerState = node === 8 ? "failed" : "joined";
           return { node, state, sinceUs };
@@ -57,7 +57,7 @@ describe("quarantine", () => {
       };
       let tookMs = 0;
       for (; isIn(cluster) && tookMs < 5000; tookMs += 10) {
-        tellPatience();
+        sendPeers();
         cluster.run(10);
       }
       expect(tookMs).toBeGreaterThanOrEqual(patience * 1000 - 210);

@@ -3,8 +3,8 @@ import { warmUpHandOvers } from "../src/index.ts";
 
 test("the warm-up runs an election and handovers to completion", () => {
   const warmUp = warmUpHandOvers();
-  let turn = warmUp.next();
-  while (turn.done !== true) turn = warmUp.next();
+  let result = warmUp.next();
+  while (result.done !== true) result = warmUp.next();
   const wanted = ["STANDING", "VOTED", "ELECTED", "VIEW_ADOPTED", "RELEASED"];
-  expect([...turn.value].filter((code) => wanted.includes(code)).sort()).toEqual(wanted.sort());
+  expect([...result.value].filter((code) => wanted.includes(code)).sort()).toEqual(wanted.sort());
 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { ownAbility } from "../src/election.ts";
+import { ownEligibility } from "../src/election.ts";
 import { buildQuorumMessage } from "../src/outgoing.ts";
-import { amnesicState, isSilenceShown, judgesBySilence, stepQuorum } from "../src/index.ts";
+import { amnesicState, isSilenceProved, needsInboxBarrier, stepQuorum } from "../src/index.ts";
 import { makeConfig, refOf, TestCluster } from "./test-cluster.ts";
 
 const nodes = [
@@ -47,17 +47,17 @@ describe("regressions", () => {
     const core = cluster.core(1);
     const { report } = core;
     if (report === null) throw new Error("node 1 has no report");
-    const toldAfter = (known: { term: number; generation: number }) => {
+    const sentAfter = (known: { term: number; generation: number }) => {
       cluster.nowUs += 1;
       const input = { kind: "report", report: { ...report, ...known, stampUs: cluster.nowUs } } as const;
       const { effects } = stepQuorum(core, { ...input, drainedUs: cluster.nowUs }, cluster.nowUs);
       return effects.map(({ kind }) => kind).filter((kind) => kind === "grant" || kind === "quorum");
     };
     const { term, generation } = core.durable;
-    expect(toldAfter({ term, generation })).toEqual([]);
-    expect(toldAfter({ term, generation: generation - 1 })).toEqual(["grant", "quorum"]);
-    expect(toldAfter({ term: 0, generation: 0 })).toEqual(["grant", "quorum"]);
-    expect(toldAfter({ term, generation })).toEqual([]);
+    expect(sentAfter({ term, generation })).toEqual([]);
+    expect(sentAfter({ term, generation: generation - 1 })).toEqual(["grant", "quorum"]);
+    expect(sentAfter({ term: 0, generation: 0 })).toEqual(["grant", "quorum"]);
+    expect(sentAfter({ term, generation })).toEqual([]);
   });
 
   test("a master that was frozen hands over for a silent actuator only after reading its inbox, and checks that at once", () => {
@@ -74,10 +74,10 @@ describe("regressions", () => {
       return reasons.map(({ code }) => code);
     };
     expect(readUntil(heardAtUs + 1_000_000)).not.toContain("NO_ACTUATOR");
-    expect(judgesBySilence(core, nowUs)).toBe(true);
-    expect(isSilenceShown(core, heardAtUs + 1_000_000, nowUs)).toBe(true);
+    expect(needsInboxBarrier(core, nowUs)).toBe(true);
+    expect(isSilenceProved(core, heardAtUs + 1_000_000, nowUs)).toBe(true);
     expect(readUntil(nowUs)).toContain("NO_ACTUATOR");
-    expect(isSilenceShown(core, nowUs, nowUs + 1)).toBe(false);
+    expect(isSilenceProved(core, nowUs, nowUs + 1)).toBe(false);
   });
 
   test("a master that raises its term is master of the old term until its followers have voted", () => {
@@ -93,8 +93,8 @@ describe("regressions", () => {
       receivedAtUs: cluster.nowUs,
     });
     expect(cluster.core(1).durable.term).toBe(term + 5);
-    const said = buildQuorumMessage(cluster.core(1), cluster.nowUs);
-    expect([said.role, said.term]).toEqual(["master", term]);
+    const sent = buildQuorumMessage(cluster.core(1), cluster.nowUs);
+    expect([sent.role, sent.term]).toEqual(["master", term]);
     cluster.run(50);
     expect(cluster.core(1).wonTerm).toBe(term + 5);
   });
@@ -161,7 +161,7 @@ describe("regressions", () => {
     const { config } = cluster;
     cluster.core(master).durable.stored = { ...cluster.core(master).durable.stored, version: 5 };
     cluster.give(master, { kind: "stored", ref: { ...refOf(config, 0), version: 0 }, from: null, config });
-    expect(ownAbility(cluster.core(master), cluster.nowUs).code).toBe("REGISTER_BEHIND");
+    expect(ownEligibility(cluster.core(master), cluster.nowUs).code).toBe("REGISTER_BEHIND");
     cluster.runUntil(() => cluster.masters().length === 1 && cluster.masters()[0] !== master, 3000);
     const alone = settled();
     const [only = 0] = alone.masters();
@@ -199,7 +199,7 @@ describe("regressions", () => {
     for (const [helper, asker] of helped) {
       const core = cluster.core(helper);
       core.standNotBeforeUs = 0;
-      core.eligibleSinceUs = cluster.nowUs - 5_000_000;
+      core.mayStandSinceUs = cluster.nowUs - 5_000_000;
       core.preVote = { term: 1, sinceUs: cluster.nowUs };
       core.preVoteFor = { node: asker, term: 1 };
     }
@@ -219,21 +219,21 @@ describe("regressions", () => {
     const cluster = settled();
     const config = makeConfig([...nodes, { id: 4, prio: 40 }], 2);
     const { ballots: voterStates } = cluster.member(1);
-    const said = voterStates.at(-1);
-    if (said === undefined) throw new Error("node 1 has said nothing");
+    const sent = voterStates.at(-1);
+    if (sent === undefined) throw new Error("node 1 has said nothing");
     cluster.kill(1);
     cluster.kill(3);
     cluster.run(2500);
     const stored = refOf(config, 9);
     const voterState = {
-      ...said,
+      ...sent,
       node: 4,
       name: { bootId: "4".padStart(16, "0"), atUs: 1 },
       term: 9,
       follows: 4,
       stored,
     };
-    const heard = (more: Partial<typeof said>) =>
+    const heard = (more: Partial<typeof sent>) =>
       cluster.give(2, { kind: "heard", ballot: { ...voterState, ...more }, receivedAtUs: cluster.nowUs });
     heard({ master: false });
     expect(cluster.core(2).durable.follows).toBe(1);
@@ -246,15 +246,15 @@ describe("regressions", () => {
 
   test("a replayed voter state from an earlier boot does not exclude its node for good", () => {
     const cluster = settled();
-    const said = cluster.core(3).lastVoterState;
-    if (said === null) throw new Error("node 3 has said nothing");
+    const sent = cluster.core(3).lastVoterState;
+    if (sent === null) throw new Error("node 3 has said nothing");
     const bootOf3 = () => cluster.core(2).peers.get(3)?.ballot.name.bootId;
-    const recorded = { ...said, name: { bootId: "f".repeat(16), atUs: 1 }, echoes: [] };
+    const recorded = { ...sent, name: { bootId: "f".repeat(16), atUs: 1 }, echoes: [] };
     cluster.give(2, { kind: "heard", ballot: recorded, receivedAtUs: cluster.nowUs });
     cluster.run(500);
     expect(bootOf3()).toBe(recorded.name.bootId);
     cluster.run(2000);
-    expect(bootOf3()).toBe(said.name.bootId);
+    expect(bootOf3()).toBe(sent.name.bootId);
   });
 
   test("a master that restarts too late still accepts its own revision, which a witness may already have", () => {

@@ -64,6 +64,6 @@ describe("the reason that a node gives for its state", () => {
 test("a change of the token is not described as a change of votes", () => {
   const cluster = settled();
   cluster.store(4, 4, { ...makeConfig(three), configVersion: 2, tokenMs: 900 });
-  const said = cluster.reasons.findLast(({ reason }) => reason.code === "CONFIG_STORED");
-  expect(said?.reason.message).toContain("It changes the token, so the old quorum has to agree as well");
+  const stored = cluster.reasons.findLast(({ reason }) => reason.code === "CONFIG_STORED");
+  expect(stored?.reason.message).toContain("It changes the token, so the old quorum has to agree as well");
 });

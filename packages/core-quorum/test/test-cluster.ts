@@ -265,7 +265,7 @@ export class TestCluster {
         const before = member.core?.peerStates.get(id);
         return { node: id, state, sinceUs: before?.state === state ? before.sinceUs : this.nowUs };
       });
-    const patience = member.core?.patience ?? 1;
+    const patience = member.core?.timeoutMultiplier ?? 1;
     const { sides, unknown } = this;
     const network = { device: "vmbr0", addresses: ["10.0.0.100"], ring: 0, sides, unknown };
     this.give(member.id, { kind: "peers", stampUs: this.nowUs, peers, patience, networks: [network] });

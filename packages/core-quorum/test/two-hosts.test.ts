@@ -24,11 +24,11 @@ function pair(): TestCluster {
   return cluster;
 }
 
-function wish(cluster: TestCluster, node: NodeId) {
+function proofRequest(cluster: TestCluster, node: NodeId) {
   return cluster.member(node).grants.at(-1)?.proveOff;
 }
 
-function saysOff(cluster: TestCluster, node: NodeId, askedAtUs = cluster.nowUs): void {
+function reportOff(cluster: TestCluster, node: NodeId, askedAtUs = cluster.nowUs): void {
   const other = node === 1 ? 2 : 1;
   cluster.member(node).provedOff = { node: other, askedAtUs };
 }
@@ -41,15 +41,15 @@ describe("two hosts without a third vote", () => {
       cluster.run(50);
       expect(cluster.masters()).toEqual([1]);
     }
-    expect(wish(cluster, 1)).toEqual({ node: 2, cut: true });
+    expect(proofRequest(cluster, 1)).toEqual({ node: 2, cut: true });
     cluster.store(1, 1, configOf(3));
     cluster.run(500);
     expect(cluster.core(1).committed?.version).toBe(2);
 
-    saysOff(cluster, 1);
+    reportOff(cluster, 1);
     cluster.run(200);
     expect(cluster.core(1).committed?.version).toBe(3);
-    expect(wish(cluster, 1)).toBeUndefined();
+    expect(proofRequest(cluster, 1)).toBeUndefined();
   });
 
   it("a commit that rests on a proof is rolled back when the disk refuses the proof", () => {
@@ -59,7 +59,7 @@ describe("two hosts without a third vote", () => {
     cluster.store(1, 1, configOf(3));
     cluster.run(500);
     const saved = cluster.core(1).durable;
-    saysOff(cluster, 1);
+    reportOff(cluster, 1);
     cluster.run(200);
     expect(cluster.core(1).committed?.version).toBe(3);
     const trouble = { code: "DISK_REFUSED", message: "No space is left.", refusesWrites: true };
@@ -71,11 +71,13 @@ describe("two hosts without a third vote", () => {
     const cluster = pair();
     cluster.kill(1);
     // The request comes a token after the last voter state, which was up to a quarter of a token ago.
-    expect(cluster.runUntil(() => wish(cluster, 2)?.cut === false, 2000)).toBeGreaterThan(740);
-    expect(cluster.runUntil(() => wish(cluster, 2)?.cut === true, 9000)).toBeGreaterThan(HEAD_START_MS);
+    expect(cluster.runUntil(() => proofRequest(cluster, 2)?.cut === false, 2000)).toBeGreaterThan(740);
+    expect(cluster.runUntil(() => proofRequest(cluster, 2)?.cut === true, 9000)).toBeGreaterThan(
+      HEAD_START_MS,
+    );
     cluster.run(5000);
     expect(cluster.masters()).toEqual([]);
-    saysOff(cluster, 2);
+    reportOff(cluster, 2);
     cluster.run(200);
     expect(cluster.masters()).toEqual([2]);
   });
@@ -86,7 +88,7 @@ describe("two hosts without a third vote", () => {
     cluster.run(1000);
     cluster.kill(1);
     cluster.run(3000);
-    saysOff(cluster, 2, earlierUs);
+    reportOff(cluster, 2, earlierUs);
     cluster.run(500);
     expect(cluster.masters()).toEqual([]);
     expect(cluster.core(2).durable.other?.is).toBe("met");
@@ -96,7 +98,7 @@ describe("two hosts without a third vote", () => {
     const cluster = pair();
     cluster.kill(1);
     cluster.run(2000);
-    saysOff(cluster, 2);
+    reportOff(cluster, 2);
     cluster.run(500);
     cluster.store(2, 2, configOf(4));
     cluster.run(500);
@@ -108,8 +110,8 @@ describe("two hosts without a third vote", () => {
     // Node 1 learns from its configuration that the two-host rules apply, and reports that it waits.
     cluster.give(1, { kind: "stored", ref: cluster.core(1).durable.stored, from: null, config: configOf(2) });
     cluster.run(12_000);
-    expect(wish(cluster, 1)).toBeUndefined();
-    expect(cluster.core(1).hindrance?.message).toContain("waits for node 2: it has not been in contact");
+    expect(proofRequest(cluster, 1)).toBeUndefined();
+    expect(cluster.core(1).standBlocker?.message).toContain("waits for node 2: it has not been in contact");
     expect(cluster.masters()).toEqual([2]);
 
     cluster.member(1).deafTo.clear();
@@ -157,13 +159,13 @@ describe("two hosts without a third vote", () => {
     disarmed.give(2, { kind: "disarmed", disarmed: true, until: "2100-01-01T00:00:00Z" });
     disarmed.kill(1);
     disarmed.run(12_000);
-    expect(wish(disarmed, 2)).toBeUndefined();
+    expect(proofRequest(disarmed, 2)).toBeUndefined();
 
     const unable = pair();
     unable.member(2).able = false;
     unable.kill(1);
     unable.run(12_000);
-    expect(wish(unable, 2)).toEqual({ node: 1, cut: false });
+    expect(proofRequest(unable, 2)).toEqual({ node: 1, cut: false });
   });
 
   it("a host that stalled does not take the stall for the other host's silence", () => {
@@ -176,9 +178,9 @@ describe("two hosts without a third vote", () => {
     cluster.give(2, { kind: "report", report: { ...report, stampUs: cluster.nowUs } });
     const peers = [{ node: 1, state: "joined" as const, sinceUs: 0 }];
     cluster.give(2, { kind: "peers", stampUs: cluster.nowUs, peers });
-    expect(wish(cluster, 2)).toEqual({ node: 1, cut: false });
+    expect(proofRequest(cluster, 2)).toEqual({ node: 1, cut: false });
     cluster.run(1000);
-    expect(wish(cluster, 2)).toBeUndefined();
+    expect(proofRequest(cluster, 2)).toBeUndefined();
     expect(cluster.masters()).toEqual([1]);
   });
 
@@ -213,7 +215,7 @@ describe("two hosts without a third vote", () => {
     const cluster = pair();
     cluster.kill(1);
     cluster.run(2500);
-    saysOff(cluster, 2);
+    reportOff(cluster, 2);
     cluster.runUntil(() => cluster.masters()[0] === 2, 500);
     const saved = cluster.core(2).durable;
     cluster.store(2, 2, configOf(2));
@@ -234,6 +236,6 @@ describe("two hosts without a third vote", () => {
     cluster.kill(2);
     cluster.run(12_000);
     expect(cluster.masters()).toEqual([]);
-    expect(wish(cluster, 1)).toBeUndefined();
+    expect(proofRequest(cluster, 1)).toBeUndefined();
   });
 });

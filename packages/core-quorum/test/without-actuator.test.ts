@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { makeConfig, TestCluster } from "./test-cluster.ts";
 
-const MACHINES = {
+const VM_CONFIG = {
   hypervisor: "test:///default",
   migrationPort: 16_509,
   storageSettleMs: 0,
@@ -23,11 +23,11 @@ const NODES = [
 ];
 
 /** Whether the master removes node 3 when that node reports a silent actuator for `ms`. */
-function isRemovedAfter(ms: number, { machines = true } = {}): boolean {
+function isRemovedAfter(ms: number, { managesVms = true } = {}): boolean {
   const cluster = new TestCluster(NODES);
   cluster.start();
   cluster.runUntil(() => cluster.masters().length === 1, 4000);
-  const config = { ...makeConfig(NODES, 2), ...(machines ? { machines: MACHINES } : {}) };
+  const config = { ...makeConfig(NODES, 2), ...(managesVms ? { machines: VM_CONFIG } : {}) };
   for (const { id } of NODES) cluster.store(id, 1, config);
   cluster.run(1500);
 
@@ -40,6 +40,6 @@ describe("a node that keeps voting without a failover-actuator", () => {
   it("is removed after five seconds, so that its VMs can start elsewhere", () => {
     expect(isRemovedAfter(4500)).toBe(false);
     expect(isRemovedAfter(6000)).toBe(true);
-    expect(isRemovedAfter(6000, { machines: false })).toBe(false);
+    expect(isRemovedAfter(6000, { managesVms: false })).toBe(false);
   });
 });

@@ -61,7 +61,7 @@ const ABLE: ReportMessage["able"] = {
   message: "A witness votes, but never becomes master.",
 };
 
-const DISK_LOOK_US = 250_000;
+const DISK_RETRY_US = 250_000;
 
 /**
  * The witness: the membership loop and the quorum loop, connected directly instead of through a bus. A few lines stand
@@ -69,7 +69,7 @@ const DISK_LOOK_US = 250_000;
  * of the configuration that its master sends.
  */
 export class WitnessLoop {
-  readonly #doors: WitnessDeps;
+  readonly #deps: WitnessDeps;
   readonly #self: NodeId;
   readonly #membership: MembershipLoop;
   readonly #quorum: QuorumLoop;
@@ -79,57 +79,59 @@ export class WitnessLoop {
   /** A retry is scheduled after the disk refused a write. */
   #isDiskWatched = false;
 
-  constructor({ self, bootId, incarnation, seed, durable, config }: WitnessStart, doors: WitnessDeps) {
-    this.#doors = doors;
+  constructor({ self, bootId, incarnation, seed, durable, config }: WitnessStart, deps: WitnessDeps) {
+    this.#deps = deps;
     this.#self = self;
-    this.#wake = new SharedWake(doors);
-    const nowUs = () => doors.nowUs();
-    const wakeAfter = (who: string) => (delayUs: number, act: () => void) =>
-      this.#wake.after(who, delayUs, () => this.#do(act));
+    this.#wake = new SharedWake(deps);
+    const nowUs = () => deps.nowUs();
+    const wakeAfter = (owner: string) => (delayUs: number, act: () => void) =>
+      this.#wake.after(owner, delayUs, () => this.#serially(act));
     this.#membership = new MembershipLoop(
       { self, bootId, incarnation, config: membershipConfigOf(config, self), nowUs: nowUs() },
       {
-        recorder: doors.membershipRecorder,
+        recorder: deps.membershipRecorder,
         nowUs,
         wakeAfter: wakeAfter("membership"),
-        whenRead: (answer) => doors.whenRead((untilUs) => this.#do(() => answer(untilUs))),
-        persist: (next) => doors.persistIncarnation(next),
-        retryPersist: () => doors.retryIncarnation(),
-        send: (heartbeat) => doors.send(heartbeat),
+        whenRead: (answer) => deps.whenRead((untilUs) => this.#serially(() => answer(untilUs))),
+        persist: (next) => deps.persistIncarnation(next),
+        retryPersist: () => deps.retryIncarnation(),
+        send: (heartbeat) => deps.send(heartbeat),
         probe: () => {},
         perform: (notice) => {
-          if (notice.kind === "publish-heard") this.#do(() => this.#quorum.heard(notice.message));
-          else if (notice.kind === "publish-peers") this.#do(() => this.#quorum.peers(notice.message));
+          if (notice.kind === "publish-heard") this.#serially(() => this.#quorum.heard(notice.message));
+          else if (notice.kind === "publish-peers") this.#serially(() => this.#quorum.peers(notice.message));
         },
-        tell: (reason) => doors.tell([reason]),
+        tell: (reason) => deps.tell([reason]),
       },
     );
     this.#quorum = new QuorumLoop(startQuorum(durable, { nowUs: nowUs(), bootId, seed }), config, {
-      recorder: doors.quorumRecorder,
+      recorder: deps.quorumRecorder,
       nowUs,
       wakeAfter: wakeAfter("quorum"),
-      suspendedUs: () => doors.suspendedUs(),
+      suspendedUs: () => deps.suspendedUs(),
       isAhead: () => false,
-      persist: (state) => doors.persist(state),
+      persist: (state) => deps.persist(state),
       // Every start of a witness counts as a new boot, so a boot state would never be read back.
       keepForBoot: (state) => {
         if (state !== null) throw new Error("the disk refuses the state");
       },
-      diskTrouble: (error) => doors.diskTrouble(error),
+      diskTrouble: (error) => deps.diskTrouble(error),
       send: (effect) => {
-        if (effect.kind === "grant") this.#do(() => this.#quorum.report(this.#reportOn(effect.grant)));
+        if (effect.kind === "grant") this.#serially(() => this.#quorum.report(this.#reportOn(effect.grant)));
         else {
-          const voterState = doors.carryVoterState(effect.ballot);
-          this.#do(() => this.#membership.input({ kind: "ballot", stampUs: nowUs(), ballot: voterState }));
+          const voterState = deps.carryVoterState(effect.ballot);
+          this.#serially(() =>
+            this.#membership.input({ kind: "ballot", stampUs: nowUs(), ballot: voterState }),
+          );
         }
       },
       publish: () => {},
-      tell: (_message, reasons) => doors.tell(reasons),
-      soon: (work) => this.#do(work),
-      later: (work) => this.#do(work),
-      barrier: (answer) => this.#do(() => answer(true)),
-      readVoterState: (carried) => doors.readVoterState(carried),
-      readDocument: ({ ref, text }) => doors.readNote({ ref, text }),
+      tell: (_message, reasons) => deps.tell(reasons),
+      soon: (work) => this.#serially(work),
+      later: (work) => this.#serially(work),
+      barrier: (answer) => this.#serially(() => answer(true)),
+      readVoterState: (carried) => deps.readVoterState(carried),
+      readDocument: ({ ref, text }) => deps.readNote({ ref, text }),
     });
   }
 
@@ -142,7 +144,7 @@ export class WitnessLoop {
   }
 
   start(): void {
-    this.#do(() => {
+    this.#serially(() => {
       this.#membership.start();
       this.#quorum.start();
     });
@@ -150,14 +152,14 @@ export class WitnessLoop {
 
   /** Takes a heartbeat that has been decrypted and authenticated. */
   heartbeat(envelope: Envelope, heartbeat: Heartbeat, receivedAtUs: number): void {
-    this.#do(() => this.#membership.heartbeat(envelope, heartbeat, receivedAtUs));
+    this.#serially(() => this.#membership.heartbeat(envelope, heartbeat, receivedAtUs));
     const { note } = heartbeat;
     // The excerpt is handled after the voter state, which may be what makes the witness follow this master.
-    if (note !== undefined) this.#do(() => this.#take(heartbeat.node, note));
+    if (note !== undefined) this.#serially(() => this.#take(heartbeat.node, note));
   }
 
   /** Runs work serially. Work that is added meanwhile runs after the current item has finished. */
-  #do(work: () => void): void {
+  #serially(work: () => void): void {
     this.#waiting.push(work);
     if (this.#isWorking) return;
     this.#isWorking = true;
@@ -172,15 +174,15 @@ export class WitnessLoop {
   #watchDisk(): void {
     if (this.#isDiskWatched) return;
     this.#isDiskWatched = true;
-    this.#wake.after("disk", DISK_LOOK_US, () => {
+    this.#wake.after("disk", DISK_RETRY_US, () => {
       this.#isDiskWatched = false;
-      this.#do(() => this.#quorum.health(null));
+      this.#serially(() => this.#quorum.health(null));
     });
   }
 
   #reportOn({ term, generation }: GrantMessage): ReportMessage {
     return {
-      stampUs: this.#doors.nowUs(),
+      stampUs: this.#deps.nowUs(),
       term,
       generation,
       gate: "shut",
@@ -199,15 +201,15 @@ export class WitnessLoop {
     const { durable } = this.#quorum.snapshot;
     const isNewer = compareConfigRefs(note.ref, durable.stored) > 0;
     if (!isNewer || note.ref.term !== durable.term || durable.follows !== from) return;
-    const config = this.#doors.readNote(note);
+    const config = this.#deps.readNote(note);
     if (config?.witness?.id !== this.#self) return;
     try {
-      this.#doors.keep(note);
+      this.#deps.keep(note);
     } catch (error) {
-      this.#doors.diskTrouble(error as Error);
+      this.#deps.diskTrouble(error as Error);
       return;
     }
     this.#membership.configure(membershipConfigOf(config, this.#self));
-    this.#quorum.stored({ stampUs: this.#doors.nowUs(), ref: note.ref, from, text: note.text });
+    this.#quorum.stored({ stampUs: this.#deps.nowUs(), ref: note.ref, from, text: note.text });
   }
 }

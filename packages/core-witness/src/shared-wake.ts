@@ -7,30 +7,30 @@ interface Due {
 
 /** Shares one timer among several loops. */
 export class SharedWake {
-  readonly #world: LoopWorld;
+  readonly #deps: LoopWorld;
   readonly #due = new Map<string, Due>();
 
-  constructor(world: LoopWorld) {
-    this.#world = world;
+  constructor(deps: LoopWorld) {
+    this.#deps = deps;
   }
 
   /** Schedules `wake` for one loop, and replaces that loop's previous wake-up. */
-  after(who: string, delayUs: number, wake: () => void): void {
-    this.#due.set(who, { atUs: this.#world.nowUs() + delayUs, wake });
+  after(owner: string, delayUs: number, wake: () => void): void {
+    this.#due.set(owner, { atUs: this.#deps.nowUs() + delayUs, wake });
     this.#arm();
   }
 
   #arm(): void {
     const atUs = Math.min(...[...this.#due.values()].map((due) => due.atUs));
     if (Number.isFinite(atUs))
-      this.#world.wakeAfter(Math.max(0, atUs - this.#world.nowUs()), () => this.#ring());
+      this.#deps.wakeAfter(Math.max(0, atUs - this.#deps.nowUs()), () => this.#fire());
   }
 
-  #ring(): void {
-    const nowUs = this.#world.nowUs();
-    const ripe = [...this.#due].filter(([, { atUs }]) => atUs <= nowUs);
-    for (const [who] of ripe) this.#due.delete(who);
-    for (const [, { wake }] of ripe) wake();
+  #fire(): void {
+    const nowUs = this.#deps.nowUs();
+    const expired = [...this.#due].filter(([, { atUs }]) => atUs <= nowUs);
+    for (const [owner] of expired) this.#due.delete(owner);
+    for (const [, { wake }] of expired) wake();
     this.#arm();
   }
 }

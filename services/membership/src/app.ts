@@ -41,7 +41,7 @@ import { membershipProblems } from "./problems.ts";
 import { readClusterKey } from "./wire/key-file.ts";
 import { KeyTable } from "./wire/key-table.ts";
 
-const LOOK_AROUND_MS = 1000;
+const HOUSEKEEPING_MS = 1000;
 
 /** Starts the membership service, which connects the heartbeat loop to the bus. Heartbeats never wait for the bus. */
 export async function startMembershipService(context: ServiceContext, lifecycle: Lifecycle): Promise<void> {
@@ -91,8 +91,8 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
         bus.publishLocal("heard", effect.message);
         break;
       case "publish-peers":
-        bus.publishLocal("peers", withKeys(effect.message, keys));
-        for (const reason of losses.look(effect.message, current.config.tokenMs * 1000))
+        bus.publishLocal("peers", withAnnouncedKeys(effect.message, keys));
+        for (const reason of losses.update(effect.message, current.config.tokenMs * 1000))
           context.decisions?.record({ reason });
         break;
       case "peer-changed":
@@ -190,13 +190,13 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
   serveRecording(bus, "membership", () => [loop.recorder]);
   await loop.start();
 
-  const lookAround = setInterval(() => {
+  const housekeeping = setInterval(() => {
     stalls.breathe();
     if (keys.isLost) keys.useOwn(usableHostKeys(keysDir, nodeId));
     events.rejected(loop.refused, performance.now());
-    events.patience(loop.state.health.patience);
-  }, LOOK_AROUND_MS);
-  lifecycle.onStop("clock", () => clearInterval(lookAround));
+    events.timeoutMultiplier(loop.state.health.timeoutMultiplier);
+  }, HOUSEKEEPING_MS);
+  lifecycle.onStop("clock", () => clearInterval(housekeeping));
 
   exportMetrics(metrics, loop);
   const health = await tellHealth(context, {
@@ -207,9 +207,9 @@ export async function startMembershipService(context: ServiceContext, lifecycle:
 }
 
 /** Adds the keys that peers have announced themselves, so that the message server admits them. */
-function withKeys(message: PeersMessage, keys: KeyTable): PeersMessage {
+function withAnnouncedKeys(message: PeersMessage, keys: KeyTable): PeersMessage {
   const peers = message.peers.map((peer) => {
-    const key = keys.toldBy(peer.node);
+    const key = keys.announcedBy(peer.node);
     return key === null ? peer : { ...peer, key };
   });
   return { ...message, peers };

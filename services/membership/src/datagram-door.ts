@@ -4,7 +4,7 @@ import { evaluateEnvelope, evaluateProbe } from "@quorate/core-membership";
 import { Opener, type Refusal } from "./wire/opener.ts";
 import type { KeyTable } from "./wire/key-table.ts";
 
-export interface DatagramDoorOptions {
+export interface DatagramReceiverOptions {
   readonly clusterName: string;
   readonly keys: KeyTable;
   /** Returns the core's current state, against which headers are checked before decryption. */
@@ -16,7 +16,7 @@ export interface DatagramDoorOptions {
 }
 
 /** The refusals that may explain why the claimed sender is not heard. A replayed or late datagram does not. */
-const TELLING: ReadonlySet<Refusal> = new Set([
+const HINT_REFUSALS: ReadonlySet<Refusal> = new Set([
   "refused_foreign_key",
   "refused_unauthentic",
   "refused_content",
@@ -25,15 +25,15 @@ const TELLING: ReadonlySet<Refusal> = new Set([
 const HINT_EVERY_US = 1_000_000;
 
 /** Passes on authentic datagrams and counts the refused ones. No datagram can make it throw. */
-export class DatagramDoor {
-  readonly #options: DatagramDoorOptions;
+export class DatagramReceiver {
+  readonly #options: DatagramReceiverOptions;
   readonly #opener: Opener;
   readonly #refusals = new Map<Refusal, number>();
   readonly #hinted = new Map<NodeId, number>();
   #received = 0;
   #refused = 0;
 
-  constructor(options: DatagramDoorOptions) {
+  constructor(options: DatagramReceiverOptions) {
     this.#options = options;
     this.#opener = new Opener(options);
   }
@@ -62,7 +62,7 @@ export class DatagramDoor {
       return;
     }
     this.#refuse(opened.refusal);
-    if (opened.node === null || !TELLING.has(opened.refusal)) return;
+    if (opened.node === null || !HINT_REFUSALS.has(opened.refusal)) return;
     const lastUs = this.#hinted.get(opened.node);
     if (lastUs !== undefined && receivedAtUs - lastUs < HINT_EVERY_US) return;
     // The map is bounded, because `evaluateEnvelope` has refused every node that is not in the node list.

@@ -3,14 +3,14 @@ import type { EventPublisher } from "@quorate/runtime";
 
 const REJECTED_EVERY_MS = 10_000;
 /** An event is published when the timeout multiplier crosses this value, so that brief stalls cause none. */
-const PATIENCE_NEWS = 1.2;
+const MULTIPLIER_THRESHOLD = 1.2;
 
 /** Publishes the events of the `membership` domain. */
 export class MembershipEvents {
   readonly #publisher: EventPublisher;
-  #rejectedTold = 0;
+  #rejectedReported = 0;
   #rejectedAtMs = 0;
-  #patienceTold = 1;
+  #multiplierReported = 1;
 
   constructor(publisher: EventPublisher) {
     this.#publisher = publisher;
@@ -45,9 +45,9 @@ export class MembershipEvents {
 
   /** Reports newly refused datagrams. It is called about every second, and publishes at most every ten seconds. */
   rejected(refused: number, nowMs: number): void {
-    if (refused === this.#rejectedTold || nowMs - this.#rejectedAtMs < REJECTED_EVERY_MS) return;
-    const count = refused - this.#rejectedTold;
-    this.#rejectedTold = refused;
+    if (refused === this.#rejectedReported || nowMs - this.#rejectedAtMs < REJECTED_EVERY_MS) return;
+    const count = refused - this.#rejectedReported;
+    this.#rejectedReported = refused;
     this.#rejectedAtMs = nowMs;
     this.#publisher.publish("membership", "datagrams_rejected", {
       old: null,
@@ -60,14 +60,14 @@ export class MembershipEvents {
     });
   }
 
-  patience(patience: number): void {
-    const late = patience > PATIENCE_NEWS;
-    if (late === this.#patienceTold > PATIENCE_NEWS) return;
-    const old = this.#patienceTold;
-    this.#patienceTold = patience;
+  timeoutMultiplier(multiplier: number): void {
+    const late = multiplier > MULTIPLIER_THRESHOLD;
+    if (late === this.#multiplierReported > MULTIPLIER_THRESHOLD) return;
+    const old = this.#multiplierReported;
+    this.#multiplierReported = multiplier;
     this.#publisher.publish("membership", "patience_changed", {
       old,
-      new: patience,
+      new: multiplier,
       reason: late
         ? {
             code: "own-loop-late",

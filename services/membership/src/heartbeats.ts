@@ -15,7 +15,7 @@ import {
   peersMessage,
 } from "@quorate/core-membership";
 import { InputRecorder, type Logger, LoopClock, monotonicUs } from "@quorate/runtime";
-import { DatagramDoor } from "./datagram-door.ts";
+import { DatagramReceiver } from "./datagram-door.ts";
 import type { IncarnationFile } from "./incarnation-file.ts";
 import { RingSet } from "./net/ring-set.ts";
 import { QUEUE_DATAGRAMS_MAX, READ_BATCH } from "./net/ring-socket.ts";
@@ -37,7 +37,7 @@ export interface HeartbeatsOptions {
 }
 
 /** The number of event loop iterations in which even a full socket queue is read completely. */
-const TURNS_MAX = Math.ceil(QUEUE_DATAGRAMS_MAX / READ_BATCH);
+const ITERATIONS_MAX = Math.ceil(QUEUE_DATAGRAMS_MAX / READ_BATCH);
 
 /** Runs the membership loop on real sockets, and seals each heartbeat with the key for its receiver. */
 export class Heartbeats {
@@ -45,7 +45,7 @@ export class Heartbeats {
   readonly #loop: MembershipLoop;
   readonly #rings: RingSet;
   readonly #witness: WitnessLink;
-  readonly #door: DatagramDoor;
+  readonly #receiver: DatagramReceiver;
   readonly #clock = new LoopClock();
   /** The core's recent inputs and decisions. It contains no keys. */
   readonly recorder: InputRecorder<MembershipState, Given<MembershipInput>>;
@@ -92,7 +92,7 @@ export class Heartbeats {
       },
     );
     this.#sealer = this.#newSealer(incarnation);
-    this.#door = new DatagramDoor({
+    this.#receiver = new DatagramReceiver({
       clusterName: config.clusterName,
       keys,
       state: () => this.#loop.state,
@@ -103,14 +103,14 @@ export class Heartbeats {
       onRefusedPeer: (node, code) => this.#loop.input({ kind: "refused", node, code }),
     });
     this.#witness = new WitnessLink(config.witness, (datagram, receivedAtUs) =>
-      this.#door.take(datagram, WITNESS_RING, receivedAtUs),
+      this.#receiver.take(datagram, WITNESS_RING, receivedAtUs),
     );
     this.#rings = new RingSet(config, {
       self,
       logger,
-      onDatagram: (datagram, ring, receivedAtUs) => this.#door.take(datagram, ring, receivedAtUs),
-      onProbe: (datagram, device, receivedAtUs) => this.#door.takeProbe(datagram, device, receivedAtUs),
-      onChange: () => this.#tellRings(),
+      onDatagram: (datagram, ring, receivedAtUs) => this.#receiver.take(datagram, ring, receivedAtUs),
+      onProbe: (datagram, device, receivedAtUs) => this.#receiver.takeProbe(datagram, device, receivedAtUs),
+      onChange: () => this.#reportRings(),
     });
   }
 
@@ -129,7 +129,7 @@ export class Heartbeats {
   }
 
   get refused(): number {
-    return this.#door.refused;
+    return this.#receiver.refused;
   }
 
   /** Whether the newest incarnation is on the disk. */
@@ -140,7 +140,7 @@ export class Heartbeats {
   /** All counters by name. Refusals by the core and by the receiver are added up under the same name. */
   get counters(): Record<string, number> {
     const counters: Record<string, number> = { ...this.state.counters, ...this.#rings.counters };
-    for (const [name, count] of Object.entries(this.#door.counters)) {
+    for (const [name, count] of Object.entries(this.#receiver.counters)) {
       counters[name] = (counters[name] ?? 0) + count;
     }
     return { ...counters, heartbeats_oversized: this.#oversized };
@@ -158,7 +158,7 @@ export class Heartbeats {
   configure(config: ClusterConfig, bridges: readonly string[]): void {
     const speakers = speakersOf(config);
     this.#options.keys.configure(speakers);
-    this.#door.retain(new Set(speakers.map(({ id }) => id)));
+    this.#receiver.retain(new Set(speakers.map(({ id }) => id)));
     this.#witness.configure(config.witness);
     this.#loop.configure(membershipConfigOf(config, this.#options.self, bridges));
     this.#rings.configure(config, bridges);
@@ -180,14 +180,14 @@ export class Heartbeats {
    * Calls back after an event loop iteration that emptied every socket. In a flood it calls back after enough
    * iterations to have read everything that was waiting at the start.
    */
-  #whenRead(answer: (untilUs: number) => void, beganUs: number, turn: number): void {
-    const turnUs = monotonicUs();
-    const before = this.#door.received;
+  #whenRead(answer: (untilUs: number) => void, beganUs: number, iteration: number): void {
+    const iterationUs = monotonicUs();
+    const before = this.#receiver.received;
     setImmediate(() => {
       if (this.#closed) return;
-      if (this.#door.received - before < READ_BATCH) answer(turnUs);
-      else if (turn >= TURNS_MAX) answer(beganUs);
-      else this.#whenRead(answer, beganUs, turn + 1);
+      if (this.#receiver.received - before < READ_BATCH) answer(iterationUs);
+      else if (iteration >= ITERATIONS_MAX) answer(beganUs);
+      else this.#whenRead(answer, beganUs, iteration + 1);
     });
   }
 
@@ -211,7 +211,7 @@ export class Heartbeats {
    * Reports the state of the sockets to the core. A ring's fault appears in the peers' reasons only when no ring is
    * open. Otherwise the log and the metrics show it.
    */
-  #tellRings(): void {
+  #reportRings(): void {
     this.input({ kind: "observes", observes: this.#rings.observes });
     const [worst] = this.#rings.problems;
     const deaf = this.#rings.rings.length === 0 && worst !== undefined;

@@ -12,7 +12,7 @@ const SKIP_MAX = 4096;
 
 /**
  * Stores the newest incarnation. The cluster's safety does not depend on it: losing it is harmless while the clock
- * moves forward, and otherwise peers report the number that they know (`liftAbove` in the core). So a full or broken
+ * moves forward, and otherwise peers report the number that they know (`raiseIncarnationAbove` in the core). So a full or broken
  * disk degrades the node but never silences it.
  */
 export class IncarnationFile {

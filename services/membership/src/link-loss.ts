@@ -10,27 +10,27 @@ const COUNTED = 100;
 
 /** Reports when a link starts or stops losing datagrams. Loss alone removes no node, but it explains other symptoms. */
 export class LinkLoss {
-  readonly #told = new Map<string, number>();
+  readonly #reported = new Map<string, number>();
   readonly #unheardAtUs = new Map<string, number>();
 
   /** Takes each membership status, and returns a reason for every link whose loss has changed enough to report. */
-  look(message: PeersMessage, tokenUs: number): Reason[] {
+  update(message: PeersMessage, tokenUs: number): Reason[] {
     const news: Reason[] = [];
     const settledUs = COUNTED * calmUsOf(tokenUs);
     for (const { node, links } of message.peers) {
       for (const { ring, hears, lossPercent } of links) {
         const key = `${node} ${ring}`;
-        const told = this.#told.get(key) ?? null;
+        const reported = this.#reported.get(key) ?? null;
         const percent = Math.round(lossPercent);
         const facts = { node, ring, lossPercent: percent };
         if (!hears) this.#unheardAtUs.set(key, message.stampUs);
         if (message.stampUs - (this.#unheardAtUs.get(key) ?? Number.NEGATIVE_INFINITY) < settledUs) continue;
-        if (percent >= LOSSY_PERCENT && (told === null || percent >= told + WORSE_PERCENT)) {
-          this.#told.set(key, percent);
+        if (percent >= LOSSY_PERCENT && (reported === null || percent >= reported + WORSE_PERCENT)) {
+          this.#reported.set(key, percent);
           const text = `${percent} % of the packets from node ${node} on ring ${ring} are lost on the way to this node.`;
           news.push({ code: "link-lossy", message: text, facts });
-        } else if (percent < CLEAN_PERCENT && told !== null) {
-          this.#told.delete(key);
+        } else if (percent < CLEAN_PERCENT && reported !== null) {
+          this.#reported.delete(key);
           const text = `The packets from node ${node} on ring ${ring} arrive again.`;
           news.push({ code: "link-clean", message: text, facts });
         }

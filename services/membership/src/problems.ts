@@ -3,13 +3,13 @@ import type { Heartbeats } from "./heartbeats.ts";
 import type { KeyTable } from "./wire/key-table.ts";
 
 /** The part of `Heartbeats` from which problems are derived. */
-export type Troubled = Pick<Heartbeats, "durable"> & {
+export type ProblemSource = Pick<Heartbeats, "durable"> & {
   readonly rings: Pick<Heartbeats["rings"], "problems">;
   readonly state: Pick<Heartbeats["state"], "identityProblem">;
 };
 
 /** This process's current problems, worst first. Empty when it is healthy. */
-export function membershipProblems(loop: Troubled, keys: Pick<KeyTable, "isLost">): Reason[] {
+export function membershipProblems(loop: ProblemSource, keys: Pick<KeyTable, "isLost">): Reason[] {
   const { identityProblem } = loop.state;
   const problems: Reason[] = identityProblem === null ? [] : [identityProblem];
   for (const { ring, code, message, hint } of loop.rings.problems) {

@@ -76,7 +76,7 @@ class Host {
   }
 
   /** Prepares one heartbeat, and returns a function that seals it for a given receiver. */
-  say(): (to: NodeId) => Buffer {
+  prepare(): (to: NodeId) => Buffer {
     const heartbeat = heartbeatOf(this.node, this.#incarnation);
     const seal = this.#sealer.seal({ heartbeat, keys: this.table.note }, [0]);
     if (seal === null) throw new Error("too large");
@@ -91,14 +91,14 @@ class Host {
 let nowMs = 0;
 
 /** Lets all hosts send at once and then receive. Returns the pairs in which a heartbeat was refused. */
-function speak(hosts: readonly Host[]): Set<string> {
+function exchange(hosts: readonly Host[]): Set<string> {
   nowMs += ROUND_MS;
   const there = hosts.filter(({ isThere }) => isThere);
-  const said = there.flatMap((from) => {
-    const datagramFor = from.say();
+  const sent = there.flatMap((from) => {
+    const datagramFor = from.prepare();
     return there.flatMap((to) => (to === from ? [] : [{ from, to, datagram: datagramFor(to.node) }]));
   });
-  const deaf = said.filter(({ to, datagram }) => !to.hears(datagram));
+  const deaf = sent.filter(({ to, datagram }) => !to.hears(datagram));
   return new Set(deaf.map(({ from, to }) => `${to.node} to ${from.node}`));
 }
 
@@ -139,7 +139,7 @@ describe("a change of the hosts' keys", () => {
           if (there.some(({ held }) => held === CHANGES_MAX)) return;
           wanted = new Map(there.map((host) => [host.node, host.renew()]));
         };
-        const turn = ({ learns, restarts, away, act }: (typeof rounds)[number]) => {
+        const runRound = ({ learns, restarts, away, act }: (typeof rounds)[number]) => {
           const changed = new Set<NodeId>();
           for (const host of hosts) {
             const bit = 1 << (host.node - 1);
@@ -151,25 +151,25 @@ describe("a change of the hosts' keys", () => {
           }
           if (act === "renew") renew();
           if (act !== "nothing") goOn();
-          const deaf = speak(hosts);
+          const deaf = exchange(hosts);
           for (const pair of deaf) {
             const isNew = [...changed].some((node) => pair.includes(String(node)));
             if (deafBefore.has(pair) && !isNew) throw new Error(`${pair}, twice`);
           }
           deafBefore = deaf;
         };
-        for (const each of rounds) turn(each);
+        for (const each of rounds) runRound(each);
         const calm = { learns: 7, restarts: 0, away: 0, act: "go on" } as const;
-        for (let count = 0; count < 6; count += 1) turn(calm);
+        for (let count = 0; count < 6; count += 1) runRound(calm);
         if (!haveOwnKeys(newest)) renew();
-        for (let count = 0; count < 6; count += 1) turn(calm);
+        for (let count = 0; count < 6; count += 1) runRound(calm);
         for (const { node, own } of hosts) {
           const keys = newest.find(({ id }) => id === node)?.keys;
           expect(own.map(({ name }) => [name])).toContainEqual(keys);
         }
         if (!endsCommon) return;
         wanted = new Map(NODES.map((node) => [node, COMMON_KEY]));
-        for (let count = 0; count < 6; count += 1) turn(calm);
+        for (let count = 0; count < 6; count += 1) runRound(calm);
         expect(newest).toEqual(listOf(() => undefined));
       }),
       { numRuns: 50 },
@@ -181,7 +181,7 @@ describe("a change of the hosts' keys", () => {
     const list = listOf((node) => [hosts[node - 1]?.renew() ?? ""]);
     for (const host of hosts) host.take(list);
     nowMs += 60_000;
-    expect(speak(hosts)).toEqual(new Set());
+    expect(exchange(hosts)).toEqual(new Set());
     const [one, two, three] = hosts;
     if (one === undefined || two === undefined || three === undefined) throw new Error("three hosts");
     const forged = (key = KEY) => {

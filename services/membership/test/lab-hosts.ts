@@ -180,8 +180,8 @@ export class LabHost {
     for (const line of this.lines) {
       if (line.kind !== "peers" || line.atMs < fromMs) continue;
       const { peers, patience } = line["message"] as PeersMessage;
-      const told = peers.find((candidate) => candidate.node === peer && candidate.state === "failed");
-      if (told !== undefined) failures.push(`${JSON.stringify(told)} with patience ${patience}`);
+      const failed = peers.find((candidate) => candidate.node === peer && candidate.state === "failed");
+      if (failed !== undefined) failures.push(`${JSON.stringify(failed)} with patience ${patience}`);
     }
     return failures.length === 0 ? [] : [...failures, ...this.logs.slice(-8)];
   }
@@ -224,7 +224,7 @@ function readLines(child: ChildProcess, take: (line: string) => void): void {
 
 /** Three hosts on two switches. */
 export class Lab {
-  readonly folder = mkdtempSync(join(tmpdir(), "quorate-membership-"));
+  readonly directory = mkdtempSync(join(tmpdir(), "quorate-membership-"));
   readonly hosts = new Map<number, LabHost>();
   readonly #base = `qm${process.pid}`;
 
@@ -266,7 +266,7 @@ export class Lab {
       ip("-n", name, "addr", "add", `${addressOf(node, ring, 6)}/64`, "dev", `eth${ring}`, "nodad");
       ip("-n", name, "link", "set", `eth${ring}`, "up");
     }
-    return new LabHost(node, name, this.folder, key);
+    return new LabHost(node, name, this.directory, key);
   }
 
   #waitForCarrier(node: number, ring: number): void {
@@ -289,7 +289,7 @@ export class Lab {
       from === null
         ? "add table inet deaf\ndelete table inet deaf\n"
         : `table inet deaf {\n chain in {\n type filter hook input priority 0;\n ip saddr { ${addressOf(from, 0)}, ${addressOf(from, 1)} } drop\n }\n}\n`;
-    const file = join(this.folder, "deaf.nft");
+    const file = join(this.directory, "deaf.nft");
     writeFileSync(file, rules);
     this.host(node).inHost("nft", "-f", file);
   }
@@ -316,6 +316,6 @@ export class Lab {
     for (const name of [...NODES.map((node) => this.#namespaceOf(node)), this.#namespaceOf("sw")]) {
       if (existsSync(`/run/netns/${name}`)) ip("netns", "del", name);
     }
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }

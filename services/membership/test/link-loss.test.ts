@@ -33,20 +33,20 @@ function linkAt(second: number, hears: boolean, lossPercent: number): PeersMessa
 describe("lost packets on a link", () => {
   it("are reported once, and again when the loss ends", () => {
     const losses = new LinkLoss();
-    const told = [0, 8, 9, 1].flatMap((percent, second) =>
-      losses.look(linkAt(second, true, percent), SECOND_US),
+    const reasons = [0, 8, 9, 1].flatMap((percent, second) =>
+      losses.update(linkAt(second, true, percent), SECOND_US),
     );
-    expect(told.map(({ code }) => code)).toEqual(["link-lossy", "link-clean"]);
+    expect(reasons.map(({ code }) => code)).toEqual(["link-lossy", "link-clean"]);
   });
 
   it.each([1, 10])("are not those of an outage that is over, at a token of %i s", (token) => {
     const losses = new LinkLoss();
-    const look = (second: number, hears: boolean, percent: number) =>
-      losses.look(linkAt(second * token, hears, percent), token * SECOND_US);
-    expect(look(0, true, 0)).toEqual([]);
-    expect(look(2, false, 100)).toEqual([]);
+    const update = (second: number, hears: boolean, percent: number) =>
+      losses.update(linkAt(second * token, hears, percent), token * SECOND_US);
+    expect(update(0, true, 0)).toEqual([]);
+    expect(update(2, false, 100)).toEqual([]);
     // With four heartbeats per second at a token of 1 s, an outage stays among the last hundred for 25 s.
-    for (const second of [3, 10, 26]) expect(look(second, true, 40)).toEqual([]);
-    expect(look(28, true, 40).map(({ code }) => code)).toEqual(["link-lossy"]);
+    for (const second of [3, 10, 26]) expect(update(second, true, 40)).toEqual([]);
+    expect(update(28, true, 40).map(({ code }) => code)).toEqual(["link-lossy"]);
   });
 });

@@ -51,9 +51,9 @@ describe("three real membership services, unicast over two rings", () => {
     await lab.host(4).until("it has lost both", () => lab.host(4).stateOf(2) === "failed");
     // The bus's dead routes are reset only after an outage of more than a token.
     await lab.host(2).until("it is longer than a token", () => {
-      const said = lab.host(2).lastPeers;
-      const peer = said?.peers.find(({ node }) => node === 4);
-      return said !== undefined && peer !== undefined && said.stampUs - peer.sinceUs > 1_000_000;
+      const status = lab.host(2).lastPeers;
+      const peer = status?.peers.find(({ node }) => node === 4);
+      return status !== undefined && peer !== undefined && status.stampUs - peer.sinceUs > 1_000_000;
     });
     lab.plug(4, 0, true);
     await lab.allJoined();
@@ -196,12 +196,12 @@ describe("three real membership services, unicast over two rings", () => {
   it("keep trying while another program has the port", async () => {
     const host = lab.host(8);
     await host.stopMembership("SIGKILL");
-    const squatter = await squat(lab, 8);
+    const releasePort = await occupyPort(lab, 8);
     host.startMembership();
     const problem = () => host.logs.some((line) => line.includes("PORT_TAKEN"));
     await host.until("it says that the port is taken", problem);
     expect(host.membership?.exitCode).toBeNull();
-    squatter();
+    releasePort();
     const links = () => lab.host(2).lastPeers?.peers.find((peer) => peer.node === 8)?.links;
     await lab.host(2).until("ring 0 of 8 is back", () => links()?.[0]?.heard === true);
   });
@@ -233,7 +233,7 @@ describe("three real membership services, token 10000", () => {
 });
 
 /** Occupies the heartbeat port of a host's ring 0 with another process. Returns a function that ends it. */
-async function squat(at: Lab, node: number): Promise<() => void> {
+async function occupyPort(at: Lab, node: number): Promise<() => void> {
   const code = `const s=require("dgram").createSocket("udp4");s.bind(5405,${JSON.stringify(addressOf(node, 0))},()=>console.log("up"))`;
   const child = spawn("nsenter", [
     `--net=/run/netns/${at.host(node).namespace}`,

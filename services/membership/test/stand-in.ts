@@ -28,15 +28,15 @@ const bus = new Bus({
   logger: createLogger({ service: "stand-in", node: self, level: "silent" }),
 });
 
-function say(line: unknown): void {
+function print(line: unknown): void {
   process.stdout.write(`${JSON.stringify(line)}\n`);
 }
 
-bus.subscribeLocal("peers", (message) => say({ kind: "peers", atUs: monotonicUs(), message }));
+bus.subscribeLocal("peers", (message) => print({ kind: "peers", atUs: monotonicUs(), message }));
 bus.subscribeLocal("heard", ({ from, receivedAtUs, ballot: voterState }) =>
-  say({ kind: "heard", from, receivedAtUs, atUs: monotonicUs(), name: voterState.name.atUs }),
+  print({ kind: "heard", from, receivedAtUs, atUs: monotonicUs(), name: voterState.name.atUs }),
 );
-bus.onConnection((connected) => say({ kind: "bus", connected }));
+bus.onConnection((connected) => print({ kind: "bus", connected }));
 
 let timer: NodeJS.Timeout | undefined;
 
@@ -85,7 +85,7 @@ function attack(order: Extract<Order, { kind: "attack" }>): void {
         if (round < 50) setTimeout(send, 5);
         else {
           socket.close();
-          say({ kind: "attacked" });
+          print({ kind: "attacked" });
         }
       });
     }
@@ -105,7 +105,7 @@ async function obey(order: Order): Promise<void> {
       break;
     case "status": {
       const answer = await bus.request("membership", "status", self, {}, 2000);
-      say({ kind: "status", answer });
+      print({ kind: "status", answer });
       break;
     }
     case "config": {

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { giveBackStartPages, untouched } from "../src/witness/start-pages.ts";
+import { releaseStartupPages, cleanFileMappings } from "../src/witness/start-pages.ts";
 
 /** One smaps entry. It has dirty pages that are not anonymous, as a file that was just copied does. */
 const part = (range: string, rights: string, file: string, ownKb: number) =>
@@ -15,7 +15,7 @@ it("releases only read-only file mappings, and none that the loader has written 
     part("5000-5800", "r--p", "                   /lib/swapped.so", 0),
     part("6000-7000", "r--p", "                   /lib/libc.so.6", 0),
   ].join("");
-  expect(untouched(smaps)).toEqual([
+  expect(cleanFileMappings(smaps)).toEqual([
     { from: 0x1000n, length: 0x2000n },
     { from: 0x6000n, length: 0x1000n },
   ]);
@@ -24,6 +24,6 @@ it("releases only read-only file mappings, and none that the loader has written 
 it("leaves the process running, with less of Node's executable in memory", async () => {
   const ofFiles = () => Number(/^RssFile:\s+(\d+)/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1]);
   const before = ofFiles();
-  expect(await giveBackStartPages()).toBeGreaterThan(50_000_000);
+  expect(await releaseStartupPages()).toBeGreaterThan(50_000_000);
   expect(ofFiles()).toBeLessThan(before);
 });

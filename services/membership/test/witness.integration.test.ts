@@ -68,10 +68,10 @@ describe("the witness", () => {
     witness = spawn(process.execPath, [MAIN, ...args], { stdio: ["ignore", "pipe", "inherit"] });
     const { stdout } = witness;
     if (stdout === null) throw new Error("no output");
-    let said = "";
+    let output = "";
     for await (const part of stdout) {
-      said += String(part);
-      if (said.includes("The witness listens.")) break;
+      output += String(part);
+      if (output.includes("The witness listens.")) break;
     }
     const stranger = createSocket("udp4");
     let answers = 0;

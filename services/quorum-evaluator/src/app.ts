@@ -40,9 +40,9 @@ import {
   tellHealth,
 } from "@quorate/runtime";
 import { CpuWaits } from "./cpu-waits.ts";
-import { EVALUATOR_STATE_FILE, keepForBoot, loadDurableState, withKept } from "./durable-state.ts";
+import { EVALUATOR_STATE_FILE, keepForBoot, loadDurableState, withStoredBootState } from "./durable-state.ts";
 import { EventDiff } from "./event-diff.ts";
-import { diskReason, memoryTrouble, toldStatus, troubleOf } from "./host-trouble.ts";
+import { diskReason, memoryProblem, statusReply, troubleOf } from "./host-trouble.ts";
 
 /** Wires the quorum core to the bus and to the disk. */
 export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lifecycle): Promise<void> {
@@ -51,7 +51,7 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
   const text = decodeText(readRunningConf(context, encodeText));
   const running = { config: hostConfig(text, context.runningConfFile), text };
   const { durable: onDisk, lost } = loadDurableState(stateDir, running, nodeId);
-  const durable = withKept(onDisk, context.runDir, bootId);
+  const durable = withStoredBootState(onDisk, context.runDir, bootId);
   if (lost !== null) logger.error({ code: lost.code }, lost.message);
 
   const metrics = new Metrics("quorum-evaluator", nodeId);
@@ -94,8 +94,8 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
     service: "quorum-evaluator",
     node: nodeId,
   });
-  const readDocument = documentReader(context);
-  let diskTrouble: Error | null = null;
+  const readDocument = revisionReader(context);
+  let diskError: Error | null = null;
   let unreadable = 0;
   const seed = createHash("sha256").update(`${nodeId} ${bootId} ${monotonicUs()}`).digest().readUInt32BE(0);
   const loop = new QuorumLoop(startQuorum(durable, { nowUs: monotonicUs(), bootId, seed }), running.config, {
@@ -111,13 +111,13 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
     },
     keepForBoot: (state) => keepForBoot(context.runDir, state),
     diskTrouble(error) {
-      if ((error === null) !== (diskTrouble === null)) decisions?.record({ reason: diskReason(error) });
-      if (error !== null && diskTrouble === null)
+      if ((error === null) !== (diskError === null)) decisions?.record({ reason: diskReason(error) });
+      if (error !== null && diskError === null)
         logger.error(
           { error: error.message },
           "The disk refuses to store this node's votes. Until it accepts them, this node does not vote.",
         );
-      diskTrouble = error;
+      diskError = error;
     },
     send(effect) {
       if (effect.kind === "ballot")
@@ -172,23 +172,23 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
     (answer) =>
       loop.health(
         troubleOf(answer, stateDir) ??
-          memoryTrouble(readMemory()) ??
-          cpuWaits.trouble(monotonicUs(), tokenMs() * 1000),
+          memoryProblem(readMemory()) ??
+          cpuWaits.problem(monotonicUs(), tokenMs() * 1000),
       ),
   );
   lifecycle.onStop("disk watch", () => disk.stop());
-  const warmedUp = new EventDiff({ publish: (...event) => events.warmUp(...event) });
+  const warmUpDiff = new EventDiff({ publish: (...event) => events.warmUp(...event) });
   warmUpWhenSettled(
     lifecycle,
-    warmUpHandOvers((message, reasons) => warmedUp.publish(message, reasons)),
+    warmUpHandOvers((message, reasons) => warmUpDiff.publish(message, reasons)),
   );
   serveRecording(bus, "quorum-evaluator", () => [recorder]);
-  serveRequests(bus, loop, diff, () => diskTrouble);
+  serveRequests(bus, loop, diff, () => diskError);
   metrics.total(
     "quorate_ballots_unreadable_total",
     "Ballots in a form that this version does not know",
     [],
-    (say) => say({}, unreadable),
+    (emit) => emit({}, unreadable),
   );
   metrics.gauge("quorate_term", "The term this node is in", [], (gauge) =>
     gauge.set(loop.snapshot.durable.term),
@@ -203,16 +203,16 @@ export async function runQuorumEvaluator(context: ServiceContext, lifecycle: Lif
     metrics,
     readiness: () => {
       if (!bus.connected) return { ok: false, message: "the local bus is away" };
-      if (diskTrouble !== null)
-        return { ok: false, message: `the disk refuses the state: ${diskTrouble.message}` };
+      if (diskError !== null)
+        return { ok: false, message: `the disk refuses the state: ${diskError.message}` };
       return { ok: true, message: loop.quorum?.reason.message ?? "starting" };
     },
   });
   lifecycle.onStop("health", () => health.close());
 }
 
-function serveRequests(bus: Bus, loop: QuorumLoop, diff: EventDiff, diskTrouble: () => Error | null): void {
-  bus.serve("quorum-evaluator", "status", () => toldStatus(loop.judge(), diskTrouble()));
+function serveRequests(bus: Bus, loop: QuorumLoop, diff: EventDiff, diskError: () => Error | null): void {
+  bus.serve("quorum-evaluator", "status", () => statusReply(loop.currentStatus(), diskError()));
   bus.serve("quorum-evaluator", "move", ({ target, by }) => {
     const refusal = loop.step({ kind: "move", target, by });
     if (refusal === null) return { term: loop.snapshot.durable.term };
@@ -249,7 +249,7 @@ function readMemory(): string {
 }
 
 /** Returns a parser that caches the last revision, because the same one is announced repeatedly. */
-function documentReader({
+function revisionReader({
   logger,
   runningConfFile,
 }: ServiceContext): (message: StoredMessage) => ClusterConfig | null {

@@ -7,10 +7,10 @@ import type { HostTrouble } from "@quorate/core-quorum";
  * repeated shorter ones serve as the warning.
  */
 const SHORT_TOKENS = 0.15;
-const KEPT_US = 60_000_000;
+const HISTORY_US = 60_000_000;
 const TOO_OFTEN = [
   { tokens: SHORT_TOKENS, times: 8, withinUs: 10_000_000 },
-  { tokens: 0.5, times: 3, withinUs: KEPT_US },
+  { tokens: 0.5, times: 3, withinUs: HISTORY_US },
 ];
 
 /**
@@ -42,14 +42,14 @@ export class CpuWaits {
   }
 
   /** The `CPU_SHORT` problem, or null. It lasts for a minute after the last wait or lapse that exceeded a limit. */
-  trouble(nowUs: number, tokenUs: number): HostTrouble | null {
-    this.#waits = this.#waits.filter(({ atUs }) => nowUs - atUs < KEPT_US);
+  problem(nowUs: number, tokenUs: number): HostTrouble | null {
+    this.#waits = this.#waits.filter(({ atUs }) => nowUs - atUs < HISTORY_US);
     const longerThan = (tokens: number) => this.#waits.filter(({ forUs }) => forUs >= tokens * tokenUs);
     for (const { tokens, times, withinUs } of TOO_OFTEN) {
       const instants = longerThan(tokens).flatMap(({ atUs }) => (nowUs - atUs < withinUs ? atUs : []));
       if (instants.length >= times) this.#shortAtUs = Math.max(this.#shortAtUs, ...instants);
     }
-    if (nowUs - this.#shortAtUs >= KEPT_US) return null;
+    if (nowUs - this.#shortAtUs >= HISTORY_US) return null;
     return {
       code: "CPU_SHORT",
       message:

@@ -37,7 +37,7 @@ export function keepForBoot(runDir: string, state: BootState | null): void {
 }
 
 /** The state from disk, overlaid with any boot state that was stored while the disk refused writes. */
-export function withKept(durable: EvaluatorState, runDir: string, bootId: string): EvaluatorState {
+export function withStoredBootState(durable: EvaluatorState, runDir: string, bootId: string): EvaluatorState {
   const { state } = takeStateFile(join(runDir, BOOT_STATE_FILE), BootStateSchema);
   return withBootState(durable, state, bootId);
 }

@@ -39,7 +39,7 @@ const LITTLE_MEMORY_KB = 64 * 1024;
 const LITTLE_MEMORY_PART = 0.03;
 
 /** Checks the content of /proc/meminfo. Null when there is enough memory or the figures are missing. */
-export function memoryTrouble(meminfo: string): HostTrouble | null {
+export function memoryProblem(meminfo: string): HostTrouble | null {
   const read = (name: string) => Number(new RegExp(`^${name}: +(\\d+) kB$`, "m").exec(meminfo)?.[1]);
   const leftKb = read("MemAvailable");
   if (!(leftKb < Math.min(LITTLE_MEMORY_KB, read("MemTotal") * LITTLE_MEMORY_PART))) return null;
@@ -68,18 +68,21 @@ export function diskReason(error: Error | null): Reason {
  * with the disk's problem added. If there is no status yet, it throws QuorateError DISK_FULL when the disk is the
  * cause, and REQUEST_TIMEOUT otherwise.
  */
-export function toldStatus(quorum: QuorumMessage | null, trouble: Error | null): { quorum: QuorumMessage } {
-  const remedy = trouble instanceof QuorateError ? trouble.hint : "Free space, or repair the disk.";
-  const { message } = diskReason(trouble);
+export function statusReply(
+  quorum: QuorumMessage | null,
+  diskError: Error | null,
+): { quorum: QuorumMessage } {
+  const remedy = diskError instanceof QuorateError ? diskError.hint : "Free space, or repair the disk.";
+  const { message } = diskReason(diskError);
   if (quorum === null) {
-    if (trouble !== null) throw new QuorateError("DISK_FULL", message, remedy);
+    if (diskError !== null) throw new QuorateError("DISK_FULL", message, remedy);
     throw new QuorateError(
       "REQUEST_TIMEOUT",
       "The quorum-evaluator has just started and cannot answer yet.",
       "Ask again in a moment.",
     );
   }
-  if (trouble === null) return { quorum };
+  if (diskError === null) return { quorum };
   const problem = { code: "DISK_FULL", message, facts: { remedy } };
   return { quorum: { ...quorum, problems: [problem, ...quorum.problems] } };
 }

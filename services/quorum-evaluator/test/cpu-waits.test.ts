@@ -9,11 +9,11 @@ it("reports a CPU shortage after three long waits in a minute, until a minute pa
   const waits = new CpuWaits();
   waits.note(starved(700), atUs(10));
   waits.note(starved(700), atUs(30));
-  expect(waits.trouble(atUs(31), TOKEN_US)).toBeNull();
+  expect(waits.problem(atUs(31), TOKEN_US)).toBeNull();
   waits.note(starved(500), atUs(60));
-  expect(waits.trouble(atUs(61), TOKEN_US)).toMatchObject({ code: "CPU_SHORT", refusesWrites: false });
-  expect(waits.trouble(atUs(119), TOKEN_US)).toMatchObject({ facts: { times: 1 } });
-  expect(waits.trouble(atUs(121), TOKEN_US)).toBeNull();
+  expect(waits.problem(atUs(61), TOKEN_US)).toMatchObject({ code: "CPU_SHORT", refusesWrites: false });
+  expect(waits.problem(atUs(119), TOKEN_US)).toMatchObject({ facts: { times: 1 } });
+  expect(waits.problem(atUs(121), TOKEN_US)).toBeNull();
 });
 
 it("measures a wait by the token", () => {
@@ -21,20 +21,20 @@ it("measures a wait by the token", () => {
   for (const at of [1, 2, 3, 4]) {
     waits.note(starved(499), atUs(at));
   }
-  expect(waits.trouble(atUs(5), TOKEN_US)).toBeNull();
-  expect(waits.trouble(atUs(5), TOKEN_US / 2)).toMatchObject({ code: "CPU_SHORT" });
+  expect(waits.problem(atUs(5), TOKEN_US)).toBeNull();
+  expect(waits.problem(atUs(5), TOKEN_US / 2)).toMatchObject({ code: "CPU_SHORT" });
 });
 
 it("reports waits that are too short to cost a lease when eight occur within ten seconds", () => {
   const waits = new CpuWaits();
   for (const at of [1, 4, 5, 6, 7, 8, 10, 13, 13.5]) {
-    expect(waits.trouble(atUs(at), TOKEN_US)).toBeNull();
+    expect(waits.problem(atUs(at), TOKEN_US)).toBeNull();
     waits.note(starved(160), atUs(at));
   }
-  expect(waits.trouble(atUs(13.6), TOKEN_US)).toMatchObject({ code: "CPU_SHORT" });
+  expect(waits.problem(atUs(13.6), TOKEN_US)).toMatchObject({ code: "CPU_SHORT" });
   waits.note(starved(160), atUs(50));
-  expect(waits.trouble(atUs(73), TOKEN_US)).not.toBeNull();
-  expect(waits.trouble(atUs(74), TOKEN_US)).toBeNull();
+  expect(waits.problem(atUs(73), TOKEN_US)).not.toBeNull();
+  expect(waits.problem(atUs(74), TOKEN_US)).toBeNull();
 });
 
 it("reports a gate that expired three times in ten seconds after late renewals", () => {
@@ -44,7 +44,7 @@ it("reports a gate that expired three times in ten seconds after late renewals",
       waits.noteReport({ gate: "open", problems: [{ code, message: "" }] }, atUs(at));
       for (const later of [0.3, 0.4]) waits.noteReport({ gate: "shut", problems: [] }, atUs(at + later));
     }
-    return waits.trouble(atUs(20), TOKEN_US)?.code;
+    return waits.problem(atUs(20), TOKEN_US)?.code;
   };
   expect(after([1, 4, 8], "GATE_LATE")).toBe("CPU_SHORT");
   expect(after([1, 4, 12], "GATE_LATE")).toBeUndefined();

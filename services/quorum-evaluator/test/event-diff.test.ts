@@ -29,18 +29,18 @@ nodelist {
 
 /** Records events and, like the real publisher, validates them against the registry's schemas. */
 class Recorder implements Pick<EventPublisher, "publish"> {
-  readonly told: Array<{ name: string; new: unknown; facts: object }> = [];
+  readonly events: Array<{ name: string; new: unknown; facts: object }> = [];
 
   publish<Domain extends EventDomain, Name extends EventName<Domain>>(
     domain: Domain,
     name: Name,
     input: EventInput<Domain, Name>,
   ): string {
-    const forms: Record<string, { data: { parse(value: unknown): unknown } }> = EVENTS[domain];
+    const schemas: Record<string, { data: { parse(value: unknown): unknown } }> = EVENTS[domain];
     const { code, message, facts } = input.reason;
     const merged = { ...facts, ...(input.facts as object) };
-    forms[name]?.data.parse({ old: input.old, new: input.new, reason: code, message, facts: merged });
-    this.told.push({ name, new: input.new, facts: merged });
+    schemas[name]?.data.parse({ old: input.old, new: input.new, reason: code, message, facts: merged });
+    this.events.push({ name, new: input.new, facts: merged });
     return "";
   }
 }
@@ -71,14 +71,14 @@ describe("the events of the evaluator", () => {
   it("report how long the host was suspended", () => {
     const { message, reasons } = pause();
     diff.publish(message, reasons);
-    const paused = recorder.told.find(({ name }) => name === "kernel_paused");
+    const paused = recorder.events.find(({ name }) => name === "kernel_paused");
     expect(paused).toMatchObject({ new: 2500, facts: { pauseMs: 2500 } });
   });
 
   it("report lost state and the order to stop", () => {
     diff.amnesiaFound({ code: "STATE_MISSING", message: "It is missing." });
     diff.drainRequested();
-    expect(recorder.told.map(({ name }) => name)).toEqual(["amnesia_found", "drain_requested"]);
+    expect(recorder.events.map(({ name }) => name)).toEqual(["amnesia_found", "drain_requested"]);
   });
 
   it("omit a node's event when the reason names no node, instead of failing", () => {
@@ -90,8 +90,10 @@ describe("the events of the evaluator", () => {
     });
     diff.publish(message, [reason("NODE_SILENT"), reason("NODE_FENCED", 0), reason("DRAINED")]);
     diff.publish(message, [reason("NODE_SILENT", 8)]);
-    const told = recorder.told.filter(({ name }) => name.startsWith("node_") || name.startsWith("handover_"));
-    expect(told.map(({ name, new: now }) => [name, now])).toEqual([
+    const events = recorder.events.filter(
+      ({ name }) => name.startsWith("node_") || name.startsWith("handover_"),
+    );
+    expect(events.map(({ name, new: now }) => [name, now])).toEqual([
       ["handover_started", null],
       ["node_removed", "removed"],
     ]);

@@ -7,7 +7,7 @@ import { hostConfig } from "@quorate/corosync-conf";
 import { initialState, QuorumLoop, startQuorum } from "@quorate/core-quorum";
 import { monotonicUs, StateInSlots } from "@quorate/runtime";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { memoryTrouble, toldStatus, troubleOf } from "../src/host-trouble.ts";
+import { memoryProblem, statusReply, troubleOf } from "../src/host-trouble.ts";
 
 const text = `totem {
  config_version: 1
@@ -30,11 +30,11 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 /** A loop that stores its state in a directory that the test removes. */
-function loopOn(path: string): { loop: QuorumLoop; trouble: () => Error | null } {
+function loopOn(path: string): { loop: QuorumLoop; diskError: () => Error | null } {
   const ref = { term: 0, version: 1, digest: "ab".repeat(32) };
   const durable = initialState(config, ref, config.nodes[0]?.id ?? 0);
   const file = new StateInSlots(path);
-  let trouble: Error | null = null;
+  let diskError: Error | null = null;
   const start = startQuorum(durable, { nowUs: 1, bootId: "00000000000000aa", seed: 1 });
   const loop = new QuorumLoop(start, config, {
     recorder: { run: (_state, _input, step) => step() },
@@ -45,7 +45,7 @@ function loopOn(path: string): { loop: QuorumLoop; trouble: () => Error | null }
     persist: (what) => file.write(what),
     keepForBoot: (what) => file.write(what),
     diskTrouble: (error) => {
-      trouble = error;
+      diskError = error;
     },
     send: () => undefined,
     publish: () => undefined,
@@ -56,42 +56,42 @@ function loopOn(path: string): { loop: QuorumLoop; trouble: () => Error | null }
     readVoterState: () => null,
     readDocument: () => config,
   });
-  return { loop, trouble: () => trouble };
+  return { loop, diskError: () => diskError };
 }
 
 it("adds the file, the problem and the remedy to the last status", () => {
-  const { loop, trouble } = loopOn(join(state, "evaluator.json"));
+  const { loop, diskError } = loopOn(join(state, "evaluator.json"));
   loop.step({ kind: "tick" });
-  const judged = toldStatus(loop.judge(), trouble()).quorum;
-  expect(judged.problems.map(({ code }) => code)).not.toContain("DISK_FULL");
+  const before = statusReply(loop.currentStatus(), diskError()).quorum;
+  expect(before.problems.map(({ code }) => code)).not.toContain("DISK_FULL");
   rmSync(state, { recursive: true });
   // A new revision changes the durable state, and so forces a write.
   const newer = { term: 0, version: 2, digest: "cd".repeat(32) };
   loop.step({ kind: "stored", ref: newer, from: null, config });
-  expect(trouble()).not.toBeNull();
-  expect(loop.judge()?.stored.version).toBe(1);
-  const told = toldStatus(judged, trouble());
-  expect(told.quorum.problems[0]).toMatchObject({ code: "DISK_FULL" });
-  expect(told.quorum.problems[0]?.message).toContain("evaluator.json");
-  expect(told.quorum.problems[0]?.facts?.["remedy"]).toContain(state);
-  expect(told.quorum.problems.slice(1)).toEqual(judged.problems);
+  expect(diskError()).not.toBeNull();
+  expect(loop.currentStatus()?.stored.version).toBe(1);
+  const reply = statusReply(before, diskError());
+  expect(reply.quorum.problems[0]).toMatchObject({ code: "DISK_FULL" });
+  expect(reply.quorum.problems[0]?.message).toContain("evaluator.json");
+  expect(reply.quorum.problems[0]?.facts?.["remedy"]).toContain(state);
+  expect(reply.quorum.problems.slice(1)).toEqual(before.problems);
 });
 
 it("computes the status on request, because the leases in one that is a token old seem to have expired", () => {
   const { loop } = loopOn(join(state, "evaluator.json"));
   loop.step({ kind: "tick" });
-  expect(loop.judge()?.stampUs).toBeGreaterThan(loop.quorum?.stampUs ?? Number.POSITIVE_INFINITY);
+  expect(loop.currentStatus()?.stampUs).toBeGreaterThan(loop.quorum?.stampUs ?? Number.POSITIVE_INFINITY);
 });
 
 it("reports the disk's problem even when there is no status yet", () => {
   rmSync(state, { recursive: true });
-  const { loop, trouble } = loopOn(join(state, "evaluator.json"));
+  const { loop, diskError } = loopOn(join(state, "evaluator.json"));
   loop.step({ kind: "tick" });
-  expect(loop.judge()).toBeNull();
-  expect(() => toldStatus(loop.judge(), trouble())).toThrow(
+  expect(loop.currentStatus()).toBeNull();
+  expect(() => statusReply(loop.currentStatus(), diskError())).toThrow(
     /refuses to store this node's votes.*evaluator\.json/,
   );
-  expect(() => toldStatus(null, null)).toThrow("cannot answer yet");
+  expect(() => statusReply(null, null)).toThrow("cannot answer yet");
 });
 
 it("reports the result of a test write, and its consequence", () => {
@@ -107,15 +107,15 @@ it("reports the result of a test write, and its consequence", () => {
 
 it("reports low memory, relative to the size of the host", () => {
   const memory = (total: number, left: number) =>
-    memoryTrouble(`MemTotal:       ${total} kB\nMemFree:            12 kB\nMemAvailable:   ${left} kB\n`);
+    memoryProblem(`MemTotal:       ${total} kB\nMemFree:            12 kB\nMemAvailable:   ${left} kB\n`);
   expect(memory(32_000_000, 60_000)).toMatchObject({ code: "MEMORY_LOW", refusesWrites: false });
   expect(memory(32_000_000, 70_000)).toBeNull();
   expect(memory(256_000, 20_000)).toBeNull();
   expect(memory(256_000, 5_000)?.message).toBe("This host has 4 MB of memory left.");
-  expect(memoryTrouble("")).toBeNull();
+  expect(memoryProblem("")).toBeNull();
 });
 
 it("changes nothing while the disk is healthy", () => {
   const quorum = { problems: [] } as unknown as QuorumMessage;
-  expect(toldStatus(quorum, null)).toEqual({ quorum });
+  expect(statusReply(quorum, null)).toEqual({ quorum });
 });

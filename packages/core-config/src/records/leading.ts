@@ -9,7 +9,7 @@ import {
   type Peer,
   type RecordsCluster,
   type RecordsProposal,
-  type RecordsTurn,
+  type RecordsContext,
   statusOf,
   type WriteOutcome,
 } from "./state.ts";
@@ -25,50 +25,54 @@ const SLOW_RETRY_US = 2_000_000;
 
 const UNASKED: Peer = {
   asking: null,
-  said: null,
+  lastSent: null,
   answered: 0,
   status: null,
   hasFailed: false,
   atUs: -Infinity,
 };
 
-interface MasterTurn extends RecordsTurn {
+interface MasterContext extends RecordsContext {
   readonly leading: Leading;
   readonly cluster: RecordsCluster;
 }
 
-export function lead(turn: MasterTurn): void {
+export function lead(context: MasterContext): void {
   // A later master has written, although the evaluator has not reported the end of this mastership yet.
-  const isReplaced = statuses(turn).some(({ ref }) => ref !== null && ref.term > turn.leading.term);
-  if (!isReplaced && !turn.leading.isRead) read(turn);
-  if (!isReplaced && turn.leading.isRead) {
-    commit(turn);
-    write(turn);
-    commit(turn);
+  const isReplaced = statuses(context).some(({ ref }) => ref !== null && ref.term > context.leading.term);
+  if (!isReplaced && !context.leading.isRead) read(context);
+  if (!isReplaced && context.leading.isRead) {
+    commit(context);
+    write(context);
+    commit(context);
   }
-  expire(turn);
-  for (const { id } of turn.cluster.hosts) if (id !== turn.state.self) ask(turn, id);
+  expire(context);
+  for (const { id } of context.cluster.hosts) if (id !== context.state.self) ask(context, id);
 }
 
-export function answerAll(turn: RecordsTurn, proposals: readonly RecordsProposal[], outcome: WriteOutcome) {
-  for (const { id } of proposals) turn.effects.push({ kind: "answer", id, outcome });
+export function answerAll(
+  context: RecordsContext,
+  proposals: readonly RecordsProposal[],
+  outcome: WriteOutcome,
+) {
+  for (const { id } of proposals) context.effects.push({ kind: "answer", id, outcome });
 }
 
-function peerOf({ state, leading }: MasterTurn, node: NodeId): Peer {
+function peerOf({ state, leading }: MasterContext, node: NodeId): Peer {
   if (node !== state.self) return leading.peers[node] ?? UNASKED;
   return { ...UNASKED, answered: Infinity, status: statusOf(state) };
 }
 
-function votesOf(turn: MasterTurn, counts: (peer: Peer, node: NodeId) => boolean): number {
-  return turn.cluster.hosts.reduce(
-    (sum, { id, votes }) => (counts(peerOf(turn, id), id) ? sum + votes : sum),
+function votesOf(context: MasterContext, counts: (peer: Peer, node: NodeId) => boolean): number {
+  return context.cluster.hosts.reduce(
+    (sum, { id, votes }) => (counts(peerOf(context, id), id) ? sum + votes : sum),
     0,
   );
 }
 
-function statuses(turn: MasterTurn): (RecordsStatus & { node: NodeId })[] {
-  return turn.cluster.hosts.flatMap(({ id }) => {
-    const { status } = peerOf(turn, id);
+function statuses(context: MasterContext): (RecordsStatus & { node: NodeId })[] {
+  return context.cluster.hosts.flatMap(({ id }) => {
+    const { status } = peerOf(context, id);
     return status === null ? [] : [{ ...status, node: id }];
   });
 }
@@ -78,26 +82,27 @@ function statuses(turn: MasterTurn): (RecordsStatus & { node: NodeId })[] {
  * or behind a barrier, which this host had to pass to be elected. So all of them have been found once the unread hosts
  * no longer form a quorum, or once every host has been read.
  */
-function read(turn: MasterTurn): void {
-  const { state, leading, cluster } = turn;
-  const all = statuses(turn);
+function read(context: MasterContext): void {
+  const { state, leading, cluster } = context;
+  const all = statuses(context);
   const own = state.stored.table?.ref ?? null;
   const newest = all.toSorted((left, right) => compareRecordsRefs(right.ref, left.ref))[0];
   const isAllRead = all.length === cluster.hosts.length;
   const isEmpty = own === null && (newest?.ref ?? null) === null;
-  const unasked = votesOf(turn, ({ status, hasFailed }) => status === null && !hasFailed);
+  const unasked = votesOf(context, ({ status, hasFailed }) => status === null && !hasFailed);
   leading.isUnused = isEmpty && !isAllRead && unasked < cluster.quorumVotes;
-  if (!isAllRead && votesOf(turn, ({ status }) => status?.isComplete !== true) >= cluster.quorumVotes) return;
+  if (!isAllRead && votesOf(context, ({ status }) => status?.isComplete !== true) >= cluster.quorumVotes)
+    return;
   if (isEmpty && !isAllRead) return;
   if (newest !== undefined && compareRecordsRefs(newest.ref, own) > 0) {
-    if (leading.isFetching || isBefore(turn, leading.retryAtUs)) return;
+    if (leading.isFetching || isBefore(context, leading.retryAtUs)) return;
     leading.isFetching = true;
-    turn.effects.push({ kind: "fetch", from: newest.node });
+    context.effects.push({ kind: "fetch", from: newest.node });
     return;
   }
   // A table that is known to be committed needs no new write, so VMs fail over even when a disk is full.
-  if (all.some(({ ref, isCommitted }) => isCommitted && sameRecordsRef(ref, own))) markCommitted(turn);
-  else if (!store(turn, [])) {
+  if (all.some(({ ref, isCommitted }) => isCommitted && sameRecordsRef(ref, own))) markCommitted(context);
+  else if (!store(context, [])) {
     // A failure to create the first table must not keep VMs from starting.
     leading.isUnused = isEmpty;
     return;
@@ -106,21 +111,21 @@ function read(turn: MasterTurn): void {
 }
 
 /** A ref above this host's own and above every ref that another host has reported. */
-function nextRef(turn: MasterTurn): RecordsRef {
-  const { term, writer } = turn.leading;
-  const own = turn.state.stored.table?.ref ?? null;
-  const refs = [own, ...statuses(turn).map(({ ref }) => ref)].flatMap((ref) => ref ?? []);
+function nextRef(context: MasterContext): RecordsRef {
+  const { term, writer } = context.leading;
+  const own = context.state.stored.table?.ref ?? null;
+  const refs = [own, ...statuses(context).map(({ ref }) => ref)].flatMap((ref) => ref ?? []);
   // An earlier process may have sent the next version in this term, and this disk may have lost it since.
   const step = own?.writer === writer ? 1 : 2;
   return { term, version: Math.max(0, ...refs.map(({ version }) => version)) + step, writer };
 }
 
 /** Writes the next table to this host's disk. No other host learns of it before that. */
-function store(turn: MasterTurn, written: readonly Omit<RecordEntry, "version">[]): boolean {
-  const { state, leading } = turn;
-  if (isBefore(turn, leading.retryAtUs)) return false;
+function store(context: MasterContext, written: readonly Omit<RecordEntry, "version">[]): boolean {
+  const { state, leading } = context;
+  if (isBefore(context, leading.retryAtUs)) return false;
   const { table } = state.stored;
-  const ref = nextRef(turn);
+  const ref = nextRef(context);
   const since = table?.ref ?? null;
   const origin = since?.writer === ref.writer ? (table?.origin ?? null) : since;
   const entries = written.map(({ key, value, documents }) => ({
@@ -130,18 +135,18 @@ function store(turn: MasterTurn, written: readonly Omit<RecordEntry, "version">[
     documents,
   }));
   const delta = { ref, origin, since, entries };
-  if (!turn.disk.write(delta)) {
-    leading.retryAtUs = turn.nowUs + SLOW_RETRY_US;
-    isBefore(turn, leading.retryAtUs);
+  if (!context.disk.write(delta)) {
+    leading.retryAtUs = context.nowUs + SLOW_RETRY_US;
+    isBefore(context, leading.retryAtUs);
     return false;
   }
   state.stored = { ...state.stored, table: withDelta(table, delta), isCommitted: false };
-  noteFlags(turn, { isCommitted: false, isComplete: true });
+  noteFlags(context, { isCommitted: false, isComplete: true });
   leading.barrier = "none";
   return true;
 }
 
-function isPending({ state, leading }: MasterTurn): boolean {
+function isPending({ state, leading }: MasterContext): boolean {
   return leading.committed !== state.stored.table;
 }
 
@@ -149,60 +154,60 @@ function isPending({ state, leading }: MasterTurn): boolean {
  * Whether the available hosts lack a quorum, so that a write must be committed through a config revision. That is so
  * when the master depends on the witness's vote, or is one of two hosts and decides alone.
  */
-function needsBarrier(turn: MasterTurn): boolean {
-  const { members, hasWitness, quorumVotes } = turn.cluster;
+function needsBarrier(context: MasterContext): boolean {
+  const { members, hasWitness, quorumVotes } = context.cluster;
   const present = votesOf(
-    turn,
+    context,
     ({ hasFailed }, node) => members.includes(node) && !(hasWitness && hasFailed),
   );
   return present < quorumVotes;
 }
 
-function commit(turn: MasterTurn): void {
-  const { state, leading, cluster } = turn;
+function commit(context: MasterContext): void {
+  const { state, leading, cluster } = context;
   const ref = state.stored.table?.ref;
-  if (ref === undefined || !isPending(turn)) return;
+  if (ref === undefined || !isPending(context)) return;
   const stored = votesOf(
-    turn,
+    context,
     ({ status }) => status?.isComplete === true && sameRecordsRef(status.ref, ref),
   );
   if (leading.barrier === "done" || (cluster.isSettled && stored >= cluster.quorumVotes)) {
-    markCommitted(turn);
-    answerAll(turn, leading.written, "committed");
+    markCommitted(context);
+    answerAll(context, leading.written, "committed");
     leading.written = [];
-  } else if (leading.barrier === "none" && needsBarrier(turn) && !isBefore(turn, leading.retryAtUs)) {
+  } else if (leading.barrier === "none" && needsBarrier(context) && !isBefore(context, leading.retryAtUs)) {
     leading.barrier = "asked";
-    turn.effects.push({ kind: "barrier", ref });
+    context.effects.push({ kind: "barrier", ref });
   }
 }
 
-function markCommitted(turn: MasterTurn): void {
-  const { table } = turn.state.stored;
+function markCommitted(context: MasterContext): void {
+  const { table } = context.state.stored;
   if (table === null) return;
-  turn.leading.committed = table;
-  noteFlags(turn, { isCommitted: true, isComplete: true });
-  turn.effects.push({ kind: "committed", ref: table.ref });
+  context.leading.committed = table;
+  noteFlags(context, { isCommitted: true, isComplete: true });
+  context.effects.push({ kind: "committed", ref: table.ref });
 }
 
 /**
  * Writes the waiting proposals as one batch. Unless a barrier commits it, a proposal is written only once a quorum has
  * answered a request sent after it arrived, so that a master without a quorum changes nothing.
  */
-function write(turn: MasterTurn): void {
-  const { state, leading, cluster } = turn;
+function write(context: MasterContext): void {
+  const { state, leading, cluster } = context;
   const { table } = state.stored;
-  if (table === null || isPending(turn)) return;
-  const isByBarrier = needsBarrier(turn);
+  if (table === null || isPending(context)) return;
+  const isByBarrier = needsBarrier(context);
   const written = new Map<string, Omit<RecordEntry, "version">>();
   const taken: RecordsProposal[] = [];
   leading.waiting = leading.waiting.filter((proposal) => {
     const { writes, firstAsk, isOptional } = proposal;
     if (writes.some(({ key }) => written.has(key))) return true;
     if (writes.some(({ key, expected }) => (table.entries.get(key)?.version ?? 0) !== expected))
-      answerAll(turn, [proposal], "conflict");
-    else if (isByBarrier && isOptional) answerAll(turn, [proposal], "no-quorum");
+      answerAll(context, [proposal], "conflict");
+    else if (isByBarrier && isOptional) answerAll(context, [proposal], "no-quorum");
     else if (!cluster.isSettled) return true;
-    else if (!isByBarrier && votesOf(turn, ({ answered }) => answered >= firstAsk) < cluster.quorumVotes)
+    else if (!isByBarrier && votesOf(context, ({ answered }) => answered >= firstAsk) < cluster.quorumVotes)
       return true;
     else {
       taken.push(proposal);
@@ -212,41 +217,41 @@ function write(turn: MasterTurn): void {
   });
   // A host that was away may hold a write that no quorum stored. A newer table keeps it from being committed much
   // later.
-  const isOvertaken = statuses(turn).some(
+  const isOvertaken = statuses(context).some(
     ({ ref }) => compareRecordsRefs(ref, table.ref) >= 0 && !sameRecordsRef(ref, table.ref),
   );
   if (taken.length === 0 && !isOvertaken) return;
-  if (store(turn, [...written.values()])) leading.written = taken;
-  else answerAll(turn, taken, "disk");
+  if (store(context, [...written.values()])) leading.written = taken;
+  else answerAll(context, taken, "disk");
 }
 
-function expire(turn: MasterTurn): void {
-  const { leading } = turn;
+function expire(context: MasterContext): void {
+  const { leading } = context;
   const keep = (outcome: WriteOutcome) => (proposal: RecordsProposal) => {
-    if (isBefore(turn, proposal.deadlineUs)) return true;
-    answerAll(turn, [proposal], outcome);
+    if (isBefore(context, proposal.deadlineUs)) return true;
+    answerAll(context, [proposal], outcome);
     return false;
   };
   leading.waiting = leading.waiting.filter(keep("no-quorum"));
   leading.written = leading.written.filter(keep("unknown"));
 }
 
-function ask(turn: MasterTurn, node: NodeId): void {
-  const { state, leading, cluster } = turn;
-  const peer = peerOf(turn, node);
+function ask(context: MasterContext, node: NodeId): void {
+  const { state, leading, cluster } = context;
+  const peer = peerOf(context, node);
   if (peer.asking !== null) return;
   const ref = leading.isRead ? (state.stored.table?.ref ?? null) : null;
-  const isCommitted = ref !== null && !isPending(turn);
-  const { said } = peer;
-  const isCurrent = said?.isCommitted === isCommitted && sameRecordsRef(said.ref, ref);
+  const isCommitted = ref !== null && !isPending(context);
+  const { lastSent } = peer;
+  const isCurrent = lastSent?.isCommitted === isCommitted && sameRecordsRef(lastSent.ref, ref);
   const isAwaited = leading.waiting.some(({ firstAsk }) => peer.answered < firstAsk);
   const retryUs = cluster.members.includes(node) && !leading.isUnused ? RETRY_US : SLOW_RETRY_US;
   const refreshUs = isCommitted || leading.isUnused ? REFRESH_US : 5 * RETRY_US;
   const pauseUs = peer.hasFailed ? retryUs : isCurrent && !isAwaited ? refreshUs : 0;
-  if (isBefore(turn, peer.atUs + pauseUs)) return;
+  if (isBefore(context, peer.atUs + pauseUs)) return;
   const id = state.nextAsk;
   state.nextAsk += 1;
-  leading.peers = { ...leading.peers, [node]: { ...peer, asking: id, said: { ref, isCommitted } } };
+  leading.peers = { ...leading.peers, [node]: { ...peer, asking: id, lastSent: { ref, isCommitted } } };
   const sync = { term: leading.term, from: state.self, ref, isCommitted };
-  turn.effects.push({ kind: "ask", to: node, ask: id, sync });
+  context.effects.push({ kind: "ask", to: node, ask: id, sync });
 }

@@ -47,7 +47,7 @@ export interface Peer {
   /** The id of the request that has not been answered yet. */
   readonly asking: number | null;
   /** The content of the last request. */
-  readonly said: Pick<RecordsSync, "ref" | "isCommitted"> | null;
+  readonly lastSent: Pick<RecordsSync, "ref" | "isCommitted"> | null;
   /** The id of the newest request that was answered, and the answer. */
   readonly answered: number;
   readonly status: RecordsStatus | null;
@@ -123,7 +123,7 @@ export interface RecordsDisk {
   note(flags: Omit<RecordsStatus, "ref">): void;
 }
 
-export interface RecordsTurn {
+export interface RecordsContext {
   readonly state: RecordsState;
   readonly disk: RecordsDisk;
   readonly nowUs: number;
@@ -140,13 +140,13 @@ export function statusOf({ stored: { table, isCommitted, isComplete } }: Records
 }
 
 /** Whether `atUs` is in the future. If so, it also schedules a wake-up for that instant. */
-export function isBefore(turn: RecordsTurn, atUs: number): boolean {
-  if (turn.nowUs >= atUs) return false;
-  turn.wakeAtUs = Math.min(turn.wakeAtUs, atUs);
+export function isBefore(context: RecordsContext, atUs: number): boolean {
+  if (context.nowUs >= atUs) return false;
+  context.wakeAtUs = Math.min(context.wakeAtUs, atUs);
   return true;
 }
 
-export function noteFlags({ state, disk }: RecordsTurn, flags: Omit<RecordsStatus, "ref">): void {
+export function noteFlags({ state, disk }: RecordsContext, flags: Omit<RecordsStatus, "ref">): void {
   const { stored } = state;
   if (stored.isCommitted === flags.isCommitted && stored.isComplete === flags.isComplete) return;
   state.stored = { ...stored, ...flags };

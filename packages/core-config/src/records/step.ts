@@ -6,7 +6,7 @@ import {
   type RecordsEffect,
   type RecordsInput,
   type RecordsState,
-  type RecordsTurn,
+  type RecordsContext,
   statusOf,
 } from "./state.ts";
 import { compareRecordsRefs, sameRecordsRef, withDelta } from "./table.ts";
@@ -25,10 +25,10 @@ export function stepRecords(
   disk: RecordsDisk,
 ): { state: RecordsState; effects: RecordsEffect[]; wakeAtUs: number } {
   const state = { ...before, leading: before.leading === null ? null : { ...before.leading } };
-  const turn: RecordsTurn = { state, disk, nowUs, effects: [], wakeAtUs: Number.MAX_SAFE_INTEGER };
-  take(turn, input);
+  const context: RecordsContext = { state, disk, nowUs, effects: [], wakeAtUs: Number.MAX_SAFE_INTEGER };
+  take(context, input);
   const { cluster } = state;
-  if (cluster?.isMaster !== true || cluster.term !== state.leading?.term) stepDown(turn);
+  if (cluster?.isMaster !== true || cluster.term !== state.leading?.term) stepDown(context);
   if (cluster?.isMaster === true) {
     state.leading ??= {
       term: cluster.term,
@@ -43,21 +43,21 @@ export function stepRecords(
       written: [],
       barrier: "none",
     };
-    lead(Object.assign(turn, { leading: state.leading, cluster }));
+    lead(Object.assign(context, { leading: state.leading, cluster }));
   }
-  return { state, effects: turn.effects, wakeAtUs: turn.wakeAtUs };
+  return { state, effects: context.effects, wakeAtUs: context.wakeAtUs };
 }
 
-function stepDown(turn: RecordsTurn): void {
-  const { leading } = turn.state;
+function stepDown(context: RecordsContext): void {
+  const { leading } = context.state;
   if (leading === null) return;
-  answerAll(turn, leading.waiting, "not-master");
-  answerAll(turn, leading.written, "unknown");
-  turn.state.leading = null;
+  answerAll(context, leading.waiting, "not-master");
+  answerAll(context, leading.written, "unknown");
+  context.state.leading = null;
 }
 
-function take(turn: RecordsTurn, input: RecordsInput): void {
-  const { state, nowUs } = turn;
+function take(context: RecordsContext, input: RecordsInput): void {
+  const { state, nowUs } = context;
   const { leading } = state;
   switch (input.kind) {
     case "tick":
@@ -66,10 +66,10 @@ function take(turn: RecordsTurn, input: RecordsInput): void {
       state.cluster = input.cluster;
       return;
     case "sync":
-      turn.effects.push({ kind: "reply", id: input.id, status: follow(turn, input.sync) });
+      context.effects.push({ kind: "reply", id: input.id, status: follow(context, input.sync) });
       return;
     case "delta":
-      return adopt(turn, input.delta);
+      return adopt(context, input.delta);
     case "status": {
       const peer = leading?.peers[input.node];
       if (leading === null || peer?.asking !== input.ask) return;
@@ -102,7 +102,7 @@ function take(turn: RecordsTurn, input: RecordsInput): void {
         deadlineUs: nowUs + RECORDS_WRITE_LIMIT_US,
         firstAsk: state.nextAsk,
       };
-      if (leading === null) answerAll(turn, [proposal], "not-master");
+      if (leading === null) answerAll(context, [proposal], "not-master");
       else leading.waiting = [...leading.waiting, proposal];
       return;
     }
@@ -115,13 +115,13 @@ function take(turn: RecordsTurn, input: RecordsInput): void {
  * Answers a master's request, but only in this host's own term. So once a later master has read this host, it
  * acknowledges nothing from an earlier one.
  */
-function follow(turn: RecordsTurn, { term, ref, isCommitted }: RecordsSync) {
-  const { state } = turn;
+function follow(context: RecordsContext, { term, ref, isCommitted }: RecordsSync) {
+  const { state } = context;
   if (state.cluster?.term !== term) return null;
   const own = state.stored.table?.ref ?? null;
   if (compareRecordsRefs(own, ref) < 0) return null;
   if (ref !== null && sameRecordsRef(own, ref))
-    noteFlags(turn, { isCommitted: isCommitted || state.stored.isCommitted, isComplete: true });
+    noteFlags(context, { isCommitted: isCommitted || state.stored.isCommitted, isComplete: true });
   return state.cluster.isAmnesic ? { ...statusOf(state), isComplete: false } : statusOf(state);
 }
 
@@ -129,11 +129,11 @@ function follow(turn: RecordsTurn, { term, ref, isCommitted }: RecordsSync) {
  * Stores a newer table. Any newer one may replace the stored one, because its writer had read everything committed
  * before.
  */
-function adopt(turn: RecordsTurn, delta: RecordsDelta): void {
-  const { state } = turn;
+function adopt(context: RecordsContext, delta: RecordsDelta): void {
+  const { state } = context;
   if (compareRecordsRefs(delta.ref, state.stored.table?.ref ?? null) <= 0) return;
   const table = withDelta(state.stored.table, delta);
-  if (table === null || !turn.disk.write(delta)) return;
+  if (table === null || !context.disk.write(delta)) return;
   state.stored = { ...state.stored, table, isCommitted: false };
-  if (state.leading?.isRead === true) stepDown(turn);
+  if (state.leading?.isRead === true) stepDown(context);
 }

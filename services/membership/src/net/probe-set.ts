@@ -54,17 +54,17 @@ export class ProbeSet {
   ): Promise<boolean> {
     const wanted = new Set([...config.clusterIps.map(({ device }) => device), ...bridges]);
     for (const device of covered) wanted.delete(device);
-    for (const device of this.#open.keys()) if (!wanted.has(device)) this.#shut(device);
+    for (const device of this.#open.keys()) if (!wanted.has(device)) this.#closeOne(device);
     let areOpen = true;
     for (const device of wanted) if (!(await this.#reconcileOne(config, device, hosts))) areOpen = false;
     return areOpen;
   }
 
   close(): void {
-    for (const device of [...this.#open.keys()]) this.#shut(device);
+    for (const device of [...this.#open.keys()]) this.#closeOne(device);
   }
 
-  #shut(device: string): void {
+  #closeOne(device: string): void {
     this.#open.get(device)?.close();
     this.#open.delete(device);
   }
@@ -77,7 +77,7 @@ export class ProbeSet {
     const binding = probeBinding(config, device, hosts);
     const current = this.#open.get(device);
     if (binding === null || current?.binding.address === binding.address) return true;
-    this.#shut(device);
+    this.#closeOne(device);
     try {
       const socket = await RingSocket.open(binding, {
         onDatagram: (datagram, receivedAtUs) => this.#options.onDatagram(datagram, device, receivedAtUs),

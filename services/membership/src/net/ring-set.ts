@@ -29,7 +29,7 @@ const RETRY_MS = 1000;
 /**
  * How long the list of all addresses is cached. Listing those of interfaces without carrier runs an external program.
  */
-const LOOK_AGAIN_MS = 10_000;
+const ADDRESS_CACHE_MS = 10_000;
 
 /**
  * Keeps one set of sockets for each configured ring. The open sockets are reconciled with the configuration every
@@ -45,7 +45,7 @@ export class RingSet {
   #timer: NodeJS.Timeout | undefined;
   #working: Promise<void> = Promise.resolve();
   #closed = false;
-  #told = "";
+  #lastReported = "";
   #sendErrors = 0;
   #reopened = 0;
   /** The cached list of all addresses. `key` identifies the wanted addresses and those with carrier at that time. */
@@ -140,17 +140,17 @@ export class RingSet {
     if (isSameJson(this.#settled, [given, this.observes])) return;
     const wanted = new Set(config.rings.map((ring) => ring.ring));
     for (const ring of [...this.#open.keys(), ...this.#problems.keys()]) {
-      if (!wanted.has(ring)) this.#shut(ring);
+      if (!wanted.has(ring)) this.#closeOne(ring);
     }
     for (const ring of config.rings) {
-      if (own[ring.ring] === undefined) this.#shut(ring.ring);
+      if (own[ring.ring] === undefined) this.#closeOne(ring.ring);
       else await this.#reconcileRing(config, ring.ring, hosts);
     }
     const covered = [...this.#open.values()].map(({ binding }) => binding.interfaceName);
     const areOpen = await this.#probes.reconcile(config, covered, hosts, bridges);
     this.#settled = areOpen && this.#problems.size === 0 ? [given, this.observes] : null;
     if (this.#closed) this.#probes.close();
-    this.#tell();
+    this.#reportChanges();
   }
 
   /**
@@ -166,12 +166,12 @@ export class RingSet {
     if (this.#seen.key !== key || nowMs > this.#seen.untilMs) {
       const hosts = await allAddresses().catch(() => null);
       if (hosts === null) return ready;
-      this.#seen = { key, hosts, untilMs: nowMs + LOOK_AGAIN_MS };
+      this.#seen = { key, hosts, untilMs: nowMs + ADDRESS_CACHE_MS };
     }
     return this.#seen.hosts;
   }
 
-  #shut(ring: number): void {
+  #closeOne(ring: number): void {
     this.#open.get(ring)?.close();
     this.#open.delete(ring);
     this.#problems.delete(ring);
@@ -183,12 +183,12 @@ export class RingSet {
     const choice = chooseBinding(config, this.#options.self, settings, hosts);
     const current = this.#open.get(ring);
     if (!choice.ok) {
-      this.#shut(ring);
+      this.#closeOne(ring);
       this.#problems.set(ring, { ring, code: "ADDRESS_MISSING", message: choice.message, hint: choice.hint });
       return;
     }
     if (current !== undefined && sameBinding(current.binding, choice.binding)) return;
-    this.#shut(ring);
+    this.#closeOne(ring);
     try {
       const socket = await RingSocket.open(choice.binding, {
         onDatagram: (datagram, receivedAtUs) => this.#options.onDatagram(datagram, ring, receivedAtUs),
@@ -216,11 +216,11 @@ export class RingSet {
   }
 
   /** Logs the problems and calls `onChange`, but only when something has changed. */
-  #tell(): void {
+  #reportChanges(): void {
     const problems = this.problems;
-    const told = JSON.stringify([problems, this.observes]);
-    if (told === this.#told) return;
-    this.#told = told;
+    const summary = JSON.stringify([problems, this.observes]);
+    if (summary === this.#lastReported) return;
+    this.#lastReported = summary;
     for (const { ring, code, message, hint } of problems) {
       this.#options.logger.error({ ring, code, hint }, message);
     }

@@ -88,7 +88,7 @@ export class KeyTable {
   keyFor(node: NodeId): ClusterKey {
     const known = this.#heard.get(node);
     if (known !== undefined && known.note.table !== this.#name) return known.key;
-    const own = this.speaks;
+    const own = this.ownKey;
     const [name = COMMON_KEY] = this.#listed.get(node) ?? [];
     return (own === null || name === COMMON_KEY ? null : this.#secretWith(own, name)) ?? this.#common;
   }
@@ -97,7 +97,7 @@ export class KeyTable {
    * This host's key according to the node list. If that key is lost, it is the newest one here, which a later list may
    * name. Null when this host uses the common key.
    */
-  get speaks(): HostKey | null {
+  get ownKey(): HostKey | null {
     const [name = COMMON_KEY] = this.#listed.get(this.#self) ?? [];
     if (name === COMMON_KEY) return null;
     return this.#own.find((key) => key.name === name) ?? this.#own.at(-1) ?? null;
@@ -106,13 +106,13 @@ export class KeyTable {
   /** Whether the node list names a key for this host that the host does not have. */
   get isLost(): boolean {
     const [name = COMMON_KEY] = this.#listed.get(this.#self) ?? [];
-    return name !== COMMON_KEY && this.speaks?.name !== name;
+    return name !== COMMON_KEY && this.ownKey?.name !== name;
   }
 
   get note(): KeyNote {
     const others = [...this.#listed.keys()].filter((node) => node !== this.#self);
     const isKnown = others.length === this.agreeing.length;
-    return { table: this.#name, own: isKnown ? null : (this.speaks?.name ?? null) };
+    return { table: this.#name, own: isKnown ? null : (this.ownKey?.name ?? null) };
   }
 
   /** The peers whose node list has the same keys as this node's. */
@@ -121,7 +121,7 @@ export class KeyTable {
   }
 
   /** The key that `node` has announced as its own, if the local node list does not have it. */
-  toldBy(node: NodeId): string | null {
+  announcedBy(node: NodeId): string | null {
     const own = this.#heard.get(node)?.note.own ?? null;
     return own === null || this.#listed.get(node)?.includes(own) === true ? null : own;
   }

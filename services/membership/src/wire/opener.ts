@@ -37,7 +37,7 @@ interface KnownKey {
   readonly session: bigint;
   readonly key: Buffer;
   /** The newest content and its parsed form. The same content arrives on every ring and is parsed only once. */
-  readonly newest: { readonly content: Buffer; readonly said: Said } | null;
+  readonly newest: { readonly content: Buffer; readonly parsed: Said } | null;
 }
 
 /**
@@ -59,25 +59,25 @@ export class Opener {
   /**
    * `checkEnvelope` (the core's `evaluateEnvelope`) checks the header before decryption, and returns null to accept it.
    */
-  open(datagram: Buffer, ring: number, judge: (envelope: Envelope) => CounterName | null): Opened {
-    const unsealed = this.#unseal(datagram, ring, judge);
+  open(datagram: Buffer, ring: number, checkEnvelope: (envelope: Envelope) => CounterName | null): Opened {
+    const unsealed = this.#unseal(datagram, ring, checkEnvelope);
     if ("refusal" in unsealed) return { ok: false, ...unsealed };
     const { envelope, content, known } = unsealed;
     const same = known.newest !== null && known.newest.content.equals(content);
-    const said = same ? known.newest.said : this.#read(content, envelope);
-    if (said === null) return { ok: false, refusal: "refused_content", node: envelope.node };
-    this.#known.set(envelope.node, { ...known, newest: { content, said } });
-    this.#keys.heard(envelope.node, known.source, said.keys);
-    return { ok: true, envelope, heartbeat: said.heartbeat };
+    const parsed = same ? known.newest.parsed : this.#read(content, envelope);
+    if (parsed === null) return { ok: false, refusal: "refused_content", node: envelope.node };
+    this.#known.set(envelope.node, { ...known, newest: { content, parsed } });
+    this.#keys.heard(envelope.node, known.source, parsed.keys);
+    return { ok: true, envelope, heartbeat: parsed.heartbeat };
   }
 
   /** Opens a probe that arrived on this interface. Returns its envelope, or why it is refused. */
   openProbe(
     datagram: Buffer,
     device: string,
-    judge: (envelope: Envelope) => CounterName | null,
+    checkEnvelope: (envelope: Envelope) => CounterName | null,
   ): Envelope | Refusal {
-    const unsealed = this.#unseal(datagram, PROBE_RING, judge);
+    const unsealed = this.#unseal(datagram, PROBE_RING, checkEnvelope);
     if ("refusal" in unsealed) return unsealed.refusal;
     return unsealed.content.equals(Buffer.from(device)) ? unsealed.envelope : "refused_content";
   }
@@ -85,7 +85,7 @@ export class Opener {
   #unseal(
     datagram: Buffer,
     ring: number,
-    judge: (envelope: Envelope) => CounterName | null,
+    checkEnvelope: (envelope: Envelope) => CounterName | null,
   ):
     | { envelope: WireEnvelope; content: Buffer; known: KnownKey }
     | { refusal: Refusal; node: NodeId | null } {
@@ -93,7 +93,7 @@ export class Opener {
     if (typeof envelope === "string") return { refusal: envelope, node: null };
     const refuse = (refusal: Refusal) => ({ refusal, node: envelope.node });
     if (envelope.ring !== ring) return refuse("refused_wrong_ring");
-    const forbidden = judge(envelope);
+    const forbidden = checkEnvelope(envelope);
     if (forbidden !== null) return refuse(forbidden);
     const source = this.#keys.find(envelope.node, envelope.keyId);
     if (source === undefined) return refuse("refused_foreign_key");
@@ -138,13 +138,13 @@ export class Opener {
         return null;
       }
     }
-    const said = readHeartbeat(plain);
-    if (said === null) return null;
-    const { heartbeat } = said;
+    const parsed = readHeartbeat(plain);
+    if (parsed === null) return null;
+    const { heartbeat } = parsed;
     const consistent =
       heartbeat.cluster === this.#clusterName &&
       heartbeat.node === envelope.node &&
       heartbeat.incarnation === envelope.incarnation;
-    return consistent ? said : null;
+    return consistent ? parsed : null;
   }
 }

@@ -48,9 +48,12 @@ export class Sealer {
   }
 
   /** Prepares the same content for each ring, under that ring's own counter. Null when it is too large to send. */
-  seal(said: Said, rings: readonly number[]): Seal | null {
-    invariant(said.heartbeat.incarnation === this.incarnation, "the heartbeat is of the sealed incarnation");
-    const plain = writeHeartbeat(said);
+  seal(message: Said, rings: readonly number[]): Seal | null {
+    invariant(
+      message.heartbeat.incarnation === this.incarnation,
+      "the heartbeat is of the sealed incarnation",
+    );
+    const plain = writeHeartbeat(message);
     const deflated = plain.length > DEFLATE_ABOVE_BYTES;
     const content = deflated ? deflateRawSync(plain, plain.length <= SMALL_BYTES ? SMALL : {}) : plain;
     if (content.length > DATAGRAM_BYTES_MAX - HEADER_BYTES - TAG_BYTES) return null;

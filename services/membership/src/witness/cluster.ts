@@ -10,7 +10,7 @@ import {
 } from "@quorate/contracts";
 import { WitnessLoop } from "@quorate/core-witness";
 import { BoottimeJumpDetector, type Logger, LoopClock, monotonicUs, readHostKeys } from "@quorate/runtime";
-import { DatagramDoor } from "../datagram-door.ts";
+import { DatagramReceiver } from "../datagram-door.ts";
 import { IncarnationFile } from "../incarnation-file.ts";
 import { clusterKeyOf, KEY_BYTES_MIN } from "../wire/key-file.ts";
 import { KeyTable } from "../wire/key-table.ts";
@@ -31,10 +31,10 @@ const unrecorded = { run: <Result>(_state: unknown, _input: unknown, step: () =>
 /** The witness for one cluster. It answers each host at the address from which it last heard that host. */
 export class WitnessOfCluster {
   readonly #loop: WitnessLoop;
-  readonly #door: DatagramDoor;
+  readonly #receiver: DatagramReceiver;
   readonly #keys: KeyTable;
   readonly #clock = new LoopClock();
-  readonly #places = new Map<NodeId, RemoteInfo>();
+  readonly #hostAddresses = new Map<NodeId, RemoteInfo>();
   #from: RemoteInfo | null = null;
   #config: ClusterConfig;
 
@@ -45,15 +45,15 @@ export class WitnessOfCluster {
       self: node,
       // The witness never gets the hosts' common key, so a random one takes its place.
       common: clusterKeyOf(randomBytes(KEY_BYTES_MIN)),
-      own: readHostKeys(store.folder, node),
+      own: readHostKeys(store.directory, node),
       nodes: speakersOf(config),
     });
     this.#keys = keys;
-    const incarnations = new IncarnationFile(store.folder, logger);
+    const incarnations = new IncarnationFile(store.directory, logger);
     const incarnation = incarnations.next();
     let sealer = new Sealer({ clusterName, node, incarnation });
     const boottime = new BoottimeJumpDetector();
-    let trouble: Error | null = null;
+    let diskError: Error | null = null;
     this.#loop = new WitnessLoop(
       {
         self: node,
@@ -81,7 +81,7 @@ export class WitnessOfCluster {
         send: (heartbeat) => {
           const seal = sealer.seal({ heartbeat, keys: keys.note }, [WITNESS_RING]);
           if (seal === null) return;
-          for (const [host, { port, address }] of this.#places)
+          for (const [host, { port, address }] of this.#hostAddresses)
             send(seal(WITNESS_RING, keys.keyFor(host)), port, address);
         },
         persist: (state) => store.persist(state),
@@ -94,24 +94,24 @@ export class WitnessOfCluster {
         carryVoterState,
         readVoterState,
         diskTrouble: (error) => {
-          if (error !== null && trouble === null)
+          if (error !== null && diskError === null)
             logger.error(
               { error: error.message },
               "The disk refuses writes: this witness does not vote until it accepts them again.",
             );
-          trouble = error;
+          diskError = error;
         },
         tell: (reasons) => {
           for (const { code, facts, message } of reasons) logger.info({ code, ...facts }, message);
         },
       },
     );
-    this.#door = new DatagramDoor({
+    this.#receiver = new DatagramReceiver({
       clusterName,
       keys,
       state: () => this.#loop.membership,
       onHeartbeat: (envelope, heartbeat, receivedAtUs) => {
-        if (this.#from !== null) this.#places.set(envelope.node, this.#from);
+        if (this.#from !== null) this.#hostAddresses.set(envelope.node, this.#from);
         this.#loop.heartbeat(envelope, heartbeat, receivedAtUs);
       },
       onProbe: () => {},
@@ -125,7 +125,7 @@ export class WitnessOfCluster {
 
   take(datagram: Buffer, from: RemoteInfo): void {
     this.#from = from;
-    this.#door.take(datagram, WITNESS_RING, monotonicUs());
+    this.#receiver.take(datagram, WITNESS_RING, monotonicUs());
     this.#from = null;
   }
 
@@ -138,8 +138,8 @@ export class WitnessOfCluster {
     this.#config = config;
     const speakers = speakersOf(config);
     this.#keys.configure(speakers);
-    this.#door.retain(new Set(speakers.map(({ id }) => id)));
-    for (const host of this.#places.keys())
-      if (!this.#config.nodes.some(({ id }) => id === host)) this.#places.delete(host);
+    this.#receiver.retain(new Set(speakers.map(({ id }) => id)));
+    for (const host of this.#hostAddresses.keys())
+      if (!this.#config.nodes.some(({ id }) => id === host)) this.#hostAddresses.delete(host);
   }
 }

@@ -7,13 +7,13 @@ import { QuorateError } from "@quorate/contracts";
 import { createLogger, holdDirectory } from "@quorate/runtime";
 import { clusterHashOf } from "../wire/envelope.ts";
 import { WitnessOfCluster } from "./cluster.ts";
-import { giveBackStartPages } from "./start-pages.ts";
+import { releaseStartupPages } from "./start-pages.ts";
 import { WitnessStore } from "./store.ts";
 
 /**
  * How often the state directory is scanned, because `quorate witness join` may add a cluster while the witness runs.
  */
-const LOOK_MS = 1000;
+const SCAN_MS = 1000;
 /** By this time after its start, the witness has voted wherever it has a vote. */
 const STARTED_MS = 10_000;
 /** The offset of the cluster name's hash in a datagram. */
@@ -83,7 +83,7 @@ async function run(): Promise<void> {
   const clusters = new Map<string, WitnessOfCluster[]>();
   const directories = new Set<string>();
   const reported = new Set<string>();
-  const look = () => {
+  const scan = () => {
     for (const name of readdirSync(stateDir)) {
       const directory = join(stateDir, name);
       // A hidden directory is one that `quorate witness join` is still writing.
@@ -106,15 +106,15 @@ async function run(): Promise<void> {
     const hash = datagram.subarray(HASH_AT, HASH_AT + 8).toString("hex");
     for (const witness of clusters.get(hash) ?? []) witness.take(datagram, from);
   });
-  look();
-  const looking = setInterval(look, LOOK_MS);
+  scan();
+  const scanTimer = setInterval(scan, SCAN_MS);
   setTimeout(() => {
-    giveBackStartPages().catch((error: unknown) =>
+    releaseStartupPages().catch((error: unknown) =>
       logger.debug({ error }, "The state of all clusters can be stored."),
     );
   }, STARTED_MS).unref();
   const end = () => {
-    clearInterval(looking);
+    clearInterval(scanTimer);
     for (const witness of [...clusters.values()].flat()) witness.stop();
     socket.close();
     process.exit(0);

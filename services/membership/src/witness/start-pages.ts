@@ -10,13 +10,13 @@ const MADV_DONTNEED = 4;
  * Only the witness does this. A host's services keep their pages, because a dropped page might have to be read from
  * disk during a failover.
  */
-export async function giveBackStartPages(): Promise<number> {
+export async function releaseStartupPages(): Promise<number> {
   const { dlopen } = await import("node:ffi");
   const { functions } = dlopen(null, {
     madvise: { arguments: ["u64", "u64", "i32"], return: "i32" },
   });
   let bytes = 0;
-  for (const { from, length } of untouched(readFileSync("/proc/self/smaps", "utf8")))
+  for (const { from, length } of cleanFileMappings(readFileSync("/proc/self/smaps", "utf8")))
     if (functions.madvise(from, length, MADV_DONTNEED) === 0) bytes += Number(length);
   return bytes;
 }
@@ -29,7 +29,7 @@ function isNone(part: string, kind: string): boolean {
  * The read-only file mappings in which no page was ever written. The others hold what the loader put there, which would
  * be lost.
  */
-export function untouched(smaps: string): { from: bigint; length: bigint }[] {
+export function cleanFileMappings(smaps: string): { from: bigint; length: bigint }[] {
   return smaps.split(/\n(?=[0-9a-f]+-[0-9a-f]+ )/).flatMap((part) => {
     const [, from, to] = /^([0-9a-f]+)-([0-9a-f]+) r-[x-]p \S+ \S+ \d+ +\//.exec(part) ?? [];
     if (from === undefined || to === undefined) return [];

@@ -19,11 +19,11 @@ const VOTE_FILE = "evaluator.json";
 
 /** The witness's stored state for one cluster. Each file is written atomically and durably. */
 export class WitnessStore {
-  readonly folder: string;
+  readonly directory: string;
   readonly #votes: StateInSlots;
 
   constructor(directory: string) {
-    this.folder = directory;
+    this.directory = directory;
     this.#votes = new StateInSlots(join(directory, VOTE_FILE));
   }
 
@@ -32,23 +32,23 @@ export class WitnessStore {
    * unknown.
    */
   open(logger: Logger): { node: number; config: ClusterConfig; durable: EvaluatorState } | null {
-    const { state: note, refused } = takeStateFile(join(this.folder, NOTE_FILE), NoteSchema);
+    const { state: note, refused } = takeStateFile(join(this.directory, NOTE_FILE), NoteSchema);
     const config = note === null ? null : readNote(note);
     if (note === null || config === null) {
       const hint = "Add the witness again, on a host of the cluster: quorate invite --witness";
       logger.error(
-        { folder: this.folder, hint },
+        { folder: this.directory, hint },
         refused?.message ?? "The stored data about this cluster is lost.",
       );
       return null;
     }
-    const votes = takeStateFile(join(this.folder, VOTE_FILE), EvaluatorStateSchema);
+    const votes = takeStateFile(join(this.directory, VOTE_FILE), EvaluatorStateSchema);
     // The excerpt is always written before the votes. If it is older, the files date from different times and cannot be
     // trusted.
     const isWhole = votes.state !== null && compareConfigRefs(note.ref, votes.state.stored) >= 0;
     if (!isWhole)
       logger.warn(
-        { folder: this.folder },
+        { folder: this.directory },
         "The stored votes of this witness are lost. It has no vote until the master takes it back.",
       );
     const durable = isWhole && votes.state !== null ? votes.state : amnesicState(config, note.ref, note.node);
@@ -57,7 +57,7 @@ export class WitnessStore {
 
   /** Throws QuorateError DISK_FULL. */
   keep(node: number, note: WitnessNote): void {
-    writeStateFileSync(join(this.folder, NOTE_FILE), { node, ...note });
+    writeStateFileSync(join(this.directory, NOTE_FILE), { node, ...note });
   }
 
   /** Throws QuorateError DISK_FULL. */
