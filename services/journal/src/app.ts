@@ -92,7 +92,7 @@ export async function runJournal(context: ServiceContext, lifecycle: Lifecycle):
     onGap: (of, service, first, last) =>
       record({
         code: "DECISIONS_LOST",
-        message: `${last - first + 1} decision${last === first ? "" : "s"} of ${service} were lost: the journal could not be reached when they were made.`,
+        message: `${last - first + 1} decision${last === first ? "" : "s"} of ${service} were lost: the journal could not be reached or written when they were made.`,
         facts: { of, service, first, last },
       }),
   });

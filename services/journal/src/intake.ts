@@ -32,6 +32,8 @@ export class Intake {
   readonly #options: IntakeOptions;
   readonly #newest = new Map<string, number>();
   readonly #waiting: Decision[] = [];
+  /** The decisions that were dropped from the full buffer, by run. */
+  readonly #dropped = new Map<string, { service: string; first: number; last: number }>();
   #store: JournalStore | null;
   #timer: NodeJS.Timeout | undefined;
   #syncTimer: NodeJS.Timeout | undefined;
@@ -106,7 +108,7 @@ export class Intake {
     this.#listener(stamped);
     if (this.#waiting.length > MAX_BUFFERED_DECISIONS) {
       const lost = this.#waiting.shift();
-      if (lost !== undefined) this.#options.onGap(lost.run, lost.service, lost.seq, lost.seq);
+      if (lost !== undefined) this.#noteDropped(lost);
     }
     this.#schedule(this.#problem === null ? BATCH_DELAY_MS : RETRY_MS);
   }
@@ -127,6 +129,17 @@ export class Intake {
     await store.sync().catch(() => undefined);
     store.close();
     this.#store = null;
+  }
+
+  #noteDropped({ run, service, seq }: Decision): void {
+    this.#dropped.set(run, { service, first: this.#dropped.get(run)?.first ?? seq, last: seq });
+  }
+
+  /** The report is a decision too, so it waits until the buffer has space. */
+  #reportDropped(): void {
+    const dropped = [...this.#dropped];
+    this.#dropped.clear();
+    for (const [run, { service, first, last }] of dropped) this.#options.onGap(run, service, first, last);
   }
 
   #schedule(afterMs: number): void {
@@ -153,6 +166,7 @@ export class Intake {
     this.#waiting.splice(0, batch.length);
     this.#written += batch.length;
     this.#setProblem(null);
+    this.#reportDropped();
     this.#pruneIfDue(store, batch.length);
     this.#syncTimer ??= setTimeout(() => {
       this.#syncTimer = undefined;

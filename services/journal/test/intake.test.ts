@@ -84,11 +84,13 @@ describe("the journal's intake", () => {
       intake.take(decision("a", seq, { wallMs: Date.now() }));
     intake.maintain();
     expect(intake.waiting).toHaveLength(MAX_BUFFERED_DECISIONS);
-    expect(gaps).toEqual(["a 1-1", "a 2-2", "a 3-3"]);
+    // The service records a gap as a decision, which would overflow the buffer again.
+    expect(gaps).toEqual([]);
     expect(disk).toEqual(["unable to open database file"]);
     allowed = JournalStore.open(path).store;
     intake.maintain();
     expect(intake.waiting).toHaveLength(0);
+    expect(gaps).toEqual(["a 1-3"]);
     expect(intake.problem).toBeNull();
     await intake.close();
     expect(stored()).toHaveLength(MAX_BUFFERED_DECISIONS);
