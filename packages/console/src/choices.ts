@@ -113,7 +113,7 @@ function forVm(line: VmLine, status: Status): Choice[] {
     .filter((each) => each.isMember && each.id !== node && each.prio > 0)
     .map(({ id, name }) => ({ value: String(id), text: name ?? `node ${id}` }));
   const target: Field = { name: "node", label: "To", form: targets, first: targets[0]?.value ?? "" };
-  const how: Field = { name: "move", label: "Moved", form: MOVES, first: "live" };
+  const how: Field = { name: "move", label: "Moved", form: MOVES, first: line.move ?? "live" };
   const runs = wanted === "running";
   return [
     ...(runs && targets.length > 0
