@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 
 const root = process.env.QUORATE_ROOT ?? dirname(dirname(import.meta.dirname));
 
-const own = (...rooms: readonly string[]) => rooms.map((room) => `@quorate/${room}`);
+const own = (...names: readonly string[]) => names.map((packageDirectory) => `@quorate/${packageDirectory}`);
 const cores = own("core-config", "core-failover", "core-membership", "core-quorum");
 const shellKit = ["zod", "nats", "fastify", "@fastify/", "pino", "tinyexec"];
 const serviceKit = [...own("contracts", "corosync-conf", "host", "runtime"), "zod"];
@@ -48,12 +48,12 @@ type Manifest = Readonly<Partial<Record<"dependencies" | "devDependencies", Reco
 const faults: string[] = [];
 for (const group of ["packages", "services"]) {
   for (const name of readdirSync(join(root, group)).sort()) {
-    const room = `${group}/${name}`;
-    const file = join(root, room, "package.json");
+    const packageDirectory = `${group}/${name}`;
+    const file = join(root, packageDirectory, "package.json");
     if (!existsSync(file)) continue;
-    const mayUse = allowed[room];
+    const mayUse = allowed[packageDirectory];
     if (mayUse === undefined) {
-      faults.push(`${room}: this room is not in the table of deploy/checks/dependencies.ts`);
+      faults.push(`${packageDirectory}: this room is not in the table of deploy/checks/dependencies.ts`);
       continue;
     }
     const { dependencies = {}, devDependencies = {} } = JSON.parse(readFileSync(file, "utf8")) as Manifest;
@@ -67,7 +67,9 @@ for (const group of ["packages", "services"]) {
         !mayUse.some((entry) => (entry.endsWith("/") ? dependency.startsWith(entry) : dependency === entry))
       ) {
         const list = mayUse.join(", ") || "nothing";
-        faults.push(`${room}/package.json: ${dependency} is not for this room. It may use: ${list}`);
+        faults.push(
+          `${packageDirectory}/package.json: ${dependency} is not for this room. It may use: ${list}`,
+        );
       }
     }
   }

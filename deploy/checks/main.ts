@@ -17,7 +17,7 @@ async function runAll({ chosen, forVitest }: Request): Promise<Outcome[]> {
   const outcomes: Outcome[] = [];
   const run = async (check: Check) => {
     if (isInterrupted) return;
-    process.stdout.write(`\n== ${check.name}: ${check.judges}\n`);
+    process.stdout.write(`\n== ${check.name}: ${check.description}\n`);
     const startMs = performance.now();
     const result = await runCheck(check, forVitest);
     outcomes.push({ ...result, name: check.name, seconds: (performance.now() - startMs) / 1000 });

@@ -40,7 +40,7 @@ async function provide(needs: readonly Prerequisite[]): Promise<string | undefin
     await setup({
       onlyBuild: !needs.includes("programs"),
       alerts: needs.includes("alerts"),
-      machines: needs.includes("machines") && hasGuests,
+      vms: needs.includes("machines") && hasGuests,
       firmware: needs.includes("firmware") && hasGuests,
       browser: needs.includes("browser"),
       hosts: needs.includes("hosts"),

@@ -49,12 +49,12 @@ function send(pid: number, signal: NodeJS.Signals): void {
 /** Runs a program with this process's stdout and stderr. A program that cannot be started counts as exit code 127. */
 export async function runProgram(
   command: readonly [string, ...string[]],
-  place: { readonly cwd: string; readonly timeoutMs: number; readonly env?: NodeJS.ProcessEnv | undefined },
+  options: { readonly cwd: string; readonly timeoutMs: number; readonly env?: NodeJS.ProcessEnv | undefined },
 ): Promise<ProgramEnd> {
   const [file, ...args] = command;
   const child = spawn(file, args, {
-    cwd: place.cwd,
-    env: { ...process.env, ...place.env },
+    cwd: options.cwd,
+    env: { ...process.env, ...options.env },
     stdio: ["ignore", "inherit", "inherit"],
     detached: true,
   });
@@ -70,7 +70,7 @@ export async function runProgram(
   const limit = setTimeout(() => {
     timedOut = true;
     askToStop(pid, state);
-  }, place.timeoutMs);
+  }, options.timeoutMs);
   const exitCode = await new Promise<number>((resolve) => {
     child.on("close", (code) => resolve(code ?? 1));
   });

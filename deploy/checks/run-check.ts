@@ -22,7 +22,7 @@ export async function runCheck(check: Check, forVitest: readonly string[]): Prom
 async function runProgramCheck(check: ProgramCheck): Promise<Result> {
   const end = await runProgram(check.command, { cwd: root, timeoutMs: check.timeoutMs });
   if (end.exitCode === 0 && !end.timedOut) return { passed: 1, failures: [] };
-  const what = end.timedOut ? timeoutText(check) : check.judges;
+  const what = end.timedOut ? timeoutText(check) : check.description;
   return { passed: 0, failures: [{ what, remedy: check.remedy, rerun: rerunOf(check) }] };
 }
 

@@ -25,7 +25,7 @@ type CheckBase = {
   /** A check "on request" runs only when `--only` names it. */
   readonly suite: (typeof SUITES)[number] | "on request";
   readonly needs?: readonly Prerequisite[];
-  readonly judges: string;
+  readonly description: string;
   readonly timeoutMs: number;
 };
 
@@ -60,7 +60,7 @@ export const checks: readonly Check[] = [
     kind: "program",
     name: "format",
     suite: "quick",
-    judges: "biome: two blanks, double quotes, 110 columns",
+    description: "biome: two blanks, double quotes, 110 columns",
     command: ["biome", "format", "--max-diagnostics=20", "."],
     remedy: "npx biome format --write .",
     timeoutMs: 2 * minuteMs,
@@ -69,7 +69,7 @@ export const checks: readonly Check[] = [
     kind: "program",
     name: "lint",
     suite: "quick",
-    judges: "oxlint with types: promises, imports, the purity of the cores",
+    description: "oxlint with types: promises, imports, the purity of the cores",
     command: ["oxlint", "--type-aware", "--format=stylish"],
     timeoutMs: 5 * minuteMs,
   },
@@ -77,7 +77,7 @@ export const checks: readonly Check[] = [
     kind: "program",
     name: "types",
     suite: "quick",
-    judges: "tsc over every package, service and test",
+    description: "tsc over every package, service and test",
     // The check is incremental, so unchanged files are not checked again.
     command: [
       "sh",
@@ -90,7 +90,7 @@ export const checks: readonly Check[] = [
     kind: "tests",
     name: "unit",
     suite: "quick",
-    judges: "pure tests, package by package; turbo skips a package whose inputs have not changed",
+    description: "pure tests, package by package; turbo skips a package whose inputs have not changed",
     isCached: true,
     env: compileCache,
     timeoutMs: 10 * minuteMs,
@@ -99,7 +99,7 @@ export const checks: readonly Check[] = [
     kind: "program",
     name: "boundaries",
     suite: "standard",
-    judges: "turbo boundaries: what is imported is a dependency",
+    description: "turbo boundaries: what is imported is a dependency",
     command: ["turbo", "boundaries"],
     timeoutMs: 2 * minuteMs,
   },
@@ -107,7 +107,7 @@ export const checks: readonly Check[] = [
     kind: "program",
     name: "dependencies",
     suite: "standard",
-    judges: "who may import whom: each package.json against one table",
+    description: "who may import whom: each package.json against one table",
     command: ["node", "deploy/checks/dependencies.ts"],
     timeoutMs: 2 * minuteMs,
   },
@@ -115,7 +115,7 @@ export const checks: readonly Check[] = [
     kind: "program",
     name: "dead-code",
     suite: "standard",
-    judges: "knip: unused files, exports and dependencies",
+    description: "knip: unused files, exports and dependencies",
     command: ["knip", "--no-config-hints"],
     timeoutMs: 2 * minuteMs,
   },
@@ -123,7 +123,7 @@ export const checks: readonly Check[] = [
     kind: "program",
     name: "generated",
     suite: "standard",
-    judges: "documents and schemas are what their generators write",
+    description: "documents and schemas are what their generators write",
     command: ["node", "deploy/checks/generated.ts"],
     remedy: "node deploy/checks/generated.ts --write",
     timeoutMs: 2 * minuteMs,
@@ -132,7 +132,7 @@ export const checks: readonly Check[] = [
     kind: "tests",
     name: "simulation",
     suite: "standard",
-    judges: "simulated clusters: the scenarios, and random faults with fixed seeds",
+    description: "simulated clusters: the scenarios, and random faults with fixed seeds",
     env: compileCache,
     timeoutMs: 12 * minuteMs,
   },
@@ -141,7 +141,7 @@ export const checks: readonly Check[] = [
     name: "alerts",
     suite: "standard",
     needs: ["alerts"],
-    judges: "promtool: the alert rules for Prometheus, and their tests",
+    description: "promtool: the alert rules for Prometheus, and their tests",
     command: [
       "sh",
       "-c",
@@ -154,7 +154,7 @@ export const checks: readonly Check[] = [
     name: "integration",
     suite: "standard",
     needs: ["programs"],
-    judges: "tests with real processes and sockets, in parallel",
+    description: "tests with real processes and sockets, in parallel",
     timeoutMs: 12 * minuteMs,
   },
   {
@@ -162,7 +162,7 @@ export const checks: readonly Check[] = [
     name: "privileged",
     suite: "standard",
     needs: ["root", "programs", "machines"],
-    judges: "integration tests that need root for namespaces and mounts, in parallel",
+    description: "integration tests that need root for namespaces and mounts, in parallel",
     timeoutMs: 8 * minuteMs,
   },
   {
@@ -170,7 +170,7 @@ export const checks: readonly Check[] = [
     name: "smoke",
     suite: "standard",
     needs: ["root", "programs", "machines"],
-    judges: "one real failover of the address and of a VM",
+    description: "one real failover of the address and of a VM",
     timeoutMs: 6 * minuteMs,
   },
   {
@@ -178,7 +178,7 @@ export const checks: readonly Check[] = [
     name: "lab",
     suite: "system",
     needs: ["root", "programs", "machines", "browser", "firmware"],
-    judges: "tests on real hosts made of namespaces, one after the other",
+    description: "tests on real hosts made of namespaces, one after the other",
     timeoutMs: 40 * minuteMs,
   },
   {
@@ -186,7 +186,7 @@ export const checks: readonly Check[] = [
     name: "hosts",
     suite: "system",
     needs: ["root", "programs", "machines", "hosts"],
-    judges: "the manual's steps and stock hosts' troubles on whole Debian systems",
+    description: "the manual's steps and stock hosts' troubles on whole Debian systems",
     timeoutMs: 24 * minuteMs,
   },
   {
@@ -194,7 +194,7 @@ export const checks: readonly Check[] = [
     name: "containers",
     suite: "system",
     needs: ["root", "programs", "machines", "containers"],
-    judges: "deploy/compose as its page says, on three hosts with Debian's Docker",
+    description: "deploy/compose as its page says, on three hosts with Debian's Docker",
     timeoutMs: 16 * minuteMs,
   },
   {
@@ -202,14 +202,14 @@ export const checks: readonly Check[] = [
     name: "extended",
     suite: "on request",
     needs: ["root", "programs", "machines", "hosts"],
-    judges: "further tests on lab hosts and Debian hosts, for which CI has no time",
+    description: "further tests on lab hosts and Debian hosts, for which CI has no time",
     timeoutMs: 25 * minuteMs,
   },
   {
     kind: "tests",
     name: "series",
     suite: "on request",
-    judges: "the simulations with every series of seeds at its full length",
+    description: "the simulations with every series of seeds at its full length",
     project: "simulation",
     env: { ...compileCache, QUORATE_TEST_SERIES: "long" },
     timeoutMs: 20 * minuteMs,
@@ -219,7 +219,7 @@ export const checks: readonly Check[] = [
     name: "ceph",
     suite: "on request",
     needs: ["root", "programs", "machines", "ceph"],
-    judges: "virtual machines whose disks are in a real Ceph, on the lab's hosts",
+    description: "virtual machines whose disks are in a real Ceph, on the lab's hosts",
     timeoutMs: 20 * minuteMs,
   },
 ];

@@ -87,14 +87,14 @@ export function fileDurations(report: Report): FileDuration[] {
     .toSorted((left, right) => right.seconds - left.seconds);
 }
 
-const DETAILS_MOST = 100;
-const CALLS_MOST = 4;
+const MAX_DETAIL_LINES = 100;
+const MAX_STACK_FRAMES = 4;
 
 function readMessage(text: string | null | undefined): Pick<TestFailure, "reason" | "details"> {
   const [first = "", ...rest] = (text ?? "").split("\n");
   const firstCall = rest.findIndex((line) => /^\s+at /.test(line));
-  const calls = firstCall === -1 ? [] : rest.slice(firstCall, firstCall + CALLS_MOST);
-  const said = firstCall === -1 ? rest : rest.slice(0, firstCall);
+  const calls = firstCall === -1 ? [] : rest.slice(firstCall, firstCall + MAX_STACK_FRAMES);
+  const messageLines = firstCall === -1 ? rest : rest.slice(0, firstCall);
   const reason = first.trim() === "" ? "failed without a message" : first.trim();
-  return { reason, details: [...said.slice(0, DETAILS_MOST), ...calls] };
+  return { reason, details: [...messageLines.slice(0, MAX_DETAIL_LINES), ...calls] };
 }

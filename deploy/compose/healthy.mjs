@@ -8,12 +8,12 @@ const { get } = process.getBuiltinModule("node:http");
 /** @param {number} port @returns {Promise<string | null>} */
 function problemAt(port) {
   return new Promise((resolve) => {
-    const say = (/** @type {unknown} */ problem) => resolve(`${port}: ${String(problem)}`);
+    const fail = (/** @type {unknown} */ problem) => resolve(`${port}: ${String(problem)}`);
     get(`http://127.0.0.1:${port}/readyz`, { signal: AbortSignal.timeout(2000) }, (response) => {
-      const judge = (/** @type {string[]} */ parts) =>
-        response.statusCode === 200 ? resolve(null) : say(parts.join(""));
-      response.setEncoding("utf8").toArray().then(judge, say);
-    }).on("error", say);
+      const checkStatus = (/** @type {string[]} */ parts) =>
+        response.statusCode === 200 ? resolve(null) : fail(parts.join(""));
+      response.setEncoding("utf8").toArray().then(checkStatus, fail);
+    }).on("error", fail);
   });
 }
 

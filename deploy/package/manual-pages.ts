@@ -6,20 +6,20 @@ import { runCommand } from "../../packages/cli/src/index.ts";
 import type { Release } from "./release.ts";
 
 /** Returns what the CLI prints for these arguments. */
-export async function said(...words: string[]): Promise<string> {
+export async function cliOutput(...args: string[]): Promise<string> {
   let text = "";
   const write = (more: string) => {
     text += more;
   };
-  const exitCode = await runCommand("quorate", words, { write, complain: write, isTerminal: false });
-  if (exitCode !== 0) throw new Error(`quorate ${words.join(" ")}: ${text}`);
+  const exitCode = await runCommand("quorate", args, { write, complain: write, isTerminal: false });
+  if (exitCode !== 0) throw new Error(`quorate ${args.join(" ")}: ${text}`);
   return text;
 }
 
 /** Returns the man pages by file name. */
 export async function manualPages(root: string, release: Release): Promise<Map<string, string>> {
   const page = (name: string) => readFileSync(join(root, "docs", name), "utf8");
-  const help = await said("--help");
+  const help = await cliOutput("--help");
   const commands = [
     "# NAME",
     "quorate, corolistener, corosync-quorumtool - high availability for virtual-machine hosts",
@@ -54,7 +54,7 @@ async function helpOf(path: readonly string[], help: string): Promise<string[]> 
   const names = list.split("\n").flatMap((line) => /^ {2}([a-z]\S*)/.exec(line)?.[1] ?? []);
   const parts = [`## ${["quorate", ...path].join(" ")}`, `\`\`\`\n${help.trimEnd()}\n\`\`\``];
   for (const name of names.filter((one) => one !== "help")) {
-    parts.push(...(await helpOf([...path, name], await said(...path, name, "--help"))));
+    parts.push(...(await helpOf([...path, name], await cliOutput(...path, name, "--help"))));
   }
   return parts;
 }

@@ -26,21 +26,21 @@ export function nodeDirectory(root: string, architecture: Architecture): string 
   if (entry === undefined) throw new Error(`the toolchain's lock file has no ${name}`);
   const own = join(root, ".toolchain/node_modules", name);
   if (existsSync(own)) return own;
-  const place = join(root, ".toolchain/nodes", `${name}-${entry.version}`);
-  if (!existsSync(place)) fetchNode(`${name}@${entry.version}`, entry.integrity, place);
-  return place;
+  const directory = join(root, ".toolchain/nodes", `${name}-${entry.version}`);
+  if (!existsSync(directory)) fetchNode(`${name}@${entry.version}`, entry.integrity, directory);
+  return directory;
 }
 
-function fetchNode(what: string, integrity: string, place: string): void {
+function fetchNode(what: string, integrity: string, directory: string): void {
   process.stderr.write(`fetching ${what}\n`);
-  const next = `${place}.next`;
+  const next = `${directory}.next`;
   rmSync(next, { recursive: true, force: true });
   mkdirSync(next, { recursive: true });
-  const said = execFileSync("npm", ["pack", what, "--json", "--pack-destination", next], {
+  const output = execFileSync("npm", ["pack", what, "--json", "--pack-destination", next], {
     encoding: "utf8",
     stdio: ["ignore", "pipe", "pipe"],
   });
-  const [packed] = JSON.parse(said) as { filename: string }[];
+  const [packed] = JSON.parse(output) as { filename: string }[];
   const archive = join(next, packed?.filename ?? "");
   const [algorithm = "", expected] = integrity.split(/-(.*)/);
   if (createHash(algorithm).update(readFileSync(archive)).digest("base64") !== expected) {
@@ -48,5 +48,5 @@ function fetchNode(what: string, integrity: string, place: string): void {
   }
   execFileSync("tar", ["-xf", archive, "-C", next, "--strip-components=1", "--no-same-owner"]);
   rmSync(archive);
-  renameSync(next, place);
+  renameSync(next, directory);
 }

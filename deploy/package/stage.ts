@@ -6,7 +6,7 @@ import { dirname, join, relative } from "node:path";
 import { gzipSync } from "node:zlib";
 import { VM_FEATURES } from "../../packages/contracts/src/index.ts";
 import { copyright } from "./licences.ts";
-import { manualPages, said } from "./manual-pages.ts";
+import { manualPages, cliOutput } from "./manual-pages.ts";
 import type { Architecture } from "./node-release.ts";
 import type { Release } from "./release.ts";
 
@@ -45,21 +45,21 @@ export async function stage({ root, tree, node, architecture, release }: Plan): 
   for (const name of ["quorate.service", "quorate-gates.service", "quorate-witness.service"]) {
     save(`usr/lib/systemd/system/${name}`, readFileSync(join(units, name)));
   }
-  save("usr/share/bash-completion/completions/quorate", await said("completion", "bash"));
-  save("usr/share/zsh/vendor-completions/_quorate", await said("completion", "zsh"));
-  save("usr/share/fish/vendor_completions.d/quorate.fish", await said("completion", "fish"));
+  save("usr/share/bash-completion/completions/quorate", await cliOutput("completion", "bash"));
+  save("usr/share/zsh/vendor-completions/_quorate", await cliOutput("completion", "zsh"));
+  save("usr/share/fish/vendor_completions.d/quorate.fish", await cliOutput("completion", "fish"));
   for (const [name, text] of await manualPages(root, release)) {
     save(`usr/share/man/man${name.slice(-1)}/${name}.gz`, gzipSync(text, { level: 9 }));
   }
   link("usr/share/man/man1/corolistener.1.gz", "quorate.1.gz");
   link("usr/share/man/man1/corosync-quorumtool.1.gz", "quorate.1.gz");
 
-  const documents = "usr/share/doc/quorate";
-  cpSync(join(root, "docs"), join(tree, documents), { recursive: true });
-  cpSync(join(root, "deploy/monitoring"), join(tree, documents, "examples"), { recursive: true });
-  save(`${documents}/examples/node.env`, readFileSync(join(units, "node.env.example")));
-  save(`${documents}/copyright`, copyright(bundles(root), node));
-  save(`${documents}/changelog.gz`, gzipSync(changelog(release), { level: 9 }));
+  const docDirectory = "usr/share/doc/quorate";
+  cpSync(join(root, "docs"), join(tree, docDirectory), { recursive: true });
+  cpSync(join(root, "deploy/monitoring"), join(tree, docDirectory, "examples"), { recursive: true });
+  save(`${docDirectory}/examples/node.env`, readFileSync(join(units, "node.env.example")));
+  save(`${docDirectory}/copyright`, copyright(bundles(root), node));
+  save(`${docDirectory}/changelog.gz`, gzipSync(changelog(release), { level: 9 }));
   save("usr/share/lintian/overrides/quorate", readFileSync(join(import.meta.dirname, "lintian-overrides")));
   mkdirSync(join(tree, "etc/quorate"), { recursive: true });
   mkdirSync(join(tree, "var/cache/quorate"), { recursive: true });

@@ -11,19 +11,19 @@ import { toolchainEnvironment, toolchainNode } from "./steps/toolchain.mjs";
  * `vms` means that the command needs the VM prerequisites even without --vms. `packaging` means that it needs only the
  * packaging tools.
  */
-/** @type {Readonly<Record<string, { file: string, needsRoot: boolean, machines?: boolean, packaging?: boolean }>>} */
+/** @type {Readonly<Record<string, { file: string, needsRoot: boolean, vms?: boolean, packaging?: boolean }>>} */
 const commands = {
   lab: { file: "packages/lab/src/start.ts", needsRoot: true },
   package: { file: "deploy/package/main.ts", needsRoot: false, packaging: true },
   test: { file: "deploy/checks/main.ts", needsRoot: false },
   chaos: { file: "packages/lab/src/chaos.ts", needsRoot: true },
-  soak: { file: "packages/lab/src/soak.ts", needsRoot: true, machines: true },
+  soak: { file: "packages/lab/src/soak.ts", needsRoot: true, vms: true },
   "sim:mutations": { file: "packages/sim/src/mutations/main.ts", needsRoot: false },
   "sim:scenarios": { file: "packages/sim/src/scenario/main.ts", needsRoot: false },
   "sim:adaptive": { file: "packages/sim/src/adaptive/main.ts", needsRoot: false },
   "bench:failover": { file: "packages/lab/src/bench-failover.ts", needsRoot: true },
   "bench:console": { file: "packages/console/bench/main.ts", needsRoot: true },
-  "bench:vms": { file: "packages/lab/src/bench-vms.ts", needsRoot: true, machines: true },
+  "bench:vms": { file: "packages/lab/src/bench-vms.ts", needsRoot: true, vms: true },
 };
 
 async function main() {
@@ -48,9 +48,9 @@ async function main() {
     await setupTools();
   } else {
     // The guests are built for x64. On other architectures the commands run without them.
-    const machines = command.machines === true && process.arch === "x64";
+    const vms = command.vms === true && process.arch === "x64";
     await setup({
-      machines: machines || args.some((word) => /^--vms(=|$)/.test(word)),
+      vms: vms || args.some((arg) => /^--vms(=|$)/.test(arg)),
       browser: name === "bench:console",
       packaging: command.packaging === true,
       onlyBuild: command.packaging === true,

@@ -11,15 +11,15 @@ import {
   debianPackages,
   firmwarePackages,
   hostPackages,
-  machinePackages,
+  vmPackages,
   packagingPackages,
 } from "./steps/debian-packages.mjs";
 import { ensureDebianTrees } from "./steps/debian-trees.mjs";
 import { ensureGuestKernel } from "./steps/guest-kernel.mjs";
 import { ensureImageBases } from "./steps/image-bases.mjs";
 import { ensurePromtool } from "./steps/promtool.mjs";
-import { ask, withLock } from "./steps/process.mjs";
-import { explainStop, SetupStop, say } from "./steps/report.mjs";
+import { stdoutOf, withLock } from "./steps/process.mjs";
+import { explainStop, SetupStop, log } from "./steps/report.mjs";
 import { ensureToolchain, toolchainNode } from "./steps/toolchain.mjs";
 import { ensureBuild, ensureDependencies, ensurePackage, linkCommands } from "./steps/workspace.mjs";
 
@@ -34,10 +34,10 @@ export const root = dirname(dirname(dirname(realpathSync(fileURLToPath(import.me
  * - `alerts`: promtool, which checks the alert rules
  * - `packaging`: the tools that build Quorate's Debian package
  * `onlyBuild` skips the base list of Debian packages, which building and packaging do not need.
- * @param {{ machines?: boolean, hosts?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, alerts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
+ * @param {{ vms?: boolean, hosts?: boolean, containers?: boolean, browser?: boolean, firmware?: boolean, ceph?: boolean, alerts?: boolean, packaging?: boolean, onlyBuild?: boolean }} [options]
  */
 export async function setup({
-  machines = false,
+  vms = false,
   hosts = false,
   containers = false,
   browser = false,
@@ -52,7 +52,7 @@ export async function setup({
   const packages = new Set([
     ...(onlyBuild ? [] : debianPackages),
     ...(hosts || packaging ? packagingPackages : []),
-    ...(machines ? machinePackages : []),
+    ...(vms ? vmPackages : []),
     ...(browser ? browserPackages : []),
     ...(firmware ? firmwarePackages : []),
     ...(ceph ? cephPackages : []),
@@ -63,7 +63,7 @@ export async function setup({
   await withCheckoutLock(async () => {
     await ensureToolchain(root);
     if (alerts) await ensurePromtool(root);
-    if (machines) await ensureGuestKernel(root);
+    if (vms) await ensureGuestKernel(root);
     // These run concurrently, because each spends time waiting for a mirror or a disk.
     const ends = await Promise.allSettled([
       ensureWorkspace({ hosts }),
@@ -79,7 +79,7 @@ export async function setupTools() {
   checkNode();
   await withCheckoutLock(async () => {
     await ensureToolchain(root);
-    if (ask(toolchainNode(root), ["--version"]) === undefined) {
+    if (stdoutOf(toolchainNode(root), ["--version"]) === undefined) {
       // A minimal Debian lacks a library that Node links against.
       checkDebian();
       await ensureDebianPackages(debianPackages.filter(({ name }) => name === "libatomic1"));
@@ -97,7 +97,7 @@ function checkNode() {
 /** @param {() => Promise<void>} work */
 async function withCheckoutLock(work) {
   mkdirSync(join(root, ".toolchain"), { recursive: true });
-  const onWait = () => say("waiting for another set-up in this checkout");
+  const onWait = () => log("waiting for another set-up in this checkout");
   await withLock(join(root, ".toolchain/setup.lock"), onWait, work);
 }
 
@@ -111,8 +111,8 @@ async function ensureWorkspace({ hosts }) {
 
 if (process.argv[1] !== undefined && realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
   try {
-    await setup({ machines: process.argv.includes("--vms"), onlyBuild: process.argv.includes("--build") });
-    say("ready. Try: npx quorate --help, npm start, npm test");
+    await setup({ vms: process.argv.includes("--vms"), onlyBuild: process.argv.includes("--build") });
+    log("ready. Try: npx quorate --help, npm start, npm test");
   } catch (error) {
     process.exitCode = explainStop(error);
   }

@@ -62,8 +62,8 @@ function plantImport(file: string, specifier: string): void {
   );
 }
 
-function plantDependency(room: string, dependency: string): void {
-  const file = join(copy, room, "package.json");
+function plantDependency(packageDirectory: string, dependency: string): void {
+  const file = join(copy, packageDirectory, "package.json");
   const manifest = JSON.parse(readFileSync(file, "utf8")) as { dependencies?: Record<string, string> };
   manifest.dependencies = { ...manifest.dependencies, [dependency]: "workspace:*" };
   writeFileSync(file, JSON.stringify(manifest));

@@ -25,7 +25,7 @@ export const debianPackages = [
  * would add units and a network to this computer, and each lab host starts its own libvirtd.
  * @type {readonly { name: string, why: string }[]}
  */
-export const machinePackages = [
+export const vmPackages = [
   { name: "busybox-static", why: "what runs in the lab's guests before their server does" },
   { name: "libvirt-clients", why: "virsh: how a host's machines are started, paused, moved and watched" },
   { name: "libvirt-daemon", why: "libvirtd: one in each lab host, none on this machine" },

@@ -4,8 +4,8 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { debianTrees } from "./debian-packages.mjs";
-import { ask, lastLines, runQuietly, withLock } from "./process.mjs";
-import { SetupStop, say } from "./report.mjs";
+import { stdoutOf, lastLines, runQuietly, withLock } from "./process.mjs";
+import { SetupStop, log } from "./report.mjs";
 
 const cache = "/var/cache/quorate";
 const script = join(import.meta.dirname ?? new URL(".", import.meta.url).pathname, "debian-tree.sh");
@@ -17,16 +17,16 @@ const script = join(import.meta.dirname ?? new URL(".", import.meta.url).pathnam
  * @param {string} root the checkout
  */
 export async function ensureDebianTrees(root) {
-  const found = debianTrees.map((tree) => ({ ...tree, place: join(cache, nameOf(tree)) }));
-  if (found.some(({ place }) => !existsSync(place))) {
+  const found = debianTrees.map((tree) => ({ ...tree, target: join(cache, nameOf(tree)) }));
+  if (found.some(({ target }) => !existsSync(target))) {
     mkdirSync(cache, { recursive: true });
     await withLock(
       join(cache, "lock"),
-      () => say("waiting for another set-up that makes Debian trees"),
+      () => log("waiting for another set-up that makes Debian trees"),
       async () => {
-        const missing = found.filter(({ place }) => !existsSync(place));
+        const missing = found.filter(({ target }) => !existsSync(target));
         if (missing.length > 0) {
-          say(
+          log(
             `making ${missing.map(({ suite }) => suite).join(" and ")} in ${cache}: minutes, once on this machine`,
           );
           await Promise.all(missing.map(make));
@@ -34,10 +34,10 @@ export async function ensureDebianTrees(root) {
       },
     );
   }
-  for (const { suite, place } of found) {
+  for (const { suite, target } of found) {
     const link = join(root, ".toolchain", `debian-${suite}`);
     rmSync(link, { force: true });
-    symlinkSync(place, link);
+    symlinkSync(target, link);
   }
 }
 
@@ -52,10 +52,10 @@ function nameOf(tree) {
 
 /**
  * Builds the tree under a temporary name, so that an interrupted build is never used.
- * @param {DebianTree & { place: string }} tree
+ * @param {DebianTree & { target: string }} tree
  */
-async function make({ suite, packages, later, place }) {
-  const next = `${place}.next`;
+async function make({ suite, packages, later, target }) {
+  const next = `${target}.next`;
   rmSync(next, { recursive: true, force: true });
   // The script runs in its own mount namespace, so its mounts disappear when it exits.
   const result = await runQuietly("unshare", [
@@ -69,7 +69,7 @@ async function make({ suite, packages, later, place }) {
       "Is Debian's mirror reachable? apt-get update tells.",
     );
   }
-  renameSync(next, place);
+  renameSync(next, target);
 }
 
 /**
@@ -77,7 +77,7 @@ async function make({ suite, packages, later, place }) {
  * @param {string} suite
  */
 export function sources(suite) {
-  const targets = ask("apt-get", [
+  const targets = stdoutOf("apt-get", [
     "indextargets",
     "--format",
     "$(COMPONENT) $(REPO_URI)",
@@ -105,7 +105,7 @@ export function sources(suite) {
 
 /** Returns the proxy settings of this computer's apt. */
 export function proxies() {
-  const settings = ask("apt-config", ["dump", "--no-empty", "--format", '%F "%v";%n', "Acquire"]) ?? "";
+  const settings = stdoutOf("apt-config", ["dump", "--no-empty", "--format", '%F "%v";%n', "Acquire"]) ?? "";
   return settings
     .split("\n")
     .filter((line) => /^Acquire::https?::/.test(line))

@@ -1,14 +1,14 @@
 // Finds missing Debian packages and installs them without starting or enabling any service.
 import { readFileSync } from "node:fs";
-import { ask, lastLines, runQuietly, withLock } from "./process.mjs";
+import { stdoutOf, lastLines, runQuietly, withLock } from "./process.mjs";
 import {
   beginQuietInstall,
   bootLinks,
   disableNewBootLinks,
-  hasQuietInstallRemains,
+  hasQuietInstallLeftovers,
   recoverQuietInstall,
 } from "./quiet-install.mjs";
-import { SetupStop, say } from "./report.mjs";
+import { SetupStop, log } from "./report.mjs";
 
 const aptOptions = [
   "-y",
@@ -69,7 +69,7 @@ export function checkDebian(file = "/etc/os-release") {
 export function missingPackages(packages) {
   const names = packages.map((entry) => entry.name);
   // dpkg-query fails if any name is unknown to it, but still prints the packages that it knows.
-  const answer = ask("sh", [
+  const answer = stdoutOf("sh", [
     "-c",
     // biome-ignore lint/suspicious/noTemplateCurlyInString: dpkg-query's own format language
     "dpkg-query -W -f '${Package} ${db:Status-Status}\\n' \"$@\" 2>/dev/null || true",
@@ -94,9 +94,9 @@ export function missingPackages(packages) {
 export async function ensureDebianPackages(packages) {
   const missing = missingPackages(packages);
   if (missing.length === 0) {
-    if (process.getuid?.() === 0 && hasQuietInstallRemains()) {
-      await withMachineLock(async () => recoverQuietInstall());
-      say("restored policy-rc.d, which an interrupted set-up had replaced");
+    if (process.getuid?.() === 0 && hasQuietInstallLeftovers()) {
+      await withSystemLock(async () => recoverQuietInstall());
+      log("restored policy-rc.d, which an interrupted set-up had replaced");
     }
     return;
   }
@@ -109,21 +109,21 @@ export async function ensureDebianPackages(packages) {
       `Run the same command as root, or install them first:\n  sudo apt-get install --no-install-recommends ${names.join(" ")}`,
     );
   }
-  say(
+  log(
     `installing ${names.length} missing Debian package${names.length === 1 ? "" : "s"}, starting none of them:`,
   );
   process.stderr.write(`${table}\n`);
-  await withMachineLock(() => installPackages(missing));
+  await withSystemLock(() => installPackages(missing));
 }
 
 /**
  * Serialises package installations across all checkouts on this computer.
  * @param {() => Promise<unknown>} work
  */
-async function withMachineLock(work) {
+async function withSystemLock(work) {
   await withLock(
     "/run/lock/quorate-setup.lock",
-    () => say("waiting for another set-up on this machine"),
+    () => log("waiting for another set-up on this machine"),
     work,
   );
 }
@@ -134,7 +134,7 @@ async function installPackages(packages) {
   const onSignal = () => {
     if (!interrupted) {
       interrupted = true;
-      say("interrupted: the package installation is brought to its end first");
+      log("interrupted: the package installation is brought to its end first");
     }
   };
   const signals = ["SIGINT", "SIGTERM", "SIGHUP"];
@@ -149,15 +149,17 @@ async function installPackages(packages) {
     const disabled = disableNewBootLinks(linksBefore);
     undo();
     if (disabled.length > 0) {
-      say(`left disabled, as they were not here before: ${disabled.join(", ")}`);
+      log(`left disabled, as they were not here before: ${disabled.join(", ")}`);
     }
     for (const signal of signals) {
       process.off(signal, onSignal);
     }
   }
-  const still = missingPackages(packages).map((entry) => entry.name);
-  if (still.length > 0) {
-    throw new SetupStop(`apt-get ended well, yet these packages are still missing: ${still.join(", ")}`);
+  const stillMissing = missingPackages(packages).map((entry) => entry.name);
+  if (stillMissing.length > 0) {
+    throw new SetupStop(
+      `apt-get ended well, yet these packages are still missing: ${stillMissing.join(", ")}`,
+    );
   }
   if (interrupted) {
     throw new SetupStop("interrupted.", "Run the same command again to go on.", 130);
@@ -167,18 +169,24 @@ async function installPackages(packages) {
 /** @param {readonly string[]} names */
 async function aptInstall(names) {
   const env = aptEnvironment();
-  const candidates = ask("apt-cache", ["policy", ...names], { ...env, LC_ALL: "C" }) ?? "";
+  const candidates = stdoutOf("apt-cache", ["policy", ...names], { ...env, LC_ALL: "C" }) ?? "";
   const known = candidates.split("\n").filter((line) => /^ {2}Candidate: (?!\(none\))/.test(line)).length;
   let updated = false;
   if (known < names.length) {
     await aptUpdate(env);
     updated = true;
   }
-  let result = await runQuietly("apt-get", ["install", ...aptOptions, ...names], { env, unbroken: true });
+  let result = await runQuietly("apt-get", ["install", ...aptOptions, ...names], {
+    env,
+    uninterruptible: true,
+  });
   if (result.exitCode !== 0 && !updated) {
     // The usual cause is that the package lists are older than the mirror.
     await aptUpdate(env);
-    result = await runQuietly("apt-get", ["install", ...aptOptions, ...names], { env, unbroken: true });
+    result = await runQuietly("apt-get", ["install", ...aptOptions, ...names], {
+      env,
+      uninterruptible: true,
+    });
   }
   if (result.exitCode !== 0) {
     throw new SetupStop(
@@ -190,13 +198,13 @@ async function aptInstall(names) {
 
 /** @param {NodeJS.ProcessEnv} env */
 export async function aptUpdate(env = aptEnvironment()) {
-  say("apt-get update");
+  log("apt-get update");
   const result = await runQuietly("apt-get", ["update", "-o", "DPkg::Lock::Timeout=120"], {
     env,
-    unbroken: true,
+    uninterruptible: true,
   });
   if (result.exitCode !== 0) {
     // The old lists may still work. If they do not, the installation reports the error.
-    say(`apt-get update failed (exit ${result.exitCode}); going on with the lists that are here`);
+    log(`apt-get update failed (exit ${result.exitCode}); going on with the lists that are here`);
   }
 }

@@ -4,8 +4,8 @@ import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { aptUpdate } from "./debian.mjs";
 import { guestKernelPackage } from "./debian-packages.mjs";
-import { ask } from "./process.mjs";
-import { SetupStop, say } from "./report.mjs";
+import { stdoutOf } from "./process.mjs";
+import { SetupStop, log } from "./report.mjs";
 import { unpackPackage } from "./unpacked-package.mjs";
 
 /**
@@ -14,16 +14,16 @@ import { unpackPackage } from "./unpacked-package.mjs";
  * @param {string} root the checkout
  */
 export async function ensureGuestKernel(root) {
-  const place = join(root, ".toolchain/guest-kernel");
-  if (existsSync(join(place, "version"))) {
+  const target = join(root, ".toolchain/guest-kernel");
+  if (existsSync(join(target, "version"))) {
     return;
   }
   if (process.arch !== "x64") {
     throw new SetupStop(`the lab's guests are for x64; this machine is ${process.arch}.`);
   }
   const name = await kernelPackage();
-  say(`fetching ${name} for the lab's guests into .toolchain (unpacked, not installed)`);
-  const next = `${place}.next`;
+  log(`fetching ${name} for the lab's guests into .toolchain (unpacked, not installed)`);
+  const next = `${target}.next`;
   await unpackPackage(name, next);
   const version = name.replace("linux-image-", "");
   renameSync(join(next, "unpacked/boot", `vmlinuz-${version}`), join(next, "vmlinuz"));
@@ -36,14 +36,16 @@ export async function ensureGuestKernel(root) {
   rmSync(join(next, "unpacked"), { recursive: true });
   // The version file is written last, because it marks the directory as complete.
   writeFileSync(join(next, "version"), `${version}\n`);
-  rmSync(place, { recursive: true, force: true });
-  renameSync(next, place);
+  rmSync(target, { recursive: true, force: true });
+  renameSync(next, target);
 }
 
 /** Returns the name of the package that contains the kernel itself, according to the current package lists. */
 async function kernelPackage() {
   const find = () =>
-    /^\s*Depends: (linux-image-\S+)$/m.exec(ask("apt-cache", ["depends", guestKernelPackage]) ?? "")?.[1];
+    /^\s*Depends: (linux-image-\S+)$/m.exec(
+      stdoutOf("apt-cache", ["depends", guestKernelPackage]) ?? "",
+    )?.[1];
   let name = find();
   if (name === undefined && process.getuid?.() === 0) {
     await aptUpdate();

@@ -5,9 +5,9 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } 
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { proxies, sources } from "./debian-trees.mjs";
-import { ask, lastLines, runQuietly, withLock } from "./process.mjs";
-import { SetupStop, say } from "./report.mjs";
-import { machineEnvironment, toolchainNode } from "./toolchain.mjs";
+import { stdoutOf, lastLines, runQuietly, withLock } from "./process.mjs";
+import { SetupStop, log } from "./report.mjs";
+import { systemEnvironment, toolchainNode } from "./toolchain.mjs";
 
 const cache = "/var/cache/quorate";
 const script = join(dirname(fileURLToPath(import.meta.url)), "image-bases.sh");
@@ -18,22 +18,22 @@ const script = join(dirname(fileURLToPath(import.meta.url)), "image-bases.sh");
  */
 export async function ensureImageBases(root) {
   const packages = packagesOf(readFileSync(join(root, "deploy/compose/Dockerfile"), "utf8"));
-  const version = ask(toolchainNode(root), ["--version"]) ?? "";
+  const version = stdoutOf(toolchainNode(root), ["--version"]) ?? "";
   const hash = createHash("sha256").update(`${packages} ${version}`).update(readFileSync(script));
-  const place = join(cache, `image-bases-${hash.digest("hex").slice(0, 12)}`);
-  if (!existsSync(place)) {
+  const target = join(cache, `image-bases-${hash.digest("hex").slice(0, 12)}`);
+  if (!existsSync(target)) {
     mkdirSync(cache, { recursive: true });
     await withLock(
       join(cache, "image-bases.lock"),
-      () => say("waiting for another set-up that makes the images' bases"),
+      () => log("waiting for another set-up that makes the images' bases"),
       async () => {
-        if (!existsSync(place)) await make(root, place, packages);
+        if (!existsSync(target)) await make(root, target, packages);
       },
     );
   }
   const link = join(root, ".toolchain/image-bases");
   rmSync(link, { force: true });
-  symlinkSync(place, link);
+  symlinkSync(target, link);
 }
 
 /**
@@ -49,12 +49,12 @@ function packagesOf(dockerfile) {
 /**
  * Builds the archives under a temporary name, so that an interrupted build is never used.
  * @param {string} root
- * @param {string} place
+ * @param {string} target
  * @param {string} packages
  */
-async function make(root, place, packages) {
-  say(`making the images' bases in ${cache}: a minute or two, once on this machine`);
-  const next = `${place}.next`;
+async function make(root, target, packages) {
+  log(`making the images' bases in ${cache}: a minute or two, once on this machine`);
+  const next = `${target}.next`;
   rmSync(next, { recursive: true, force: true });
   // The script runs in its own mount namespace, so its mounts disappear when it exits.
   const result = await runQuietly(
@@ -63,7 +63,7 @@ async function make(root, place, packages) {
       ...["--mount", "--fork", "--kill-child", "sh", script],
       ...[next, packages, sources("bookworm"), proxies(), toolchainNode(root)],
     ],
-    { env: machineEnvironment(root) },
+    { env: systemEnvironment(root) },
   );
   if (result.exitCode !== 0) {
     rmSync(next, { recursive: true, force: true });
@@ -72,5 +72,5 @@ async function make(root, place, packages) {
       "Are Debian's mirror and the npm registry reachable? `apt-get update` and `npm ping` tell.",
     );
   }
-  renameSync(next, place);
+  renameSync(next, target);
 }

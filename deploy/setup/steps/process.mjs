@@ -11,12 +11,12 @@ const endingSignals = ["SIGINT", "SIGTERM", "SIGHUP"];
  * left to finish and the caller handles signals.
  * @param {string} command
  * @param {readonly string[]} args
- * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, unbroken?: boolean }} [options]
+ * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, uninterruptible?: boolean }} [options]
  * @returns {Promise<{ exitCode: number, output: string }>}
  */
 export async function runQuietly(command, args, options = {}) {
-  const { unbroken = false, ...place } = options;
-  const child = spawn(command, args, { ...place, stdio: ["ignore", "pipe", "pipe"], detached: true });
+  const { uninterruptible = false, ...spawnOptions } = options;
+  const child = spawn(command, args, { ...spawnOptions, stdio: ["ignore", "pipe", "pipe"], detached: true });
   let output = "";
   /** @param {string} chunk */
   const keep = (chunk) => {
@@ -31,7 +31,7 @@ export async function runQuietly(command, args, options = {}) {
       process.kill(-child.pid, "SIGTERM");
     }
   };
-  if (!unbroken) {
+  if (!uninterruptible) {
     for (const signal of endingSignals) {
       process.on(signal, onSignal);
     }
@@ -58,7 +58,7 @@ export async function runQuietly(command, args, options = {}) {
  * @param {readonly string[]} args
  * @param {NodeJS.ProcessEnv} [env]
  */
-export function ask(command, args, env = process.env) {
+export function stdoutOf(command, args, env = process.env) {
   const answer = spawnSync(command, args, { encoding: "utf8", env, stdio: ["ignore", "pipe", "ignore"] });
   return answer.status === 0 ? answer.stdout : undefined;
 }

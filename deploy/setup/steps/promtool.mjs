@@ -3,8 +3,8 @@
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { aptUpdate } from "./debian.mjs";
-import { ask } from "./process.mjs";
-import { say } from "./report.mjs";
+import { stdoutOf } from "./process.mjs";
+import { log } from "./report.mjs";
 import { unpackPackage } from "./unpacked-package.mjs";
 
 /**
@@ -12,17 +12,17 @@ import { unpackPackage } from "./unpacked-package.mjs";
  * @param {string} root the checkout
  */
 export async function ensurePromtool(root) {
-  const place = join(root, ".toolchain/promtool");
-  if (existsSync(place)) {
+  const target = join(root, ".toolchain/promtool");
+  if (existsSync(target)) {
     return;
   }
-  say("fetching Debian's promtool into .toolchain (unpacked, not installed)");
-  const isKnown = () => /^Package: prometheus$/m.test(ask("apt-cache", ["show", "prometheus"]) ?? "");
+  log("fetching Debian's promtool into .toolchain (unpacked, not installed)");
+  const isKnown = () => /^Package: prometheus$/m.test(stdoutOf("apt-cache", ["show", "prometheus"]) ?? "");
   if (!isKnown() && process.getuid?.() === 0) {
     await aptUpdate();
   }
-  const directory = `${place}.next`;
+  const directory = `${target}.next`;
   await unpackPackage("prometheus", directory);
-  renameSync(join(directory, "unpacked/usr/bin/promtool"), place);
+  renameSync(join(directory, "unpacked/usr/bin/promtool"), target);
   rmSync(directory, { recursive: true, force: true });
 }

@@ -24,7 +24,7 @@ const mark = "# Written by the Quorate set-up for the time of one package instal
 const policyText = `#!/bin/sh\n${mark}\n# Nothing is started, stopped or restarted. If you see this, run the set-up again: it restores.\nexit 101\n`;
 
 /** @param {string} root "/" outside of tests */
-function places(root) {
+function paths(root) {
   return {
     policy: join(root, "usr/sbin/policy-rc.d"),
     saved: join(root, "usr/sbin/policy-rc.d.before-quorate"),
@@ -51,8 +51,8 @@ function isOurs(path) {
  * Whether an interrupted set-up has left files behind, or a set-up is installing packages now.
  * @param {string} [root]
  */
-export function hasQuietInstallRemains(root = "/") {
-  const { policy, saved, temporary, preset } = places(root);
+export function hasQuietInstallLeftovers(root = "/") {
+  const { policy, saved, temporary, preset } = paths(root);
   return isThere(saved) || [policy, temporary, preset].some(isOurs);
 }
 
@@ -62,7 +62,7 @@ export function hasQuietInstallRemains(root = "/") {
  * @returns {boolean} whether anything was restored
  */
 export function recoverQuietInstall(root = "/") {
-  const { policy, saved, temporary, preset } = places(root);
+  const { policy, saved, temporary, preset } = paths(root);
   let restored = false;
   for (const leftover of [temporary, preset]) {
     if (isOurs(leftover)) {
@@ -94,7 +94,7 @@ export function recoverQuietInstall(root = "/") {
  */
 export function beginQuietInstall(root = "/") {
   recoverQuietInstall(root);
-  const { policy, saved, temporary, preset } = places(root);
+  const { policy, saved, temporary, preset } = paths(root);
   mkdirSync(dirname(policy), { recursive: true });
   writeFileSync(temporary, policyText, { mode: 0o755, flag: "wx" });
   if (isThere(policy)) {

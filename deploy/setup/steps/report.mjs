@@ -11,7 +11,7 @@ export class SetupStop extends Error {
 }
 
 /** @param {string} line */
-export function say(line) {
+export function log(line) {
   process.stderr.write(`quorate set-up: ${line}\n`);
 }
 

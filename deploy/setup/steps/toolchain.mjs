@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import { delimiter, join } from "node:path";
 import { lastLines, runQuietly } from "./process.mjs";
-import { SetupStop, say } from "./report.mjs";
+import { SetupStop, log } from "./report.mjs";
 
 const newEnough = 24;
 
@@ -21,13 +21,13 @@ const newEnough = 24;
  * script: it would be mistaken for the system's and left out of the next toolchain.
  * @param {string} root
  */
-function ownNodeIsNewEnough(root) {
+function systemNodeIsNewEnough(root) {
   const isOurs = realpathSync(process.execPath).startsWith(join(realpathSync(root), ".toolchain", "/"));
   return !isOurs && Number.parseInt(process.versions.node, 10) >= newEnough;
 }
 
 /** @param {string} root the checkout */
-function places(root) {
+function paths(root) {
   const home = join(root, ".toolchain");
   return {
     home,
@@ -64,8 +64,8 @@ function wanted(root, withNode) {
  * @param {string} root
  */
 export async function ensureToolchain(root) {
-  const { home, modules, bin, stamp } = places(root);
-  const withNode = !ownNodeIsNewEnough(root);
+  const { home, modules, bin, stamp } = paths(root);
+  const withNode = !systemNodeIsNewEnough(root);
   const { manifest, lock } = wanted(root, withNode);
   const needed = withNode ? ["node", "pnpm"] : ["pnpm"];
   const isComplete = needed.every((name) => existsSync(join(bin, name)));
@@ -74,7 +74,7 @@ export async function ensureToolchain(root) {
   if (isComplete && (installed === lock || installed === wanted(root, true).lock)) {
     return;
   }
-  say("fetching Node and pnpm into .toolchain");
+  log("fetching Node and pnpm into .toolchain");
   const next = join(home, "next");
   rmSync(next, { recursive: true, force: true });
   mkdirSync(next, { recursive: true });
@@ -139,7 +139,7 @@ function linkBinaries(modules) {
 
 /** The Node that runs everything after the set-up. @param {string} root */
 export function toolchainNode(root) {
-  return ownNodeIsNewEnough(root) ? process.execPath : join(places(root).bin, "node");
+  return systemNodeIsNewEnough(root) ? process.execPath : join(paths(root).bin, "node");
 }
 
 /**
@@ -148,8 +148,8 @@ export function toolchainNode(root) {
  * @param {string} root
  * @returns {NodeJS.ProcessEnv}
  */
-export function machineEnvironment(root) {
-  const path = (process.env.PATH ?? "").split(delimiter).filter((entry) => entry !== places(root).bin);
+export function systemEnvironment(root) {
+  const path = (process.env.PATH ?? "").split(delimiter).filter((entry) => entry !== paths(root).bin);
   return { ...process.env, PATH: path.join(delimiter) };
 }
 
@@ -159,7 +159,7 @@ export function machineEnvironment(root) {
  * @returns {NodeJS.ProcessEnv}
  */
 export function toolchainEnvironment(root) {
-  const ours = [places(root).bin, join(root, "node_modules/.bin")];
+  const ours = [paths(root).bin, join(root, "node_modules/.bin")];
   // Debian puts nats-server and corosync in /usr/sbin, which only root has in PATH.
   const path = [...ours, process.env.PATH ?? "", "/usr/sbin", "/sbin"].join(delimiter);
   return {

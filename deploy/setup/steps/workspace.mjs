@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { lastLines, runQuietly } from "./process.mjs";
-import { SetupStop, say } from "./report.mjs";
+import { SetupStop, log } from "./report.mjs";
 import { toolchainEnvironment, toolchainNode } from "./toolchain.mjs";
 
 /**
@@ -46,7 +46,7 @@ export async function ensureDependencies(root) {
   if (existsSync(stamp) && readFileSync(stamp, "utf8") === hash) {
     return;
   }
-  say("installing the workspace's dependencies");
+  log("installing the workspace's dependencies");
   // With CI set, pnpm asks no questions.
   const env = { ...toolchainEnvironment(root), CI: "true" };
   const result = await runQuietly("pnpm", ["install", "--frozen-lockfile", "--ignore-scripts"], {

@@ -23,21 +23,21 @@ import {
   beginQuietInstall,
   bootLinks,
   disableNewBootLinks,
-  hasQuietInstallRemains,
+  hasQuietInstallLeftovers,
   recoverQuietInstall,
 } from "../steps/quiet-install.mjs";
 
-let machine = "";
+let systemRoot = "";
 let policy = "";
 
 beforeEach(() => {
-  machine = mkdtempSync(join(tmpdir(), "quorate-machine-"));
-  policy = join(machine, "usr/sbin/policy-rc.d");
+  systemRoot = mkdtempSync(join(tmpdir(), "quorate-machine-"));
+  policy = join(systemRoot, "usr/sbin/policy-rc.d");
   mkdirSync(dirname(policy), { recursive: true });
 });
 
 afterEach(() => {
-  rmSync(machine, { recursive: true, force: true });
+  rmSync(systemRoot, { recursive: true, force: true });
 });
 
 function writeTheirPolicy(): void {
@@ -56,16 +56,16 @@ function expectTheirPolicy(): void {
 }
 
 function expectNoRemains(): void {
-  expect(hasQuietInstallRemains(machine)).toBe(false);
+  expect(hasQuietInstallLeftovers(systemRoot)).toBe(false);
   const names = readdirSync(dirname(policy));
   expect(names.filter((name) => name !== "policy-rc.d")).toEqual([]);
-  expect(existsSync(join(machine, "run/systemd/system-preset/00-quorate-setup.preset"))).toBe(false);
+  expect(existsSync(join(systemRoot, "run/systemd/system-preset/00-quorate-setup.preset"))).toBe(false);
 }
 
 function inAnotherProcess(body: string): number | null {
   const module = join(import.meta.dirname, "../steps/quiet-install.mjs");
   const script = `import { beginQuietInstall } from ${JSON.stringify(module)};
-const undo = beginQuietInstall(${JSON.stringify(machine)});
+const undo = beginQuietInstall(${JSON.stringify(systemRoot)});
 ${body}`;
   return spawnSync(process.execPath, ["--input-type=module", "-e", script], { stdio: "ignore" }).status;
 }
@@ -73,7 +73,7 @@ ${body}`;
 describe("policy-rc.d", () => {
   test("refuses everything during the installation, and the original is restored afterwards", () => {
     writeTheirPolicy();
-    const undo = beginQuietInstall(machine);
+    const undo = beginQuietInstall(systemRoot);
     expect(spawnSync(policy, ["nats-server", "start"]).status).toBe(101);
     undo();
     expectTheirPolicy();
@@ -82,7 +82,7 @@ describe("policy-rc.d", () => {
   });
 
   test("is removed afterwards if there was none before", () => {
-    const undo = beginQuietInstall(machine);
+    const undo = beginQuietInstall(systemRoot);
     expect(spawnSync(policy, ["corosync", "start"]).status).toBe(101);
     undo();
     expect(existsSync(policy)).toBe(false);
@@ -90,11 +90,11 @@ describe("policy-rc.d", () => {
   });
 
   test("a symlink is restored as a symlink, and its target is not written", () => {
-    writeFileSync(join(machine, "elsewhere"), "theirs");
+    writeFileSync(join(systemRoot, "elsewhere"), "theirs");
     symlinkSync("../../elsewhere", policy);
-    beginQuietInstall(machine)();
+    beginQuietInstall(systemRoot)();
     expect(readlinkSync(policy)).toBe("../../elsewhere");
-    expect(readFileSync(join(machine, "elsewhere"), "utf8")).toBe("theirs");
+    expect(readFileSync(join(systemRoot, "elsewhere"), "utf8")).toBe("theirs");
     expectNoRemains();
   });
 
@@ -110,31 +110,31 @@ describe("policy-rc.d", () => {
   test("is restored by the next set-up after a SIGKILL", () => {
     writeTheirPolicy();
     expect(inAnotherProcess("process.kill(process.pid, 'SIGKILL');")).toBe(null);
-    expect(hasQuietInstallRemains(machine)).toBe(true);
+    expect(hasQuietInstallLeftovers(systemRoot)).toBe(true);
     expect(spawnSync(policy).status).toBe(101);
-    expect(recoverQuietInstall(machine)).toBe(true);
+    expect(recoverQuietInstall(systemRoot)).toBe(true);
     expectTheirPolicy();
-    expect(recoverQuietInstall(machine)).toBe(false);
+    expect(recoverQuietInstall(systemRoot)).toBe(false);
   });
 
   test("after a SIGKILL, a second installation backs up the original, not the temporary one", () => {
     writeTheirPolicy();
     inAnotherProcess("process.kill(process.pid, 'SIGKILL');");
-    beginQuietInstall(machine)();
+    beginQuietInstall(systemRoot)();
     expectTheirPolicy();
   });
 
   test("the original is untouched if the set-up is killed between backup and replacement", () => {
     writeTheirPolicy();
     linkSync(policy, `${policy}.before-quorate`);
-    expect(recoverQuietInstall(machine)).toBe(true);
+    expect(recoverQuietInstall(systemRoot)).toBe(true);
     expectTheirPolicy();
   });
 });
 
 describe("services that start at boot", () => {
   function writeLink(path: string, target: string): void {
-    const link = join(machine, path);
+    const link = join(systemRoot, path);
     mkdirSync(dirname(link), { recursive: true });
     symlinkSync(target, link);
   }
@@ -143,20 +143,24 @@ describe("services that start at boot", () => {
     writeLink("etc/systemd/system/multi-user.target.wants/ssh.service", "/lib/systemd/system/ssh.service");
     writeLink("etc/systemd/system/sshd.service", "/lib/systemd/system/ssh.service");
     writeLink("etc/rc3.d/S01dbus", "../init.d/dbus");
-    const before = bootLinks(machine);
+    const before = bootLinks(systemRoot);
     writeLink(
       "etc/systemd/system/multi-user.target.wants/nats-server.service",
       "/lib/systemd/system/nats-server.service",
     );
     writeLink("etc/systemd/system/sockets.target.wants/some.socket", "/lib/systemd/system/some.socket");
     writeLink("etc/rc3.d/S01corosync", "../init.d/corosync");
-    expect(disableNewBootLinks(before, machine)).toEqual(["corosync", "nats-server.service", "some.socket"]);
-    expect(bootLinks(machine)).toEqual(before);
-    expect(readlinkSync(join(machine, "etc/rc3.d/K01corosync"))).toBe("../init.d/corosync");
+    expect(disableNewBootLinks(before, systemRoot)).toEqual([
+      "corosync",
+      "nats-server.service",
+      "some.socket",
+    ]);
+    expect(bootLinks(systemRoot)).toEqual(before);
+    expect(readlinkSync(join(systemRoot, "etc/rc3.d/K01corosync"))).toBe("../init.d/corosync");
   });
 
   test("nothing is changed if there are no new links", () => {
     writeLink("etc/rc3.d/S01dbus", "../init.d/dbus");
-    expect(disableNewBootLinks(bootLinks(machine), machine)).toEqual([]);
+    expect(disableNewBootLinks(bootLinks(systemRoot), systemRoot)).toEqual([]);
   });
 });

@@ -48,10 +48,10 @@ async function start(): Promise<{ launcher: ChildProcessByStdio<null, Readable, 
 }
 
 async function restOf(lines: Interface): Promise<readonly string[]> {
-  const said: string[] = [];
-  lines.on("line", (line) => said.push(line));
+  const received: string[] = [];
+  lines.on("line", (line) => received.push(line));
   await new Promise((resolve) => lines.once("close", resolve));
-  return said;
+  return received;
 }
 
 describe("runToEnd", () => {

@@ -54,17 +54,17 @@ export async function runCampaign(options: CampaignOptions): Promise<Campaign> {
     slowestSettledUs: 0,
     failed: [],
   };
-  const take = (result: RunResult) => {
+  const collect = (result: RunResult) => {
     addUp(campaign, result);
     onResult?.(result);
   };
   let next = from;
   const nextSeed = () => (next < from + seeds && !enough() ? next++ : null);
   if (workers === 1 || seeds === 1) {
-    for (let seed = nextSeed(); seed !== null; seed = nextSeed()) take(await runSeed({ ...run, seed }));
+    for (let seed = nextSeed(); seed !== null; seed = nextSeed()) collect(await runSeed({ ...run, seed }));
   } else {
     const count = Math.min(workers, seeds);
-    await Promise.all(Array.from({ length: count }, () => runWorker(run, nextSeed, take)));
+    await Promise.all(Array.from({ length: count }, () => runWorker(run, nextSeed, collect)));
   }
   campaign.failed.sort((left, right) => left.seed - right.seed);
   campaign.seconds = (performance.now() - startedMs) / 1000;
@@ -82,11 +82,11 @@ function workerFile(): URL {
 function runWorker(
   run: Omit<RunOptions, "seed">,
   nextSeed: () => number | null,
-  take: (result: RunResult) => void,
+  collect: (result: RunResult) => void,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
     const worker = new Worker(workerFile());
-    const give = () => {
+    const sendNextSeed = () => {
       const seed = nextSeed();
       // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window
       if (seed !== null) return worker.postMessage({ ...run, seed });
@@ -94,11 +94,11 @@ function runWorker(
       void worker.terminate();
     };
     worker.on("message", (result: RunResult) => {
-      take(result);
-      give();
+      collect(result);
+      sendNextSeed();
     });
     worker.on("error", reject);
-    give();
+    sendNextSeed();
   });
 }
 

@@ -4,7 +4,7 @@ import type { VoterState, CarriedVoterState } from "@quorate/contracts";
 type WithVoterState = CarriedVoterState & { readonly ballot?: VoterState };
 
 /** Replaces the product's `carryVoterState`. */
-export function carry(voterState: VoterState): WithVoterState {
+export function carryUnencoded(voterState: VoterState): WithVoterState {
   const { node, name, leaving, stored } = voterState;
   return { node, name, leaving, stored, text: "", ballot: voterState };
 }

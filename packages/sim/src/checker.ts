@@ -18,31 +18,31 @@ import type { StoredDocument } from "@quorate/core-config";
 import { compareGrantNames } from "@quorate/core-failover";
 import type { Host } from "./host.ts";
 import type { Invariant, Violation } from "./options.ts";
-import { Returns, type ReturnsWorld } from "./returns.ts";
-import { SaidAloud } from "./said.ts";
+import { ReadmissionChecker, type ReadmissionWorld } from "./returns.ts";
+import { SentVoterStates } from "./said.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** How far a lease may extend beyond its last published end, in tokens. */
-const SAID_LATE = 0.4;
+const LEASE_SLACK_TOKENS = 0.4;
 
 /**
  * The maximum age, in tokens, of an address probe that a node may act on. A foreign claim older than this must have
  * been detected.
  */
-const FOREIGN_LONG = 2.5;
+const FOREIGN_DETECTION_TOKENS = 2.5;
 
 type Lease = {
   term: number;
   /** The incarnation of the evaluator that published the lease. */
-  life: number;
+  incarnation: number;
   untilUs: number;
   /** When the node last sent its voter state as master. Voters may have acknowledged that message too. */
-  saidUs: number;
+  lastSentUs: number;
 };
 type Chosen = { ref: ConfigRef; atUs: number };
 
 type CheckedWorld = Timeline &
-  ReturnsWorld & {
+  ReadmissionWorld & {
     /** The node that most recently answered for the cluster address. */
     lastHolder: NodeId;
     /** The period in which a computer outside the cluster answers for the address. */
@@ -67,7 +67,7 @@ export class Checker {
   private readonly views = new Map<string, string>();
   /** Views that were already checked. Nearly every voter state carries the same view object as the previous one. */
   private readonly knownViews = new WeakSet<View>();
-  private readonly documents = new Map<string, string>();
+  private readonly revisionDigests = new Map<string, string>();
   /** For each config revision, the nodes that have ever stored it while they were in the revision's term. */
   private readonly counts = new Map<
     string,
@@ -76,20 +76,24 @@ export class Checker {
   private chosen: Chosen | null = null;
   private readonly chosenKeys = new Set<string>();
   /** Each node's latest quorum message. A master's message lists the nodes that it considers fenced. */
-  private readonly judgements = new Map<NodeId, QuorumMessage>();
-  private readonly said = new SaidAloud((node, bootId) => this.world.hosts.get(node)?.bootId === bootId);
-  private readonly returns: Returns;
+  private readonly quorumMessages = new Map<NodeId, QuorumMessage>();
+  private readonly sentStates = new SentVoterStates(
+    (node, bootId) => this.world.hosts.get(node)?.bootId === bootId,
+  );
+  private readonly readmissions: ReadmissionChecker;
 
   constructor(world: CheckedWorld) {
     this.world = world;
-    this.returns = new Returns(world, (invariant, message) => this.violate(invariant, message));
+    this.readmissions = new ReadmissionChecker(world, (invariant, message) =>
+      this.violate(invariant, message),
+    );
   }
 
   violate(invariant: Invariant, message: string): void {
     const { world } = this;
-    world.tell(() => `VIOLATION ${invariant}: ${message}`);
-    const sight = [...world.hosts.values()].map((host) => describeHost(host));
-    this.violations.push({ invariant, atUs: world.nowUs, message, world: sight });
+    world.log(() => `VIOLATION ${invariant}: ${message}`);
+    const hostStates = [...world.hosts.values()].map((host) => describeHost(host));
+    this.violations.push({ invariant, atUs: world.nowUs, message, world: hostStates });
   }
 
   /** Checks INV-1 whenever a host may have begun to answer for the cluster address. */
@@ -107,17 +111,17 @@ export class Checker {
   }
 
   /** Forgets the lease and the fencing verdicts of a host that has lost power. */
-  noteGone(host: Host): void {
+  notePoweredOff(host: Host): void {
     this.leases.delete(host.id);
-    this.judgements.delete(host.id);
+    this.quorumMessages.delete(host.id);
   }
 
   /**
    * The host's disk was restored from a snapshot. As with lost state, the host is no longer held to its earlier
    * messages.
    */
-  noteSetBack(host: Host): void {
-    this.said.forget(host.id);
+  noteSnapshotRestored(host: Host): void {
+    this.sentStates.forget(host.id);
   }
 
   /**
@@ -135,8 +139,8 @@ export class Checker {
    * The operator has reinitialised the node and guarantees that nothing of the old cluster is running. Old terms still
    * may not be reused.
    */
-  noteMadeAnew(host: Host): void {
-    this.said.forget(host.id);
+  noteReinitialised(host: Host): void {
+    this.sentStates.forget(host.id);
     this.chosen = null;
   }
 
@@ -187,22 +191,22 @@ export class Checker {
         ((disk.view.term !== voterState.view.term || disk.view.number !== voterState.view.number) &&
           "view") ||
         (voterState.released !== null &&
-          host.remembered?.overTerm !== voterState.released.term &&
+          host.storedState?.overTerm !== voterState.released.term &&
           "release") ||
         null;
       if (differs !== null)
         this.violate("INV-6", `node ${host.id} sent a ballot whose ${differs} is not on its disk`);
     }
-    const broken = this.said.note(host.id, voterState, host.disk.evaluator);
+    const broken = this.sentStates.note(host.id, voterState, host.disk.evaluator);
     if (broken !== null) this.violate("INV-6", `node ${host.id} ${broken}`);
-    const repeated = this.said.noteEchoes(host.id, voterLife(host), voterState);
+    const repeated = this.sentStates.noteEchoes(host.id, voterIncarnation(host), voterState);
     if (repeated !== null) this.violate("INV-2", `node ${host.id} ${repeated}`);
     this.noteView(host, voterState.view, voterState.master);
     if (voterState.released !== null) this.noteReleased(host, voterState.released.term);
     if (voterState.master) {
       this.noteMaster(host, voterState.term, voterState.stored);
       const lease = this.leases.get(host.id);
-      if (lease?.life === voterLife(host)) lease.saidUs = this.world.nowUs;
+      if (lease?.incarnation === voterIncarnation(host)) lease.lastSentUs = this.world.nowUs;
     }
     if (voterState.committed !== null) this.noteCommitted(host, voterState.committed);
   }
@@ -227,7 +231,7 @@ export class Checker {
    */
   noteLeaseEnd(host: Host, term: number | null, masterLeaseEndUs: number): void {
     const known = this.leases.get(host.id);
-    if (known === undefined || term !== known.term || known.life !== voterLife(host)) return;
+    if (known === undefined || term !== known.term || known.incarnation !== voterIncarnation(host)) return;
     if (masterLeaseEndUs >= host.localUs()) return;
     known.untilUs = Math.max(known.untilUs, host.clock.realUs(masterLeaseEndUs));
   }
@@ -244,13 +248,13 @@ export class Checker {
         "INV-7",
         `node ${host.id} gives itself a node lease while it is ${disk?.out === true ? "out" : "amnesic"}`,
       );
-    if (grant.nodeLeaseEndUs > host.localUs() && !this.returns.isAdmitted(host))
+    if (grant.nodeLeaseEndUs > host.localUs() && !this.readmissions.isAdmitted(host))
       this.violate("INV-7", `node ${host.id} has rebooted, and a node lease that no view gave this boot`);
     const known = this.leases.get(host.id);
     const runs = grant.role === "master" && !grant.close && grant.masterLeaseEndUs > host.localUs();
     if (!runs) {
       // A restarted evaluator does not know its predecessor's lease, so that lease stays valid unless it is released.
-      const isOwn = known?.life === voterLife(host);
+      const isOwn = known?.incarnation === voterIncarnation(host);
       if (isOwn && known.untilUs > nowUs) known.untilUs = nowUs;
       return;
     }
@@ -258,11 +262,11 @@ export class Checker {
     const released = this.released.get(host.id) ?? 0;
     if (released >= grant.term)
       this.violate("INV-2", `node ${host.id} released term ${released} and is master of term ${grant.term}`);
-    const life = voterLife(host);
+    const incarnation = voterIncarnation(host);
     // A delayed acknowledgement can show in hindsight that a lease never lapsed, so the check is skipped while delayed
     // datagrams may arrive.
-    const isTold = nowUs > this.world.network.heldUpUntilUs;
-    if (known?.term === grant.term && isTold && isMasterAgain(host, grant, known))
+    const isPrompt = nowUs > this.world.network.delayedUntilUs;
+    if (known?.term === grant.term && isPrompt && isMasterAgain(host, grant, known))
       this.violate("INV-2", `the mastership of node ${host.id} in term ${grant.term} lapsed and came back`);
     for (const [node, lease] of this.leases) {
       if (node !== host.id && lease.untilUs > nowUs)
@@ -271,14 +275,19 @@ export class Checker {
           `nodes ${host.id} (term ${grant.term}) and ${node} (term ${lease.term}) both hold the master lease`,
         );
     }
-    this.leases.set(host.id, { term: grant.term, life, untilUs, saidUs: known?.saidUs ?? nowUs });
+    this.leases.set(host.id, {
+      term: grant.term,
+      incarnation,
+      untilUs,
+      lastSentUs: known?.lastSentUs ?? nowUs,
+    });
   }
 
   /**
    * Checks INV-3: a node that a master with a valid lease considers fenced has its gates closed, and keeps them closed.
    */
   noteQuorum(host: Host, message: QuorumMessage): void {
-    this.judgements.set(host.id, message);
+    this.quorumMessages.set(host.id, message);
     if (message.committed !== null) this.noteCommitted(host, message.committed);
     if (message.role !== "master") return;
     for (const fence of message.fences)
@@ -287,7 +296,7 @@ export class Checker {
 
   /** Checks INV-3 whenever the gates of a node's VMs are opened or renewed. */
   noteNodeGate(host: Host): void {
-    for (const [node, message] of this.judgements) {
+    for (const [node, message] of this.quorumMessages) {
       const master = this.world.hosts.get(node);
       if (master === undefined || message.role !== "master") continue;
       if (message.fences.some((fence) => fence.node === host.id && fence.verdict === "yes"))
@@ -296,15 +305,15 @@ export class Checker {
   }
 
   /** Checks INV-1 when the actuator removes the address: the gate must be closed first. */
-  noteAddressOrderedAway({ id, kernel }: Host): void {
+  noteAddressRemoval({ id, kernel }: Host): void {
     if (kernel.guarded && kernel.hasAddress && kernel.remainingUs > 0)
       this.violate("INV-1", `node ${id} takes the address away behind an open gate`);
   }
 
   /** Checks INV-1 when the actuator adds the address: no foreign computer may have been answering for it for long. */
-  noteAddressOrdered({ id, kernel }: Host): void {
+  noteAddressAddition({ id, kernel }: Host): void {
     const { foreignSinceUs, foreignUntilUs, nowUs, tokenUs } = this.world;
-    const isForeign = nowUs < foreignUntilUs && nowUs - foreignSinceUs > FOREIGN_LONG * tokenUs;
+    const isForeign = nowUs < foreignUntilUs && nowUs - foreignSinceUs > FOREIGN_DETECTION_TOKENS * tokenUs;
     if (isForeign && kernel.carrier && !kernel.hasAddress)
       this.violate("INV-1", `node ${id} takes an address that another machine answers for`);
   }
@@ -312,31 +321,36 @@ export class Checker {
   /** Checks INV-6: a close that the actuator confirms has been written to the run directory. */
   noteReport(host: Host, report: ReportMessage): void {
     if (report.shutConfirmed === null) return;
-    if (compareGrantNames(host.run.closed, report.shutConfirmed) < 0)
+    if (compareGrantNames(host.runDirectory.closed, report.shutConfirmed) < 0)
       this.violate("INV-6", `node ${host.id} confirmed a close that it has not written down`);
   }
 
   /** Checks INV-6: a config revision is announced only after it is on disk. */
   noteAnnounced(host: Host, ref: ConfigRef): void {
-    if (compareConfigRefs(host.disk.document.ref, ref) < 0)
+    if (compareConfigRefs(host.disk.revision.ref, ref) < 0)
       this.violate("INV-6", `node ${host.id} announces ${name(ref)}, which is not on its disk`);
   }
 
   /** Checks INV-5: each pair of term and version has exactly one content. */
-  noteDocument(host: Host, { ref }: StoredDocument): void {
-    this.once(this.documents, `${ref.term}/${ref.version}`, ref.digest, `document (on node ${host.id})`);
+  noteRevision(host: Host, { ref }: StoredDocument): void {
+    this.recordUnique(
+      this.revisionDigests,
+      `${ref.term}/${ref.version}`,
+      ref.digest,
+      `document (on node ${host.id})`,
+    );
   }
 
   private noteView(host: Host, view: View, isMaster: boolean): void {
     if (view.term === 0 || this.knownViews.has(view)) return;
     this.knownViews.add(view);
-    const isNew = this.once(
+    const isNew = this.recordUnique(
       this.views,
       `${view.term}.${view.number}`,
       view.members.map((member) => `${member.node}:${member.bootId}`).join(" "),
       "view",
     );
-    if (isNew) this.returns.noteView(host, view, isMaster);
+    if (isNew) this.readmissions.noteView(host, view, isMaster);
   }
 
   private noteMaster(host: Host, term: number, stored: ConfigRef): void {
@@ -381,7 +395,7 @@ export class Checker {
     // A later view has readmitted the node after it cleaned up, so verdicts from the earlier view no longer apply.
     const view = host.disk.evaluator?.view;
     if (view !== undefined && compareViews(view, message.view) > 0) return;
-    if (host.vm.open)
+    if (host.nodeGates.open)
       this.violate(
         "INV-3",
         `node ${master.id}, master of term ${message.term}, takes node ${node} for fenced, whose gates are open`,
@@ -392,7 +406,7 @@ export class Checker {
    * Records the content of `key` and reports a violation if it differs from an earlier one. Returns whether the key is
    * new.
    */
-  private once(seen: Map<string, string>, key: string, content: string, what: string): boolean {
+  private recordUnique(seen: Map<string, string>, key: string, content: string, what: string): boolean {
     const known = seen.get(key);
     if (known === undefined) seen.set(key, content);
     else if (known !== content)
@@ -417,15 +431,17 @@ export class Checker {
 function isMasterAgain(host: Host, grant: GrantMessage, known: Lease): boolean {
   const tokenUs = host.tokensUs().longest;
   const untilUs =
-    known.life === voterLife(host) ? known.untilUs : Math.max(known.untilUs, known.saidUs + tokenUs);
+    known.incarnation === voterIncarnation(host)
+      ? known.untilUs
+      : Math.max(known.untilUs, known.lastSentUs + tokenUs);
   const lapsedUs = host.clock.realUs(grant.stampUs) - untilUs;
-  const isMissed = !isMajorityAlone(host) && host.disk.evaluator?.other === undefined;
-  return lapsedUs > tokenUs * (1 + CLOCK_RATE_ERROR + SAID_LATE) && isMissed;
+  const isReplaceable = !isMajorityAlone(host) && host.disk.evaluator?.other === undefined;
+  return lapsedUs > tokenUs * (1 + CLOCK_RATE_ERROR + LEASE_SLACK_TOKENS) && isReplaceable;
 }
 
 /** The incarnation of the process that votes on this host: the evaluator or the witness. */
-function voterLife(host: Host): number {
-  return host.process("evaluator").life;
+function voterIncarnation(host: Host): number {
+  return host.process("evaluator").incarnation;
 }
 
 function isMajorityAlone(host: Host): boolean {

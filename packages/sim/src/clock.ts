@@ -41,7 +41,7 @@ export class HostClock {
   }
 
   /** Accounts for a suspension of the host, during which the clock does not advance. */
-  standStill(durationUs: number): void {
+  suspend(durationUs: number): void {
     this.offsetUs -= Math.floor(durationUs * this.rate);
   }
 }

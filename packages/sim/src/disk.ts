@@ -4,15 +4,15 @@ import type { StoredDocument } from "@quorate/core-config";
 import type { BootState } from "@quorate/core-quorum";
 import type { Random } from "./random.ts";
 
-const WRITE_LEAST_US = 500;
-const WRITE_MOST_US = 3000;
+const WRITE_MIN_US = 500;
+const WRITE_MAX_US = 3000;
 
 /** The durable contents of a host's state directory. Each file is replaced atomically, with fsync. */
 export class Disk {
   /** Null if the file is missing or corrupt. The evaluator then starts as amnesic. */
   evaluator: EvaluatorState | null;
   incarnation: number | null = null;
-  document: StoredDocument;
+  revision: StoredDocument;
   /**
    * This host's VM records, its replicas of the other hosts' records, and the incarnation of the actuator that stores
    * them.
@@ -25,15 +25,15 @@ export class Disk {
   slowUpToUs = 0;
   private readonly random: Random;
 
-  constructor(random: Random, evaluator: EvaluatorState, document: StoredDocument) {
+  constructor(random: Random, evaluator: EvaluatorState, revision: StoredDocument) {
     this.random = random;
     this.evaluator = evaluator;
-    this.document = document;
+    this.revision = revision;
   }
 
   writeCostUs(): number {
     const slowUs = this.slowUpToUs > 0 ? this.random.between(0, this.slowUpToUs) : 0;
-    return this.random.between(WRITE_LEAST_US, WRITE_MOST_US) + slowUs;
+    return this.random.between(WRITE_MIN_US, WRITE_MAX_US) + slowUs;
   }
 
   chance(probability: number): boolean {

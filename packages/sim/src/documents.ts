@@ -15,7 +15,7 @@ export const CLUSTER_IP = { address: "10.0.0.100", family: 4, device: "vmbr0", p
 export const SERVICE_PORT = 1500;
 
 /** VM management is always enabled, so that the evaluator renews node leases as often as VM gates need. */
-const MACHINES: VmsConfig = {
+const VMS_CONFIG: VmsConfig = {
   hypervisor: "test:///default",
   migrationPort: 16_509,
   storageSettleMs: 0,
@@ -41,7 +41,7 @@ export type ListedNode = { id: NodeId; prio: number; votes: number };
  * RINGS TRANSPORT [apart]`, `version N`, `node ID PRIO VOTES`, `witness ID`, `two_node HEAD_START` and, while
  * automation is off, `disarmed UNTIL`.
  */
-export function documentText(version: number, setup: ClusterSetup, nodes: readonly ListedNode[]): string {
+export function formatConfig(version: number, setup: ClusterSetup, nodes: readonly ListedNode[]): string {
   const lines = nodes
     .toSorted((left, right) => left.id - right.id)
     .map((node) => `node ${node.id} ${node.prio} ${node.votes}`);
@@ -57,12 +57,12 @@ export function documentText(version: number, setup: ClusterSetup, nodes: readon
 
 const configs = new Map<string, ClusterConfig>();
 const digests = new Map<string, string>();
-const REMEMBERED = 500;
+const CACHE_LIMIT = 500;
 
-function remembered<Value>(known: Map<string, Value>, text: string, make: (text: string) => Value): Value {
+function cached<Value>(known: Map<string, Value>, text: string, make: (text: string) => Value): Value {
   let value = known.get(text);
   if (value === undefined) {
-    if (known.size >= REMEMBERED) known.clear();
+    if (known.size >= CACHE_LIMIT) known.clear();
     value = make(text);
     known.set(text, value);
   }
@@ -71,7 +71,7 @@ function remembered<Value>(known: Map<string, Value>, text: string, make: (text:
 
 /** Parses a configuration text. The result is cached and shared, so it must not be modified. */
 export function configOf(text: string): ClusterConfig {
-  return remembered(configs, text, parse);
+  return cached(configs, text, parse);
 }
 
 function parse(text: string): ClusterConfig {
@@ -82,13 +82,13 @@ function parse(text: string): ClusterConfig {
   let witness: number | undefined;
   let headStartMs: number | undefined;
   for (const line of text.split("\n")) {
-    const [word, ...rest] = line.split(" ");
-    if (word === "totem") totem = rest;
-    else if (word === "version") version = Number(rest[0]);
-    else if (word === "disarmed") disarmedUntil = rest[0];
-    else if (word === "witness") witness = Number(rest[0]);
-    else if (word === "two_node") headStartMs = Number(rest[0]);
-    else if (word === "node")
+    const [keyword, ...rest] = line.split(" ");
+    if (keyword === "totem") totem = rest;
+    else if (keyword === "version") version = Number(rest[0]);
+    else if (keyword === "disarmed") disarmedUntil = rest[0];
+    else if (keyword === "witness") witness = Number(rest[0]);
+    else if (keyword === "two_node") headStartMs = Number(rest[0]);
+    else if (keyword === "node")
       nodes.push({ id: Number(rest[0]), prio: Number(rest[1]), votes: Number(rest[2]) });
     else if (line !== "") throw new Error(`the simulator's own document is broken: ${line}`);
   }
@@ -114,7 +114,7 @@ function parse(text: string): ClusterConfig {
     ...(witness === undefined ? {} : { witness: { id: witness, address: "192.0.2.9", port: 5409, key: "" } }),
     ...(headStartMs === undefined ? {} : { twoNode: { headStartMs } }),
     clusterIps: [{ ...CLUSTER_IP }],
-    machines: MACHINES,
+    machines: VMS_CONFIG,
     managedService: {
       kind: "unit",
       unit: "vmmgr.service",
@@ -128,14 +128,14 @@ function parse(text: string): ClusterConfig {
 }
 
 function digestOf(text: string): string {
-  return remembered(digests, text, (each) => createHash("sha256").update(each).digest("hex"));
+  return cached(digests, text, (each) => createHash("sha256").update(each).digest("hex"));
 }
 
 /** Returns the text with the line of one node replaced, or removed if `node` is null. */
 export function withNode(text: string, id: NodeId, node: ListedNode | null): string {
-  const kept = text.split("\n").filter((line) => line !== "" && !line.startsWith(`node ${id} `));
-  if (node !== null) kept.push(`node ${id} ${node.prio} ${node.votes}`);
-  return [...kept, ""].join("\n");
+  const otherLines = text.split("\n").filter((line) => line !== "" && !line.startsWith(`node ${id} `));
+  if (node !== null) otherLines.push(`node ${id} ${node.prio} ${node.votes}`);
+  return [...otherLines, ""].join("\n");
 }
 
 /** Returns the text with a different token. */
@@ -145,8 +145,8 @@ export function withToken(text: string, tokenMs: number): string {
 
 /** Returns the text with automation disarmed until the given time, or armed if `until` is null. */
 export function withDisarmed(text: string, until: string | null): string {
-  const kept = text.split("\n").filter((line) => line !== "" && !line.startsWith("disarmed "));
-  return [...kept, ...(until === null ? [] : [`disarmed ${until}`]), ""].join("\n");
+  const otherLines = text.split("\n").filter((line) => line !== "" && !line.startsWith("disarmed "));
+  return [...otherLines, ...(until === null ? [] : [`disarmed ${until}`]), ""].join("\n");
 }
 
 export const documentTools: DocumentTools = {
@@ -171,14 +171,14 @@ export function refOf(term: number, text: string): ConfigRef {
 }
 
 /** The config revision that `quorate init` writes. */
-export function firstDocument(text: string): StoredDocument {
+export function firstRevision(text: string): StoredDocument {
   const reason = { code: "INIT", message: "Written by `quorate init`." };
   return { ref: refOf(0, text), text, from: null, reason, stickinessDue: false };
 }
 
 /** The newest revision on the disks of these hosts. `hosts` must not be empty. */
-export function newestDocument(hosts: readonly { disk: { document: StoredDocument } }[]): StoredDocument {
+export function newestRevision(hosts: readonly { disk: { revision: StoredDocument } }[]): StoredDocument {
   return hosts
-    .map((host) => host.disk.document)
-    .reduce((newest, document) => (compareConfigRefs(document.ref, newest.ref) > 0 ? document : newest));
+    .map((host) => host.disk.revision)
+    .reduce((newest, revision) => (compareConfigRefs(revision.ref, newest.ref) > 0 ? revision : newest));
 }

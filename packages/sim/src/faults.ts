@@ -1,5 +1,5 @@
 import { assertNever, compareConfigRefs, type NodeId, WITNESS_RING } from "@quorate/contracts";
-import { configOf, newestDocument, withToken } from "./documents.ts";
+import { configOf, newestRevision, withToken } from "./documents.ts";
 import type { Node } from "./node.ts";
 import { type FaultKind, type NodeRef, PROCESS_NAMES, type ProcessName, type Target } from "./schedule.ts";
 import { hasMajority } from "./settling.ts";
@@ -55,27 +55,31 @@ export function applyFault(world: World, action: FaultKind): boolean {
     case "bus-loss":
       return onHost(world, action.node, (host) => host.bus.lose(action.downUs));
     case "bus-slow":
-      return lasting(world, action, (host, on) => {
+      return forDuration(world, action, (host, on) => {
         host.busSlowUpToUs = on ? action.upToUs : 0;
       });
     case "disk-full":
-      return lasting(world, action, (host, on) => {
+      return forDuration(world, action, (host, on) => {
         host.disk.isFull = on;
       });
     case "unwell":
       return onHost(world, action.node, (host) => {
-        host.unwell = { ailment: action.ailment, fromUs: world.nowUs, untilUs: world.nowUs + action.forUs };
+        host.healthProblem = {
+          ailment: action.ailment,
+          fromUs: world.nowUs,
+          untilUs: world.nowUs + action.forUs,
+        };
       });
     case "disk-slow":
-      return lasting(world, action, (host, on) => {
+      return forDuration(world, action, (host, on) => {
         host.disk.slowUpToUs = on ? action.upToUs : 0;
       });
     case "lose-state":
       return loseState(world, action);
     case "set-back":
-      return onHost(world, action.node, (host) => setBack(world, host, action.afterUs));
+      return onHost(world, action.node, (host) => restoreSnapshotLater(world, host, action.afterUs));
     case "device-silent":
-      return onPart(world, action.node, (id) => {
+      return onNodeOrAll(world, action.node, (id) => {
         world.powerDevices.silent.add(id);
         world.after(action.forUs, () => world.powerDevices.silent.delete(id));
       });
@@ -86,7 +90,7 @@ export function applyFault(world: World, action: FaultKind): boolean {
       });
       return true;
     case "kernel-slow":
-      return lasting(world, action, (host, on) => {
+      return forDuration(world, action, (host, on) => {
         host.kernelSlowUpToUs = on ? action.upToUs : 0;
       });
     case "flush-ruleset":
@@ -101,23 +105,23 @@ export function applyFault(world: World, action: FaultKind): boolean {
       world.announced(null);
       return true;
     case "no-carrier":
-      return lasting(world, action, (host, on) => setCarrier(world, host, !on));
+      return forDuration(world, action, (host, on) => setCarrier(world, host, !on));
     case "service-crash":
       return onHost(world, action.node, (host) => {
         if (host.kernel.service !== "running") return;
         host.kernel.service = "failed";
-        host.actuator.told({ kind: "changed", what: "service" });
+        host.actuator.notify({ kind: "changed", what: "service" });
       });
     case "service-broken":
-      return lasting(world, action, (host, on) => {
+      return forDuration(world, action, (host, on) => {
         host.serviceBroken = on;
       });
     case "service-slow":
-      return lasting(world, action, (host, on) => {
+      return forDuration(world, action, (host, on) => {
         host.serviceSlowUs = on ? action.startUs : 0;
       });
     case "wall-stop":
-      return lasting(world, action, (host, on) => {
+      return forDuration(world, action, (host, on) => {
         host.wallStoppedAtUs = on ? world.nowUs : null;
       });
     case "wall-step":
@@ -125,7 +129,7 @@ export function applyFault(world: World, action: FaultKind): boolean {
         host.wallStepMs += action.byMs;
       });
     case "move":
-      return onPart(world, action.target, (id) => world.operator.move(id));
+      return onNodeOrAll(world, action.target, (id) => world.operator.move(id));
     case "drain":
       return onHost(world, action.node, (host) => world.operator.drain(host, action));
     case "vm-end":
@@ -184,28 +188,30 @@ export function healFaults(world: World): void {
     host.busSlowUpToUs = 0;
     host.serviceBroken = false;
     host.serviceSlowUs = 0;
-    host.unwell = null;
+    host.healthProblem = null;
     host.wallStoppedAtUs = null;
     if (!host.kernel.carrier) setCarrier(world, host, true);
     if (!listed.includes(host.id)) continue;
     // This includes hosts that are off, so that their pending traps cannot fire after the fault phase.
-    for (const process of host.processes) process.thaw();
+    for (const process of host.processes) process.clearFaults();
     if (!host.up) {
       world.after(REBOOT_AT_HEAL_US, () => host.powerOn());
       continue;
     }
     // A drained evaluator never resumes its work, so it is killed and then restarted below.
-    if (!world.operator.breakOffDrain(host) && host.evaluator.state?.leaving === true) host.evaluator.kill();
+    if (!world.operator.abortDrain(host) && host.evaluator.state?.leaving === true) host.evaluator.kill();
     for (const process of host.processes)
       if (!process.running) host.startLater(process.name, RESTART_AT_HEAL_US);
   }
 }
 
 /** Resolves an id or a role to a node at this instant. Returns null if there is no such node. */
-export function nodeNow(world: World, word: NodeId | "master" | "slave"): Node | null {
-  if (typeof word === "number") return world.hosts.get(word) ?? null;
+export function nodeNow(world: World, selector: NodeId | "master" | "slave"): Node | null {
+  if (typeof selector === "number") return world.hosts.get(selector) ?? null;
   const holder = world.holders[0]?.id ?? world.lastHolder;
-  return world.all.find(({ id, up }) => (word === "master" ? id === holder : up && id !== holder)) ?? null;
+  return (
+    world.all.find(({ id, up }) => (selector === "master" ? id === holder : up && id !== holder)) ?? null
+  );
 }
 
 /** Like `nodeNow`, but a reference stays bound to the node that it first resolved to. */
@@ -269,9 +275,13 @@ function onProcesses(
   });
 }
 
-type Lasting = { node: NodeRef; forUs: number };
+type TimedFault = { node: NodeRef; forUs: number };
 
-function lasting(world: World, { node, forUs }: Lasting, set: (host: Node, on: boolean) => void): boolean {
+function forDuration(
+  world: World,
+  { node, forUs }: TimedFault,
+  set: (host: Node, on: boolean) => void,
+): boolean {
   return onHost(world, node, (host) => {
     set(host, true);
     world.after(forUs, () => set(host, false));
@@ -279,7 +289,7 @@ function lasting(world: World, { node, forUs }: Lasting, set: (host: Node, on: b
 }
 
 /** Calls `act` with the id of the node, or with 0, which stands for all nodes, if `ref` is undefined. */
-function onPart(world: World, ref: NodeRef | undefined, act: (id: NodeId) => void): boolean {
+function onNodeOrAll(world: World, ref: NodeRef | undefined, act: (id: NodeId) => void): boolean {
   const id = ref === undefined ? 0 : (resolve(world, ref)?.id ?? null);
   if (id === null) return false;
   act(id);
@@ -292,7 +302,7 @@ function addFor(
   amounts: Map<NodeId, number>,
   amount: number,
 ): boolean {
-  return onPart(world, node, (id) => {
+  return onNodeOrAll(world, node, (id) => {
     const add = (more: number) => amounts.set(id, Math.max(0, (amounts.get(id) ?? 0) + more));
     add(amount);
     world.after(forUs, () => add(-amount));
@@ -342,9 +352,9 @@ function cutPairs(world: World, pairs: readonly Pair[], forUs: number): boolean 
 
 function setCarrier(world: World, host: Node, carrier: boolean): void {
   host.kernel.carrier = carrier;
-  world.routes.look();
+  world.routes.refresh();
   world.checker.noteAnswering(host);
-  host.actuator.told({ kind: "changed", what: "link", device: "vmbr0" });
+  host.actuator.notify({ kind: "changed", what: "link", device: "vmbr0" });
 }
 
 /** Suspends the whole host, including its kernel. CLOCK_MONOTONIC does not advance meanwhile. */
@@ -352,7 +362,7 @@ function suspend(world: World, host: Node, forUs: number): void {
   const { boot } = host;
   host.suspendedUntilUs = world.nowUs + forUs;
   for (const process of host.processes) process.pause(forUs);
-  host.clock.standStill(forUs);
+  host.clock.suspend(forUs);
   world.after(forUs, () => {
     if (host.boot !== boot) return;
     host.suspendedForUs += forUs;
@@ -386,28 +396,28 @@ function othersDecideAlone(world: World, { id, disk }: Node): boolean {
     (other) =>
       other.up &&
       other.disk.evaluator?.other?.node === id &&
-      compareConfigRefs(other.disk.document.ref, disk.document.ref) >= 0,
+      compareConfigRefs(other.disk.revision.ref, disk.revision.ref) >= 0,
   );
 }
 
 /** Takes a snapshot of the disk now. After `afterUs` it restores the snapshot and restarts the host's processes. */
-function setBack(world: World, host: Node, afterUs: number): void {
-  const { evaluator, document, incarnation } = host.disk;
+function restoreSnapshotLater(world: World, host: Node, afterUs: number): void {
+  const { evaluator, revision, incarnation } = host.disk;
   world.after(afterUs, () => {
     for (const process of host.processes) process.kill();
-    Object.assign(host.disk, { evaluator, document, incarnation });
-    world.checker.noteSetBack(host);
+    Object.assign(host.disk, { evaluator, revision, incarnation });
+    world.checker.noteSnapshotRestored(host);
     for (const process of host.processes) host.startLater(process.name, RESTART_AT_HEAL_US);
   });
 }
 
 function lacksState(world: World, host: Node): boolean {
-  const { evaluator, document } = host.disk;
+  const { evaluator, revision } = host.disk;
   return (
     evaluator === null ||
     evaluator.amnesic ||
-    compareConfigRefs(document.ref, evaluator.stored) < 0 ||
-    (document.text === host.firstText && document.ref.term === 0 && world.nowUs > 5 * world.tokenUs)
+    compareConfigRefs(revision.ref, evaluator.stored) < 0 ||
+    (revision.text === host.firstText && revision.ref.term === 0 && world.nowUs > 5 * world.tokenUs)
   );
 }
 
@@ -418,6 +428,6 @@ export function anyUp(world: World, except?: Node): Node | null {
 
 /** The ids of all nodes in the newest configuration, including the witness. */
 function listedNodes(world: World): NodeId[] {
-  const { nodes, witness } = configOf(newestDocument(world.all).text);
+  const { nodes, witness } = configOf(newestRevision(world.all).text);
   return [...nodes.map((node) => node.id), ...(witness === undefined ? [] : [witness.id])];
 }

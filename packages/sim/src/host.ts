@@ -3,31 +3,31 @@ import type { StoredDocument } from "@quorate/core-config";
 import { initialState, withBootState } from "@quorate/core-quorum";
 import { HostClock } from "./clock.ts";
 import { Disk, RunDirectory } from "./disk.ts";
-import { configOf, firstDocument } from "./documents.ts";
+import { configOf, firstRevision } from "./documents.ts";
 import { Kernel } from "./kernel.ts";
 import { LocalBus, type Subscribers } from "./local-bus.ts";
 import { NodeGates } from "./node-gates.ts";
 import type { ClusterSetup, RecorderOf } from "./options.ts";
-import type { Process, Surroundings } from "./process.ts";
+import type { Process, ProcessDeps } from "./process.ts";
 import { Random } from "./random.ts";
 import type { Routes } from "./routes.ts";
-import { type Ailment, PROCESS_NAMES, type ProcessName } from "./schedule.ts";
-import { LONG_AGO_US, type Timeline } from "./timeline.ts";
+import { type HealthProblemCode, PROCESS_NAMES, type ProcessName } from "./schedule.ts";
+import { BEFORE_START_US, type Timeline } from "./timeline.ts";
 import { VmKernel } from "./vm-kernel.ts";
 import type { SharedStorage } from "./vm-storage.ts";
 
-const KERNEL_COMMAND_LEAST_US = 300;
-const KERNEL_COMMAND_MOST_US = 2500;
-const BUS_LEAST_US = 100;
-const BUS_MOST_US = 900;
-const BUS_RECONNECT_LEAST_US = 5_000;
-const BUS_RECONNECT_MOST_US = 120_000;
+const KERNEL_COMMAND_MIN_US = 300;
+const KERNEL_COMMAND_MAX_US = 2500;
+const BUS_MIN_US = 100;
+const BUS_MAX_US = 900;
+const BUS_RECONNECT_MIN_US = 5_000;
+const BUS_RECONNECT_MAX_US = 120_000;
 /** The delay between a host's power-on and the start of Quorate's processes. */
-const BOOT_LEAST_US = 100_000;
-const BOOT_MOST_US = 700_000;
+const BOOT_MIN_US = 100_000;
+const BOOT_MAX_US = 700_000;
 const WALL_CLOCK_MS = 1_700_000_000_000;
-const STORAGE_LEAST_US = 200;
-const STORAGE_MOST_US = 3000;
+const STORAGE_MIN_US = 200;
+const STORAGE_MAX_US = 3000;
 /**
  * The longest that a slow network or storage array delays a write. It is less than `storage_settle`, for which a VM
  * start waits.
@@ -42,7 +42,7 @@ export type HostWorld = Timeline & {
   readonly relocateAfterUs: number;
   readonly routes: Routes;
   readonly storage: SharedStorage;
-  readonly checker: { noteAnswering(host: Host): void; noteGone(host: Host): void };
+  readonly checker: { noteAnswering(host: Host): void; notePoweredOff(host: Host): void };
   readonly vmChecker: { noteOpened(host: Host, vm: string): void } | null;
   readonly recorderOf: RecorderOf;
   sent(message: object): void;
@@ -60,8 +60,8 @@ export abstract class Host {
   readonly bus: LocalBus;
   clock: HostClock;
   kernel: Kernel;
-  run = new RunDirectory();
-  vm: NodeGates;
+  runDirectory = new RunDirectory();
+  nodeGates: NodeGates;
   /** Null in a run without VMs. */
   vmKernel: VmKernel | null;
   /** When this boot began, on the host's own clock. */
@@ -78,38 +78,38 @@ export abstract class Host {
   serviceBroken = false;
   /** Extra time that the managed service needs after its start before it answers. */
   serviceSlowUs = 0;
-  unwell: { ailment: Ailment; fromUs: number; untilUs: number } | null = null;
+  healthProblem: { ailment: HealthProblemCode; fromUs: number; untilUs: number } | null = null;
   /** The total time that this boot was suspended, which CLOCK_MONOTONIC does not count. */
   suspendedForUs = 0;
-  suspendedUntilUs = LONG_AGO_US;
+  suspendedUntilUs = BEFORE_START_US;
   /**
    * The end of the latest stall of membership or the evaluator, the two processes that detect failed peers. It may be
    * in the future.
    */
-  stillUntilUs = LONG_AGO_US;
+  stalledUntilUs = BEFORE_START_US;
   wallStepMs = 0;
   wallStoppedAtUs: number | null = null;
   kernelSlowUpToUs = 0;
   busSlowUpToUs = 0;
   private readonly streams = new Map<string, Random>();
 
-  constructor(world: HostWorld, id: NodeId, document: StoredDocument) {
+  constructor(world: HostWorld, id: NodeId, revision: StoredDocument) {
     this.id = id;
     this.world = world;
-    this.firstText = document.text;
-    const config = configOf(document.text);
-    this.disk = new Disk(this.random("disk"), initialState(config, document.ref, id), document);
+    this.firstText = revision.text;
+    const config = configOf(revision.text);
+    this.disk = new Disk(this.random("disk"), initialState(config, revision.ref, id), revision);
     this.clock = this.newClock(0, 10 ** 12);
     this.kernel = this.newKernel();
-    this.vm = new NodeGates(this);
+    this.nodeGates = new NodeGates(this);
     this.vmKernel = this.newVmKernel();
     const busRandom = this.random("bus");
     this.bus = new LocalBus(world, {
       delayUs: () => this.busDelayUs(busRandom),
-      reconnectUs: () => busRandom.between(BUS_RECONNECT_LEAST_US, BUS_RECONNECT_MOST_US),
+      reconnectUs: () => busRandom.between(BUS_RECONNECT_MIN_US, BUS_RECONNECT_MAX_US),
       subscribers: () => this.subscribers,
       sent: (message) => world.sent(message),
-      changed: () => world.routes.look(),
+      changed: () => world.routes.refresh(),
       reconnected: (process) => this.reconnected(process),
     });
   }
@@ -146,7 +146,8 @@ export abstract class Host {
 
   /** The duration of a disk write that begins now. */
   writeCostUs(): number {
-    const hangsUs = this.unwell?.ailment === "DISK_SLOW" ? this.unwell.untilUs - this.world.nowUs : 0;
+    const hangsUs =
+      this.healthProblem?.ailment === "DISK_SLOW" ? this.healthProblem.untilUs - this.world.nowUs : 0;
     return this.disk.writeCostUs() + Math.max(0, hangsUs);
   }
 
@@ -156,9 +157,9 @@ export abstract class Host {
   }
 
   /** The state that a restarted evaluator would load, or null if the state is lost. */
-  get remembered(): EvaluatorState | null {
+  get storedState(): EvaluatorState | null {
     const { evaluator } = this.disk;
-    return evaluator === null ? null : withBootState(evaluator, this.run.evaluator, this.bootId);
+    return evaluator === null ? null : withBootState(evaluator, this.runDirectory.evaluator, this.bootId);
   }
 
   /** Whether the kernel answers for the cluster address at this instant. */
@@ -169,7 +170,7 @@ export abstract class Host {
   /** Whether the VM runs on this host with its network gate open. */
   serves(vm: string): boolean {
     return (
-      this.up && this.vmKernel?.copies.get(vm)?.state === "running" && this.vmKernel.isOpen(vm, "network")
+      this.up && this.vmKernel?.instances.get(vm)?.state === "running" && this.vmKernel.isOpen(vm, "network")
     );
   }
 
@@ -186,16 +187,16 @@ export abstract class Host {
     return random;
   }
 
-  surroundings(name: ProcessName): Surroundings {
+  processDeps(name: ProcessName): ProcessDeps {
     const random = this.random(`${name} fate`);
     return {
       chance: (probability) => random.chance(probability),
-      tell: (text) => this.world.tell(() => `node ${this.id} ${text()}`),
-      struck: (kind) => this.world.struck(kind),
+      log: (text) => this.world.log(() => `node ${this.id} ${text()}`),
+      countFault: (kind) => this.world.countFault(kind),
       startAfter: (process, downUs) => this.startLater(process, downUs),
-      standsStill: (untilUs) => {
+      stalled: (untilUs) => {
         if (name === "membership" || name === "evaluator")
-          this.stillUntilUs = Math.max(this.stillUntilUs, untilUs);
+          this.stalledUntilUs = Math.max(this.stalledUntilUs, untilUs);
       },
     };
   }
@@ -208,25 +209,25 @@ export abstract class Host {
     const { world } = this;
     if (this.boot > 1) this.clock = this.newClock(10 ** 6, 10 ** 8);
     this.kernel = this.newKernel();
-    this.run = new RunDirectory();
-    this.vm = new NodeGates(this);
+    this.runDirectory = new RunDirectory();
+    this.nodeGates = new NodeGates(this);
     this.vmKernel = this.newVmKernel();
     this.bootedLocalUs = this.localUs();
     this.suspendedForUs = 0;
-    this.suspendedUntilUs = LONG_AGO_US;
-    this.bus.lose(this.random("boot").between(BOOT_LEAST_US, BOOT_MOST_US) / 2);
+    this.suspendedUntilUs = BEFORE_START_US;
+    this.bus.lose(this.random("boot").between(BOOT_MIN_US, BOOT_MAX_US) / 2);
     for (const name of PROCESS_NAMES)
-      this.startLater(name, this.random("boot").between(BOOT_LEAST_US, BOOT_MOST_US));
-    world.routes.look();
-    world.tell(() => `node ${this.id} boots (${this.bootId})`);
+      this.startLater(name, this.random("boot").between(BOOT_MIN_US, BOOT_MAX_US));
+    world.routes.refresh();
+    world.log(() => `node ${this.id} boots (${this.bootId})`);
   }
 
   powerOff(): void {
     if (!this.up) return;
     this.up = false;
     for (const process of this.processes) process.kill();
-    this.world.routes.look();
-    this.world.checker.noteGone(this);
+    this.world.routes.refresh();
+    this.world.checker.notePoweredOff(this);
   }
 
   /**
@@ -247,7 +248,7 @@ export abstract class Host {
 
   /** Deletes a file from the state directory. The config store (`register`) reverts to the first revision instead. */
   lose(what: "evaluator" | "register" | "incarnation"): void {
-    if (what === "register") this.disk.document = firstDocument(this.firstText);
+    if (what === "register") this.disk.revision = firstRevision(this.firstText);
     else this.disk[what] = null;
   }
 
@@ -263,11 +264,11 @@ export abstract class Host {
   commandUs(): number {
     const random = this.random("kernel");
     const slowUs = this.kernelSlowUpToUs > 0 ? random.between(0, this.kernelSlowUpToUs) : 0;
-    return random.between(KERNEL_COMMAND_LEAST_US, KERNEL_COMMAND_MOST_US) + this.heldUpUs(slowUs);
+    return random.between(KERNEL_COMMAND_MIN_US, KERNEL_COMMAND_MAX_US) + this.capToFaultPhaseUs(slowUs);
   }
 
-  tellReason(process: ProcessName, reason: Reason): void {
-    this.world.tell(() => `node ${this.id} ${process} ${reason.code}: ${reason.message}`);
+  logReason(process: ProcessName, reason: Reason): void {
+    this.world.log(() => `node ${this.id} ${process} ${reason.code}: ${reason.message}`);
   }
 
   /** Sends a VM's queued writes if its storage gate is open. The network and the array may delay them. */
@@ -277,16 +278,16 @@ export abstract class Host {
     // reset.
     if (this.storageGone === "silent") return;
     const random = this.random("storage way");
-    for (const lineage of kernel.flush(vm)) {
+    for (const execution of kernel.flush(vm)) {
       const slowUs = random.chance(0.1) ? random.between(0, HELD_BACK_US) : 0;
-      const atUs = world.nowUs + random.between(STORAGE_LEAST_US, STORAGE_MOST_US) + slowUs;
-      world.at(atUs, () => world.storage.arrive(lineage, `node ${this.id}`));
+      const atUs = world.nowUs + random.between(STORAGE_MIN_US, STORAGE_MAX_US) + slowUs;
+      world.at(atUs, () => world.storage.arrive(execution, `node ${this.id}`));
     }
   }
 
-  private newClock(leastUs: number, mostUs: number): HostClock {
+  private newClock(minUs: number, maxUs: number): HostClock {
     const random = this.random("clock");
-    return HostClock.drawn(random, this.world.nowUs, random.between(leastUs, mostUs));
+    return HostClock.drawn(random, this.world.nowUs, random.between(minUs, maxUs));
   }
 
   private newKernel(): Kernel {
@@ -317,15 +318,15 @@ export abstract class Host {
   }
 
   private busDelayUs(random: Random): number {
-    const usualUs = random.between(BUS_LEAST_US, BUS_MOST_US);
+    const usualUs = random.between(BUS_MIN_US, BUS_MAX_US);
     const late = random.next() < this.world.noise().busLate;
     const lateUs = late ? random.between(0, this.world.tokenUs / 2) : 0;
     const slowUs = this.busSlowUpToUs > 0 ? random.between(0, this.busSlowUpToUs) : 0;
-    return usualUs + this.heldUpUs(lateUs + slowUs);
+    return usualUs + this.capToFaultPhaseUs(lateUs + slowUs);
   }
 
   /** Caps a delay caused by a fault, so that it ends with the fault phase. */
-  private heldUpUs(forUs: number): number {
+  private capToFaultPhaseUs(forUs: number): number {
     return Math.min(forUs, Math.max(0, this.world.faultsEndUs - this.nowUs()));
   }
 }

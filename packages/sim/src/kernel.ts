@@ -3,7 +3,7 @@ import type { FilterAnswer, FilterReading, GateVip, KernelFilter, NewPermit } fr
 import { CLUSTER_IP } from "./documents.ts";
 
 /** What the kernel needs from its host. */
-export type KernelSurroundings = {
+export type KernelDeps = {
   /** The host's own clock, on which kernel timeouts run. */
   localUs(): number;
   /** The delay before the kernel notices that an nftables element has expired, up to one tick. */
@@ -24,24 +24,24 @@ export class Kernel {
   service: "stopped" | "running" | "failed" = "stopped";
   serviceStartedLocalUs = 0;
   /** The addresses that the loaded tables guard, or null if no tables are loaded. */
-  private held: readonly string[] | null = null;
+  private guardedAddresses: readonly string[] | null = null;
   private flushed = false;
   private readonly permits = new Map<number, number>();
   private leaseUntilUs = Number.NEGATIVE_INFINITY;
   private addressUntilUs = Number.NEGATIVE_INFINITY;
-  private readonly around: KernelSurroundings;
+  private readonly deps: KernelDeps;
 
-  constructor(around: KernelSurroundings) {
-    this.around = around;
+  constructor(deps: KernelDeps) {
+    this.deps = deps;
   }
 
   /** Whether frames from and to the address pass. Without tables, all frames pass. */
   get passes(): boolean {
-    return this.held === null || this.remainingUs > 0;
+    return this.guardedAddresses === null || this.remainingUs > 0;
   }
 
   get guarded(): boolean {
-    return this.held !== null;
+    return this.guardedAddresses !== null;
   }
 
   /** Whether the tables are missing because they were flushed, as opposed to never loaded. */
@@ -50,7 +50,7 @@ export class Kernel {
   }
 
   get hasAddress(): boolean {
-    return this.around.localUs() < this.addressUntilUs;
+    return this.deps.localUs() < this.addressUntilUs;
   }
 
   get answers(): boolean {
@@ -58,18 +58,18 @@ export class Kernel {
   }
 
   get remainingUs(): number {
-    return Math.max(0, this.leaseUntilUs - this.around.localUs());
+    return Math.max(0, this.leaseUntilUs - this.deps.localUs());
   }
 
   get addressValidSeconds(): number | null {
-    return this.hasAddress ? Math.ceil((this.addressUntilUs - this.around.localUs()) / SECOND_US) : null;
+    return this.hasAddress ? Math.ceil((this.addressUntilUs - this.deps.localUs()) / SECOND_US) : null;
   }
 
   putAddress(validSeconds: number): boolean {
     const isNew = !this.hasAddress;
     // Address lifetimes are whole seconds, and the kernel removes an expired address up to a second late.
-    this.addressUntilUs = this.around.localUs() + (validSeconds + 1) * SECOND_US;
-    this.around.changed();
+    this.addressUntilUs = this.deps.localUs() + (validSeconds + 1) * SECOND_US;
+    this.deps.changed();
     return isNew;
   }
 
@@ -81,23 +81,23 @@ export class Kernel {
 
   load(vips: readonly GateVip[]): void {
     const addresses = vips.map((vip) => vip.address);
-    if (this.held === null || this.held.join() !== addresses.join())
+    if (this.guardedAddresses === null || this.guardedAddresses.join() !== addresses.join())
       this.leaseUntilUs = Number.NEGATIVE_INFINITY;
-    this.held = addresses;
+    this.guardedAddresses = addresses;
     this.flushed = false;
   }
 
   flushRuleset(): void {
-    this.flushed ||= this.held !== null;
-    this.held = null;
+    this.flushed ||= this.guardedAddresses !== null;
+    this.guardedAddresses = null;
     this.permits.clear();
     this.leaseUntilUs = Number.NEGATIVE_INFINITY;
-    this.around.changed();
+    this.deps.changed();
   }
 
   permit({ number, timeoutMs }: NewPermit): FilterAnswer {
-    if (this.held === null) return NO_ENTRY;
-    if (this.permitLives(number)) return { kind: "failed", message: "File exists" };
+    if (this.guardedAddresses === null) return NO_ENTRY;
+    if (this.isPermitValid(number)) return { kind: "failed", message: "File exists" };
     this.permits.set(number, this.untilUs(timeoutMs));
     return { kind: "done" };
   }
@@ -108,18 +108,18 @@ export class Kernel {
     timeoutMs: number,
     next: NewPermit | null,
   ): FilterAnswer {
-    if (this.held === null || !this.permitLives(permitNumber)) return NO_ENTRY;
+    if (this.guardedAddresses === null || !this.isPermitValid(permitNumber)) return NO_ENTRY;
     this.permits.delete(permitNumber);
     if (next !== null) this.permits.set(next.number, this.untilUs(next.timeoutMs));
     this.leaseUntilUs = vips.some((vip) => vip.address === CLUSTER_IP.address)
       ? this.untilUs(timeoutMs)
       : Number.NEGATIVE_INFINITY;
-    this.around.changed();
+    this.deps.changed();
     return { kind: "done" };
   }
 
-  shut(): FilterAnswer {
-    if (this.held === null) return NO_ENTRY;
+  closeGates(): FilterAnswer {
+    if (this.guardedAddresses === null) return NO_ENTRY;
     this.leaseUntilUs = Number.NEGATIVE_INFINITY;
     this.permits.clear();
     return { kind: "done" };
@@ -128,31 +128,32 @@ export class Kernel {
   read(vips: readonly GateVip[]): FilterReading {
     const differences: string[] = [];
     const wanted = vips.map((vip) => vip.address).join();
-    if (this.held === null) differences.push("table ip quorate is missing");
-    else if (this.held.join() !== wanted) differences.push("table ip quorate does not hold the addresses");
+    if (this.guardedAddresses === null) differences.push("table ip quorate is missing");
+    else if (this.guardedAddresses.join() !== wanted)
+      differences.push("table ip quorate does not hold the addresses");
     const open = this.remainingUs > 0 ? [{ address: CLUSTER_IP.address, remainingUs: this.remainingUs }] : [];
-    return { differences, open, holdsRawFrames: this.held !== null };
+    return { differences, open, holdsRawFrames: this.guardedAddresses !== null };
   }
 
-  private permitLives(number: number): boolean {
-    return (this.permits.get(number) ?? Number.NEGATIVE_INFINITY) > this.around.localUs();
+  private isPermitValid(number: number): boolean {
+    return (this.permits.get(number) ?? Number.NEGATIVE_INFINITY) > this.deps.localUs();
   }
 
   /** Timeouts count in jiffies, so an element expires up to one tick late. */
   private untilUs(timeoutMs: number): number {
-    return this.around.localUs() + timeoutMs * 1000 + Math.min(this.around.tickUs(), KERNEL_TICK_US);
+    return this.deps.localUs() + timeoutMs * 1000 + Math.min(this.deps.tickUs(), KERNEL_TICK_US);
   }
 }
 
 const NO_ENTRY: FilterAnswer = { kind: "no-entry", message: "No such file or directory" };
 
 /** Carries commands to a kernel and their results back. Both directions take time. */
-export type CommandLine = {
+export type CommandChannel = {
   /**
    * The command executes later, even if the calling process has died by then. Only a caller that is still alive gets
    * the result.
    */
-  give<Answer>(name: string, carryOut: () => Answer, answered: (answer: Answer) => void): void;
+  sendCommand<Answer>(name: string, execute: () => Answer, answered: (answer: Answer) => void): void;
 };
 
 /** Runs the real gate's transactions against a simulated kernel. Each incarnation of the actuator has its own. */
@@ -160,11 +161,11 @@ export class SimulatedFilter implements KernelFilter {
   readonly toolStarts = 1;
   private vips: readonly GateVip[] = [];
   private readonly kernel: Kernel;
-  private readonly line: CommandLine;
+  private readonly channel: CommandChannel;
 
-  constructor(kernel: Kernel, line: CommandLine) {
+  constructor(kernel: Kernel, channel: CommandChannel) {
     this.kernel = kernel;
-    this.line = line;
+    this.channel = channel;
   }
 
   warmUp(): Promise<void> {
@@ -187,7 +188,7 @@ export class SimulatedFilter implements KernelFilter {
   }
 
   shut(): Promise<FilterAnswer> {
-    return this.ask("gate-shut", () => this.kernel.shut());
+    return this.ask("gate-shut", () => this.kernel.closeGates());
   }
 
   read(): Promise<FilterReading> {
@@ -200,9 +201,9 @@ export class SimulatedFilter implements KernelFilter {
 
   async close(): Promise<void> {}
 
-  private ask<Answer>(name: string, carryOut: () => Answer): Promise<Answer> {
+  private ask<Answer>(name: string, execute: () => Answer): Promise<Answer> {
     const { promise, resolve } = Promise.withResolvers<Answer>();
-    this.line.give(name, carryOut, resolve);
+    this.channel.sendCommand(name, execute, resolve);
     return promise;
   }
 }

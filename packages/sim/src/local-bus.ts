@@ -29,7 +29,7 @@ export type Subscribers = {
   [Name in Topic]: [to: ProcessName, take: (message: LocalMessages[Name]) => void][];
 };
 
-export type BusSurroundings = {
+export type BusDeps = {
   /** The latency of one message between two processes. */
   delayUs(): number;
   /** The time that a client needs to connect once the server is up. */
@@ -49,17 +49,17 @@ export type BusSurroundings = {
 export class LocalBus {
   private up = true;
   /** Counts the server's restarts. */
-  private life = 0;
+  private incarnation = 0;
   private readonly joined = new Set<ProcessName>();
   private readonly connected = new Map<ProcessName, number>();
   /** The arrival time of the newest message, by receiver and sender. */
   private readonly lastUs = new Map<ProcessName, Map<ProcessName, number>>();
   private readonly time: Time;
-  private readonly around: BusSurroundings;
+  private readonly deps: BusDeps;
 
-  constructor(time: Time, around: BusSurroundings) {
+  constructor(time: Time, deps: BusDeps) {
     this.time = time;
-    this.around = around;
+    this.deps = deps;
   }
 
   get isUp(): boolean {
@@ -84,11 +84,11 @@ export class LocalBus {
 
   publish<Name extends Topic>(from: ProcessName, topic: Name, message: LocalMessages[Name]): void {
     if (!this.isConnected(from)) return;
-    this.around.sent(message);
-    const { life } = this;
-    for (const [to, take] of this.around.subscribers()[topic]) {
+    this.deps.sent(message);
+    const { incarnation } = this;
+    for (const [to, take] of this.deps.subscribers()[topic]) {
       this.time.at(this.arrivalUs(from, to), () => {
-        if (this.life === life && this.isConnected(to)) take(message);
+        if (this.incarnation === incarnation && this.isConnected(to)) take(message);
       });
     }
   }
@@ -100,34 +100,35 @@ export class LocalBus {
   barrier(to: ProcessName, answer: (reached: boolean) => void): void {
     const nowUs = this.time.nowUs;
     if (!this.isConnected(to)) return this.time.at(nowUs, () => answer(false));
-    let reachedUs = nowUs + this.around.delayUs();
+    let reachedUs = nowUs + this.deps.delayUs();
     for (const lastUs of this.lastUs.get(to)?.values() ?? []) reachedUs = Math.max(reachedUs, lastUs);
-    const { life } = this;
-    this.time.at(reachedUs, () => answer(this.life === life && this.isConnected(to)));
+    const { incarnation } = this;
+    this.time.at(reachedUs, () => answer(this.incarnation === incarnation && this.isConnected(to)));
   }
 
   /** Kills the server and restarts it after `downUs`. */
   lose(downUs: number): void {
-    this.life += 1;
+    this.incarnation += 1;
     this.up = false;
     this.connected.clear();
     this.lastUs.clear();
-    this.around.changed();
-    const { life } = this;
+    this.deps.changed();
+    const { incarnation } = this;
     this.time.after(downUs, () => {
-      if (this.life !== life) return;
+      if (this.incarnation !== incarnation) return;
       this.up = true;
-      this.around.changed();
+      this.deps.changed();
       for (const process of this.joined) this.connectLater(process);
     });
   }
 
   private connectLater(process: ProcessName): void {
-    const atUs = this.time.nowUs + this.around.reconnectUs();
+    const atUs = this.time.nowUs + this.deps.reconnectUs();
     this.connected.set(process, atUs);
-    const { life } = this;
+    const { incarnation } = this;
     this.time.at(atUs, () => {
-      if (this.life === life && this.connected.get(process) === atUs) this.around.reconnected(process);
+      if (this.incarnation === incarnation && this.connected.get(process) === atUs)
+        this.deps.reconnected(process);
     });
   }
 
@@ -137,7 +138,7 @@ export class LocalBus {
       bySender = new Map();
       this.lastUs.set(to, bySender);
     }
-    const atUs = Math.max(this.time.nowUs + this.around.delayUs(), (bySender.get(from) ?? 0) + 1);
+    const atUs = Math.max(this.time.nowUs + this.deps.delayUs(), (bySender.get(from) ?? 0) + 1);
     bySender.set(from, atUs);
     return atUs;
   }

@@ -12,7 +12,11 @@ export class Neighbours {
   /**
    * Delivers an announcement. Returns the routers that had missed an earlier one and have now corrected their entry.
    */
-  told(from: NodeId | "stranger", all: Iterable<NodeId>, isReached: (beside: NodeId) => boolean): NodeId[] {
+  announce(
+    from: NodeId | "stranger",
+    all: Iterable<NodeId>,
+    isReached: (beside: NodeId) => boolean,
+  ): NodeId[] {
     const corrected: NodeId[] = [];
     for (const beside of all) {
       if (!isReached(beside)) {
@@ -27,9 +31,9 @@ export class Neighbours {
   }
 
   /** The routers whose entry does not point to `holder`. */
-  astray(holder: NodeId): NodeId[] {
-    const astray: NodeId[] = [];
-    for (const [beside, at] of this.known) if (at !== holder) astray.push(beside);
-    return astray;
+  staleRouters(holder: NodeId): NodeId[] {
+    const staleRouters: NodeId[] = [];
+    for (const [beside, at] of this.known) if (at !== holder) staleRouters.push(beside);
+    return staleRouters;
   }
 }

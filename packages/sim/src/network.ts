@@ -3,11 +3,11 @@ import type { Envelope, Heartbeat } from "@quorate/core-membership";
 import type { ClusterSetup } from "./options.ts";
 import { Random } from "./random.ts";
 import type { Noise } from "./schedule.ts";
-import { LONG_AGO_US, type Time } from "./timeline.ts";
+import { BEFORE_START_US, type Time } from "./timeline.ts";
 
-const RECORDED = 128;
-const DELAY_LEAST_US = 100;
-const DELAY_MOST_US = 700;
+const RECORDED_LIMIT = 128;
+const DELAY_MIN_US = 100;
+const DELAY_MAX_US = 700;
 /** Greater than every ring number, including the witness's. */
 const RINGS = WITNESS_RING + 1;
 
@@ -15,15 +15,15 @@ const RINGS = WITNESS_RING + 1;
 export type Datagram = { envelope: Envelope; heartbeat: Heartbeat | null };
 
 /** The parts of a host that the network uses. */
-type Station = {
+type Endpoint = {
   readonly id: NodeId;
   readonly up: boolean;
   readonly kernel: { readonly carrier: boolean };
   datagram(datagram: Datagram): void;
 };
 
-export type NetworkSurroundings = {
-  hosts: ReadonlyMap<NodeId, Station>;
+export type NetworkDeps = {
+  hosts: ReadonlyMap<NodeId, Endpoint>;
   noise(): Noise;
   tokenUs: number;
   noiseSeed: number;
@@ -33,7 +33,7 @@ export type NetworkSurroundings = {
 };
 
 /** A datagram that takes longer than this many tokens counts as delayed. */
-const HELD_UP = 0.3;
+const DELAYED_TOKENS = 0.3;
 
 /**
  * The UDP network for heartbeats. On each ring and in each direction, datagrams may be delayed, duplicated, reordered,
@@ -44,16 +44,16 @@ export class Network {
   readonly lossBy = new Map<NodeId, number>();
   readonly delayBy = new Map<NodeId, number>();
   /** Delayed datagrams may arrive until this time. */
-  heldUpUntilUs = LONG_AGO_US;
+  delayedUntilUs = BEFORE_START_US;
   private readonly cuts = new Map<number, number>();
   private readonly links = new Map<number, Random>();
   private readonly senders = new Map<NodeId, Sender>();
   private readonly time: Time;
-  private readonly around: NetworkSurroundings;
+  private readonly deps: NetworkDeps;
 
-  constructor(time: Time, around: NetworkSurroundings) {
+  constructor(time: Time, deps: NetworkDeps) {
     this.time = time;
-    this.around = around;
+    this.deps = deps;
   }
 
   /** Adds or removes a cut. Cuts are counted, so a link works again only when all of them have been removed. */
@@ -62,18 +62,18 @@ export class Network {
     const count = (this.cuts.get(key) ?? 0) + by;
     if (count > 0) this.cuts.set(key, count);
     else this.cuts.delete(key);
-    this.around.changed();
+    this.deps.changed();
   }
 
   healAll(): void {
     this.cuts.clear();
     this.lossBy.clear();
     this.delayBy.clear();
-    this.around.changed();
+    this.deps.changed();
   }
 
   carries(from: NodeId, to: NodeId, ring: number): boolean {
-    const hosts = this.around.hosts;
+    const hosts = this.deps.hosts;
     const plugged = (node: NodeId) => ring !== 0 || hosts.get(node)?.kernel.carrier !== false;
     return !this.cuts.has(linkKey(from, to, ring)) && plugged(from) && plugged(to);
   }
@@ -85,7 +85,7 @@ export class Network {
 
   /** Whether every datagram that arrives was sent just before, because no delay, duplication or replay is active. */
   get isPrompt(): boolean {
-    const { late, duplicate, replay } = this.around.noise();
+    const { late, duplicate, replay } = this.deps.noise();
     return late + duplicate + replay === 0 && this.delayBy.values().every((delayUs) => delayUs === 0);
   }
 
@@ -98,12 +98,12 @@ export class Network {
   }
 
   send(from: NodeId, datagram: Datagram, config: ClusterConfig): void {
-    this.around.sent(datagram);
+    this.deps.sent(datagram);
     this.record(from, datagram);
     const multicast = config.transport === "udp";
-    const { loss, replay } = this.around.noise();
+    const { loss, replay } = this.deps.noise();
     if (multicast && this.sender(from).out.chance(loss + this.lossOf(from))) return;
-    for (const host of this.around.hosts.values()) {
+    for (const host of this.deps.hosts.values()) {
       if (host.id === from) continue;
       if (!multicast && !config.nodes.some((node) => node.id === host.id)) continue;
       this.carry(from, host, datagram, !multicast);
@@ -113,8 +113,8 @@ export class Network {
 
   /** Sends to the given nodes only. Probes and the heartbeats between the witness and the hosts use this. */
   sendTo(from: NodeId, datagram: Datagram, to: readonly NodeId[]): void {
-    this.around.sent(datagram);
-    for (const host of this.around.hosts.values())
+    this.deps.sent(datagram);
+    for (const host of this.deps.hosts.values())
       if (to.includes(host.id)) this.carry(from, host, datagram, true);
   }
 
@@ -123,16 +123,16 @@ export class Network {
     const { recorded, replay: random } = this.sender(from);
     for (let index = 0; index < count && recorded.length > 0; index += 1) {
       const datagram = random.pick(recorded);
-      for (const host of this.around.hosts.values())
+      for (const host of this.deps.hosts.values())
         if (host.id !== from) this.carry(from, host, datagram, false);
     }
   }
 
-  private carry(from: NodeId, to: Station, datagram: Datagram, losesOwn: boolean): void {
+  private carry(from: NodeId, to: Endpoint, datagram: Datagram, losesOwn: boolean): void {
     const { ring } = datagram.envelope;
     if (!to.up || !this.carries(from, to.id, ring)) return;
     const random = this.link(from, to.id, ring);
-    const { loss, late, duplicate } = this.around.noise();
+    const { loss, late, duplicate } = this.deps.noise();
     const lossRate = (losesOwn ? loss + this.lossOf(from) : 0) + (this.lossBy.get(to.id) ?? 0);
     // All four values are always drawn, so that removing a fault from the schedule does not change the rest of the
     // noise.
@@ -145,16 +145,16 @@ export class Network {
     if (isDoubled) this.arrive(to, datagram, this.delayUs(random, from, to.id, isDoubleLate));
   }
 
-  private arrive(to: Station, datagram: Datagram, delayUs: number): void {
-    if (delayUs > HELD_UP * this.around.tokenUs)
-      this.heldUpUntilUs = Math.max(this.heldUpUntilUs, this.time.nowUs + delayUs);
+  private arrive(to: Endpoint, datagram: Datagram, delayUs: number): void {
+    if (delayUs > DELAYED_TOKENS * this.deps.tokenUs)
+      this.delayedUntilUs = Math.max(this.delayedUntilUs, this.time.nowUs + delayUs);
     this.time.after(delayUs, () => to.datagram(datagram));
   }
 
   private delayUs(random: Random, from: NodeId, to: NodeId, isLate: boolean): number {
-    const usualUs = random.between(DELAY_LEAST_US, DELAY_MOST_US);
+    const usualUs = random.between(DELAY_MIN_US, DELAY_MAX_US);
     const extraUs = (this.delayBy.get(0) ?? 0) + (this.delayBy.get(from) ?? 0) + (this.delayBy.get(to) ?? 0);
-    const lateUs = isLate ? random.between(0, 3 * this.around.tokenUs) : 0;
+    const lateUs = isLate ? random.between(0, 3 * this.deps.tokenUs) : 0;
     return usualUs + lateUs + (extraUs > 0 ? random.between(0, extraUs) : 0);
   }
 
@@ -163,7 +163,7 @@ export class Network {
   }
 
   private stream(name: string): Random {
-    return Random.forked(this.around.noiseSeed, `link ${name}`);
+    return Random.forked(this.deps.noiseSeed, `link ${name}`);
   }
 
   private sender(from: NodeId): Sender {
@@ -189,8 +189,8 @@ export class Network {
   private record(from: NodeId, datagram: Datagram): void {
     const { recorded, record } = this.sender(from);
     // A new datagram replaces a random one, so that some old ones stay available for a long time.
-    if (recorded.length < RECORDED) recorded.push(datagram);
-    else recorded[record.between(0, RECORDED - 1)] = datagram;
+    if (recorded.length < RECORDED_LIMIT) recorded.push(datagram);
+    else recorded[record.between(0, RECORDED_LIMIT - 1)] = datagram;
   }
 }
 

@@ -39,7 +39,7 @@ export class NodeGates {
    * Called when the actuator restarts. The process forgets which grant was the newest, while the kernel keeps the gates
    * open.
    */
-  forgetNames(): void {
+  forgetGrants(): void {
     this.newest = null;
   }
 

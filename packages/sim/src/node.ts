@@ -1,5 +1,5 @@
 import type { NodeId } from "@quorate/contracts";
-import { firstDocument } from "./documents.ts";
+import { firstRevision } from "./documents.ts";
 import { Host, type HostWorld } from "./host.ts";
 import type { Subscribers } from "./local-bus.ts";
 import type { Datagram, Network } from "./network.ts";
@@ -30,7 +30,7 @@ export class Node extends Host {
   readonly witness: WitnessProcess | null;
   private readonly bootIds: string[] = [];
   protected readonly subscribers: Subscribers = {
-    ballot: [["membership", (message) => this.membership.ballot(message)]],
+    ballot: [["membership", (message) => this.membership.onVoterState(message)]],
     heard: [["evaluator", (message) => this.evaluator.heard(message)]],
     peers: [
       ["evaluator", (message) => this.evaluator.peers(message)],
@@ -48,19 +48,17 @@ export class Node extends Host {
 
   /** Creates a node in the state that `quorate init` leaves, with `text` as its configuration. */
   constructor(world: NodeWorld, id: NodeId, text: string) {
-    super(world, id, firstDocument(text));
+    super(world, id, firstRevision(text));
     const { checker, network } = world;
-    this.membership = new MembershipProcess(this, network, (networks) =>
-      this.actuator.networksSeen(networks),
-    );
-    this.evaluator = new EvaluatorProcess(this, checker, (message) => this.actuator.judged(message));
+    this.membership = new MembershipProcess(this, network, (networks) => this.actuator.onNetworks(networks));
+    this.evaluator = new EvaluatorProcess(this, checker, (message) => this.actuator.onQuorum(message));
     this.actuator = new ActuatorProcess(this, world, (node) => world.hosts.get(node)?.actuator);
     this.distributor = new DistributorProcess(this, checker, (node) => world.hosts.get(node)?.distributor);
     this.witness = id === world.cluster.witness ? new WitnessProcess(this, checker, network) : null;
   }
 
   get bootId(): string {
-    const boot = this.witness?.life ?? this.boot;
+    const boot = this.witness?.incarnation ?? this.boot;
     this.bootIds[boot] ??= (this.id * 0x1_0000 + boot).toString(16).padStart(16, "0");
     return this.bootIds[boot];
   }

@@ -3,12 +3,12 @@ import { configOf, withNode } from "./documents.ts";
 import type { Node } from "./node.ts";
 import type { Timeline } from "./timeline.ts";
 
-const AGAIN_US = 500_000;
+const RETRY_US = 500_000;
 const GIVE_UP_US = 10_000_000;
-const LOOK_US = 20_000;
+const POLL_US = 20_000;
 /** How long a stopping host waits for its VMs to leave, and how often it polls them. */
-const LEAVE_US = 12_000_000;
-const ASK_US = 250_000;
+const EVACUATION_US = 12_000_000;
+const EVACUATION_POLL_US = 250_000;
 
 type OperatedWorld = Timeline & {
   readonly hosts: ReadonlyMap<NodeId, Node>;
@@ -28,7 +28,7 @@ export class Operator {
   move(target: NodeId): void {
     for (const host of this.world.hosts.values())
       host.evaluator.order({ kind: "move", target }, (refusal) =>
-        this.world.tell(() => `node ${host.id} operator move to ${target}: ${refusal?.code ?? "taken"}`),
+        this.world.log(() => `node ${host.id} operator move to ${target}: ${refusal?.code ?? "taken"}`),
       );
   }
 
@@ -41,32 +41,32 @@ export class Operator {
     const { boot } = host;
     const here = () => host.up && host.boot === boot && this.draining.has(host);
     this.draining.add(host);
-    const leaveUntilUs = world.nowUs + LEAVE_US;
+    const leaveUntilUs = world.nowUs + EVACUATION_US;
     const evacuate = () => {
       if (!here()) return;
       const leftUs = Math.max(0, leaveUntilUs - world.nowUs);
       const departure = host.actuator.leave(leftUs, keepsVms);
-      if (departure?.mayGo !== true && leftUs > 0) return world.after(ASK_US, evacuate);
-      world.struck(departure?.mayGo === true ? "vm-host-emptied" : "vm-host-cut-short");
+      if (departure?.mayGo !== true && leftUs > 0) return world.after(EVACUATION_POLL_US, evacuate);
+      world.countFault(departure?.mayGo === true ? "vm-host-emptied" : "vm-host-cut-short");
       drain();
     };
     let drainedUs = 0;
     const drain = () => {
       host.evaluator.order({ kind: "drain" }, () => {});
       drainedUs = world.nowUs + 2 * world.tokenUs;
-      world.after(LOOK_US, awaitDrained);
+      world.after(POLL_US, awaitDrained);
     };
     const awaitDrained = () => {
       if (!here()) return;
       if (!host.evaluator.isDrained && host.evaluator.running && world.nowUs < drainedUs)
-        return world.after(LOOK_US, awaitDrained);
+        return world.after(POLL_US, awaitDrained);
       host.actuator.takeDown();
       awaitTakenDown(world.nowUs + 3_000_000);
     };
     const awaitTakenDown = (untilUs: number) => {
       if (!here()) return;
       if (!host.actuator.isTakenDown && host.actuator.running && world.nowUs < untilUs)
-        return world.after(LOOK_US, () => awaitTakenDown(untilUs));
+        return world.after(POLL_US, () => awaitTakenDown(untilUs));
       host.membership.goodbye();
       world.after(50_000, () => {
         if (!here()) return;
@@ -82,7 +82,7 @@ export class Operator {
   }
 
   /** Aborts a drain in progress and kills the host's processes. Returns whether there was one. */
-  breakOffDrain(host: Node): boolean {
+  abortDrain(host: Node): boolean {
     if (!this.draining.delete(host)) return false;
     for (const process of host.processes) process.kill();
     return true;
@@ -96,26 +96,26 @@ export class Operator {
     const { world } = this;
     const untilUs = world.nowUs + GIVE_UP_US;
     const attempt = () => {
-      if (world.nowUs >= untilUs || !world.faulty) return;
+      if (world.nowUs >= untilUs || !world.inFaultPhase) return;
       const asked = via.distributor.state?.stored;
       const text = asked === undefined ? null : edit(asked.text);
-      if (asked === undefined) return world.after(AGAIN_US, attempt);
+      if (asked === undefined) return world.after(RETRY_US, attempt);
       if (text === null) return;
       // An earlier attempt may have succeeded and its reply been lost. The change counts only once it is committed, not
       // when it is stored.
       const committed = via.evaluator.state?.committed ?? null;
       if (text === asked.text && committed !== null && compareConfigRefs(committed, asked.ref) === 0)
         return made();
-      if (text === asked.text) return world.after(AGAIN_US, attempt);
+      if (text === asked.text) return world.after(RETRY_US, attempt);
       let answered = false;
       const reason = { code: "OPERATOR", message: "An operator's change." };
       via.distributor.propose({ base: asked.ref, text, reason, forwarded: false }, (result) => {
         answered = true;
-        world.tell(
+        world.log(
           () => `node ${via.id} operator change: ${result.ok ? "made" : `${result.code} ${result.message}`}`,
         );
         if (result.ok) made();
-        else world.after(AGAIN_US, attempt);
+        else world.after(RETRY_US, attempt);
       });
       world.after(7_000_000, () => {
         if (!answered) attempt();
@@ -141,10 +141,10 @@ export class Operator {
       (text) => withNode(text, id, { id, prio, votes: 1 }),
       () => {
         const naming = [...world.hosts.values()].find((host) =>
-          configOf(host.disk.document.text).nodes.some((node) => node.id === id),
+          configOf(host.disk.revision.text).nodes.some((node) => node.id === id),
         );
         if (naming !== undefined && !world.hosts.has(id))
-          world.addHost(id, naming.disk.document.text).powerOn();
+          world.addHost(id, naming.disk.revision.text).powerOn();
       },
     );
   }

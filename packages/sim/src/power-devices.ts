@@ -3,9 +3,9 @@ import type { Host } from "./host.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** The response time of a BMC, in tokens. */
-const QUICK = { least: 0.05, most: 0.6 };
+const QUICK = { min: 0.05, max: 0.6 };
 /** How long a host stays off after its power device has switched it off, in tokens. */
-const OFF = { least: 2, most: 25 };
+const OFF = { min: 2, max: 25 };
 
 type PoweredWorld = Timeline & { readonly hosts: ReadonlyMap<NodeId, Host> };
 
@@ -28,7 +28,7 @@ export class PowerDevices {
   ask(from: Host, node: NodeId, answer: (isOff: boolean | null) => void): void {
     this.after(from, QUICK, () => {
       const isOff = this.silent.has(node) ? null : this.world.hosts.get(node)?.up !== true;
-      this.after(from, this.late(QUICK.most), () => answer(isOff));
+      this.after(from, this.late(QUICK.max), () => answer(isOff));
     });
   }
 
@@ -40,23 +40,23 @@ export class PowerDevices {
     });
   }
 
-  private late(usual: number): { least: number; most: number } {
-    return { least: 0, most: usual + (this.world.faulty ? this.lateUpTo : 0) };
+  private late(usual: number): { min: number; max: number } {
+    return { min: 0, max: usual + (this.world.inFaultPhase ? this.lateUpTo : 0) };
   }
 
   private switchOff(node: NodeId): void {
     const { world } = this;
     const host = world.hosts.get(node);
     if (host?.up !== true) return;
-    world.struck("power-device");
-    world.tell(() => `node ${node} is switched off by its power device`);
+    world.countFault("power-device");
+    world.log(() => `node ${node} is switched off by its power device`);
     host.powerOff();
-    this.after(host, world.faulty ? OFF : QUICK, () => host.powerOn());
+    this.after(host, world.inFaultPhase ? OFF : QUICK, () => host.powerOn());
   }
 
-  private after(host: Host, { least, most }: { least: number; most: number }, act: () => void): void {
+  private after(host: Host, { min, max }: { min: number; max: number }, act: () => void): void {
     const { world } = this;
-    const tokens = least + host.random("power device").next() * (most - least);
+    const tokens = min + host.random("power device").next() * (max - min);
     world.after(Math.round(tokens * world.tokenUs), act);
   }
 }

@@ -1,5 +1,5 @@
 import type { ProcessName, TrapPoint } from "./schedule.ts";
-import { LONG_AGO_US, type Time } from "./timeline.ts";
+import { BEFORE_START_US, type Time } from "./timeline.ts";
 
 /** One externally visible action of a process. The process may be paused or killed between any two effects. */
 export type Effect = {
@@ -10,13 +10,13 @@ export type Effect = {
 };
 
 /** What a process needs from its host. */
-export type Surroundings = {
+export type ProcessDeps = {
   /** Draws from the process's own random stream. */
   chance(probability: number): boolean;
-  tell(text: () => string): void;
-  struck(kind: string): void;
+  log(text: () => string): void;
+  countFault(kind: string): void;
   startAfter(name: ProcessName, downUs: number): void;
-  standsStill(untilUs: number): void;
+  stalled(untilUs: number): void;
 };
 
 type Trap = { point: TrapPoint; left: number; strike: "crash" | "pause"; forUs: number };
@@ -31,12 +31,12 @@ const INBOX_LIMIT = 4000;
 export abstract class Process {
   readonly name: ProcessName;
   /** Changes on every start and kill. Callbacks compare it to detect that they belong to an earlier incarnation. */
-  life = 0;
+  incarnation = 0;
   running = false;
   private readonly time: Time;
-  private readonly around: Surroundings;
-  private stoppedUntilUs = LONG_AGO_US;
-  private busyUntilUs = LONG_AGO_US;
+  private readonly deps: ProcessDeps;
+  private stoppedUntilUs = BEFORE_START_US;
+  private busyUntilUs = BEFORE_START_US;
   private inbox: (() => void)[] = [];
   private pending: Effect[] = [];
   private writing: Effect | null = null;
@@ -48,16 +48,16 @@ export abstract class Process {
   private timerWaits = false;
   private working = false;
 
-  constructor(name: ProcessName, time: Time, around: Surroundings) {
+  constructor(name: ProcessName, time: Time, deps: ProcessDeps) {
     this.time = time;
     this.name = name;
-    this.around = around;
+    this.deps = deps;
   }
 
   /** Starts a new incarnation, unless the process is already running. */
   start(): void {
     if (this.running) return;
-    this.life += 1;
+    this.incarnation += 1;
     this.running = true;
     this.forget();
     this.work(() => this.onStart());
@@ -67,10 +67,10 @@ export abstract class Process {
   kill(): void {
     if (!this.running) return;
     const { writing } = this;
-    this.life += 1;
+    this.incarnation += 1;
     this.running = false;
     this.forget();
-    if (writing !== null && this.around.chance(0.5)) writing.run();
+    if (writing !== null && this.deps.chance(0.5)) writing.run();
     this.onEnd();
   }
 
@@ -78,12 +78,12 @@ export abstract class Process {
   pause(forUs: number): void {
     if (!this.running) return;
     this.stoppedUntilUs = Math.max(this.stoppedUntilUs, this.time.nowUs + forUs);
-    this.around.standsStill(this.stoppedUntilUs);
+    this.deps.stalled(this.stoppedUntilUs);
     this.resumeAt(this.stoppedUntilUs);
   }
 
   /** Simulates SIGCONT now, and removes any slowdown and traps. */
-  thaw(): void {
+  clearFaults(): void {
     this.stoppedUntilUs = Math.min(this.stoppedUntilUs, this.time.nowUs);
     this.slow = { untilUs: 0, eachUs: 0 };
     this.traps = [];
@@ -140,7 +140,7 @@ export abstract class Process {
   }
 
   /** Fires a trap that is set for this point, if any. Returns true if the process was killed or paused. */
-  protected strikes(effect: string, side: "before" | "after"): boolean {
+  protected fireTrap(effect: string, side: "before" | "after"): boolean {
     if (this.traps.length === 0) return false;
     for (const [index, trap] of this.traps.entries()) {
       if (trap.point.side !== side || (trap.point.effect !== "any" && trap.point.effect !== effect)) continue;
@@ -149,10 +149,10 @@ export abstract class Process {
         continue;
       }
       this.traps.splice(index, 1);
-      this.around.struck(`trap-${trap.strike}`);
-      this.around.tell(() => `${this.name} ${trap.strike} ${side} ${effect}`);
+      this.deps.countFault(`trap-${trap.strike}`);
+      this.deps.log(() => `${this.name} ${trap.strike} ${side} ${effect}`);
       if (trap.strike === "crash") {
-        this.around.startAfter(this.name, trap.forUs);
+        this.deps.startAfter(this.name, trap.forUs);
         this.kill();
       } else this.pause(trap.forUs);
       return true;
@@ -161,8 +161,8 @@ export abstract class Process {
   }
 
   private forget(): void {
-    this.stoppedUntilUs = LONG_AGO_US;
-    this.busyUntilUs = LONG_AGO_US;
+    this.stoppedUntilUs = BEFORE_START_US;
+    this.busyUntilUs = BEFORE_START_US;
     this.inbox = [];
     this.pending = [];
     this.writing = null;
@@ -174,19 +174,19 @@ export abstract class Process {
   }
 
   private work(task: () => void): void {
-    const { life } = this;
+    const { incarnation } = this;
     this.working = true;
     task();
-    if (this.life !== life) return;
+    if (this.incarnation !== incarnation) return;
     this.working = false;
     const nowUs = this.time.nowUs;
     if (nowUs < this.slow.untilUs) this.busy(this.slow.eachUs);
     this.proceed();
-    if (this.life === life && this.inbox.length > 0 && !this.blocked) this.resumeAt(nowUs);
+    if (this.incarnation === incarnation && this.inbox.length > 0 && !this.blocked) this.resumeAt(nowUs);
   }
 
   private proceed(): void {
-    const { life } = this;
+    const { incarnation } = this;
     for (;;) {
       const effect = this.pending[0];
       const nowUs = this.time.nowUs;
@@ -194,7 +194,7 @@ export abstract class Process {
       if (this.writing === null) {
         if (!this.passedBefore) {
           this.passedBefore = true;
-          if (this.strikes(effect.name, "before")) return;
+          if (this.fireTrap(effect.name, "before")) return;
         }
         const costUs = effect.costUs?.() ?? 0;
         if (costUs > 0) {
@@ -207,7 +207,7 @@ export abstract class Process {
       this.passedBefore = false;
       this.pending.shift();
       effect.run();
-      if (this.life !== life || this.strikes(effect.name, "after")) return;
+      if (this.incarnation !== incarnation || this.fireTrap(effect.name, "after")) return;
     }
   }
 
@@ -217,19 +217,19 @@ export abstract class Process {
   }
 
   private resumeAt(atUs: number): void {
-    const { life } = this;
+    const { incarnation } = this;
     this.time.at(atUs, () => {
-      if (this.life === life) this.resume();
+      if (this.incarnation === incarnation) this.resume();
     });
   }
 
   private resume(): void {
-    const { life } = this;
+    const { incarnation } = this;
     if (this.working) return;
     this.proceed();
-    if (this.life !== life || this.blocked) return;
+    if (this.incarnation !== incarnation || this.blocked) return;
     if (this.timerWaits) this.fire();
-    while (this.life === life && !this.blocked) {
+    while (this.incarnation === incarnation && !this.blocked) {
       const task = this.inbox.shift();
       if (task === undefined) break;
       this.work(task);
@@ -245,9 +245,9 @@ export abstract class Process {
   private arm(atUs: number): void {
     if (this.timerArmedUs <= atUs) return;
     this.timerArmedUs = atUs;
-    const { life } = this;
+    const { incarnation } = this;
     this.time.at(atUs, () => {
-      if (this.life !== life || this.timerArmedUs !== atUs) return;
+      if (this.incarnation !== incarnation || this.timerArmedUs !== atUs) return;
       this.timerArmedUs = Number.POSITIVE_INFINITY;
       if (this.time.nowUs < this.timerDueUs) {
         if (this.timerDueUs < Number.POSITIVE_INFINITY) this.arm(this.timerDueUs);

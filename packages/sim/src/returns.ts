@@ -5,11 +5,11 @@ import type { Violate } from "./options.ts";
 import type { Routes } from "./routes.ts";
 
 /** Every node notices a network outage that lasts longer than this many tokens. */
-const LONG_BREAK = 1.3;
+const LONG_OUTAGE_TOKENS = 1.3;
 /** The minimum time between the end of such an outage and readmission, in tokens. */
-const LEAST_WAIT = 0.9;
+const MIN_WAIT_TOKENS = 0.9;
 
-export type ReturnsWorld = {
+export type ReadmissionWorld = {
   readonly nowUs: number;
   readonly hosts: ReadonlyMap<NodeId, Host>;
   readonly network: Network;
@@ -20,14 +20,14 @@ export type ReturnsWorld = {
  * Checks INV-7 when a node is readmitted. It inspects disks, gates and links at the instant at which the master stores
  * the view that contains the node again.
  */
-export class Returns {
-  private readonly world: ReturnsWorld;
+export class ReadmissionChecker {
+  private readonly world: ReadmissionWorld;
   private readonly violate: Violate;
   private readonly views = new Map<string, View>();
   /** The boot ids that have appeared in any view. Boot ids are unique across hosts. */
   private readonly boots = new Set<string>();
 
-  constructor(world: ReturnsWorld, violate: Violate) {
+  constructor(world: ReadmissionWorld, violate: Violate) {
     this.world = world;
     this.violate = violate;
   }
@@ -45,10 +45,10 @@ export class Returns {
     if (before === undefined || !isMaster) return;
     for (const { node, bootId } of view.members) {
       if (node === host.id || before.members.some((member) => member.node === node)) continue;
-      const back = this.world.hosts.get(node);
+      const returned = this.world.hosts.get(node);
       // A node that has lost power or rebooted since then holds nothing.
-      if (back?.up !== true || back.bootId !== bootId) continue;
-      const wrong = this.objectionTo(back, host, before, view);
+      if (returned?.up !== true || returned.bootId !== bootId) continue;
+      const wrong = this.violationOf(returned, host, before, view);
       if (wrong !== null)
         this.violate(
           "INV-7",
@@ -57,24 +57,25 @@ export class Returns {
     }
   }
 
-  private objectionTo(back: Host, master: Host, before: View, view: View): string | null {
+  private violationOf(returned: Host, master: Host, before: View, view: View): string | null {
     const { world } = this;
-    const state = back.disk.evaluator;
+    const state = returned.disk.evaluator;
     if (state === null || state.amnesic || compareViews(state.view, view) >= 0) return null;
     if (!state.out || compareViews(state.view, before) < 0) return "and has not adopted that it was removed";
     if (state.term < view.term) return `and has learnt of no term after ${state.term}`;
-    if (back.vm.open) return "while its gates are open";
-    const vm = this.copyOfAnothers(back);
+    if (returned.nodeGates.open) return "while its gates are open";
+    const vm = this.duplicateInstance(returned);
     if (vm !== null) return `with a copy of ${vm}, which runs elsewhere`;
     // A datagram that is seconds late can make a broken link appear to work, so the wait cannot be checked.
     if (!world.network.isPrompt) return null;
-    const { fromUs, toUs } = world.routes.lastBreak(back.id, master.id);
-    if (world.network.heldUpUntilUs > fromUs) return null;
+    const { fromUs, toUs } = world.routes.lastBreak(returned.id, master.id);
+    if (world.network.delayedUntilUs > fromUs) return null;
     // The part of the outage during which the master itself was stalled does not count.
-    const missedFromUs = Math.max(fromUs, master.stillUntilUs);
+    const missedFromUs = Math.max(fromUs, master.stalledUntilUs);
     const sinceUs = world.nowUs - toUs;
     const { shortest, longest } = master.tokensUs();
-    if (toUs - missedFromUs < LONG_BREAK * longest || sinceUs >= LEAST_WAIT * shortest) return null;
+    if (toUs - missedFromUs < LONG_OUTAGE_TOKENS * longest || sinceUs >= MIN_WAIT_TOKENS * shortest)
+      return null;
     return `${Math.round(sinceUs / 1000)} ms after the two could reach each other again`;
   }
 
@@ -83,11 +84,16 @@ export class Returns {
    * host without a lease does not count as running. The target instance of an aborted live migration is ignored too: it
    * has never run, and resuming it would be caught as INV-3.
    */
-  private copyOfAnothers(back: Host): string | null {
-    for (const [vm, { state }] of back.vmKernel?.copies ?? []) {
+  private duplicateInstance(returned: Host): string | null {
+    for (const [vm, { state }] of returned.vmKernel?.instances ?? []) {
       if (state === "incoming" || state === "incoming-complete") continue;
       for (const other of this.world.hosts.values())
-        if (other !== back && other.vm.open && other.vmKernel?.copies.get(vm)?.state === "running") return vm;
+        if (
+          other !== returned &&
+          other.nodeGates.open &&
+          other.vmKernel?.instances.get(vm)?.state === "running"
+        )
+          return vm;
     }
     return null;
   }

@@ -2,11 +2,11 @@ import type { NodeId } from "@quorate/contracts";
 import type { Random } from "./random.ts";
 import type { Time } from "./timeline.ts";
 
-const CROSS_LEAST_US = 500;
-const CROSS_MOST_US = 3000;
+const CROSS_MIN_US = 500;
+const CROSS_MAX_US = 3000;
 const SECOND_US = 1_000_000;
 
-export type RoutesSurroundings = {
+export type RoutesDeps = {
   hosts: ReadonlyMap<NodeId, { readonly up: boolean; readonly bus: { readonly isUp: boolean } }>;
   connects(left: NodeId, right: NodeId): boolean;
   random: Random;
@@ -30,34 +30,34 @@ export class Routes {
   private readonly blocked = new Set<NodeId>();
   private readonly routes = new Map<string, Route>();
   private readonly time: Time;
-  private readonly around: RoutesSurroundings;
+  private readonly deps: RoutesDeps;
 
-  constructor(time: Time, around: RoutesSurroundings) {
+  constructor(time: Time, deps: RoutesDeps) {
     this.time = time;
-    this.around = around;
+    this.deps = deps;
   }
 
   /** Re-evaluates every route. It must be called after the network or a server has changed. */
-  look(): void {
-    const nodes = [...this.around.hosts.keys()];
+  refresh(): void {
+    const nodes = [...this.deps.hosts.keys()];
     for (const left of nodes) {
-      for (const right of nodes) if (left < right) this.lookAt(left, right);
+      for (const right of nodes) if (left < right) this.refreshRoute(left, right);
     }
   }
 
   /** Blocks the routes between this node and all others, while heartbeats still pass. */
   block(node: NodeId, forUs: number): void {
     this.blocked.add(node);
-    this.look();
+    this.refresh();
     this.time.after(forUs, () => {
       this.blocked.delete(node);
-      this.look();
+      this.refresh();
     });
   }
 
   carry(from: NodeId, to: NodeId, arrive: () => void): void {
-    const { random } = this.around;
-    const crossUs = random.between(CROSS_LEAST_US, CROSS_MOST_US);
+    const { random } = this.deps;
+    const crossUs = random.between(CROSS_MIN_US, CROSS_MAX_US);
     if (!this.carries(from, to)) return;
     this.time.after(crossUs, () => {
       if (this.carries(from, to)) arrive();
@@ -68,7 +68,7 @@ export class Routes {
   breakBetween(left: NodeId, right: NodeId): void {
     const route = this.route(left, right);
     if (!route.connected || !route.served) return;
-    const soonUs = this.time.nowUs + this.around.random.between(SECOND_US / 5, SECOND_US);
+    const soonUs = this.time.nowUs + this.deps.random.between(SECOND_US / 5, SECOND_US);
     route.healsAtUs = Math.min(route.healsAtUs, soonUs);
   }
 
@@ -82,8 +82,8 @@ export class Routes {
     return route.connected && route.served && this.time.nowUs >= route.healsAtUs;
   }
 
-  private lookAt(left: NodeId, right: NodeId): void {
-    const { random } = this.around;
+  private refreshRoute(left: NodeId, right: NodeId): void {
+    const { random } = this.deps;
     const { nowUs } = this.time;
     const route = this.route(left, right);
     const connected = this.reaches(left, right);
@@ -104,12 +104,12 @@ export class Routes {
   }
 
   private serves(node: NodeId): boolean {
-    const host = this.around.hosts.get(node);
+    const host = this.deps.hosts.get(node);
     return host !== undefined && host.up && host.bus.isUp;
   }
 
   private reaches(left: NodeId, right: NodeId): boolean {
-    return !this.blocked.has(left) && !this.blocked.has(right) && this.around.connects(left, right);
+    return !this.blocked.has(left) && !this.blocked.has(right) && this.deps.connects(left, right);
   }
 
   private route(left: NodeId, right: NodeId): Route {

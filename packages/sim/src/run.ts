@@ -69,7 +69,7 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     ...(options.recorderOf === undefined ? {} : { recorderOf: options.recorderOf }),
   });
   await simulation.run();
-  const { world, settling, skipped } = simulation;
+  const { world, liveness, skipped } = simulation;
   return {
     seed,
     generator: options.schedule === undefined ? generator.name : "given",
@@ -82,8 +82,8 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     simulatedUs: world.nowUs,
     events: world.events,
     elections: world.checker.elections,
-    holderAfterUs: settling.holderAfterUs,
-    settledAfterUs: settling.settledAfterUs,
+    holderAfterUs: liveness.holderAfterUs,
+    settledAfterUs: liveness.settledAfterUs,
     digest: world.digest,
     trace: world.trace,
   };

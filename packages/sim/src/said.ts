@@ -10,20 +10,26 @@ import {
  * The last voter state that one incarnation of an evaluator reported receiving from a peer. `receivedAtUs` is on the
  * evaluator's clock.
  */
-type Heard = { life: number; bootId: string; atUs: number; receivedAtUs: number; retired: string[] };
+type Received = {
+  incarnation: number;
+  bootId: string;
+  atUs: number;
+  receivedAtUs: number;
+  retired: string[];
+};
 
-type Said = { term: number; follows: NodeId | null; view: View; out: boolean };
+type SentState = { term: number; follows: NodeId | null; view: View; out: boolean };
 
 /** `durable` is what was on disk when the state was sent, which is the part that must survive a reboot. */
-type SaidInBoot = { bootId: string; said: Said; lasting: Said };
+type SentInBoot = { bootId: string; sent: SentState; durable: SentState };
 
 /**
  * Remembers the voter state that each node last sent, to check INV-6: once a node has announced a vote, an adopted view
  * or its own removal, a restart must not make it forget that.
  */
-export class SaidAloud {
-  private readonly newest = new Map<NodeId, SaidInBoot>();
-  private readonly heard = new Map<number, Heard>();
+export class SentVoterStates {
+  private readonly newest = new Map<NodeId, SentInBoot>();
+  private readonly heard = new Map<number, Received>();
   /** Whether `bootId` is the node's current boot. */
   private readonly isPresent: (node: NodeId, bootId: string) => boolean;
 
@@ -40,14 +46,14 @@ export class SaidAloud {
   note(node: NodeId, voterState: VoterState, disk: EvaluatorState | null): string | null {
     const { term, follows, view, out, name } = voterState;
     const known = this.newest.get(node);
-    const before = known?.bootId === name.bootId ? known.said : known?.lasting;
+    const before = known?.bootId === name.bootId ? known.sent : known?.durable;
     // A node that declares itself amnesic may have forgotten anything, because it has no vote until it is readmitted.
     if (voterState.amnesic) {
       this.forget(node);
       return null;
     }
-    const said = { term, follows, view, out };
-    this.newest.set(node, { bootId: name.bootId, said, lasting: disk ?? said });
+    const sent = { term, follows, view, out };
+    this.newest.set(node, { bootId: name.bootId, sent, durable: disk ?? sent });
     if (before === undefined) return null;
     if (term < before.term) return `said term ${before.term} and then term ${term}`;
     // A node may switch within a term from a candidate that lost to the one that won, but never to following no node.
@@ -63,15 +69,15 @@ export class SaidAloud {
    * Describes a peer's voter state that the node accepted twice or after a newer one, or returns null. Accepting one
    * would let replayed datagrams renew a promise.
    */
-  noteEchoes(node: NodeId, life: number, { name, echoes }: VoterState): string | null {
+  noteEchoes(node: NodeId, incarnation: number, { name, echoes }: VoterState): string | null {
     for (const { node: peer, received } of echoes) {
       if (received === null) continue;
       const { bootId, atUs } = received;
       const receivedAtUs = name.atUs - received.ageUs;
       const key = node * 0x1_0000 + peer;
       const before = this.heard.get(key);
-      if (before === undefined || before.life !== life) {
-        this.heard.set(key, { life, bootId, atUs, receivedAtUs, retired: [] });
+      if (before === undefined || before.incarnation !== incarnation) {
+        this.heard.set(key, { incarnation, bootId, atUs, receivedAtUs, retired: [] });
         continue;
       }
       const isSame = before.bootId === bootId;

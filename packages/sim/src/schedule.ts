@@ -12,8 +12,8 @@ export type ProcessName = (typeof PROCESS_NAMES)[number];
  * With DISK_SLOW every write hangs until the condition ends. The other two are only reported by the host and slow
  * nothing down.
  */
-export const AILMENTS = ["DISK_SLOW", "MEMORY_LOW", "CPU_SHORT"] as const;
-export type Ailment = (typeof AILMENTS)[number];
+export const HEALTH_PROBLEM_CODES = ["DISK_SLOW", "MEMORY_LOW", "CPU_SHORT"] as const;
+export type HealthProblemCode = (typeof HEALTH_PROBLEM_CODES)[number];
 
 /**
  * A node, given by its id or by its role when the action is applied. `master:a` is the node that answers for the
@@ -81,7 +81,7 @@ export type FaultKind =
   /** Delays local messages by up to `upToUs`. Messages between two processes stay in order. */
   | { kind: "bus-slow"; node: NodeRef; upToUs: number; forUs: number }
   | { kind: "disk-full"; node: NodeRef; forUs: number }
-  | { kind: "unwell"; node: NodeRef; ailment: Ailment; forUs: number }
+  | { kind: "unwell"; node: NodeRef; ailment: HealthProblemCode; forUs: number }
   /** Each write takes up to `upToUs` longer. */
   | { kind: "disk-slow"; node: NodeRef; upToUs: number; forUs: number }
   /**

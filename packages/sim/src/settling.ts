@@ -1,9 +1,9 @@
 import { compareConfigRefs, type NodeId, quorumOf } from "@quorate/contracts";
-import { configOf, newestDocument } from "./documents.ts";
+import { configOf, newestRevision } from "./documents.ts";
 import type { Host } from "./host.ts";
 import type { World } from "./world.ts";
 
-const LOOK_EVERY_US = 20_000;
+const POLL_US = 20_000;
 /** Processes that were dead at the end of the fault phase have restarted within this time. */
 const RESTART_US = 300_000;
 
@@ -12,7 +12,7 @@ const RESTART_US = 300_000;
  * split, and a rebooted node is silent for a token first. Everything that depends on the bus must have followed by the
  * end of the run.
  */
-export class Settling {
+export class LivenessChecker {
   holderAfterUs: number | null = null;
   settledAfterUs: number | null = null;
   private readonly world: World;
@@ -24,7 +24,7 @@ export class Settling {
   }
 
   /** Reports liveness violations at the end of the run. */
-  judge(): void {
+  check(): void {
     const { world } = this;
     if (!hasMajority(world, null)) return;
     const missing = this.missing(world.holders);
@@ -41,7 +41,7 @@ export class Settling {
   }
 
   /** Samples the cluster now and then periodically until the run ends. */
-  look(): void {
+  poll(): void {
     const { world } = this;
     const afterUs = world.nowUs - world.faultsEndUs;
     const { holders } = world;
@@ -54,7 +54,7 @@ export class Settling {
     } else this.gapSinceUs ??= world.nowUs;
     if (this.missing(holders).length === 0) this.settledAfterUs ??= afterUs;
     else this.settledAfterUs = null;
-    world.after(LOOK_EVERY_US, () => this.look());
+    world.after(POLL_US, () => this.poll());
   }
 
   /** Describes everything that has not settled yet. */
@@ -63,24 +63,24 @@ export class Settling {
     const missing: string[] = [];
     if (holders.length !== 1) missing.push(`${holders.length} nodes hold the address`);
     for (const host of holders) {
-      const astray = world.neighbours.astray(host.id);
-      if (astray.length > 0)
-        missing.push(`a router beside node ${astray.join(" ")} does not find the address`);
+      const staleRouters = world.neighbours.staleRouters(host.id);
+      if (staleRouters.length > 0)
+        missing.push(`a router beside node ${staleRouters.join(" ")} does not find the address`);
       if (host.kernel.service !== "running")
         missing.push(`the service is ${host.kernel.service} on node ${host.id}`);
-      const marker = host.run.files.get("marker");
+      const marker = host.runDirectory.files.get("marker");
       const term = host.disk.evaluator?.term ?? 0;
       if (marker?.kind !== "ours" || marker.term !== term)
         missing.push(`the marker on node ${host.id} is not of its term ${term}`);
     }
     missing.push(...(world.vmChecker?.missing() ?? []));
-    const newest = newestDocument(world.all);
+    const newest = newestRevision(world.all);
     for (const { id } of configOf(newest.text).nodes) {
       const host = world.hosts.get(id);
       if (host === undefined || !host.up) continue;
-      const { document, evaluator } = host.disk;
-      if (compareConfigRefs(document.ref, newest.ref) !== 0)
-        missing.push(`node ${id} runs on version ${document.ref.version} of term ${document.ref.term}`);
+      const { revision, evaluator } = host.disk;
+      if (compareConfigRefs(revision.ref, newest.ref) !== 0)
+        missing.push(`node ${id} runs on version ${revision.ref.version} of term ${revision.ref.term}`);
       if (evaluator === null || evaluator.amnesic) missing.push(`node ${id} has no vote`);
     }
     const witness = world.hosts.get(world.cluster.witness ?? 0)?.disk.evaluator;

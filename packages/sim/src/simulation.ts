@@ -1,6 +1,6 @@
 import { applyFault, healFaults } from "./faults.ts";
 import type { FaultAction } from "./schedule.ts";
-import { Settling } from "./settling.ts";
+import { LivenessChecker } from "./settling.ts";
 import { World, type WorldOptions } from "./world.ts";
 
 export type SimulationOptions = WorldOptions & {
@@ -14,7 +14,7 @@ export type SimulationOptions = WorldOptions & {
  */
 export class Simulation {
   readonly world: World;
-  readonly settling: Settling;
+  readonly liveness: LivenessChecker;
   /** The actions that could not be applied. */
   readonly skipped: FaultAction[] = [];
   private readonly endUs: number;
@@ -23,7 +23,7 @@ export class Simulation {
     const { schedule, faultUs, healUs } = options;
     this.endUs = faultUs + healUs;
     this.world = new World(options);
-    this.settling = new Settling(this.world);
+    this.liveness = new LivenessChecker(this.world);
     for (const action of schedule.actions)
       if (action.atUs < faultUs) this.world.at(action.atUs, () => this.strike(action));
     this.world.at(faultUs, () => this.heal());
@@ -32,18 +32,18 @@ export class Simulation {
   /** Runs until the end or the first violation. */
   async run(): Promise<void> {
     await this.world.run(this.endUs);
-    if (this.world.violations.length === 0) this.settling.judge();
+    if (this.world.violations.length === 0) this.liveness.check();
   }
 
   private strike(action: FaultAction): void {
-    if (applyFault(this.world, action)) this.world.struck(action.kind);
+    if (applyFault(this.world, action)) this.world.countFault(action.kind);
     else this.skipped.push(action);
   }
 
   private heal(): void {
-    this.world.faulty = false;
-    this.world.tell(() => "the faults are over");
+    this.world.inFaultPhase = false;
+    this.world.log(() => "the faults are over");
     healFaults(this.world);
-    this.settling.look();
+    this.liveness.poll();
   }
 }

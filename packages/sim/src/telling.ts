@@ -47,15 +47,15 @@ export function campaignJson(campaign: Campaign): unknown {
 export function runText(run: RunResult, everyLine: boolean): string {
   const { cluster, schedule } = run;
   const nodes = cluster.nodes.map((node) => `${node.id} (prio ${node.prio}, votes ${node.votes})`).join(", ");
-  const incident = everyLine ? run.trace : run.trace.slice(-TRACE_LINES);
-  const left = run.trace.length - incident.length;
+  const shown = everyLine ? run.trace : run.trace.slice(-TRACE_LINES);
+  const left = run.trace.length - shown.length;
   return [
     `seed ${run.seed}, generator ${run.generator}: nodes ${nodes}; ${cluster.rings} ring(s), ${cluster.transport}, token ${cluster.tokenMs} ms`,
     `noise ${JSON.stringify(schedule.noise)}`,
     `schedule, ${schedule.actions.length} actions:`,
     ...schedule.actions.map(({ atUs, kind, ...rest }) => `  ${at(atUs)} ${kind} ${JSON.stringify(rest)}`),
     left > 0 ? `story, ${left} lines before left out:` : "story:",
-    ...incident.map((line) => `  ${line}`),
+    ...shown.map((line) => `  ${line}`),
     ...run.violations.flatMap((violation) => [
       `${violation.invariant} at ${at(violation.atUs)}: ${violation.message}`,
       ...violation.world.map((line) => `  ${line}`),

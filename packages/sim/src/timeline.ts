@@ -7,7 +7,7 @@ const TRACE_LIMIT = 200_000;
  * A time before every instant. It is not 0 because V8 would then type the field as a small integer, and deoptimise all
  * code that reads it when the first large timestamp is stored.
  */
-export const LONG_AGO_US = Number.NEGATIVE_INFINITY;
+export const BEFORE_START_US = Number.NEGATIVE_INFINITY;
 
 export type TimelineOptions = {
   tokenUs: number;
@@ -31,7 +31,7 @@ export class Timeline {
   nowUs = 0;
   events = 0;
   /** True during the fault phase. */
-  faulty = true;
+  inFaultPhase = true;
   readonly tokenUs: number;
   readonly noiseSeed: number;
   readonly faultsEndUs: number;
@@ -59,7 +59,7 @@ export class Timeline {
   }
 
   noise(): Noise {
-    return this.faulty ? this.options.noise : QUIET;
+    return this.inFaultPhase ? this.options.noise : QUIET;
   }
 
   /**
@@ -69,14 +69,14 @@ export class Timeline {
     this.microtasks = true;
   }
 
-  struck(kind: string): void {
+  countFault(kind: string): void {
     this.faults.set(kind, (this.faults.get(kind) ?? 0) + 1);
   }
 
   /**
    * Adds a line to the trace. The text is built only if something reads it; a failed run is repeated with tracing on.
    */
-  tell(text: () => string): void {
+  log(text: () => string): void {
     const { trace, listen } = this.options;
     if (!trace && listen === undefined) return;
     const line = text();

@@ -15,7 +15,7 @@ import type { Host } from "./host.ts";
 import type { LoopProcess } from "./processes/loop-process.ts";
 import { Hypervisor, type HypervisorWorld } from "./vm-hypervisor.ts";
 import type { VmKernel } from "./vm-kernel.ts";
-import { carryOutVm } from "./vm-steps.ts";
+import { executeVmStep } from "./vm-steps.ts";
 
 const STORAGE_SETTLE_MS = 500;
 const BOOT_GRACE_MS = 3000;
@@ -24,13 +24,13 @@ const SHUTDOWN_GRACE_MS = 1000;
  * How long a host tolerates lost storage. It is many times what simulated hosts need to learn which of them lack
  * storage.
  */
-export const STORAGE_PATIENCE_US = 2_500_000;
+export const STORAGE_TIMEOUT_US = 2_500_000;
 
 /** The actuator process that hosts the VM loop. */
 type Actuator = LoopProcess & {
   cleanChanged(): void;
   /** The actuator of another host. */
-  peer(node: NodeId): { vmsMessage(take: (actor: VmActor) => void): void } | undefined;
+  peer(node: NodeId): { deliverToVms(take: (actor: VmActor) => void): void } | undefined;
 };
 
 /** Runs the real VM loop on simulated drivers, for one incarnation of the actuator. The `VmKernel` outlives it. */
@@ -41,7 +41,7 @@ export class VmActor {
   private readonly hypervisor: Hypervisor;
   readonly loop: VmsLoop;
   /** The newest assignment that the host adopted, and the real time at which it did. The INV-7 check needs both. */
-  private learnt: { adopted: PlacementName; atUs: number };
+  private lastAdopted: { adopted: PlacementName; atUs: number };
 
   constructor(
     actuator: Actuator,
@@ -62,11 +62,11 @@ export class VmActor {
       bootedAtUs: host.bootedLocalUs,
     };
     this.loop = new VmsLoop(start, this.vmsWorld(loopWorld));
-    this.learnt = { adopted: this.loop.host.adopted, atUs: Number.NEGATIVE_INFINITY };
+    this.lastAdopted = { adopted: this.loop.host.adopted, atUs: Number.NEGATIVE_INFINITY };
   }
 
   leave(leftUs: number, keepsVms: boolean): Departure {
-    return this.loop.leave(leftUs, configOf(this.host.disk.document.text), keepsVms);
+    return this.loop.leave(leftUs, configOf(this.host.disk.revision.text), keepsVms);
   }
 
   configure(): void {
@@ -78,16 +78,16 @@ export class VmActor {
     this.loop.toMaster({ kind: "report", report });
   }
 
-  onAssignment(statement: VmAssignment): void {
+  onAssignment(assignment: VmAssignment): void {
     const before = this.loop.host.adopted;
-    this.loop.toHost({ kind: "statement", statement });
-    this.noteLearnt();
-    if (this.loop.host.adopted !== before) this.world.vmChecker?.noteTaken(this.host, statement);
+    this.loop.toHost({ kind: "statement", statement: assignment });
+    this.noteAdopted();
+    if (this.loop.host.adopted !== before) this.world.vmChecker?.noteAccepted(this.host, assignment);
   }
 
   private vmsWorld(loopWorld: Pick<VmsWorld, "nowUs" | "suspendedUs">): VmsWorld {
     const { host, actuator } = this;
-    const { life } = actuator;
+    const { incarnation } = actuator;
     const wakes = { host: 0, master: 0 };
     return {
       ...loopWorld,
@@ -96,23 +96,24 @@ export class VmActor {
         master: host.world.recorderOf("vm-master", host.id),
       },
       wakeAfter: (core, delayUs, wake) => {
-        const woken = actuator.answered(wake);
-        const turn = (wakes[core] += 1);
+        const woken = actuator.asInput(wake);
+        const timerId = (wakes[core] += 1);
         const waitUs = Math.max(1000, Math.ceil(delayUs / 1000) * 1000);
         host.world.after(host.clock.realDurationUs(waitUs), () => {
-          if (wakes[core] === turn) woken();
+          if (wakes[core] === timerId) woken();
         });
       },
       begin: (step, answer) => this.begin(step, answer),
-      publishReport: (report) => actuator.begun(life, "vm-report", () => this.spread(report)),
-      publishStatement: (statement) => {
-        this.world.vmChecker?.noteAssignment(host, statement);
-        actuator.begun(life, "vm-statement", () =>
-          this.send(statement.to, (actor) => actor.onAssignment(statement)),
+      publishReport: (report) =>
+        actuator.performIfAlive(incarnation, "vm-report", () => this.broadcast(report)),
+      publishStatement: (assignment) => {
+        this.world.vmChecker?.noteAssignment(host, assignment);
+        actuator.performIfAlive(incarnation, "vm-statement", () =>
+          this.send(assignment.to, (actor) => actor.onAssignment(assignment)),
         );
       },
       loadReplica: (answer) => {
-        const loaded = actuator.answered(answer);
+        const loaded = actuator.asInput(answer);
         host.world.after(host.random("machines").between(2000, 30_000), () =>
           loaded(
             [...host.disk.vmReplica].flatMap(([node, list]) => list.map((record) => ({ node, record }))),
@@ -121,7 +122,7 @@ export class VmActor {
       },
       // The VM loop is simulated without power devices.
       switchOff: () => {},
-      tell: (reasons) => actuator.tellReasons(reasons),
+      tell: (reasons) => actuator.logReasons(reasons),
       reportChanged: () => actuator.cleanChanged(),
     };
   }
@@ -129,31 +130,31 @@ export class VmActor {
   private begin(step: VmStep, answer: (outcome: VmOutcome) => void): void {
     const { host } = this;
     // A new assignment may start or resume a VM in the same step that adopts it.
-    this.noteLearnt();
-    this.world.vmChecker?.noteStep(host, step, this.learnt);
-    const isFirstLook = this.loop.host.instancesSeenAtUs === null;
-    carryOutVm(this.actuator, this.hypervisor, step, isFirstLook, this.actuator.answered(answer));
+    this.noteAdopted();
+    this.world.vmChecker?.noteStep(host, step, this.lastAdopted);
+    const isFirstListing = this.loop.host.instancesSeenAtUs === null;
+    executeVmStep(this.actuator, this.hypervisor, step, isFirstListing, this.actuator.asInput(answer));
   }
 
-  private noteLearnt(): void {
+  private noteAdopted(): void {
     const { adopted } = this.loop.host;
-    if (this.learnt.adopted !== adopted) this.learnt = { adopted, atUs: this.host.nowUs() };
+    if (this.lastAdopted.adopted !== adopted) this.lastAdopted = { adopted, atUs: this.host.nowUs() };
   }
 
-  private spread(report: VmReport): void {
+  private broadcast(report: VmReport): void {
     for (const node of this.loop.relocator.config.nodes) this.send(node, (actor) => actor.onReport(report));
   }
 
   private send(to: NodeId, take: (actor: VmActor) => void): void {
     const { host } = this;
-    const arrive = () => this.actuator.peer(to)?.vmsMessage(take);
+    const arrive = () => this.actuator.peer(to)?.deliverToVms(take);
     if (to === host.id) host.world.after(host.random("machines").between(100, 900), arrive);
     else host.world.routes.carry(host.id, to, arrive);
   }
 
   private settings(): VmsSettings {
     const { host } = this;
-    const { nodes, tokenMs, machines } = configOf(host.disk.document.text);
+    const { nodes, tokenMs, machines } = configOf(host.disk.revision.text);
     if (machines === undefined) throw new Error("the simulator's documents have machines");
     return {
       node: host.id,
@@ -165,7 +166,7 @@ export class VmActor {
         relocateAfterMs: this.world.relocateAfterUs / 1000,
         bootGraceMs: BOOT_GRACE_MS,
         shutdownGraceMs: SHUTDOWN_GRACE_MS,
-        storagePatienceMs: STORAGE_PATIENCE_US / 1000,
+        storagePatienceMs: STORAGE_TIMEOUT_US / 1000,
       },
       blocked: [],
       devices: [],

@@ -45,18 +45,18 @@ export class VmChecker {
    */
   private mayAct({ id, up, vmKernel: kernel }: Host, vm: string): boolean {
     if (!up || kernel === null) return false;
-    const state = kernel.copies.get(vm)?.state;
-    const onlyLooks =
+    const state = kernel.instances.get(vm)?.state;
+    const onlyReceives =
       state === undefined
         ? this.expected.has(`${vm} ${id}`)
         : state === "incoming" || state === "incoming-complete";
-    return kernel.isOpen(vm, "network") || (kernel.isOpen(vm, "storage") && !onlyLooks);
+    return kernel.isOpen(vm, "network") || (kernel.isOpen(vm, "storage") && !onlyReceives);
   }
 
   /** Checks INV-3: a gate opens only on a host that has a lease. */
   noteOpened(host: Host, vm: string): void {
     this.noteActing(host, vm);
-    const overdueUs = host.localUs() - host.vm.grantedUntilUs;
+    const overdueUs = host.localUs() - host.nodeGates.grantedUntilUs;
     if (overdueUs > 0)
       this.world.checker.violate(
         "INV-3",
@@ -65,28 +65,29 @@ export class VmChecker {
   }
 
   /** Checks INV-4 when a master places a VM: every other host has no instance of it, or no lease. */
-  noteAssignment(master: Host, statement: VmAssignment): void {
-    for (const order of statement.orders) {
+  noteAssignment(master: Host, assignment: VmAssignment): void {
+    for (const order of assignment.orders) {
       if (order.kind !== "run" && order.kind !== "incoming") continue;
       const { term, number } = order.placement;
-      const key = `${order.vm} ${term}.${number} ${statement.to}`;
+      const key = `${order.vm} ${term}.${number} ${assignment.to}`;
       if (this.given.has(key)) continue;
       this.given.add(key);
-      const but: NodeId[] = order.kind === "incoming" ? [statement.to, order.from] : [statement.to];
+      const exempt: NodeId[] = order.kind === "incoming" ? [assignment.to, order.from] : [assignment.to];
       for (const other of this.world.hosts.values()) {
-        const copy = other.up && !but.includes(other.id) ? other.vmKernel?.copies.get(order.vm) : undefined;
-        if (copy === undefined || !other.vm.open) continue;
+        const instance =
+          other.up && !exempt.includes(other.id) ? other.vmKernel?.instances.get(order.vm) : undefined;
+        if (instance === undefined || !other.nodeGates.open) continue;
         this.world.checker.violate(
           "INV-4",
-          `node ${master.id}, master of term ${statement.term}, gives ${order.vm} to node ${statement.to}` +
-            ` while node ${other.id} has a copy (${copy.state}) and a lease`,
+          `node ${master.id}, master of term ${assignment.term}, gives ${order.vm} to node ${assignment.to}` +
+            ` while node ${other.id} has a copy (${instance.state}) and a lease`,
         );
       }
     }
   }
 
   /** Records the orders that a host has accepted. */
-  noteTaken(host: Host, { orders }: VmAssignment): void {
+  noteAccepted(host: Host, { orders }: VmAssignment): void {
     for (const { vm, kind } of orders) {
       if (kind === "incoming") this.expected.add(`${vm} ${host.id}`);
       if (kind === "run") this.expected.delete(`${vm} ${host.id}`);
@@ -99,16 +100,16 @@ export class VmChecker {
    */
   noteStep(host: Host, step: VmStep, known: { adopted: { term: number }; atUs: number }): void {
     if (step.kind !== "start-copy" && step.kind !== "resume-copy") return;
-    this.world.struck(`vm-${step.kind}`);
+    this.world.countFault(`vm-${step.kind}`);
     const { checker } = this.world;
     const what = `node ${host.id}: ${step.kind} ${step.vm}`;
-    if (!host.vm.open) checker.violate("INV-7", `${what} without a lease`);
-    if (known.atUs < host.vm.openedAtUs)
+    if (!host.nodeGates.open) checker.violate("INV-7", `${what} without a lease`);
+    if (known.atUs < host.nodeGates.openedAtUs)
       checker.violate("INV-7", `${what}, having learnt nothing since its return`);
-    if (known.adopted.term < host.vm.openedInTerm)
+    if (known.adopted.term < host.nodeGates.openedInTerm)
       checker.violate(
         "INV-7",
-        `${what} under term ${known.adopted.term}, having returned in term ${host.vm.openedInTerm}`,
+        `${what} under term ${known.adopted.term}, having returned in term ${host.nodeGates.openedInTerm}`,
       );
   }
 

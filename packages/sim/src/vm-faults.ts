@@ -1,7 +1,7 @@
 import { assertNever } from "@quorate/contracts";
 import type { Node } from "./node.ts";
 import type { FaultKind, NodeRef } from "./schedule.ts";
-import { guestRuns } from "./vm-hypervisor.ts";
+import { startGuestWrites } from "./vm-hypervisor.ts";
 import type { World } from "./world.ts";
 
 type VmFault = Extract<
@@ -14,9 +14,9 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
   if (world.vmChecker === null) return false;
   switch (action.kind) {
     case "vm-end": {
-      const host = world.all.find((each) => each.up && each.vmKernel?.copies.has(action.vm));
+      const host = world.all.find((each) => each.up && each.vmKernel?.instances.has(action.vm));
       if (host === undefined) return false;
-      host.vmKernel?.copies.delete(action.vm);
+      host.vmKernel?.instances.delete(action.vm);
       host.actuator.vmsChanged();
       return true;
     }
@@ -29,7 +29,8 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
     case "vm-protection": {
       const input = { kind: "protection", vms: [action.vm], protected: action.protected, by: null } as const;
       // Every host gets the request, and only the VM's owner acts on it.
-      for (const host of world.hosts.values()) host.actuator.vmsMessage((actor) => actor.loop.toHost(input));
+      for (const host of world.hosts.values())
+        host.actuator.deliverToVms((actor) => actor.loop.toHost(input));
       return true;
     }
     case "vm-move": {
@@ -38,19 +39,21 @@ export function applyVmFault(world: World, action: VmFault, resolve: (ref: NodeR
       if (action.cancelAfterUs !== undefined)
         world.after(action.cancelAfterUs, () => {
           for (const host of world.hosts.values())
-            host.actuator.vmsMessage(({ loop }) => loop.toMaster({ kind: "cancel-move", vm: action.vm }));
+            host.actuator.deliverToVms(({ loop }) => loop.toMaster({ kind: "cancel-move", vm: action.vm }));
         });
       // Every host gets the request, and only the master acts on it.
       for (const host of world.hosts.values())
-        host.actuator.vmsMessage(({ loop }) => loop.toMaster({ kind: "move", vm: action.vm, to: target.id }));
+        host.actuator.deliverToVms(({ loop }) =>
+          loop.toMaster({ kind: "move", vm: action.vm, to: target.id }),
+        );
       return true;
     }
     case "storage-gone": {
-      const struck = action.node === "all" ? world.all : [resolve(action.node)];
+      const affected = action.node === "all" ? world.all : [resolve(action.node)];
       const { refuses = false } = action;
-      for (const host of struck) if (host !== null) setStorage(host, refuses ? "refuses" : "silent");
+      for (const host of affected) if (host !== null) setStorage(host, refuses ? "refuses" : "silent");
       world.after(action.forUs, () => {
-        for (const host of struck) if (host !== null) setStorage(host, null);
+        for (const host of affected) if (host !== null) setStorage(host, null);
       });
       return true;
     }
@@ -82,15 +85,16 @@ function setStorage(host: Node, gone: Node["storageGone"]): void {
 /** Pauses a running VM with the hypervisor's own tools and resumes it later, as a backup does. */
 function pauseByOthers(world: World, host: Node, vm: string, forUs: number): boolean {
   const { vmKernel: kernel } = host;
-  const copy = kernel?.copies.get(vm);
-  if (kernel === null || copy?.state !== "running" || copy.migration !== null) return false;
-  copy.state = "paused";
+  const instance = kernel?.instances.get(vm);
+  if (kernel === null || instance?.state !== "running" || instance.migration !== null) return false;
+  instance.state = "paused";
   host.actuator.vmsChanged();
   host.inThisBoot(forUs, () => {
-    if (kernel.copies.get(vm) !== copy || copy.state !== "paused" || kernel.pausedByUs.has(vm)) return;
-    copy.state = "running";
+    if (kernel.instances.get(vm) !== instance || instance.state !== "paused" || kernel.pausedByUs.has(vm))
+      return;
+    instance.state = "running";
     world.vmChecker?.noteActing(host, vm);
-    guestRuns(host, kernel, vm);
+    startGuestWrites(host, kernel, vm);
     host.actuator.vmsChanged();
   });
   return true;

@@ -7,15 +7,15 @@ export function vmNames(count: number): string[] {
 /** The VM records that the host with this index has at the start of a run. VMs are distributed round robin. */
 export function firstRecords(names: readonly string[], index: number, hosts: number): VmRecord[] {
   return names
-    .filter((_, place) => place % hosts === index)
-    .map((vm, place) => ({
+    .filter((_, position) => position % hosts === index)
+    .map((vm, position) => ({
       vm,
       placement: { term: 0, number: 0 },
       revision: 1,
       definition: vm,
       memoryMib: 512,
       vcpus: 1,
-      prio: place,
+      prio: position,
       wanted: "running",
       storage: "shared",
       storages: ["san"],

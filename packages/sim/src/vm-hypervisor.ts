@@ -8,8 +8,8 @@ import type { VmChecker } from "./vm-checker.ts";
 import type { VmKernel } from "./vm-kernel.ts";
 import type { SharedStorage } from "./vm-storage.ts";
 
-const WRITE_LEAST_US = 15_000;
-const WRITE_MOST_US = 45_000;
+const WRITE_MIN_US = 15_000;
+const WRITE_MAX_US = 45_000;
 
 /** The target host of a live migration. */
 type Target = Host & { readonly actuator: { vmsChanged(): void } };
@@ -35,40 +35,41 @@ export class Hypervisor {
     this.world = world;
   }
 
-  carryOut(step: VmStep): VmOutcome {
+  execute(step: VmStep): VmOutcome {
     const { kernel, host } = this;
     if (!("vm" in step)) return failed("NO_SUCH_MACHINE");
     const { vm } = step;
-    const copy = kernel.copies.get(vm);
+    const instance = kernel.instances.get(vm);
     switch (step.kind) {
       case "start-copy": {
-        if (copy !== undefined) return failed("EXISTS");
+        if (instance !== undefined) return failed("EXISTS");
         if (host.storageGone !== null || !kernel.isOpen(vm, "storage")) return failed("STORAGE_GONE");
-        const lineage = this.world.storage.begin(vm, host.nowUs());
-        kernel.copies.set(vm, { state: "running", lineage, migration: null });
+        const execution = this.world.storage.begin(vm, host.nowUs());
+        kernel.instances.set(vm, { state: "running", execution, migration: null });
         this.world.vmChecker?.noteActing(host, vm);
-        this.world.tell(() => `node ${host.id} execution ${lineage.id} of ${vm} runs`);
-        guestRuns(host, kernel, vm);
+        this.world.log(() => `node ${host.id} execution ${execution.id} of ${vm} runs`);
+        startGuestWrites(host, kernel, vm);
         return { kind: "done" };
       }
       case "receive-copy":
         // The target instance is created only when the source begins to send.
-        return copy === undefined ? { kind: "done" } : failed("EXISTS");
+        return instance === undefined ? { kind: "done" } : failed("EXISTS");
       case "pause-copy":
-        if (copy?.state !== "running") return failed("NOT_RUNNING");
-        copy.state = "paused";
+        if (instance?.state !== "running") return failed("NOT_RUNNING");
+        instance.state = "paused";
         return { kind: "done" };
       case "resume-copy":
         // As with the real driver, resuming a running instance succeeds.
-        if (copy?.state === "running") return { kind: "done" };
-        if (copy?.state !== "paused" && copy?.state !== "incoming-complete") return failed("NOT_PAUSED");
-        copy.state = "running";
+        if (instance?.state === "running") return { kind: "done" };
+        if (instance?.state !== "paused" && instance?.state !== "incoming-complete")
+          return failed("NOT_PAUSED");
+        instance.state = "running";
         this.world.vmChecker?.noteActing(host, vm);
-        guestRuns(host, kernel, vm);
+        startGuestWrites(host, kernel, vm);
         return { kind: "done" };
       case "destroy-copy":
       case "shutdown-copy":
-        kernel.copies.delete(vm);
+        kernel.instances.delete(vm);
         return { kind: "done" };
       case "migrate-copy":
         return this.migrated(vm, step.to);
@@ -86,12 +87,12 @@ export class Hypervisor {
 
   /** Begins a live migration. An instance is created on the target if the VM's disks can be opened there. */
   migrationBegins(vm: string, to: NodeId): void {
-    const source = this.kernel.copies.get(vm);
+    const source = this.kernel.instances.get(vm);
     const other = this.targetOf(to);
     const kernel = other?.vmKernel;
     if (source?.state !== "running" || other === null || kernel === undefined || kernel === null) return;
-    if (other.storageGone !== null || !kernel.isOpen(vm, "storage") || kernel.copies.has(vm)) return;
-    kernel.copies.set(vm, { state: "incoming", lineage: null, migration: null });
+    if (other.storageGone !== null || !kernel.isOpen(vm, "storage") || kernel.instances.has(vm)) return;
+    kernel.instances.set(vm, { state: "incoming", execution: null, migration: null });
     source.migration = { to, cancelled: false };
     other.actuator.vmsChanged();
   }
@@ -101,7 +102,7 @@ export class Hypervisor {
    * was cancelled.
    */
   migrationHangs(vm: string): boolean {
-    const migration = this.kernel.copies.get(vm)?.migration ?? null;
+    const migration = this.kernel.instances.get(vm)?.migration ?? null;
     return migration !== null && migration.lostStorage !== true && this.host.storageGone === "silent";
   }
 
@@ -111,25 +112,25 @@ export class Hypervisor {
    */
   private migrated(vm: string, to: NodeId): VmOutcome {
     const { host, kernel } = this;
-    const source = kernel.copies.get(vm);
+    const source = kernel.instances.get(vm);
     const migration = source?.migration ?? null;
     if (source !== undefined) source.migration = null;
     const other = this.targetOf(to);
-    const target = other?.vmKernel?.copies.get(vm);
+    const target = other?.vmKernel?.instances.get(vm);
     // All of the guest's writes must be acknowledged first, so the source needs its storage.
     const ready =
       source?.state === "running" && kernel.isOpen(vm, "storage") && host.storageGone !== "silent";
     if (!ready || migration === null || migration.cancelled || target?.state !== "incoming") {
       // The receiving QEMU exits when the migration fails. A real one behind a cut would notice that later.
-      const there = this.world.hosts.get(to)?.vmKernel?.copies;
+      const there = this.world.hosts.get(to)?.vmKernel?.instances;
       if (migration !== null && there?.get(vm)?.state === "incoming") there.delete(vm);
       return failed("MIGRATION_FAILED");
     }
     source.state = "moved-out";
     target.state = "incoming-complete";
-    target.lineage = source.lineage;
-    for (const lineage of kernel.flush(vm)) this.world.storage.arrive(lineage, `node ${host.id}`);
-    this.world.struck("vm-moved");
+    target.execution = source.execution;
+    for (const execution of kernel.flush(vm)) this.world.storage.arrive(execution, `node ${host.id}`);
+    this.world.countFault("vm-moved");
     other?.actuator.vmsChanged();
     return { kind: "done" };
   }
@@ -139,17 +140,23 @@ export class Hypervisor {
  * Makes the guest write continuously, whatever happens to Quorate's processes. Each write is sent or stays queued in a
  * socket.
  */
-export function guestRuns(host: Host, kernel: VmKernel, vm: string): void {
+export function startGuestWrites(host: Host, kernel: VmKernel, vm: string): void {
   const { boot } = host;
-  const copy = kernel.copies.get(vm);
+  const instance = kernel.instances.get(vm);
   const random = host.random("guests");
   const write = () => {
-    if (host.boot !== boot || !host.up || kernel.copies.get(vm) !== copy || copy?.state !== "running") return;
-    if (copy.lineage !== null) kernel.queue(vm, copy.lineage);
+    if (
+      host.boot !== boot ||
+      !host.up ||
+      kernel.instances.get(vm) !== instance ||
+      instance?.state !== "running"
+    )
+      return;
+    if (instance.execution !== null) kernel.queue(vm, instance.execution);
     host.flushSockets(kernel, vm);
-    host.world.after(random.between(WRITE_LEAST_US, WRITE_MOST_US), write);
+    host.world.after(random.between(WRITE_MIN_US, WRITE_MAX_US), write);
   };
-  host.world.after(random.between(0, WRITE_LEAST_US), write);
+  host.world.after(random.between(0, WRITE_MIN_US), write);
 }
 
 export function failed(code: string): VmOutcome {

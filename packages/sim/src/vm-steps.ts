@@ -5,47 +5,47 @@ import { failed, type Hypervisor } from "./vm-hypervisor.ts";
 import type { VmKernel } from "./vm-kernel.ts";
 
 const DONE: VmOutcome = { kind: "done" };
-const LIBVIRT_LEAST_US = 20_000;
-const LIBVIRT_MOST_US = 60_000;
-const START_LEAST_US = 60_000;
-const START_MOST_US = 200_000;
-const MIGRATE_LEAST_US = 150_000;
-const MIGRATE_MOST_US = 900_000;
-const LOOK_AGAIN_US = 20_000;
+const LIBVIRT_MIN_US = 20_000;
+const LIBVIRT_MAX_US = 60_000;
+const START_MIN_US = 60_000;
+const START_MAX_US = 200_000;
+const MIGRATE_MIN_US = 150_000;
+const MIGRATE_MAX_US = 900_000;
+const POLL_US = 20_000;
 
 type Answer = (outcome: VmOutcome) => void;
 
 /** The simulated VM drivers. This executes one step and answers later, or never if the process dies. */
-export function carryOutVm(
+export function executeVmStep(
   actuator: LoopProcess,
   hypervisor: Hypervisor,
   step: VmStep,
-  isFirstLook: boolean,
+  isFirstListing: boolean,
   answer: Answer,
 ): void {
-  const { host, life } = actuator;
+  const { host, incarnation } = actuator;
   const { kernel } = hypervisor;
   const random = host.random("machines");
-  const command = (act: () => VmOutcome) => actuator.give(life, step.kind, act, answer);
+  const command = (act: () => VmOutcome) => actuator.sendCommand(incarnation, step.kind, act, answer);
   switch (step.kind) {
     case "inspect-copies":
-      return inspect(actuator, kernel, isFirstLook, answer);
+      return inspect(actuator, kernel, isFirstListing, answer);
     case "inspect-gates":
       return command(() => ({ kind: "gates-seen", open: kernel.readGates() }));
     case "renew-gates":
       return renew(actuator, kernel, step, answer);
     case "shut-gates":
       return command(() => {
-        kernel.shut(step.vms);
+        kernel.closeGates(step.vms);
         return DONE;
       });
     case "reset-storage":
       return command(() => (kernel.resetStorage(step.vm) ? DONE : failed("GATE_OPEN")));
     case "save-records":
-      return actuator.begun(life, step.kind, () => {
+      return actuator.performIfAlive(incarnation, step.kind, () => {
         host.world.after(host.writeCostUs(), () => {
           // The file is replaced atomically, so a write that a crash interrupts has no effect.
-          if (actuator.life !== life) return;
+          if (actuator.incarnation !== incarnation) return;
           if (host.disk.isFull) return answer(failed("DISK_FULL"));
           host.disk.vmInventory = step;
           answer(DONE);
@@ -58,16 +58,16 @@ export function carryOutVm(
     case "destroy-copy":
     case "shutdown-copy":
     case "migrate-copy": {
-      const [leastUs, mostUs] = lengthOf(step);
+      const [minUs, maxUs] = durationRangeUs(step);
       const { boot } = host;
       const finish: Answer = (outcome) => {
         if (host.boot === boot) kernel.pending -= 1;
-        if (actuator.life !== life) return;
+        if (actuator.incarnation !== incarnation) return;
         if (step.kind === "resume-copy" && outcome.kind === "done") kernel.pausedByUs.delete(step.vm);
         answer(outcome);
       };
       // libvirt completes the command even if the actuator dies. Only the answer depends on this incarnation.
-      return actuator.begun(life, step.kind, () => {
+      return actuator.performIfAlive(incarnation, step.kind, () => {
         if (step.kind === "pause-copy") kernel.pausedByUs.add(step.vm);
         if (step.kind === "start-copy") kernel.pausedByUs.delete(step.vm);
         kernel.pending += 1;
@@ -79,21 +79,21 @@ export function carryOutVm(
         const end = (): void => {
           if (!host.up || host.boot !== boot) return;
           if (step.kind === "migrate-copy" && hypervisor.migrationHangs(step.vm))
-            host.world.after(LOOK_AGAIN_US, end);
-          else finish(hypervisor.carryOut(step));
+            host.world.after(POLL_US, end);
+          else finish(hypervisor.execute(step));
         };
-        host.world.at(fromUs + random.between(leastUs, mostUs), end);
+        host.world.at(fromUs + random.between(minUs, maxUs), end);
       });
     }
     case "cancel-migration":
       return command(() => {
-        const migration = kernel.copies.get(step.vm)?.migration;
+        const migration = kernel.instances.get(step.vm)?.migration;
         if (migration !== null && migration !== undefined) migration.cancelled = true;
         return DONE;
       });
     case "announce-copy":
       // The simulated network has no learning switches, so the announcement has no effect.
-      return host.world.after(0, () => actuator.life === life && answer(DONE));
+      return host.world.after(0, () => actuator.incarnation === incarnation && answer(DONE));
     case "adopt-watchdog":
       return command(() => DONE);
     case "arm-watchdog":
@@ -106,25 +106,30 @@ export function carryOutVm(
   }
 }
 
-function lengthOf(step: VmStep): [number, number] {
-  if (step.kind === "start-copy") return [START_LEAST_US, START_MOST_US];
-  if (step.kind === "migrate-copy") return [MIGRATE_LEAST_US, MIGRATE_MOST_US];
-  return [LIBVIRT_LEAST_US, LIBVIRT_MOST_US];
+function durationRangeUs(step: VmStep): [number, number] {
+  if (step.kind === "start-copy") return [START_MIN_US, START_MAX_US];
+  if (step.kind === "migrate-copy") return [MIGRATE_MIN_US, MIGRATE_MAX_US];
+  return [LIBVIRT_MIN_US, LIBVIRT_MAX_US];
 }
 
 /** Lists all instances. The first listing waits until the commands of the previous incarnation have completed. */
 function inspect(actuator: LoopProcess, kernel: VmKernel, isFirst: boolean, answer: Answer): void {
-  const { host, life } = actuator;
-  const look = () => {
-    if (actuator.life !== life) return;
-    if (isFirst && kernel.pending > 0) return host.world.after(LOOK_AGAIN_US, look);
-    const copies = [...kernel.copies].map(([vm, { state }]) => ({
+  const { host, incarnation } = actuator;
+  const poll = () => {
+    if (actuator.incarnation !== incarnation) return;
+    if (isFirst && kernel.pending > 0) return host.world.after(POLL_US, poll);
+    const instances = [...kernel.instances].map(([vm, { state }]) => ({
       ...{ vm, state },
       ...(state === "paused" && !kernel.pausedByUs.has(vm) ? { held: true as const } : {}),
     }));
-    actuator.give(life, "inspect-copies", () => ({ kind: "copies-seen" as const, copies }), answer);
+    actuator.sendCommand(
+      incarnation,
+      "inspect-copies",
+      () => ({ kind: "copies-seen" as const, copies: instances }),
+      answer,
+    );
   };
-  actuator.begun(life, "inspect-copies-wait", look);
+  actuator.performIfAlive(incarnation, "inspect-copies-wait", poll);
 }
 
 /**
@@ -138,17 +143,17 @@ function renew(
   step: VmStep & { kind: "renew-gates" },
   answer: Answer,
 ): void {
-  const { host, life } = actuator;
+  const { host, incarnation } = actuator;
   const number = host.random("machines").between(1, 2 ** 30);
-  actuator.give(
-    life,
+  actuator.sendCommand(
+    incarnation,
     "vm-permit",
     () => kernel.permit(number, step.permitUs),
     () => {
       const remainingUs = step.leaseEndUs - host.localUs() - step.permitUs - 2 * KERNEL_TICK_US;
       if (remainingUs < KERNEL_TICK_US) return answer(failed("GATE_LATE"));
-      actuator.give(
-        life,
+      actuator.sendCommand(
+        incarnation,
         "vm-commit",
         () => kernel.commit(number, step.open, remainingUs),
         (committed) => {

@@ -4,7 +4,7 @@ import type { Violate } from "./options.ts";
  * Identifies the execution of a VM that made a write. A start begins a new execution, and a live migration continues
  * the same one.
  */
-export type Lineage = { vm: string; id: number };
+export type Execution = { vm: string; id: number };
 
 /**
  * The storage array that all hosts share. It knows nothing about leases and applies every write that arrives. A write
@@ -21,19 +21,19 @@ export class SharedStorage {
   }
 
   /** Begins a new execution. It reads the disk, so no write of an older execution may arrive from now on. */
-  begin(vm: string, nowUs: number): Lineage {
+  begin(vm: string, nowUs: number): Execution {
     const id = this.nextId++;
     this.starts.set(vm, [...(this.starts.get(vm) ?? []), nowUs]);
     this.current.set(vm, id);
     return { vm, id };
   }
 
-  arrive(lineage: Lineage, from: string): void {
-    const current = this.current.get(lineage.vm);
-    if (current === lineage.id) return;
+  arrive(execution: Execution, from: string): void {
+    const current = this.current.get(execution.vm);
+    if (current === execution.id) return;
     this.violate(
       "INV-3",
-      `a write of execution ${lineage.id} of ${lineage.vm}, from ${from}, arrives after execution ${current} began`,
+      `a write of execution ${execution.id} of ${execution.vm}, from ${from}, arrives after execution ${current} began`,
     );
   }
 

@@ -1,6 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import { Checker } from "./checker.ts";
-import { CLUSTER_IP, documentText } from "./documents.ts";
+import { CLUSTER_IP, formatConfig } from "./documents.ts";
 import type { Host } from "./host.ts";
 import { Neighbours } from "./neighbours.ts";
 import { Network } from "./network.ts";
@@ -11,7 +11,7 @@ import { PowerDevices } from "./power-devices.ts";
 import { Random } from "./random.ts";
 import { Routes } from "./routes.ts";
 import type { Schedule } from "./schedule.ts";
-import { LONG_AGO_US, Timeline, type TimelineOptions } from "./timeline.ts";
+import { BEFORE_START_US, Timeline, type TimelineOptions } from "./timeline.ts";
 import { VmChecker } from "./vm-checker.ts";
 import { firstRecords, vmNames } from "./vm-first.ts";
 import { SharedStorage } from "./vm-storage.ts";
@@ -41,8 +41,8 @@ export class World extends Timeline {
   readonly vmChecker: VmChecker | null;
   readonly storage: SharedStorage;
   /** The period in which a computer outside the cluster answers for the cluster address. */
-  foreignSinceUs = LONG_AGO_US;
-  foreignUntilUs = LONG_AGO_US;
+  foreignSinceUs = BEFORE_START_US;
+  foreignUntilUs = BEFORE_START_US;
   /** The nodes that references such as `master:a` and `slave:a` in the schedule have resolved to. */
   readonly bindings = new Map<string, NodeId>();
   /** The node that most recently answered for the cluster address. */
@@ -68,7 +68,7 @@ export class World extends Timeline {
       noise: () => this.noise(),
       tokenUs: this.tokenUs,
       noiseSeed,
-      changed: () => this.routes.look(),
+      changed: () => this.routes.refresh(),
       sent: (datagram) => this.sent(datagram),
     });
     this.routes = new Routes(this, {
@@ -77,7 +77,7 @@ export class World extends Timeline {
       random: Random.forked(noiseSeed, "routes"),
     });
     this.operator = new Operator(this);
-    const firstText = documentText(1, cluster, cluster.nodes);
+    const firstText = formatConfig(1, cluster, cluster.nodes);
     for (const [index, { id }] of cluster.nodes.entries()) {
       const host = this.addHost(id, firstText);
       host.disk.vmInventory = { records: firstRecords(this.vmNames, index, cluster.nodes.length) };
@@ -124,7 +124,7 @@ export class World extends Timeline {
    * The MAC address in the reply that `host` would get to an ARP request for the cluster address, or null if nothing
    * would reply.
    */
-  answererFor(host: Host): string | null {
+  responderMacFor(host: Host): string | null {
     if (this.nowUs < this.foreignUntilUs && host.kernel.carrier) return FOREIGN_MAC;
     for (const other of this.hosts.values()) {
       if (other === host || !other.answers) continue;
@@ -139,9 +139,9 @@ export class World extends Timeline {
    */
   announced(from: Host | null): void {
     const reaches = (id: NodeId) => from === null || from.id === id || this.network.carries(from.id, id, 0);
-    const corrected = this.neighbours.told(from?.id ?? "stranger", this.hosts.keys(), reaches);
+    const corrected = this.neighbours.announce(from?.id ?? "stranger", this.hosts.keys(), reaches);
     if (from !== null && corrected.length > 0)
-      this.tell(
+      this.log(
         () =>
           `node ${from.id} neighbours found-again: A router beside node ${corrected.join(" ")} finds ${CLUSTER_IP.address} here; it had missed that.`,
       );
@@ -149,7 +149,7 @@ export class World extends Timeline {
       if (host === from || !host.up || !host.watching) continue;
       if (from !== null && !this.network.carries(from.id, host.id, 0)) continue;
       const mac = from === null ? FOREIGN_MAC : macOf(from.id);
-      host.actuator.told({ kind: "foreign-claim", address: CLUSTER_IP.address, mac });
+      host.actuator.notify({ kind: "foreign-claim", address: CLUSTER_IP.address, mac });
     }
   }
 }

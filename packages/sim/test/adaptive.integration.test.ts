@@ -11,11 +11,13 @@ function tallyOf(order: Order): Tally {
 }
 
 describe("adaptive rules", () => {
-  it("quarantine reduces the view changes caused by a flapping node, and violates no invariant", { timeout: 180_000 }, () => {
+  it("quarantine reduces the view changes caused by a flapping node, and violates no invariant", {
+    timeout: 180_000,
+  }, () => {
     const without = tallyOf({ name: "quarantine", withRule: false, seeds: 1 });
-    const kept = tallyOf({ name: "quarantine", withRule: true, seeds: 1 });
+    const enabled = tallyOf({ name: "quarantine", withRule: true, seeds: 1 });
     expect(without.filesLoaded).toBe(1);
-    expect(kept.viewChanges).toBeLessThan(without.viewChanges / 2);
-    expect([without.violations, kept.violations]).toEqual([0, 0]);
+    expect(enabled.viewChanges).toBeLessThan(without.viewChanges / 2);
+    expect([without.violations, enabled.violations]).toEqual([0, 0]);
   });
 });

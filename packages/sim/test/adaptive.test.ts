@@ -7,7 +7,7 @@ import { applyEdit } from "../src/mutations/mutation.ts";
 
 describe("adaptive rules", () => {
   for (const { name, off } of ADAPTIVE_RULES) {
-    it(`${name}: what takes it away applies to the present source`, () => {
+    it(`${name}: the edits that disable it apply to the current source`, () => {
       for (const edit of off) {
         const source = readFileSync(join(ROOT, edit.file), "utf8");
         expect(applyEdit(source, edit)).not.toBe(source);

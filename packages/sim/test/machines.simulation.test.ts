@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { machines } from "../src/generators/machines.ts";
+import { vmGenerators } from "../src/generators/machines.ts";
 import { runSeed } from "../src/run.ts";
 import { QUIET, type Schedule } from "../src/schedule.ts";
 import { shrink } from "../src/shrink.ts";
@@ -7,25 +7,25 @@ import { shrink } from "../src/shrink.ts";
 const SEEDS = 2;
 
 describe("virtual machines in the simulated world", () => {
-  it.each(machines.map(({ name }) => name))(
-    "%s: INV-3, INV-4 and INV-7 hold, and every machine runs once in the end",
+  it.each(vmGenerators.map(({ name }) => name))(
+    "%s: INV-3, INV-4 and INV-7 hold, and every VM runs exactly once in the end",
     async (generator) => {
-      const struck = { starts: 0, resumes: 0 };
+      const counts = { starts: 0, resumes: 0 };
       for (let seed = 1; seed <= SEEDS; seed += 1) {
         const { violations, faults } = await runSeed({ seed, generator });
         expect(violations, `seed ${seed}`).toEqual([]);
-        struck.starts += faults["vm-start-copy"] ?? 0;
-        struck.resumes += faults["vm-resume-copy"] ?? 0;
+        counts.starts += faults["vm-start-copy"] ?? 0;
+        counts.resumes += faults["vm-resume-copy"] ?? 0;
       }
       // Each run starts three VMs at the beginning. Without further starts the faults would have tested nothing.
-      expect(struck.starts).toBeGreaterThan(3 * SEEDS);
-      expect(struck.resumes).toBeGreaterThan(0);
+      expect(counts.starts).toBeGreaterThan(3 * SEEDS);
+      expect(counts.resumes).toBeGreaterThan(0);
     },
     120_000,
   );
 
   it.each(["machines-unprotected", "machines-unprotected-unheard"])(
-    "%s: what is unprotected runs on, and never twice",
+    "%s: an unprotected VM keeps running, and never runs twice",
     async (generator) => {
       const { violations, faults } = await runSeed({ seed: 1, generator });
       expect(violations).toEqual([]);

@@ -6,11 +6,15 @@ describe("the simulator catches a mutation", () => {
   // These are a few quick ones; `npm run sim:mutations` runs the whole table. The timeout is long because each starts
   // two processes on a computer that may be busy.
   const quick = ["strict-majority", "promise-renewed", "promise-after-restart", "silence-after-reboot"];
-  test.for(quick)("%s, when it is away, and nothing when it is there", { timeout: 180_000 }, async (name) => {
-    const mutation = MUTATIONS.find((each) => each.name === name);
-    if (mutation === undefined) throw new Error(`no mutation ${name}`);
-    const row = await runMutation(mutation, 1);
-    expect(row).toMatchObject({ failure: null, controls: [], seeds: 1 });
-    expect(row.caught?.invariant).toMatch(/^INV-/);
-  });
+  test.for(quick)(
+    "%s: an invariant is violated without the guard, and none with it",
+    { timeout: 180_000 },
+    async (name) => {
+      const mutation = MUTATIONS.find((each) => each.name === name);
+      if (mutation === undefined) throw new Error(`no mutation ${name}`);
+      const row = await runMutation(mutation, 1);
+      expect(row).toMatchObject({ failure: null, controls: [], seeds: 1 });
+      expect(row.caught?.invariant).toMatch(/^INV-/);
+    },
+  );
 });

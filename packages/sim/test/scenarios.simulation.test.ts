@@ -19,7 +19,7 @@ describe("every scenario", () => {
     expect(firstDifference(expectedLog(scenario) ?? "", log)).toBeNull();
   });
 
-  test.for(names)("%s: its README begins with its name and is a page, not a book", (name) => {
+  test.for(names)("%s: its README begins with its name and has 10 to 25 lines", (name) => {
     const lines = readFileSync(join(SCENARIOS_DIRECTORY, name, "README.md"), "utf8")
       .trimEnd()
       .split("\n");

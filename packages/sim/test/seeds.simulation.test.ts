@@ -14,12 +14,12 @@ async function mustHold(options: Parameters<typeof runSeed>[0]): Promise<void> {
 describe("the whole cluster under faults", () => {
   // Each generator runs once, so that a broken one is noticed. `quorate sim` runs larger sets of seeds.
   for (const [index, { name }] of GENERATORS.entries()) {
-    test(`seed ${index + 1}, ${name}: no invariant breaks, and all comes back`, () =>
+    test(`seed ${index + 1}, ${name}: no invariant is violated, and the cluster recovers`, () =>
       mustHold({ seed: index + 1, generator: name, faultUs: 12_000_000, healUs: 10_000_000 }));
   }
 
   for (const nodes of [4, 5, 7]) {
-    test(`${nodes} nodes: no invariant breaks`, () =>
+    test(`${nodes} nodes: no invariant is violated`, () =>
       mustHold({ seed: nodes, nodes, generator: "mixed", faultUs: 8_000_000, healUs: 10_000_000 }));
   }
 

@@ -30,18 +30,18 @@ async function main(): Promise<number> {
   );
   process.stdout.write("|---|---|---:|---:|---:|---:|---:|---:|\n");
   let good = true;
-  for (const { name, weather } of ADAPTIVE_RULES) {
+  for (const { name, conditions } of ADAPTIVE_RULES) {
     const without = await tallyOf({ name, withRule: false, seeds });
-    const kept = await tallyOf({ name, withRule: true, seeds });
-    const alarms = [without, kept].map((tally) => perHour(tally.falseAlarms, tally.hours));
-    const views = [without, kept].map((tally) => perHour(tally.viewChanges, tally.hours));
-    const violations = without.violations + kept.violations;
-    const cells = [name, weather, seeds, ...alarms, ...views, violations];
+    const enabled = await tallyOf({ name, withRule: true, seeds });
+    const alarms = [without, enabled].map((tally) => perHour(tally.falseAlarms, tally.hours));
+    const views = [without, enabled].map((tally) => perHour(tally.viewChanges, tally.hours));
+    const violations = without.violations + enabled.violations;
+    const cells = [name, conditions, seeds, ...alarms, ...views, violations];
     process.stdout.write(`| ${cells.join(" | ")} |\n`);
     good &&=
       without.filesLoaded > 0 &&
-      kept.violations === 0 &&
-      kept.falseAlarms / kept.hours < without.falseAlarms / without.hours;
+      enabled.violations === 0 &&
+      enabled.falseAlarms / enabled.hours < without.falseAlarms / without.hours;
   }
   return good ? 0 : 1;
 }

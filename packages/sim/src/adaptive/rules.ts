@@ -7,7 +7,7 @@ export type AdaptiveRule = {
   readonly name: string;
   readonly rule: string;
   readonly off: readonly Edit[];
-  readonly weather: string;
+  readonly conditions: string;
   readonly schedule: (seed: number, tokenUs: number, faultUs: number) => Schedule;
 };
 
@@ -30,7 +30,7 @@ export const ADAPTIVE_RULES: readonly AdaptiveRule[] = [
         replace: "const patientUs = tokenUs;",
       },
     ],
-    weather: "15 % loss; every 1.5 T the membership of some node is stopped for 0.3 to 0.9 T",
+    conditions: "15 % loss; every 1.5 T the membership of some node is stopped for 0.3 to 0.9 T",
     schedule(seed, tokenUs, faultUs) {
       const random = Random.forked(seed, "adaptive lateness");
       const actions: FaultAction[] = [];
@@ -51,7 +51,7 @@ export const ADAPTIVE_RULES: readonly AdaptiveRule[] = [
         replace: "const calm = isSettled(state, nowUs);",
       },
     ],
-    weather: "40 % loss on every link",
+    conditions: "40 % loss on every link",
     schedule: () => ({ noise: { ...QUIET, loss: 0.4 }, actions: [] }),
   },
   {
@@ -64,7 +64,7 @@ export const ADAPTIVE_RULES: readonly AdaptiveRule[] = [
         replace: "return tokenUs;",
       },
     ],
-    weather: "one slave is cut off for 1.3 T every 4 T",
+    conditions: "one slave is cut off for 1.3 T every 4 T",
     schedule(_seed, tokenUs, faultUs) {
       const actions: FaultAction[] = [];
       for (let atUs = 5 * tokenUs; atUs < faultUs; atUs += 4 * tokenUs) {

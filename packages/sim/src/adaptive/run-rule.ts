@@ -22,7 +22,7 @@ export type Tally = {
 const TOKEN_MS = 1000;
 const FAULT_US = 60_000_000;
 /** All nodes have joined after this many seconds. Earlier events are not counted. */
-const WHOLE_S = 5;
+const STARTUP_S = 5;
 
 async function runRule({ name, withRule, seeds }: Order): Promise<Tally> {
   const rule = ADAPTIVE_RULES.find((each) => each.name === name);
@@ -44,7 +44,7 @@ async function runRule({ name, withRule, seeds }: Order): Promise<Tally> {
     // Liveness is ignored, because the quarantine rule intends that a node may still be out at the end.
     tally.violations += result.violations.filter(({ invariant }) => invariant !== "LIVENESS").length;
     for (const line of result.trace) {
-      if (Number.parseFloat(line) < WHOLE_S) continue;
+      if (Number.parseFloat(line) < STARTUP_S) continue;
       if (FALSE_ALARMS.some((code) => line.includes(` ${code}: `))) tally.falseAlarms += 1;
       // Every node logs that it adopted a view, so only the master's reasons are counted.
       if (line.includes(" NODE_READMITTED: ") || line.includes(" NODE_SILENT: ")) tally.viewChanges += 1;

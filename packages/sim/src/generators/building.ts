@@ -4,7 +4,7 @@ import { type FaultAction, type Noise, type NodeRef, type ProcessName, QUIET } f
 import type { GeneratorInput } from "./generator.ts";
 
 /** The effects of each process at which a trap may be set; see README.md. */
-export const STRIKE_POINTS = {
+export const TRAP_POINTS = {
   membership: ["persist", "send", "heard", "peers"],
   evaluator: ["persist", "ballot", "grant", "judge", "quorum"],
   actuator: [
@@ -76,7 +76,7 @@ export function drawTrap(input: GeneratorInput, node: NodeRef, atUs: number): Fa
     node,
     process,
     point: {
-      effect: random.chance(0.2) ? "any" : random.pick<string>(STRIKE_POINTS[process]),
+      effect: random.chance(0.2) ? "any" : random.pick<string>(TRAP_POINTS[process]),
       side: random.pick(["before", "after"] as const),
       skip: random.pick([0, 0, 1, 3]),
     },

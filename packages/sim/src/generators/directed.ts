@@ -4,14 +4,14 @@ import { drawLengthUs, drawNoise, drawTrap, sorted } from "./building.ts";
 import type { Generator, GeneratorInput } from "./generator.ts";
 
 /** Produces the faults that hit a node within one token of a network cut of the same node. */
-type Strike = (input: GeneratorInput, node: NodeRef, atUs: number) => FaultAction[];
+type InjectFaults = (input: GeneratorInput, node: NodeRef, atUs: number) => FaultAction[];
 
 /**
  * Builds a generator that works in rounds. Each round cuts one node off in one or both directions, and injects further
  * faults within a token before or after the cut. The cluster has a few tokens to recover between rounds, so that each
  * begins with a master.
  */
-function nearCut(name: string, about: string, weight: number, strike: Strike): Generator {
+function nearCut(name: string, about: string, weight: number, inject: InjectFaults): Generator {
   return {
     name,
     about,
@@ -36,7 +36,7 @@ function nearCut(name: string, about: string, weight: number, strike: Strike): G
           peers,
           forUs: drawLengthUs(random, tokenUs),
         });
-        actions.push(...strike(input, node, cutFirst ? atUs + apartUs : atUs));
+        actions.push(...inject(input, node, cutFirst ? atUs + apartUs : atUs));
         atUs += Math.round(tokenUs * (2 + 3 * random.next()));
       }
       return { noise: drawNoise(random), actions: sorted(actions) };

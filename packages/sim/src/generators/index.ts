@@ -1,7 +1,7 @@
 import type { Random } from "../random.ts";
 import { directed } from "./directed.ts";
 import type { Generator } from "./generator.ts";
-import { machines } from "./machines.ts";
+import { vmGenerators } from "./machines.ts";
 import { mixed } from "./mixed.ts";
 import { narrow } from "./narrow.ts";
 import { relocateAfter } from "./relocate-after.ts";
@@ -13,7 +13,7 @@ export const GENERATORS: readonly Generator[] = [
   mixed,
   ...directed,
   ...narrow,
-  ...machines,
+  ...vmGenerators,
   ...witness,
   ...twoHosts,
   ...relocateAfter,

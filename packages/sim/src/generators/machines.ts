@@ -86,7 +86,7 @@ const BASES = [
 ];
 
 /** These run only when named, so that they do not change which generator a seed draws. */
-export const machines: readonly Generator[] = [
+export const vmGenerators: readonly Generator[] = [
   withVms(mixed),
   withProtection(withVms(mixed)),
   withWait(withVms(mixed), 4),

@@ -33,7 +33,7 @@ function faultsOf(input: GeneratorInput): ((node: NodeRef, atUs: number) => Faul
   const anyNode = (): NodeId => random.pick(all);
   const process = () => drawProcess(random);
   const lengthUs = () => drawLengthUs(random, tokenUs);
-  const downUs = (leastUs: number, mostTokens: number) => random.between(leastUs, mostTokens * tokenUs);
+  const downUs = (minUs: number, maxTokens: number) => random.between(minUs, maxTokens * tokenUs);
   return [
     (node) => ({
       kind: "crash",

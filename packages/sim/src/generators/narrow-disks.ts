@@ -6,7 +6,7 @@ const refusing = inRounds({
   about: "The master's disk refuses writes. The role moves, and then any other host may die.",
   tokens: 14,
   play(round) {
-    const { master } = round.seat();
+    const { master } = round.assignRoles();
     const at = 1.5 + round.between(0, 0.5);
     round.diskFull(at, master, 9);
     // The master first waits to see whether other disks refuse writes too. A host that dies during that wait must not
@@ -22,7 +22,7 @@ const refusingTwo = inRounds({
   about: "All disks but one refuse writes: nobody could elect another master, so the role stays.",
   tokens: 11,
   play(round) {
-    const { master, others } = round.seat();
+    const { master, others } = round.assignRoles();
     const at = 1.5 + round.between(0, 0.5);
     const [, ...rest] = others;
     for (const node of [master, ...rest]) round.diskFull(at + round.between(0, 0.02), node, 6);
@@ -30,12 +30,12 @@ const refusingTwo = inRounds({
   },
 });
 
-const refusingInTrouble = inRounds({
+const refusingAmidFaults = inRounds({
   name: "disk-refuses-in-trouble",
   about: "Disks refuse while masters change, evaluators die and hosts reboot around that.",
   tokens: 10,
   play(round) {
-    const { master, others } = round.seat();
+    const { master, others } = round.assignRoles();
     const at = 1 + round.between(0, 1);
     const [one, two] = others;
     const node = round.random.pick([master, one]);
@@ -62,7 +62,7 @@ const refusingHigherTerm = inRounds({
   about: "A master whose disk refuses writes hears a candidate that stopped with its vote on the disk.",
   tokens: 10,
   play(round) {
-    const { master, others } = round.seat();
+    const { master, others } = round.assignRoles();
     const [candidate, voter] = others;
     round.crash(0, voter, "actuator", 4);
     round.diskFull(0.9, master, 6);
@@ -71,7 +71,7 @@ const refusingHigherTerm = inRounds({
   },
 });
 
-const INCIDENTS = [refusing, refusingTwo, refusingInTrouble, refusingHigherTerm];
+const CASES = [refusing, refusingTwo, refusingAmidFaults, refusingHigherTerm];
 
 /** Cases in which hosts cannot write to their disks. They run only when named. */
-export const narrowDisks: readonly Generator[] = INCIDENTS.map((incident) => ({ ...incident, weight: 0 }));
+export const narrowDisks: readonly Generator[] = CASES.map((spec) => ({ ...spec, weight: 0 }));

@@ -1,4 +1,4 @@
-import { AILMENTS } from "../schedule.ts";
+import { HEALTH_PROBLEM_CODES } from "../schedule.ts";
 import type { Generator } from "./generator.ts";
 import { inRounds, type Round, VMS } from "./rounds.ts";
 
@@ -8,8 +8,8 @@ import { inRounds, type Round, VMS } from "./rounds.ts";
  */
 const HANDED_OVER_US = 6_500_000;
 
-function sicken(round: Round, at: number, node: number, tokens: number): void {
-  const ailment = round.random.pick([...AILMENTS, null]);
+function makeUnhealthy(round: Round, at: number, node: number, tokens: number): void {
+  const ailment = round.random.pick([...HEALTH_PROBLEM_CODES, null]);
   if (ailment === null) round.diskFull(at, node, tokens);
   else round.at(at, { kind: "unwell", node, ailment, forUs: round.us(tokens) });
 }
@@ -21,12 +21,12 @@ export const narrowHealth: readonly Generator[] = [
     about:
       "The master's disk refuses or hangs, or its memory or CPU run short: the role goes, the machines stay.",
     tokens: 38,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
-      const { master, others } = round.seat();
+      const { master, others } = round.assignRoles();
       const at = round.between(4, 5);
-      const over = round.tokensOf(HANDED_OVER_US);
-      sicken(round, at, master, over + 5);
+      const over = round.toTokens(HANDED_OVER_US);
+      makeUnhealthy(round, at, master, over + 5);
       if (round.random.chance(0.5)) round.at(at, { kind: "wall-stop", node: master, forUs: round.us(over) });
       if (others.some((other) => round.canLead(other)))
         round.at(at + over + 1, { kind: "expect-reached", notAt: master });
@@ -38,11 +38,11 @@ export const narrowHealth: readonly Generator[] = [
     about:
       "A host is unwell when the machines of another one need a place: they go to one that can start them.",
     tokens: 38,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
-      const [unhealthy, owner] = round.seat().others;
+      const [unhealthy, owner] = round.assignRoles().others;
       for (const vm of VMS) round.at(0.7, { kind: "vm-move", vm, to: owner });
-      sicken(round, 6, unhealthy, 28);
+      makeUnhealthy(round, 6, unhealthy, 28);
       const at = round.between(14, 15);
       // In a cluster of three in which two hosts cannot write, no host can be proven fenced.
       const dies = round.ids.length > 4 && round.random.chance(0.5);
@@ -57,11 +57,11 @@ export const narrowHealth: readonly Generator[] = [
     name: "machines-unwell-in-trouble",
     about: "Hosts are unwell while machines move, processes are struck and a host dies.",
     tokens: 13,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
       const any = () => round.random.pick(round.ids);
       for (const vm of VMS) {
-        if (round.random.chance(0.6)) sicken(round, round.between(0, 3), any(), round.between(0.5, 8));
+        if (round.random.chance(0.6)) makeUnhealthy(round, round.between(0, 3), any(), round.between(0.5, 8));
         round.at(round.between(0, 7), { kind: "vm-move", vm, to: any() });
         round.strike(round.between(0, 7));
       }
@@ -73,7 +73,7 @@ export const narrowHealth: readonly Generator[] = [
     about:
       "Quorate is restarted on all hosts, process by process; in half of the rounds something dies at any step of it.",
     tokens: 38,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
       const from = 4;
       const steps = round
@@ -85,17 +85,17 @@ export const narrowHealth: readonly Generator[] = [
             process,
           })),
         );
-      const struck = round.random.chance(0.5) ? round.random.pick(steps) : null;
+      const victim = round.random.chance(0.5) ? round.random.pick(steps) : null;
       for (const [index, step] of steps.entries()) {
         const at = from + 1.3 * index;
         // The downtime is short because the successor has already loaded its program.
         round.at(at, { kind: "crash", ...step, downUs: round.us(round.between(0.01, 0.1)) });
-        if (struck === null) round.at(at + round.between(0, 1), { kind: "expect-reached" });
-        if (step !== struck) continue;
+        if (victim === null) round.at(at + round.between(0, 1), { kind: "expect-reached" });
+        if (step !== victim) continue;
         round.strike(at);
         round.powerCut(at + round.between(0, 0.3), step.node, 3);
       }
-      if (struck === null) round.expectStarts(from, from + 1.3 * steps.length + 2, 0);
+      if (victim === null) round.expectStarts(from, from + 1.3 * steps.length + 2, 0);
     },
   }),
 ];

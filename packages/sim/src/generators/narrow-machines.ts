@@ -1,9 +1,9 @@
-import { STORAGE_PATIENCE_US } from "../vm-actor.ts";
+import { STORAGE_TIMEOUT_US } from "../vm-actor.ts";
 import type { Generator } from "./generator.ts";
 import { inRounds, type Round, VMS } from "./rounds.ts";
 
 /** Moves all VMs to one node, so that the rest of the round knows their owner. */
-export function gather(round: Round, node: number): void {
+export function gatherVms(round: Round, node: number): void {
   for (const vm of VMS) round.at(0.7, { kind: "vm-move", vm, to: node });
 }
 
@@ -30,11 +30,11 @@ export const narrowVms: readonly Generator[] = [
     about:
       "A node is removed and its machines run at the master; the master goes, and the removed one, who knows of none of it, follows.",
     tokens: 20,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
-      const { master, others } = round.seat();
+      const { master, others } = round.assignRoles();
       const [removed, voter] = others;
-      gather(round, removed);
+      gatherVms(round, removed);
       const cutAt = 4;
       round.cut(cutAt, removed, "both", [master], 10);
       // The voter's actuator is down until the next master is elected, so the voter is not a candidate and has received
@@ -49,11 +49,11 @@ export const narrowVms: readonly Generator[] = [
     about:
       "A node and its machines are away until they run elsewhere; then the machines are moved back to it.",
     tokens: 15,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
-      const [node] = round.seat().others;
+      const [node] = round.assignRoles().others;
       const process = round.random.pick(["actuator", "all", "all"] as const);
-      gather(round, node);
+      gatherVms(round, node);
       const awayTokens = round.between(2.5, 3.5);
       round.isolate(4, node, awayTokens);
       if (round.random.chance(0.7)) round.pause(4 + round.between(-0.3, 0.5), node, process, awayTokens);
@@ -65,10 +65,10 @@ export const narrowVms: readonly Generator[] = [
     about:
       "A backup pauses the machines of a node, which is away until they run elsewhere; they are resumed meanwhile, and moved back.",
     tokens: 15,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
-      const [node] = round.seat().others;
-      gather(round, node);
+      const [node] = round.assignRoles().others;
+      gatherVms(round, node);
       const awayTokens = round.between(2.5, 3.5);
       for (const vm of VMS)
         round.at(3.9 - round.between(0, 0.3), {
@@ -86,9 +86,9 @@ export const narrowVms: readonly Generator[] = [
     about:
       "A master stops with an order for a machine on its lips; another has given the machine away meanwhile.",
     tokens: 14,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
-      const { master } = round.seat();
+      const { master } = round.assignRoles();
       const stopAt = 2;
       const forTokens = round.between(4.5, 5.5);
       round.trap(
@@ -108,11 +108,11 @@ export const narrowVms: readonly Generator[] = [
     about:
       "A node that runs machines is not heard by the master while others still grant it, and the master changes.",
     tokens: 11,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
-      const { master, others } = round.seat();
+      const { master, others } = round.assignRoles();
       const [node, voter] = others;
-      gather(round, node);
+      gatherVms(round, node);
       round.cut(4, node, round.random.pick(["out", "both"]), [master], round.between(0.3, 3));
       round.oneOf(
         () => round.at(4 + round.between(0, 0.4), { kind: "move", target: voter }),
@@ -129,12 +129,12 @@ export const narrowVms: readonly Generator[] = [
     name: "machines-migrating",
     about: "The master changes and operators cancel while VMs migrate live; in some rounds a node fails too.",
     tokens: 16,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
       const { random } = round;
-      const { others } = round.seat();
+      const { others } = round.assignRoles();
       const moveAt = 6;
-      const soon = () => moveAt + round.between(0, round.tokensOf(1_200_000));
+      const soon = () => moveAt + round.between(0, round.toTokens(1_200_000));
       for (const vm of VMS) {
         const cancel = random.chance(0.3) ? { cancelAfterUs: random.between(0, 1_200_000) } : {};
         round.at(moveAt, { kind: "vm-move", vm, to: random.pick(round.ids), ...cancel });
@@ -154,13 +154,13 @@ export const narrowVms: readonly Generator[] = [
     about:
       "The storage is gone for the host that has the machines, shortly, for long or again and again; or for all; or for new connections.",
     tokens: 28,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
       const node = round.random.pick(round.ids);
-      const patience = round.tokensOf(STORAGE_PATIENCE_US);
+      const timeoutTokens = round.toTokens(STORAGE_TIMEOUT_US);
       const kind = round.random.pick(["short", "long", "flapping", "all", "refuses"] as const);
-      const tokens = patience * (kind === "short" ? round.between(0.1, SHORT) : LONG);
-      gather(round, node);
+      const tokens = timeoutTokens * (kind === "short" ? round.between(0.1, SHORT) : LONG);
+      gatherVms(round, node);
       const goneAt = 7;
       round.at(goneAt, {
         kind: "storage-gone",
@@ -183,11 +183,11 @@ export const narrowVms: readonly Generator[] = [
     about:
       "A node is stopped only to come back, as for a new image, while no other host reaches the storage of its machines; they do again while it is away.",
     tokens: 40,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
-      const { master, others } = round.seat();
+      const { master, others } = round.assignRoles();
       const [node, ...rest] = others;
-      gather(round, node);
+      gatherVms(round, node);
       const stopAt = 6;
       for (const other of [master, ...rest])
         round.at(stopAt - 0.5, { kind: "storage-gone", node: other, forUs: round.us(round.between(8, 14)) });
@@ -201,10 +201,10 @@ export const narrowVms: readonly Generator[] = [
     about:
       "The machines are left unprotected; then Quorate is stopped on some hosts or on all, or loses its quorum, and they run on.",
     tokens: 40,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
-      const [node] = round.seat().others;
-      gather(round, node);
+      const [node] = round.assignRoles().others;
+      gatherVms(round, node);
       protect(round, 5, false);
       const stopAt = 8;
       for (const each of round.ids) {
@@ -228,18 +228,18 @@ export const narrowVms: readonly Generator[] = [
     about:
       "Machines are left unprotected, or protected again, just when their node is cut off; who leads next has heard nothing of it from that node.",
     tokens: 24,
-    machines: VMS.length,
+    vms: VMS.length,
     play(round) {
-      const { master, others } = round.seat();
-      const [slave, heir] = others;
+      const { master, others } = round.assignRoles();
+      const [slave, nextMaster] = others;
       const kind = round.random.pick(["nobody-hears", "heir-does-not-hear", "protected-again"] as const);
       const node = kind === "nobody-hears" ? master : slave;
       const cutAt = 8;
-      gather(round, node);
+      gatherVms(round, node);
       if (kind === "nobody-hears") for (const other of others) round.crash(cutAt - 2, other, "actuator", 2.2);
-      if (kind === "heir-does-not-hear") round.cut(cutAt - 2, node, "both", [heir], 11);
-      const wishAt = kind === "protected-again" ? 4 : cutAt - round.between(0, 1.6);
-      protect(round, wishAt, false);
+      if (kind === "heir-does-not-hear") round.cut(cutAt - 2, node, "both", [nextMaster], 11);
+      const unprotectAt = kind === "protected-again" ? 4 : cutAt - round.between(0, 1.6);
+      protect(round, unprotectAt, false);
       if (kind === "protected-again") {
         const protectAt = cutAt + round.between(-0.3, 0.1);
         if (round.random.chance(0.5)) round.delay(protectAt - 0.3, "kernel-slow", node, 1, 2);
@@ -247,7 +247,7 @@ export const narrowVms: readonly Generator[] = [
       }
       round.isolate(cutAt, node, 9);
       if (round.random.chance(0.6)) round.pause(cutAt, node, "all", 9);
-      if (node !== master) round.at(cutAt + 1.5, { kind: "move", target: heir });
+      if (node !== master) round.at(cutAt + 1.5, { kind: "move", target: nextMaster });
       protect(round, 21, true);
     },
   }),

@@ -6,13 +6,13 @@ import { inRounds, type Round } from "./rounds.ts";
  * A minority stops hearing the master and needs one more vote to elect another. Then a voter that supported the master
  * is cut off from it too, and `inject` makes it forget its promise. Only that promise now prevents a second master.
  */
-function deafVoter(round: Round, strike: (voter: NodeRef, atTokens: number) => void): void {
+function deafVoter(round: Round, inject: (voter: NodeRef, atTokens: number) => void): void {
   const { few, rest } = round.minority();
   round.cut(0, round.master, "out", few, 4);
-  const strikeAt = round.between(1.05, 2.2);
+  const injectAt = round.between(1.05, 2.2);
   const voter = round.random.pick(rest);
-  round.cut(strikeAt - round.between(0, 0.15), round.master, "out", [voter], 1.5);
-  strike(voter, strikeAt);
+  round.cut(injectAt - round.between(0, 0.15), round.master, "out", [voter], 1.5);
+  inject(voter, injectAt);
 }
 
 /** Cases that test the narrow margins of votes, promises and leases. */
@@ -76,8 +76,8 @@ export const narrowPromises: readonly Generator[] = [
         const forTokens = round.between(0.02, 0.25);
         const skip = round.random.between(0, 2);
         const side = round.random.pick(["before", "after"] as const);
-        const trap = (effect: string, strike: "pause" | "crash") =>
-          round.trap(0.8, node, "evaluator", { effect, side, skip }, strike, forTokens);
+        const trap = (effect: string, inject: "pause" | "crash") =>
+          round.trap(0.8, node, "evaluator", { effect, side, skip }, inject, forTokens);
         round.oneOf(
           () => round.delay(at, "network-delay", node, forTokens, 0.5),
           () => trap("persist", "pause"),
@@ -103,7 +103,7 @@ export const narrowPromises: readonly Generator[] = [
       round.cut(0, round.master, "out", few, deafUntil);
       round.at(moveAt, { kind: "move", target });
       // Closing the gate, releasing the mastership and voting take about ten milliseconds, regardless of the token.
-      const at = moveAt + round.tokensOf(round.between(10_000, 16_500));
+      const at = moveAt + round.toTokens(round.between(10_000, 16_500));
       const direction = round.random.pick(["out", "out", "both"] as const);
       round.cut(at, target, direction, "all", round.between(0.4, 1.5));
       if (round.random.chance(0.3))

@@ -1,7 +1,7 @@
 import type { Generator } from "./generator.ts";
 import { inRounds } from "./rounds.ts";
 
-const MOST_PRIO = 90;
+const MAX_PRIO = 90;
 
 /** Cases with so few faults that their outcome is predictable. */
 export const narrowQuiet: readonly Generator[] = [
@@ -11,7 +11,7 @@ export const narrowQuiet: readonly Generator[] = [
     tokens: 8,
     once: true,
     play(round) {
-      const { master, others } = round.seat();
+      const { master, others } = round.assignRoles();
       const [removed, member] = others;
       round.cut(0.6, removed, "out", [master], 6);
       round.isolate(3, master, 4);
@@ -24,7 +24,7 @@ export const narrowQuiet: readonly Generator[] = [
     tokens: 6,
     once: true,
     play(round) {
-      const { master, others } = round.seat();
+      const { master, others } = round.assignRoles();
       const forTokens = round.between(1.1, 1.6);
       round.pause(1, master, "evaluator", forTokens);
       for (const node of others) round.pause(1, node, "evaluator", forTokens + round.between(0.03, 0.08));
@@ -38,7 +38,7 @@ export const narrowQuiet: readonly Generator[] = [
     tokens: 6,
     once: true,
     play(round) {
-      const { master, others } = round.seat();
+      const { master, others } = round.assignRoles();
       const [node] = others;
       const pauseAt = 1 + round.between(0.4, 0.6);
       const forTokens = round.between(0.6, 0.75);
@@ -54,14 +54,14 @@ export const narrowQuiet: readonly Generator[] = [
     tokens: 9,
     once: true,
     play(round) {
-      const { master, others } = round.seat();
+      const { master, others } = round.assignRoles();
       const [candidate, voter] = others;
       // Without its actuator the voter is not eligible, so only the other node becomes a candidate.
       round.crash(0, voter, "actuator", 4);
       round.cut(1, master, "out", "all", round.between(1.15, 1.3));
       round.trap(1.75, candidate, "evaluator", { effect: "persist", side: "after", skip: 0 }, "pause", 0.8);
       round.expect(4.2, master);
-      const prio = round.random.between(1, MOST_PRIO);
+      const prio = round.random.between(1, MAX_PRIO);
       round.setPrio(5, voter, prio);
     },
   }),

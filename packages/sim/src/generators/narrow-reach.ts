@@ -24,7 +24,7 @@ const portSilent = inRounds({
   // of handing over.
   once: true,
   play(round) {
-    const { master } = round.seat();
+    const { master } = round.assignRoles();
     if (!round.hasSpareRing) return;
     const at = 1.5 + round.between(0, 0.3);
     silence(round, at, master, 3);
@@ -42,7 +42,7 @@ const switchGone = inRounds({
   about: "The whole network of the address is gone: no host would do better, and the role stays.",
   tokens: 9,
   play(round) {
-    const { master } = round.seat();
+    const { master } = round.assignRoles();
     if (!round.hasSpareRing) return;
     const at = 1.5 + round.between(0, 0.3);
     for (const node of round.ids) silence(round, at, node, 4, "both");
@@ -54,7 +54,7 @@ const switchGone = inRounds({
  * Cases in which the network of the cluster address fails. They run only when named, because most generated clusters
  * have one ring.
  */
-export const narrowReach: readonly Generator[] = [portSilent, switchGone].map((incident) => ({
-  ...incident,
+export const narrowReach: readonly Generator[] = [portSilent, switchGone].map((spec) => ({
+  ...spec,
   weight: 0,
 }));

@@ -1,7 +1,7 @@
 import type { Generator } from "./generator.ts";
 import { inRounds } from "./rounds.ts";
 
-const MOST_PRIO = 90;
+const MAX_PRIO = 90;
 
 /** Cases that test the config store, and changes of the voters. */
 export const narrowConfigStore: readonly Generator[] = [
@@ -11,13 +11,13 @@ export const narrowConfigStore: readonly Generator[] = [
       "A change of a master that nobody hears any more waits for a slow disk, whose node votes meanwhile.",
     tokens: 8,
     play(round) {
-      const { master, others } = round.seat();
-      const [slow, heir] = others;
+      const { master, others } = round.assignRoles();
+      const [slow, nextMaster] = others;
       const changeAt = 1;
-      round.cut(changeAt - 0.3, master, "both", [heir], 4);
+      round.cut(changeAt - 0.3, master, "both", [nextMaster], 4);
       // Only the write of the revision is slow, so the write of the vote overtakes it.
       round.delay(changeAt - 0.02, "disk-slow", slow, 2.2, 0.06);
-      round.setPrio(changeAt, round.random.pick(round.ids), round.random.between(1, MOST_PRIO));
+      round.setPrio(changeAt, round.random.pick(round.ids), round.random.between(1, MAX_PRIO));
       round.cut(changeAt + round.between(0.008, 0.05), master, "out", [slow], 3);
     },
   }),
@@ -27,14 +27,14 @@ export const narrowConfigStore: readonly Generator[] = [
       "The master's disk fails a change that may have been written all the same, and another change follows.",
     tokens: 6,
     play(round) {
-      const { master } = round.seat();
+      const { master } = round.assignRoles();
       const forTokens = round.between(0.05, 0.6);
       round.diskFull(0.98, master, forTokens);
       for (const at of [1, 1.1, 1.4, 1.8])
         round.setPrio(
           at + round.between(0, 0.1),
           round.random.pick(round.ids),
-          round.random.between(1, MOST_PRIO),
+          round.random.between(1, MAX_PRIO),
         );
     },
   }),
@@ -43,12 +43,12 @@ export const narrowConfigStore: readonly Generator[] = [
     about: "A voter of the new master loses its state and hears only the old one, whose term is nearly over.",
     tokens: 10,
     play(round) {
-      const { master, others } = round.seat();
-      const [forgetful, heir] = others;
+      const { master, others } = round.assignRoles();
+      const [forgetful, nextMaster] = others;
       const lostAt = 0.6 + round.between(1.2, 1.5);
-      round.cut(0.6, master, "both", [heir], 5);
+      round.cut(0.6, master, "both", [nextMaster], 5);
       round.cut(0.6, master, "both", [forgetful], lostAt - 0.6);
-      round.cut(lostAt, heir, "both", [forgetful], 4);
+      round.cut(lostAt, nextMaster, "both", [forgetful], 4);
       round.loseState(lostAt, forgetful, "evaluator", 0.005);
     },
   }),
@@ -57,7 +57,7 @@ export const narrowConfigStore: readonly Generator[] = [
     about: "The votes change, a node that has not heard of it leaves, and one that has may judge alone.",
     tokens: 11,
     play(round) {
-      const { master, others } = round.seat();
+      const { master, others } = round.assignRoles();
       const [node, heavy] = others;
       const changeAt = 2.2;
       round.cut(0.6, node, "both", [heavy], 6);
@@ -75,7 +75,7 @@ export const narrowConfigStore: readonly Generator[] = [
       "A node is away while votes change, and stores only the next change, which takes that back and which another one has not heard of when the network parts.",
     tokens: 13,
     play(round) {
-      const { master, others } = round.seat();
+      const { master, others } = round.assignRoles();
       const [away, late, ...rest] = others;
       // With three nodes, a change that gives the absent node more votes could not be committed without that node.
       const isAwayHeavy = rest.length >= 2 && round.random.next() < 0.5;

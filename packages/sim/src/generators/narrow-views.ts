@@ -42,11 +42,11 @@ export const narrowViews: readonly Generator[] = [
     about: "Nodes are removed, then the master goes too, and who follows it has not seen the removal.",
     tokens: 10,
     play(round) {
-      const [removed, heir] = round.shuffled();
-      if (removed === undefined || heir === undefined) return;
+      const [removed, nextMaster] = round.shuffled();
+      if (removed === undefined || nextMaster === undefined) return;
       const at = round.between(0.85, 2.2);
       round.cut(0, removed, "both", [round.master], 4);
-      round.cut(round.between(0.5, 1.05), round.master, "out", [heir], round.between(0.2, 1.2));
+      round.cut(round.between(0.5, 1.05), round.master, "out", [nextMaster], round.between(0.2, 1.2));
       const goneTokens = round.between(1.5, 3);
       if (round.random.chance(0.5)) round.pause(at, round.master, "all", goneTokens);
       else round.powerCut(at, round.master, goneTokens);

@@ -1,6 +1,6 @@
 import type { NodeId } from "@quorate/contracts";
 import type { Generator } from "./generator.ts";
-import { gather, narrowVms } from "./narrow-machines.ts";
+import { gatherVms, narrowVms } from "./narrow-machines.ts";
 import { inRounds, type Round, VMS } from "./rounds.ts";
 
 const WAIT_TOKENS = 10;
@@ -19,64 +19,64 @@ export function withWait(base: Generator, tokens: number, name = `${base.name}-w
   };
 }
 
-function incident(name: string, about: string, play: (round: Round) => void): Generator {
+function lostHostCase(name: string, about: string, play: (round: Round) => void): Generator {
   return withWait(
-    inRounds({ name, about, tokens: 40, machines: VMS.length, once: true, play }),
+    inRounds({ name, about, tokens: 40, vms: VMS.length, once: true, play }),
     WAIT_TOKENS,
     name,
   );
 }
 
 /** Puts all VMs on the master or on another host, and returns that host first. */
-function seatVms(round: Round): { host: NodeId; master: NodeId; others: NodeId[] } {
-  const { master, others } = round.seat();
+function placeVms(round: Round): { host: NodeId; master: NodeId; others: NodeId[] } {
+  const { master, others } = round.assignRoles();
   const host = round.random.chance(0.5) ? master : others[0];
-  gather(round, host);
+  gatherVms(round, host);
   return { host, master, others: others.filter((node) => node !== host) };
 }
 
 /** Sometimes hands the mastership over while the VMs wait, so that another master must continue the wait. */
-function mayMoveMaster(round: Round, { host, master, others }: ReturnType<typeof seatVms>): void {
+function mayMoveMaster(round: Round, { host, master, others }: ReturnType<typeof placeVms>): void {
   const target = others.find((node) => round.canLead(node));
   if (host !== master && target !== undefined && round.random.chance(0.5))
     round.at(LOST_AT + round.between(2, 8), { kind: "move", target });
 }
 
-const blip = incident(
+const blip = lostHostCase(
   "machines-blip",
   "A host is cut off for less than relocate_after, perhaps while another one is dead or the master changes; its VMs keep their memory.",
   (round) => {
-    const seated = seatVms(round);
-    const dead = seated.others.at(-1);
+    const placed = placeVms(round);
+    const dead = placed.others.at(-1);
     // The last heartbeat may be a quarter of a token before the cut, and rejoining takes a few heartbeats.
     const tokens = round.between(0.5, WAIT_TOKENS - 1);
     if (round.ids.length >= 5 && dead !== undefined && round.random.chance(0.7))
       round.powerCut(LOST_AT - 2, dead, 30);
-    else mayMoveMaster(round, seated);
-    round.isolate(LOST_AT, seated.host, tokens);
-    round.expectStarts(LOST_AT, LOST_AT + WAIT_TOKENS + 2 + round.tokensOf(RECOVERY_US), 0);
+    else mayMoveMaster(round, placed);
+    round.isolate(LOST_AT, placed.host, tokens);
+    round.expectStarts(LOST_AT, LOST_AT + WAIT_TOKENS + 2 + round.toTokens(RECOVERY_US), 0);
   },
 );
 
-const loss = incident(
+const loss = lostHostCase(
   "machines-lost-host",
   "A host is lost for good, or is only heard; its VMs start elsewhere when relocate_after ends. If it reboots they start sooner.",
   (round) => {
-    const seated = seatVms(round);
+    const placed = placeVms(round);
     const kind = round.random.pick(["dead", "deaf", "reboots"] as const);
     if (kind === "reboots") {
-      round.powerCut(LOST_AT, seated.host, 2);
+      round.powerCut(LOST_AT, placed.host, 2);
       // Without its failover-actuator the host reports nothing and is not readmitted, so only its boot id shows the
       // reboot.
-      if (round.random.chance(0.5)) round.crash(LOST_AT + 2.9, seated.host, "actuator", 20);
+      if (round.random.chance(0.5)) round.crash(LOST_AT + 2.9, placed.host, "actuator", 20);
       // With a short token the bus alone may take as long as the wait.
-      const dueAt = Math.max(WAIT_TOKENS - 1, 4 + round.tokensOf(RECOVERY_US));
+      const dueAt = Math.max(WAIT_TOKENS - 1, 4 + round.toTokens(RECOVERY_US));
       return round.expectStarts(LOST_AT, LOST_AT + dueAt, 1);
     }
-    if (kind === "dead") round.powerCut(LOST_AT, seated.host, 29);
-    else round.cut(LOST_AT, seated.host, "in", "all", 29);
-    mayMoveMaster(round, seated);
-    const dueAt = LOST_AT + WAIT_TOKENS + 3 + round.tokensOf(1_000_000);
+    if (kind === "dead") round.powerCut(LOST_AT, placed.host, 29);
+    else round.cut(LOST_AT, placed.host, "in", "all", 29);
+    mayMoveMaster(round, placed);
+    const dueAt = LOST_AT + WAIT_TOKENS + 3 + round.toTokens(1_000_000);
     round.expectStarts(LOST_AT, dueAt, 1);
     round.expectStarts(LOST_AT + WAIT_TOKENS - 0.5, dueAt, 1);
   },
@@ -87,13 +87,13 @@ const overtaken = inRounds({
   about:
     "The master starts a lost host's VMs itself and dies before anyone hears of it; the host returns and learns of its removal from the next master.",
   tokens: 30,
-  machines: VMS.length,
+  vms: VMS.length,
   once: true,
   play(round) {
-    const { master, others } = round.seat();
+    const { master, others } = round.assignRoles();
     const [host, ...voters] = others;
-    gather(round, host);
-    const diesAt = LOST_AT + 2 + round.tokensOf(1_000_000);
+    gatherVms(round, host);
+    const diesAt = LOST_AT + 2 + round.toTokens(1_000_000);
     round.isolate(LOST_AT, host, diesAt - LOST_AT + round.between(0.5, 2));
     // Without their failover-actuators the others vote, but store none of the master's records.
     for (const voter of voters) round.crash(LOST_AT + 0.5, voter, "actuator", diesAt - LOST_AT - 0.4);
@@ -105,6 +105,8 @@ const overtaken = inRounds({
  * `machines-heir` tests when an old instance may be trusted, so it also runs with a `relocate_after` that ends within
  * the round.
  */
-const heir = narrowVms.filter(({ name }) => name === "machines-heir").map((base) => withWait(base, 2));
+const heirWithWait = narrowVms
+  .filter(({ name }) => name === "machines-heir")
+  .map((base) => withWait(base, 2));
 
-export const relocateAfter: readonly Generator[] = [blip, loss, overtaken, ...heir];
+export const relocateAfter: readonly Generator[] = [blip, loss, overtaken, ...heirWithWait];

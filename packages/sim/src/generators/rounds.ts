@@ -53,7 +53,7 @@ export class Round {
     return Math.round(tokens * this.input.tokenUs);
   }
 
-  tokensOf(us: number): number {
+  toTokens(us: number): number {
     return us / this.input.tokenUs;
   }
 
@@ -148,7 +148,7 @@ export class Round {
   }
 
   /** Hands the mastership to a random node, so that the rest of the round knows each node's role. */
-  seat(): { master: NodeId; others: [NodeId, NodeId, ...NodeId[]] } {
+  assignRoles(): { master: NodeId; others: [NodeId, NodeId, ...NodeId[]] } {
     const order = this.shuffled();
     const master = order.find((node) => this.canLead(node));
     const [one, two, ...rest] = order.filter((node) => node !== master);
@@ -169,13 +169,13 @@ export class Round {
  * Builds a generator that repeats one short sequence of faults with different timing and nodes, and lets the cluster
  * settle between rounds. A race that needs events within milliseconds of each other then occurs in some rounds.
  */
-export function inRounds(incident: {
+export function inRounds(spec: {
   name: string;
   about: string;
   /** The length of a round, including the time to settle. */
   tokens: number;
   /** The number of VMs. A generator with VMs runs only when it is named. */
-  machines?: number;
+  vms?: number;
   hasWitness?: true;
   hasDevices?: true;
   /** Runs a single round at the end of the fault phase, so that the liveness check sees the state that it leaves. */
@@ -183,23 +183,23 @@ export function inRounds(incident: {
   play(round: Round): void;
 }): Generator {
   return {
-    name: incident.name,
-    about: incident.about,
-    weight: incident.machines === undefined ? 1 : 0,
-    ...(incident.hasWitness === true ? { hasWitness: true } : {}),
-    ...(incident.hasDevices === true ? { hasDevices: true } : {}),
+    name: spec.name,
+    about: spec.about,
+    weight: spec.vms === undefined ? 1 : 0,
+    ...(spec.hasWitness === true ? { hasWitness: true } : {}),
+    ...(spec.hasDevices === true ? { hasDevices: true } : {}),
     generate(input) {
       const actions: FaultAction[] = [];
       const { tokenUs, faultUs } = input;
       let number = 0;
-      const lastUs = faultUs - incident.tokens * tokenUs;
-      const firstUs = Math.max(SETTLE_TOKENS * tokenUs, incident.once === true ? lastUs : 0);
-      for (let fromUs = firstUs; fromUs <= lastUs; fromUs += incident.tokens * tokenUs) {
+      const lastUs = faultUs - spec.tokens * tokenUs;
+      const firstUs = Math.max(SETTLE_TOKENS * tokenUs, spec.once === true ? lastUs : 0);
+      for (let fromUs = firstUs; fromUs <= lastUs; fromUs += spec.tokens * tokenUs) {
         number += 1;
-        incident.play(new Round(input, number, fromUs, actions));
+        spec.play(new Round(input, number, fromUs, actions));
       }
-      const { machines } = incident;
-      return { noise: QUIET, ...(machines === undefined ? {} : { machines }), actions: sorted(actions) };
+      const { vms } = spec;
+      return { noise: QUIET, ...(vms === undefined ? {} : { machines: vms }), actions: sorted(actions) };
     },
   };
 }

@@ -94,7 +94,7 @@ const headStart = inRounds({
   },
 });
 
-const lateWord = inRounds({
+const lateReply = inRounds({
   name: "two-hosts-late-word",
   about:
     "A host reboots and is met again; then the two do not hear each other, and a device says late that it was off.",
@@ -125,7 +125,7 @@ const shortMeeting = inRounds({
   },
 });
 
-const shortMasterState = inRounds({
+const shortMastership = inRounds({
   name: "two-hosts-short-reign",
   about:
     "Both boot, and the winner is stopped before the other one has heard that it is a member: it holds a lease that nobody granted.",
@@ -148,8 +148,8 @@ export const twoHosts: readonly Generator[] = [
   boots,
   shortMeeting,
   headStart,
-  lateWord,
-  shortMasterState,
+  lateReply,
+  shortMastership,
   withVms(mixedWithDevices),
   withVms(apart),
 ];

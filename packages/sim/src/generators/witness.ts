@@ -16,7 +16,7 @@ const mixedWithWitness: Generator = {
   },
 };
 
-const setBack = inRounds({
+const snapshotRestored = inRounds({
   name: "witness-set-back",
   about:
     "A configuration is committed by one host and the witness, which is then set back to a snapshot while that host is away.",
@@ -32,4 +32,4 @@ const setBack = inRounds({
   },
 });
 
-export const witness: readonly Generator[] = [mixedWithWitness, setBack];
+export const witness: readonly Generator[] = [mixedWithWitness, snapshotRestored];

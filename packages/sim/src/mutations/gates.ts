@@ -18,7 +18,7 @@ const IN_ORDER: Edit = {
 };
 
 /** Makes the gate assume that the permit prepared for the next renewal expires when it was meant to. */
-const KEPT_AS_LONG: Edit = {
+const TRUST_PERMIT_END: Edit = {
   file: LEASE_GATE,
   find: "endUs: acknowledgedUs + next.timeoutMs * 1_000",
   replace: "endUs: acknowledgedUs + keptUs",
@@ -31,7 +31,7 @@ export const GATES = guards({
     edits: [
       { file: LEASE_GATE, find: "timeoutMs: Math.floor(permitUs / 1_000)", replace: "timeoutMs: 3_600_000" },
       { file: LEASE_GATE, find: "timeoutMs: Math.floor(keptUs / 1_000)", replace: "timeoutMs: 3_600_000" },
-      KEPT_AS_LONG,
+      TRUST_PERMIT_END,
     ],
     attempts: [seedsOf("frozen-command", 15)],
   },
@@ -39,7 +39,7 @@ export const GATES = guards({
     rule: "A permit kept for the next renewal lives little longer than until then: its end bounds the lateness †.",
     edits: [
       { file: LEASE_GATE, find: "timeoutMs: Math.floor(keptUs / 1_000)", replace: "timeoutMs: 3_600_000" },
-      KEPT_AS_LONG,
+      TRUST_PERMIT_END,
     ],
     attempts: [seedsOf("frozen-command", 15)],
   },

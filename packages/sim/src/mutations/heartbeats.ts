@@ -1,6 +1,6 @@
 import { guards, seedsOf } from "./mutation.ts";
 
-const JUDGE = "packages/core-membership/src/judge.ts";
+const FAILURE_DETECTOR = "packages/core-membership/src/judge.ts";
 
 /** Guards in membership: which datagrams it accepts, and which peers it declares failed. */
 export const HEARTBEATS = guards({
@@ -22,7 +22,7 @@ export const HEARTBEATS = guards({
     rule: "A peer is joined when heard in both directions.",
     edits: [
       {
-        file: JUDGE,
+        file: FAILURE_DETECTOR,
         find: "const working = links.filter((link) => link.hears && link.heard);",
         replace: "const working = links.filter((link) => link.hears);",
       },

@@ -1,7 +1,7 @@
 import { DISKS } from "./disks.ts";
 import { GATES } from "./gates.ts";
 import { HEARTBEATS } from "./heartbeats.ts";
-import { MACHINES } from "./machines.ts";
+import { VM_GUARDS } from "./machines.ts";
 import type { Mutation } from "./mutation.ts";
 import { PROMISES } from "./promises.ts";
 import { REACH } from "./reach.ts";
@@ -21,7 +21,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...REACH,
   ...DISKS,
   ...TWO_HOSTS_GUARDS,
-  ...MACHINES,
+  ...VM_GUARDS,
   ...STAYING,
   ...UNPROTECTED,
 ];

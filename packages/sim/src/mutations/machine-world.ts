@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { ROOT } from "./load-mutated.ts";
 
-type MachineWorld = { violations: readonly string[]; nowUs: number; blockedReasons(): string[] };
+type VmTestWorld = { violations: readonly string[]; nowUs: number; blockedReasons(): string[] };
 
 /** Maps each name that an attempt may give instead of a generator to the function that runs one seed. */
 const RUNS = {
@@ -12,8 +12,8 @@ const RUNS = {
   "machines-snapshots": "runSnapshotSchedule",
 } as const;
 type Name = keyof typeof RUNS;
-type Schedules = Record<(typeof RUNS)[Name], (seed: number) => MachineWorld> & {
-  hasConverged(world: MachineWorld): boolean;
+type Schedules = Record<(typeof RUNS)[Name], (seed: number) => VmTestWorld> & {
+  hasConverged(world: VmTestWorld): boolean;
 };
 
 const SCHEDULES = "packages/core-failover/test/vm-schedule.ts";

@@ -1,10 +1,10 @@
 import { guards, seedsOf } from "./mutation.ts";
 
 const SURVEY = "packages/core-failover/src/vm/survey.ts";
-const WORDS = "packages/core-failover/src/vm/words.ts";
+const PLACEMENT = "packages/core-failover/src/vm/words.ts";
 const HOST = "packages/core-failover/src/vm/host.ts";
 const GATES = "packages/core-failover/src/vm/host-gates.ts";
-const COPIES = "packages/core-failover/src/vm/host-copies.ts";
+const INSTANCES = "packages/core-failover/src/vm/host-copies.ts";
 const APPLY = "packages/core-failover/src/vm/host-apply.ts";
 const REPORT = "packages/core-failover/src/vm/host-report.ts";
 const REVIEW = "packages/core-failover/src/vm/review.ts";
@@ -44,7 +44,7 @@ const STRAYS_COME_BACK = {
 };
 
 /** Guards for VMs: where one may start, what its gates pass, and which master's orders count. */
-export const MACHINES = guards({
+export const VM_GUARDS = guards({
   "every-other-node-answered-or-fenced": {
     rule: "A VM is started only when every other node has answered under this term that it has no copy, or is fenced † (INV-4).",
     edits: [
@@ -169,7 +169,7 @@ export const MACHINES = guards({
         replace: '  if (facts.storage === "dirty") return shut;',
       },
       {
-        file: COPIES,
+        file: INSTANCES,
         find: "  // A word of a master under a lease that runs, or nothing is claimed, started or resumed (INV-7).\n  if (!samePlacement(facts.confirmed, order.placement)) return;\n",
         replace: "",
       },
@@ -192,7 +192,7 @@ export const MACHINES = guards({
     rule: "A shut storage gate resets TCP: bytes queued before the lease ended must never arrive later.",
     edits: [
       {
-        file: COPIES,
+        file: INSTANCES,
         find: '  orderStep(turn, `storage:${facts.vm}`, { kind: "reset-storage", vm: facts.vm });',
         replace: '  facts.storage = "clean";',
       },
@@ -208,7 +208,7 @@ export const MACHINES = guards({
         replace: "untilUs = Math.max(untilUs, atUs);",
       },
       {
-        file: COPIES,
+        file: INSTANCES,
         find: "if (facts.movedTo !== null || turn.nowUs >= atUs) return true;",
         replace: "if (facts.movedTo !== null || turn.nowUs >= 0) return true;",
       },
@@ -230,7 +230,7 @@ export const MACHINES = guards({
     rule: "A placement is one start: what was released under it is not started again.",
     edits: [
       {
-        file: COPIES,
+        file: INSTANCES,
         find: '  if (order.kind !== "destroy" && isOver(facts, order.placement)) return;\n',
         replace: "",
       },
@@ -316,7 +316,7 @@ export const MACHINES = guards({
     rule: "A machine is fenced by a lease alone when the gates hold what was started, not only what would be started next.",
     edits: [
       {
-        file: WORDS,
+        file: PLACEMENT,
         find: "return gated && started?.gated !== false;",
         replace: "return gated && started !== undefined ? true : gated;",
       },

@@ -101,7 +101,7 @@ async function main(): Promise<number> {
     seedsLimit,
     done: (row) => {
       // A run that failed proves nothing about the guard, so it is not stored.
-      if (row.failure === null) records.keep(row);
+      if (row.failure === null) records.store(row);
       else failed.set(row.mutation.name, row);
       const stream = options.json ? process.stderr : process.stdout;
       stream.write(`${lineOf(row)}\n`);

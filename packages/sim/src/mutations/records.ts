@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import type { Mutation } from "./mutation.ts";
 import type { Row } from "./run-table.ts";
 
-type Kept = Record<string, { key: string; row: Omit<Row, "mutation"> }>;
+type StoredResults = Record<string, { key: string; row: Omit<Row, "mutation"> }>;
 
 /**
  * Stores the results of earlier runs by guard, so that the table can be built in parts. A result is ignored once the
@@ -12,7 +12,7 @@ type Kept = Record<string, { key: string; row: Omit<Row, "mutation"> }>;
  */
 export class Records {
   private readonly path: string;
-  private rows: Kept;
+  private rows: StoredResults;
 
   constructor(path: string) {
     this.path = path;
@@ -20,11 +20,11 @@ export class Records {
   }
 
   of(mutation: Mutation): Row | null {
-    const kept = this.rows[mutation.name];
-    return kept !== undefined && kept.key === keyOf(mutation) ? { ...kept.row, mutation } : null;
+    const stored = this.rows[mutation.name];
+    return stored !== undefined && stored.key === keyOf(mutation) ? { ...stored.row, mutation } : null;
   }
 
-  keep({ mutation, ...row }: Row): void {
+  store({ mutation, ...row }: Row): void {
     // Another run may have stored results in the meantime.
     this.rows = read(this.path);
     this.rows[mutation.name] = { key: keyOf(mutation), row };
@@ -35,9 +35,9 @@ export class Records {
   }
 }
 
-function read(path: string): Kept {
+function read(path: string): StoredResults {
   try {
-    return JSON.parse(readFileSync(path, "utf8")) as Kept;
+    return JSON.parse(readFileSync(path, "utf8")) as StoredResults;
   } catch {
     // A missing or unreadable file only means that the mutations run again.
     return {};

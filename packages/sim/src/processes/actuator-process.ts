@@ -22,7 +22,7 @@ import type { Host } from "../host.ts";
 import { SimulatedFilter } from "../kernel.ts";
 import { VmActor } from "../vm-actor.ts";
 import type { HypervisorWorld } from "../vm-hypervisor.ts";
-import { carryOut, type StepWorld } from "./actuator-steps.ts";
+import { executeStep, type StepWorld } from "./actuator-steps.ts";
 import { LoopProcess } from "./loop-process.ts";
 
 const CAPACITY = { memoryMib: 8192, vcpus: 16 };
@@ -54,27 +54,27 @@ export class ActuatorProcess extends LoopProcess {
   }
 
   protected onStart(): void {
-    const { host, life } = this;
-    this.configText = host.disk.document.text;
+    const { host, incarnation } = this;
+    this.configText = host.disk.revision.text;
     this.networksGone = "";
-    host.vm.forgetNames();
+    host.nodeGates.forgetGrants();
     this.gate = new LeaseGate(
       { nowUs: () => host.localUs() },
       new SimulatedFilter(host.kernel, {
-        give: (name, act, answered) =>
-          this.give(life, name, act, (answer) => {
-            answered(answer);
+        sendCommand: (name, act, onResult) =>
+          this.sendCommand(incarnation, name, act, (answer) => {
+            onResult(answer);
             // The gate continues in a microtask, which must run at this same simulated instant.
             host.world.drainMicrotasks();
           }),
       }),
       { firstPermit: host.random("actuator").between(1, 2 ** 30) },
     );
-    const state = createFailoverState(this.read(this.configText), host.localUs(), host.run.closed);
+    const state = createFailoverState(this.read(this.configText), host.localUs(), host.runDirectory.closed);
     this.loop = new FailoverLoop(state, {
       ...this.loopWorld(),
       recorder: host.world.recorderOf("failover-actuator", host.id),
-      begin: (step, answer) => carryOut(this, step, this.answered(answer)),
+      begin: (step, answer) => executeStep(this, step, this.asInput(answer)),
       publish: (plain) => {
         const report = this.actor?.loop.withVms(plain) ?? plain;
         this.act("report", () => {
@@ -82,7 +82,7 @@ export class ActuatorProcess extends LoopProcess {
           host.bus.publish(this.name, "report", report);
         });
       },
-      tell: (reasons, events) => this.tellReasons([...reasons, ...events.map((event) => event.reason)]),
+      tell: (reasons, events) => this.logReasons([...reasons, ...events.map((event) => event.reason)]),
     });
     host.bus.join(this.name);
     this.loop.input({ kind: "changed", what: "everything" });
@@ -105,7 +105,7 @@ export class ActuatorProcess extends LoopProcess {
       const { loop } = this;
       if (loop === null) return;
       const { host } = this;
-      if (host.vm.onGrant(grant, loop.state.config.tokenUs)) this.world.checker.noteNodeGate(host);
+      if (host.nodeGates.onGrant(grant, loop.state.config.tokenUs)) this.world.checker.noteNodeGate(host);
       this.actor?.loop.onGrant(grant);
       loop.input({ kind: "grant", grant });
     });
@@ -124,7 +124,7 @@ export class ActuatorProcess extends LoopProcess {
    * Delivers the evaluator's quorum message to the VM loop. It behaves like a bus message, but its delay comes from a
    * separate random stream, so that runs without VMs are not affected.
    */
-  judged(message: QuorumMessage): void {
+  onQuorum(message: QuorumMessage): void {
     const { host } = this;
     if (host.vmKernel === null || !host.bus.isConnected("evaluator")) return;
     host.world.after(host.random("machines").between(100, 900), () => {
@@ -136,7 +136,7 @@ export class ActuatorProcess extends LoopProcess {
    * Delivers membership's view of which hosts reach each other, outside the bus like `onQuorum`. Every VM has a NIC on
    * the device of the cluster address.
    */
-  networksSeen(networks: readonly Network[]): void {
+  onNetworks(networks: readonly Network[]): void {
     const { host } = this;
     if (host.vmKernel === null || !host.bus.isConnected("membership")) return;
     const gone = networks.flatMap((network) =>
@@ -145,11 +145,11 @@ export class ActuatorProcess extends LoopProcess {
     if (gone.join() === this.networksGone) return;
     this.networksGone = gone.join();
     const cutOff = Object.fromEntries(host.world.vmNames.map((vm) => [vm, gone]));
-    this.vmsMessage((actor) => actor.loop.toHost({ kind: "network", gone, cutOff }));
+    this.deliverToVms((actor) => actor.loop.toHost({ kind: "network", gone, cutOff }));
   }
 
   /** Delivers an input to the VM loop, if there is one. */
-  vmsMessage(act: (actor: VmActor) => void): void {
+  deliverToVms(act: (actor: VmActor) => void): void {
     this.deliver(() => {
       if (this.actor !== null) act(this.actor);
     });
@@ -157,14 +157,14 @@ export class ActuatorProcess extends LoopProcess {
 
   /** Delivers the hypervisor's event that an instance has changed. */
   vmsChanged(): void {
-    this.vmsMessage((actor) => actor.loop.toHost({ kind: "changed" }));
+    this.deliverToVms((actor) => actor.loop.toHost({ kind: "changed" }));
   }
 
   storageChanged(): void {
     const { storageGone, world } = this.host;
     const gone = storageGone === null ? [] : ["san"];
     const vms = storageGone === "silent" ? world.vmNames : [];
-    this.vmsMessage((actor) => {
+    this.deliverToVms((actor) => {
       actor.loop.toHost({ kind: "storage", gone });
       actor.loop.toHost({ kind: "unserved", vms });
     });
@@ -173,7 +173,7 @@ export class ActuatorProcess extends LoopProcess {
   /** Tells the VM loop that the host is stopping. Returns null if the loop cannot answer at once. */
   leave(leftUs: number, keepsVms: boolean): Departure | null {
     let departure: Departure | null = null;
-    this.vmsMessage((actor) => {
+    this.deliverToVms((actor) => {
       departure = actor.leave(leftUs, keepsVms);
     });
     return departure;
@@ -189,7 +189,7 @@ export class ActuatorProcess extends LoopProcess {
   }
 
   /** Delivers an event from the kernel or the network. */
-  told(input: FailoverInput): void {
+  notify(input: FailoverInput): void {
     this.deliver(() => this.loop?.input(input));
   }
 
@@ -199,7 +199,7 @@ export class ActuatorProcess extends LoopProcess {
     const { boot } = host;
     host.world.after(host.random("kernel").between(200, 2000), () => {
       if (host.boot === boot)
-        this.told({ kind: "changed", what: "address", address: CLUSTER_IP.address, change });
+        this.notify({ kind: "changed", what: "address", address: CLUSTER_IP.address, change });
     });
   }
 

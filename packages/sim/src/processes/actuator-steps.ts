@@ -21,7 +21,7 @@ export type StepWorld = {
   /**
    * The MAC address of another computer that `host` sees answering for the cluster address, or null if there is none.
    */
-  answererFor(host: Host): string | null;
+  responderMacFor(host: Host): string | null;
   /** Announces to the network that this host holds the cluster address. */
   announced(from: Host): void;
 };
@@ -36,20 +36,20 @@ type Actuator = LoopProcess & {
  * The simulated counterpart of the executor in services/failover-actuator. It executes one step and answers later, or
  * never if the process dies.
  */
-export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
-  const { host, life, world } = actuator;
-  const { kernel, run } = host;
-  const command = (act: () => StepOutcome) => actuator.give(life, step.kind, act, answer);
+export function executeStep(actuator: Actuator, step: Step, answer: Answer): void {
+  const { host, incarnation, world } = actuator;
+  const { kernel, runDirectory } = host;
+  const command = (act: () => StepOutcome) => actuator.sendCommand(incarnation, step.kind, act, answer);
   switch (step.kind) {
     case "load-gate":
     case "renew-gate":
     case "prepare-gate":
     case "shut-gate":
     case "inspect-gate":
-      return carryOutGate(actuator, step, answer);
+      return executeGateStep(actuator, step, answer);
     case "persist-closed":
       return write(actuator, step.kind, answer, () => {
-        run.closed = step.closed;
+        runDirectory.closed = step.closed;
       });
     case "inspect-address":
       return command(() => ({
@@ -59,18 +59,18 @@ export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
         validSeconds: kernel.addressValidSeconds,
       }));
     case "probe-address":
-      return command(() => ({ kind: "probed", foreignMac: world.answererFor(host) }));
+      return command(() => ({ kind: "probed", foreignMac: world.responderMacFor(host) }));
     case "ask-witness":
       return command(() => ({ kind: "witness-asked", isThere: kernel.carrier }));
     case "add-address":
     case "refresh-address":
-      if (step.kind === "add-address") world.checker.noteAddressOrdered(host);
+      if (step.kind === "add-address") world.checker.noteAddressAddition(host);
       return command(() => {
         if (kernel.putAddress(step.validSeconds)) actuator.addressChanged("added");
         return DONE;
       });
     case "remove-address":
-      world.checker.noteAddressOrderedAway(host);
+      world.checker.noteAddressRemoval(host);
       return command(() => {
         if (kernel.removeAddress()) actuator.addressChanged("removed");
         return DONE;
@@ -88,13 +88,16 @@ export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
     case "inspect-carrier":
       return command(() => ({ kind: "carrier-seen", carrier: kernel.carrier ? "up" : "down" }));
     case "inspect-file":
-      return command(() => ({ kind: "file-seen", state: run.files.get(step.file) ?? { kind: "absent" } }));
+      return command(() => ({
+        kind: "file-seen",
+        state: runDirectory.files.get(step.file) ?? { kind: "absent" },
+      }));
     case "write-file":
       return write(actuator, step.kind, answer, () =>
-        run.files.set(step.file, { kind: "ours", term: step.term, node: step.node }),
+        runDirectory.files.set(step.file, { kind: "ours", term: step.term, node: step.node }),
       );
     case "remove-file":
-      return write(actuator, step.kind, answer, () => run.files.delete(step.file));
+      return write(actuator, step.kind, answer, () => runDirectory.files.delete(step.file));
     case "relocate":
       return command(() => DONE);
     case "inspect-service":
@@ -109,7 +112,7 @@ export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
       return askInit(SERVICE_STOP_US, stopService);
     case "ask-power":
     case "cut-power":
-      return actuator.begun(life, step.kind, () => useDevice(step));
+      return actuator.performIfAlive(incarnation, step.kind, () => useDevice(step));
     case "check-readiness":
       return command(() => {
         const warmUs = host.localUs() - kernel.serviceStartedLocalUs - host.serviceSlowUs;
@@ -123,15 +126,16 @@ export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
   /** The init system completes the request even if the actuator dies. Only the answer depends on this incarnation. */
   function askInit(forUs: number, act: () => void): void {
     const taken = () => host.inThisBoot(forUs, act);
-    actuator.give(life, step.kind, () => DONE, taken);
+    actuator.sendCommand(incarnation, step.kind, () => DONE, taken);
   }
 
   function useDevice({ kind, node }: Extract<Step, { kind: "ask-power" | "cut-power" }>): void {
     const { powerDevices } = world;
     const error = { code: "TOOL_FAILED", message: "The device does not answer.", hint: "Tried again." };
-    const give = (outcome: StepOutcome | null) => answer(outcome ?? { kind: "failed", error });
-    if (kind === "cut-power") powerDevices.cut(host, node, (isTaken) => give(isTaken ? DONE : null));
-    else powerDevices.ask(host, node, (isOff) => give(isOff === null ? null : { kind: "power-seen", isOff }));
+    const reply = (outcome: StepOutcome | null) => answer(outcome ?? { kind: "failed", error });
+    if (kind === "cut-power") powerDevices.cut(host, node, (isTaken) => reply(isTaken ? DONE : null));
+    else
+      powerDevices.ask(host, node, (isOff) => reply(isOff === null ? null : { kind: "power-seen", isOff }));
   }
 
   function startService(): void {
@@ -153,18 +157,18 @@ export function carryOut(actuator: Actuator, step: Step, answer: Answer): void {
 
 /** Changes a file in the run directory. The process does this itself, so a change in flight is lost if it dies. */
 function write(actuator: LoopProcess, name: string, answer: Answer, act: () => void): void {
-  const { host, life } = actuator;
+  const { host, incarnation } = actuator;
   const begin = () => {
     host.world.after(host.random("actuator").between(200, 4000), () => {
-      if (actuator.life !== life) return;
+      if (actuator.incarnation !== incarnation) return;
       act();
       answer(DONE);
     });
   };
-  actuator.begun(life, name, begin);
+  actuator.performIfAlive(incarnation, name, begin);
 }
 
-function carryOutGate(
+function executeGateStep(
   actuator: Actuator,
   step: Extract<Step, { kind: `${string}-gate` }>,
   answer: Answer,
@@ -189,10 +193,10 @@ function carryOutGate(
     case "prepare-gate":
       return when(gate.prepare(step.permitUs), () => DONE);
     case "shut-gate":
-      return when(gate.shut(), (shut) =>
-        shut.outcome === "confirmed"
+      return when(gate.shut(), (closed) =>
+        closed.outcome === "confirmed"
           ? { kind: "shut-confirmed" }
-          : { kind: "shut-unconfirmed", message: shut.message },
+          : { kind: "shut-unconfirmed", message: closed.message },
       );
     case "inspect-gate":
       return when(gate.inspect(), (seen) => ({

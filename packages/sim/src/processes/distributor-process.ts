@@ -21,7 +21,7 @@ export class DistributorProcess extends LoopProcess {
   private readonly peer: (node: NodeId) => DistributorProcess | undefined;
   private loop: ConfigStoreLoop | null = null;
   /** The revision that is being written to disk. */
-  private onItsWay: StoredDocument | null = null;
+  private writingRevision: StoredDocument | null = null;
 
   constructor(host: Host, checker: Checker, peer: (node: NodeId) => DistributorProcess | undefined) {
     super("distributor", host);
@@ -35,15 +35,15 @@ export class DistributorProcess extends LoopProcess {
 
   protected onStart(): void {
     const { host } = this;
-    const { document } = host.disk;
-    this.loop = new ConfigStoreLoop(host.id, document, configOf(document.text), this.configStoreWorld());
+    const { revision } = host.disk;
+    this.loop = new ConfigStoreLoop(host.id, revision, configOf(revision.text), this.configStoreWorld());
     host.bus.join(this.name);
     this.loop.start();
   }
 
   protected override onEnd(): void {
-    if (this.onItsWay !== null && this.host.disk.chance(0.5)) this.store(this.onItsWay);
-    this.onItsWay = null;
+    if (this.writingRevision !== null && this.host.disk.chance(0.5)) this.store(this.writingRevision);
+    this.writingRevision = null;
     this.loop = null;
     this.host.bus.leave(this.name);
   }
@@ -84,7 +84,7 @@ export class DistributorProcess extends LoopProcess {
       ...this.loopWorld(),
       recorder: host.world.recorderOf("config-distributor", host.id),
       tools: documentTools,
-      write: (document, answer) => this.act("persist", () => this.write(document, answer)),
+      write: (revision, answer) => this.act("persist", () => this.write(revision, answer)),
       announce: ({ ref, text, from }) =>
         this.act("announce", () => {
           this.checker.noteAnnounced(host, ref);
@@ -108,32 +108,32 @@ export class DistributorProcess extends LoopProcess {
             hint: "Look.",
           }),
         ),
-      tell: (_event, reason) => this.act("event", () => host.tellReason(name, reason)),
+      tell: (_event, reason) => this.act("event", () => host.logReason(name, reason)),
       stepped: () => {},
     };
   }
 
   /** Writes asynchronously while the loop continues. A write that a crash interrupts may or may not reach the disk. */
-  private write(document: StoredDocument, answer: (result: WriteResult) => void): void {
-    const { host, life } = this;
-    const take = this.answered(answer);
-    this.onItsWay = document;
+  private write(revision: StoredDocument, answer: (result: WriteResult) => void): void {
+    const { host, incarnation } = this;
+    const take = this.asInput(answer);
+    this.writingRevision = revision;
     host.world.after(host.writeCostUs(), () => {
-      if (this.life !== life) return;
-      this.onItsWay = null;
+      if (this.incarnation !== incarnation) return;
+      this.writingRevision = null;
       if (!host.disk.isFull) {
-        this.store(document);
+        this.store(revision);
         return take({ ok: true });
       }
       const surelyAbsent = host.disk.chance(0.5);
-      if (!surelyAbsent && host.disk.chance(0.5)) this.store(document);
+      if (!surelyAbsent && host.disk.chance(0.5)) this.store(revision);
       take({ ok: false, surelyAbsent, reason: { code: "DISK_FULL", message: "No space is left." } });
     });
   }
 
-  private store(document: StoredDocument): void {
-    this.host.disk.document = document;
-    this.checker.noteDocument(this.host, document);
+  private store(revision: StoredDocument): void {
+    this.host.disk.revision = revision;
+    this.checker.noteRevision(this.host, revision);
   }
 
   /**
@@ -148,7 +148,7 @@ export class DistributorProcess extends LoopProcess {
     tooLate: Answer,
   ): void {
     const { host } = this;
-    const taken = this.answered(take);
+    const taken = this.asInput(take);
     let isOpen = true;
     const close = (value: Answer) => {
       if (isOpen) taken(value);

@@ -17,17 +17,17 @@ import {
   type QuorumWorld,
   startQuorum,
 } from "@quorate/core-quorum";
-import { carry, readCarried } from "../carried-ballots.ts";
+import { carryUnencoded, readCarried } from "../carried-ballots.ts";
 import type { Checker } from "../checker.ts";
 import { configOf, refOf } from "../documents.ts";
 import type { Host } from "../host.ts";
 import { LoopProcess } from "./loop-process.ts";
 
 const NO_SPACE = "No space is left.";
-const DISK_LOOK_US = 1_000_000;
-const DISK_LOOK_AGAIN_US = 250_000;
+const HEALTH_POLL_US = 1_000_000;
+const UNHEALTHY_POLL_US = 250_000;
 
-const TROUBLES = {
+const HEALTH_PROBLEMS = {
   DISK_SLOW: { message: "The disk has not completed a write for a second.", refusesWrites: true },
   MEMORY_LOW: { message: "This host has little memory left.", refusesWrites: false },
   CPU_SHORT: { message: "This host has too little CPU time.", refusesWrites: false },
@@ -36,31 +36,31 @@ const TROUBLES = {
 /**
  * Returns the host's current health problem. An ailment is detected only after it has lasted for one polling interval.
  */
-function troubleOf(host: Host): HostTrouble | null {
-  const { disk, unwell: unhealthy } = host;
+function healthProblemOf(host: Host): HostTrouble | null {
+  const { disk, healthProblem } = host;
   if (disk.isFull) return { code: "DISK_REFUSED", message: NO_SPACE, refusesWrites: true };
   if (
-    unhealthy === null ||
-    host.nowUs() < unhealthy.fromUs + DISK_LOOK_US ||
-    host.nowUs() >= unhealthy.untilUs
+    healthProblem === null ||
+    host.nowUs() < healthProblem.fromUs + HEALTH_POLL_US ||
+    host.nowUs() >= healthProblem.untilUs
   )
     return null;
-  return { code: unhealthy.ailment, ...TROUBLES[unhealthy.ailment] };
+  return { code: healthProblem.ailment, ...HEALTH_PROBLEMS[healthProblem.ailment] };
 }
 
 /** Runs the loop of services/quorum-evaluator on a simulated bus and disk. */
 export class EvaluatorProcess extends LoopProcess {
   private readonly checker: Checker;
   /** Receives each quorum message directly, outside the simulated bus. */
-  private readonly judged: (message: QuorumMessage) => void;
+  private readonly onQuorum: (message: QuorumMessage) => void;
   private loop: QuorumLoop | null = null;
   /** The role and the master that were last written to the trace. */
-  private told: Pick<QuorumMessage, "role" | "leader"> | null = null;
+  private lastLogged: Pick<QuorumMessage, "role" | "leader"> | null = null;
 
-  constructor(host: Host, checker: Checker, judged: (message: QuorumMessage) => void) {
+  constructor(host: Host, checker: Checker, onQuorum: (message: QuorumMessage) => void) {
     super("evaluator", host);
     this.checker = checker;
-    this.judged = judged;
+    this.onQuorum = onQuorum;
   }
 
   get state(): Readonly<QuorumState> | null {
@@ -69,16 +69,16 @@ export class EvaluatorProcess extends LoopProcess {
 
   protected onStart(): void {
     const { host } = this;
-    const { text } = host.disk.document;
+    const { text } = host.disk.revision;
     const config = configOf(text);
-    const durable = host.remembered ?? amnesicState(config, refOf(0, text), host.id);
+    const durable = host.storedState ?? amnesicState(config, refOf(0, text), host.id);
     const seed = host.random("evaluator").between(1, 2 ** 31);
     const state = startQuorum(durable, { nowUs: host.localUs(), bootId: host.bootId, seed });
-    this.told = null;
+    this.lastLogged = null;
     this.loop = new QuorumLoop(state, config, this.quorumWorld());
     host.bus.join(this.name);
     this.loop.start();
-    this.lookAfterDisk(this.life);
+    this.pollHealth(this.incarnation);
   }
 
   protected override onEnd(): void {
@@ -87,13 +87,13 @@ export class EvaluatorProcess extends LoopProcess {
   }
 
   /** Checks the host's health periodically, as the real service probes its disk. */
-  private lookAfterDisk(life: number): void {
+  private pollHealth(incarnation: number): void {
     const { host } = this;
-    const mostUs = this.state?.trouble === null ? DISK_LOOK_US : DISK_LOOK_AGAIN_US;
-    host.world.at(host.nowUs() + host.random("disk watch").between(mostUs / 2, mostUs), () => {
-      if (this.life !== life) return;
-      this.deliver(() => this.loop?.health(troubleOf(host)));
-      this.lookAfterDisk(life);
+    const maxUs = this.state?.trouble === null ? HEALTH_POLL_US : UNHEALTHY_POLL_US;
+    host.world.at(host.nowUs() + host.random("disk watch").between(maxUs / 2, maxUs), () => {
+      if (this.incarnation !== incarnation) return;
+      this.deliver(() => this.loop?.health(healthProblemOf(host)));
+      this.pollHealth(incarnation);
     });
   }
 
@@ -149,14 +149,14 @@ export class EvaluatorProcess extends LoopProcess {
       },
       keepForBoot: (state) =>
         this.act("keep", () => {
-          host.run.evaluator = state;
+          host.runDirectory.evaluator = state;
         }),
       diskTrouble: () => {},
       send: (effect) =>
         this.act(effect.kind, () => {
           if (effect.kind === "ballot") {
             checker.noteVoterState(host, effect.ballot);
-            bus.publish(name, "ballot", { stampUs: host.localUs(), ballot: carry(effect.ballot) });
+            bus.publish(name, "ballot", { stampUs: host.localUs(), ballot: carryUnencoded(effect.ballot) });
           } else {
             checker.noteGrant(host, effect.grant);
             bus.publish(name, "grant", effect.grant);
@@ -166,28 +166,26 @@ export class EvaluatorProcess extends LoopProcess {
         this.act("quorum", () => {
           checker.noteQuorum(host, message);
           bus.publish(name, "quorum", message);
-          this.judged(message);
+          this.onQuorum(message);
         }),
-      tell: (message, reasons) => this.tell(message, reasons),
+      tell: (message, reasons) => this.logRole(message, reasons),
       // Effects are queued in order already, so the work can run at once.
       soon: (work) => work(),
       later: (work) => this.later(work),
-      barrier: (answer) => bus.barrier(name, this.answered(answer)),
+      barrier: (answer) => bus.barrier(name, this.asInput(answer)),
       readVoterState: readCarried,
       readDocument: ({ text }) => configOf(text),
     };
   }
 
   /** Logs the reasons, and the events role_changed and master_changed that the real service's shell publishes. */
-  private tell({ role, leader, reason }: QuorumMessage, reasons: readonly Reason[]): void {
-    const { told, host } = this;
-    this.tellReasons(reasons);
-    this.told = { role, leader };
-    if (told?.role !== role)
-      host.world.tell(() => `node ${host.id} evaluator role-${role}: ${reason.message}`);
-    if (told !== null && told.leader !== null && leader === null)
-      host.world.tell(
-        () => `node ${host.id} evaluator MASTER_UNKNOWN: No master is known. ${reason.message}`,
-      );
+  private logRole({ role, leader, reason }: QuorumMessage, reasons: readonly Reason[]): void {
+    const { lastLogged, host } = this;
+    this.logReasons(reasons);
+    this.lastLogged = { role, leader };
+    if (lastLogged?.role !== role)
+      host.world.log(() => `node ${host.id} evaluator role-${role}: ${reason.message}`);
+    if (lastLogged !== null && lastLogged.leader !== null && leader === null)
+      host.world.log(() => `node ${host.id} evaluator MASTER_UNKNOWN: No master is known. ${reason.message}`);
   }
 }

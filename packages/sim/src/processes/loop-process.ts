@@ -4,7 +4,7 @@ import { Process } from "../process.ts";
 import type { ProcessName } from "../schedule.ts";
 
 const TIMER_LATE_US = 800;
-const LATER_MOST_US = 200_000;
+const LATER_MAX_US = 200_000;
 
 /**
  * A simulated process that runs the real loop of a service. Each call that the loop makes to its dependencies becomes a
@@ -13,10 +13,10 @@ const LATER_MOST_US = 200_000;
 export abstract class LoopProcess extends Process {
   readonly host: Host;
   private wake: () => void = () => {};
-  private putOff: (() => void)[] = [];
+  private deferred: (() => void)[] = [];
 
   constructor(name: ProcessName, host: Host) {
-    super(name, host.world, host.surroundings(name));
+    super(name, host.world, host.processDeps(name));
     this.host = host;
   }
 
@@ -29,7 +29,7 @@ export abstract class LoopProcess extends Process {
     const { host } = this;
     let seenUs = host.suspendedForUs;
     const random = host.random(this.name);
-    this.putOff = [];
+    this.deferred = [];
     return {
       nowUs: () => host.localUs(),
       wakeAfter: (delayUs, wake) => {
@@ -55,26 +55,31 @@ export abstract class LoopProcess extends Process {
 
   /** Runs deferred low-priority work in order, after a random delay within the limit that the real service allows. */
   protected later(work: () => void): void {
-    this.putOff.push(work);
-    if (this.putOff.length > 1) return;
+    this.deferred.push(work);
+    if (this.deferred.length > 1) return;
     const { host } = this;
-    const delayUs = host.random(`${this.name} later`).between(0, LATER_MOST_US);
+    const delayUs = host.random(`${this.name} later`).between(0, LATER_MAX_US);
     host.world.after(
       delayUs,
-      this.answered(() => {
-        for (const each of this.putOff.splice(0)) each();
+      this.asInput(() => {
+        for (const each of this.deferred.splice(0)) each();
       }),
     );
   }
 
   /** Sends a command to the kernel. Once sent, it is executed even if this process dies. */
-  give<Answer>(life: number, name: string, act: () => Answer, answered: (answer: Answer) => void): void {
+  sendCommand<Answer>(
+    incarnation: number,
+    name: string,
+    act: () => Answer,
+    onResult: (answer: Answer) => void,
+  ): void {
     const { host } = this;
-    this.begun(life, name, () =>
+    this.performIfAlive(incarnation, name, () =>
       host.inThisBoot(host.commandUs(), () => {
         const answer = act();
         host.world.after(host.random(this.name).between(100, 600), () => {
-          if (this.life === life) this.deliver(() => answered(answer));
+          if (this.incarnation === incarnation) this.deliver(() => onResult(answer));
         });
       }),
     );
@@ -83,19 +88,19 @@ export abstract class LoopProcess extends Process {
   /**
    * Queues an effect from a step or a microtask. A paused process performs it later, and a dead incarnation never does.
    */
-  begun(life: number, name: string, run: () => void): void {
-    if (this.life === life) this.perform({ name, run });
+  performIfAlive(incarnation: number, name: string, run: () => void): void {
+    if (this.incarnation === incarnation) this.perform({ name, run });
   }
 
   /** Wraps a callback so that it is delivered as an input, and only if this incarnation is still alive. */
-  answered<Answer extends unknown[]>(take: (...answer: Answer) => void): (...answer: Answer) => void {
-    const { life } = this;
+  asInput<Answer extends unknown[]>(take: (...answer: Answer) => void): (...answer: Answer) => void {
+    const { incarnation } = this;
     return (...answer) => {
-      if (this.life === life) this.deliver(() => take(...answer));
+      if (this.incarnation === incarnation) this.deliver(() => take(...answer));
     };
   }
 
-  tellReasons(reasons: readonly Reason[]): void {
-    for (const reason of reasons) this.host.tellReason(this.name, reason);
+  logReasons(reasons: readonly Reason[]): void {
+    for (const reason of reasons) this.host.logReason(this.name, reason);
   }
 }

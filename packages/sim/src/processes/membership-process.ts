@@ -23,28 +23,28 @@ import { LoopProcess } from "./loop-process.ts";
 const GOODBYES = 3;
 
 /** The prefix of the link-local addresses on which nodes listen for probes. */
-const PROBED = "fe80::";
+const PROBE_PREFIX = "fe80::";
 
 /** Runs the loop of services/membership on simulated sockets, bus and disk. */
 export class MembershipProcess extends LoopProcess {
   private readonly network: Network;
   /** Receives the reachability of each network directly, outside the simulated bus. */
-  private readonly seen: (networks: readonly SeenNetwork[]) => void;
+  private readonly onNetworks: (networks: readonly SeenNetwork[]) => void;
   private loop: MembershipLoop | null = null;
   private config: ClusterConfig;
   private readonly counters = new Map<number, number>();
   private unwritten: number | null = null;
 
-  constructor(host: Host, network: Network, seen: (networks: readonly SeenNetwork[]) => void) {
+  constructor(host: Host, network: Network, onNetworks: (networks: readonly SeenNetwork[]) => void) {
     super("membership", host);
     this.network = network;
-    this.seen = seen;
-    this.config = configOf(host.disk.document.text);
+    this.onNetworks = onNetworks;
+    this.config = configOf(host.disk.revision.text);
   }
 
   protected onStart(): void {
     const { host } = this;
-    this.config = configOf(host.disk.document.text);
+    this.config = configOf(host.disk.revision.text);
     this.counters.clear();
     const next = nextIncarnation(host.disk.incarnation, host.wallClockMs());
     const incarnation = this.write(next)
@@ -72,13 +72,13 @@ export class MembershipProcess extends LoopProcess {
       send: (heartbeat) => this.act("send", () => this.send(heartbeat)),
       probe: (_device, addresses) => this.act("probe", () => this.probe(addresses)),
       perform: (notice) => this.notify(notice),
-      tell: (reason) => this.tellReasons([reason]),
+      tell: (reason) => this.logReasons([reason]),
     });
     host.bus.join(this.name);
     this.loop.start();
     const { device } = CLUSTER_IP;
     const isApart = host.world.cluster.addressApart === true;
-    const observed = isApart ? { device, address: `${PROBED}${host.id}` } : { device, ring: 0 };
+    const observed = isApart ? { device, address: `${PROBE_PREFIX}${host.id}` } : { device, ring: 0 };
     this.loop.input({ kind: "observes", observes: [observed] });
   }
 
@@ -101,7 +101,7 @@ export class MembershipProcess extends LoopProcess {
     });
   }
 
-  ballot({ stampUs, ballot: voterState }: VoterStateMessage): void {
+  onVoterState({ stampUs, ballot: voterState }: VoterStateMessage): void {
     this.deliver(() => this.loop?.input({ kind: "ballot", stampUs, ballot: voterState }));
   }
 
@@ -128,7 +128,7 @@ export class MembershipProcess extends LoopProcess {
       case "publish-peers":
         return this.act("peers", () => {
           host.bus.publish(name, "peers", notice.message);
-          this.seen(notice.message.networks ?? []);
+          this.onNetworks(notice.message.networks ?? []);
         });
       case "break-route":
         return this.act("break-route", () => host.world.routes.breakBetween(host.id, notice.node));
@@ -153,7 +153,7 @@ export class MembershipProcess extends LoopProcess {
     const incarnation = this.loop?.state.incarnation;
     if (incarnation === undefined) return;
     const probe = { envelope: this.envelope(incarnation, 0), heartbeat: null };
-    const nodes = addresses.map((address) => Number(address.slice(PROBED.length)));
+    const nodes = addresses.map((address) => Number(address.slice(PROBE_PREFIX.length)));
     this.network.sendTo(this.host.id, probe, nodes);
   }
 

@@ -2,7 +2,7 @@ import { WITNESS_RING } from "@quorate/contracts";
 import { INCARNATION_MAX, evaluateEnvelope, nextIncarnation } from "@quorate/core-membership";
 import { amnesicState } from "@quorate/core-quorum";
 import { type WitnessDeps, WitnessLoop } from "@quorate/core-witness";
-import { carry, readCarried } from "../carried-ballots.ts";
+import { carryUnencoded, readCarried } from "../carried-ballots.ts";
 import type { Checker } from "../checker.ts";
 import { configOf, refOf } from "../documents.ts";
 import type { Host } from "../host.ts";
@@ -24,8 +24,8 @@ export class WitnessProcess extends LoopProcess {
 
   protected onStart(): void {
     const { host } = this;
-    const { document, evaluator } = host.disk;
-    const config = configOf(document.text);
+    const { revision, evaluator } = host.disk;
+    const config = configOf(revision.text);
     const incarnation = Math.min(INCARNATION_MAX, nextIncarnation(host.disk.incarnation, host.wallClockMs()));
     if (!host.disk.isFull) host.disk.incarnation = incarnation;
     this.counter = 0;
@@ -35,10 +35,10 @@ export class WitnessProcess extends LoopProcess {
         bootId: host.bootId,
         incarnation,
         seed: host.random("evaluator").between(1, 2 ** 31),
-        durable: evaluator ?? amnesicState(config, refOf(0, document.text), host.id),
+        durable: evaluator ?? amnesicState(config, refOf(0, revision.text), host.id),
         config,
       },
-      this.doors(),
+      this.witnessDeps(),
     );
     this.loop.start();
   }
@@ -55,10 +55,10 @@ export class WitnessProcess extends LoopProcess {
     });
   }
 
-  private doors(): WitnessDeps {
+  private witnessDeps(): WitnessDeps {
     const { host, checker, network } = this;
     const { recorderOf } = host.world;
-    const writes = () => {
+    const throwIfDiskFull = () => {
       if (host.disk.isFull) throw new Error("No space is left.");
     };
     return {
@@ -84,11 +84,11 @@ export class WitnessProcess extends LoopProcess {
             ring: WITNESS_RING,
             counter: this.counter,
           };
-          const hosts = configOf(host.disk.document.text).nodes.map(({ id }) => id);
+          const hosts = configOf(host.disk.revision.text).nodes.map(({ id }) => id);
           network.sendTo(host.id, { envelope, heartbeat }, hosts);
         }),
       persist: (state) => {
-        writes();
+        throwIfDiskFull();
         const write = () => {
           host.disk.evaluator = state;
           checker.noteEvaluatorSaved(host, state);
@@ -96,10 +96,10 @@ export class WitnessProcess extends LoopProcess {
         this.act("persist", write, () => host.writeCostUs());
       },
       keep: ({ ref, text }) => {
-        writes();
+        throwIfDiskFull();
         const write = () => {
           const reason = { code: "TOLD", message: "The witness was told of it." };
-          host.disk.document = { ref, text, from: null, reason, stickinessDue: false };
+          host.disk.revision = { ref, text, from: null, reason, stickinessDue: false };
         };
         this.act("persist", write, () => host.writeCostUs());
       },
@@ -107,11 +107,11 @@ export class WitnessProcess extends LoopProcess {
       // As on a host, a voter state is checked once when it is produced, not for every heartbeat that repeats it.
       carryVoterState: (voterState) => {
         this.act("ballot", () => checker.noteVoterState(host, voterState));
-        return carry(voterState);
+        return carryUnencoded(voterState);
       },
       readVoterState: readCarried,
       diskTrouble: () => {},
-      tell: (reasons) => this.tellReasons(reasons),
+      tell: (reasons) => this.logReasons(reasons),
     };
   }
 }

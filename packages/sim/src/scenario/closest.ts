@@ -2,8 +2,8 @@ import { editDistance } from "@quorate/corosync-conf";
 
 /** Returns up to three known names that resemble `asked`, the closest first. */
 export function closestNames(asked: string, known: readonly string[]): string[] {
-  const judged = known.map((name) => ({ name, distance: editDistance(asked, name) }));
-  return judged
+  const ranked = known.map((name) => ({ name, distance: editDistance(asked, name) }));
+  return ranked
     .filter(
       ({ name, distance }) => distance <= Math.max(2, Math.floor(name.length / 3)) || name.includes(asked),
     )

@@ -3,16 +3,16 @@ import { initialState } from "@quorate/core-quorum";
 import {
   configOf,
   documentTools,
-  firstDocument,
-  newestDocument,
+  firstRevision,
+  newestRevision,
   withDisarmed,
   withToken,
 } from "../documents.ts";
 import { anyUp, applyFault, nodeNow } from "../faults.ts";
 import { type FaultKind, PROCESS_NAMES } from "../schedule.ts";
 import type { World } from "../world.ts";
-import type { NodeWord, ScriptStep } from "./script.ts";
-import type { Cast } from "./sentences.ts";
+import type { NodeSelector, ScriptStep } from "./script.ts";
+import type { StepTargets } from "./sentences.ts";
 
 const FAR_FUTURE = "2100-01-01T00:00:00Z";
 
@@ -23,18 +23,18 @@ const READERS = {
 } as const;
 
 /** Resolves the nodes that a step names at this instant. Returns null if its node does not exist. */
-export function castOf(world: World, step: ScriptStep): Cast | null {
-  const now = (word: NodeWord) => nodeNow(world, word)?.id ?? null;
-  const word = "node" in step && step.node !== "all" && step.do !== "add-node" ? step.node : undefined;
-  const node = word === undefined ? 0 : now(word);
+export function resolveTargets(world: World, step: ScriptStep): StepTargets | null {
+  const now = (selector: NodeSelector) => nodeNow(world, selector)?.id ?? null;
+  const selector = "node" in step && step.node !== "all" && step.do !== "add-node" ? step.node : undefined;
+  const node = selector === undefined ? 0 : now(selector);
   if (node === null) return null;
-  const isMaster = word === "master" || world.hosts.get(node)?.answers === true;
+  const isMaster = selector === "master" || world.hosts.get(node)?.answers === true;
   const name = `node ${node}${isMaster ? " (the master)" : ""}`;
-  return { node, name, nodes: (words) => words.flatMap((each) => now(each) ?? []) };
+  return { node, name, nodes: (selectors) => selectors.flatMap((each) => now(each) ?? []) };
 }
 
 /** Applies a step to the world. Returns null on success, or the reason why it could not be applied. */
-export function doStep(world: World, { node, nodes }: Cast, step: ScriptStep): string | null {
+export function doStep(world: World, { node, nodes }: StepTargets, step: ScriptStep): string | null {
   const fault = (kind: FaultKind) =>
     applyFault(world, kind) ? null : "there was nothing to strike, or nobody to ask";
   const forUs = "for" in step ? step.for : 0;
@@ -72,8 +72,15 @@ export function doStep(world: World, { node, nodes }: Cast, step: ScriptStep): s
     case "slow":
       return fault({ kind: step.do, node, process: step.process, eachUs: step.each, forUs });
     case "trap": {
-      const { process, strike, side, effect } = step;
-      return fault({ kind: step.do, node, process, point: { effect, side, skip: 0 }, strike, forUs });
+      const { process, strike: applyStep, side, effect } = step;
+      return fault({
+        kind: step.do,
+        node,
+        process,
+        point: { effect, side, skip: 0 },
+        strike: applyStep,
+        forUs,
+      });
     }
     case "cut": {
       const { direction, rings } = step;
@@ -109,7 +116,7 @@ export function doStep(world: World, { node, nodes }: Cast, step: ScriptStep): s
       return null;
     }
     case "make-anew":
-      return makeAnew(world, forUs);
+      return reinitialise(world, forUs);
     case "vm-move":
       return fault({ kind: step.do, vm: step.vm, to: node });
     case "vm-unprotect":
@@ -156,19 +163,19 @@ function change(world: World, edit: (text: string) => string): string | null {
  * Follows the manual's recovery from a lost quorum: stop all nodes, run `quorate init --force` with the newest
  * revision, and start them.
  */
-function makeAnew(world: World, downUs: number): string | null {
+function reinitialise(world: World, downUs: number): string | null {
   const hosts = world.all.filter((host) => host.up);
   if (hosts.length === 0) return "every node is off";
-  const newest = newestDocument(hosts);
+  const newest = newestRevision(hosts);
   const next = documentTools.withVersion(newest.text, newest.ref.version + 1);
   if (!next.ok) return next.reason.message;
-  const document = firstDocument(next.text);
+  const revision = firstRevision(next.text);
   for (const host of hosts) {
     host.restart(PROCESS_NAMES, downUs);
     const knownTerm = host.disk.evaluator?.term ?? 0;
-    host.disk.evaluator = initialState(configOf(document.text), document.ref, host.id, knownTerm);
-    host.disk.document = document;
-    world.checker.noteMadeAnew(host);
+    host.disk.evaluator = initialState(configOf(revision.text), revision.ref, host.id, knownTerm);
+    host.disk.revision = revision;
+    world.checker.noteReinitialised(host);
   }
   return null;
 }

@@ -7,15 +7,18 @@ import { readCluster } from "./cluster.ts";
 import { readScript, type Script } from "./script.ts";
 
 /** The scenarios' directory relative to this file, and relative to the CLI's bundle in packages/cli/dist. */
-const PLACES = ["../../scenarios", "../../sim/scenarios"].map((place) => join(import.meta.dirname, place));
+const CANDIDATE_DIRECTORIES = ["../../scenarios", "../../sim/scenarios"].map((path) =>
+  join(import.meta.dirname, path),
+);
 /** The directory of the scenarios in the source tree. */
-export const SCENARIOS_DIRECTORY = PLACES.find(existsSync) ?? join(import.meta.dirname, "../../scenarios");
+export const SCENARIOS_DIRECTORY =
+  CANDIDATE_DIRECTORIES.find(existsSync) ?? join(import.meta.dirname, "../../scenarios");
 export const LOG_FILE = "log.expect";
 
 const FILES = ["README.md", "cluster.conf", LOG_FILE, "script.json"];
 const NAME = /^[a-z]+(-[a-z]+)*-[1-9]\d*$/;
 
-export type Scenario = { name: string; folder: string; cluster: ClusterSetup; script: Script };
+export type Scenario = { name: string; directory: string; cluster: ClusterSetup; script: Script };
 
 /** Returns the sorted names of all scenarios. Throws SCENARIO_INVALID for an entry that is not a scenario directory. */
 export function scenarioNames(directory = SCENARIOS_DIRECTORY): string[] {
@@ -68,14 +71,14 @@ export function readScenario(name: string, directory = SCENARIOS_DIRECTORY): Sce
   const text = (file: string) => readFileSync(join(own, file), "utf8");
   return {
     name,
-    folder: own,
+    directory: own,
     cluster: readCluster(text("cluster.conf"), join(own, "cluster.conf")),
     script: readScript(text("script.json"), join(own, "script.json")),
   };
 }
 
 /** Returns the scenario's expected log, or null if it has not been written yet. */
-export function expectedLog({ folder: directory }: Scenario): string | null {
+export function expectedLog({ directory }: Scenario): string | null {
   const file = join(directory, LOG_FILE);
   return existsSync(file) ? readFileSync(file, "utf8") : null;
 }

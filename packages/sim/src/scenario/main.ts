@@ -36,7 +36,7 @@ async function main(): Promise<ExitCode> {
     const { log, violations, trace } = result;
     if (values.trace) process.stdout.write(`${trace.join("\n")}\n`);
     const difference = firstDifference(expectedLog(scenario) ?? "", log);
-    if (values.rewrite && difference !== null) writeFileSync(join(scenario.folder, LOG_FILE), log);
+    if (values.rewrite && difference !== null) writeFileSync(join(scenario.directory, LOG_FILE), log);
     for (const violation of violations) process.stdout.write(`${name}: ${violation}\n`);
     const verdict = difference === null ? "as expected" : values.rewrite ? "rewritten" : difference;
     process.stdout.write(`${name}: ${verdict}\n`);

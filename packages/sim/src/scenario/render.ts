@@ -26,7 +26,7 @@ const TOGETHER_US = 60_000;
 const WHO_WIDTH = 11;
 
 /** `text` omits the VM name at the start of the entry's text. */
-type Line = { entry: Entry; text: string; nodes: NodeId[]; machines: string[] };
+type Line = { entry: Entry; text: string; nodes: NodeId[]; vms: string[] };
 
 /**
  * Renders one line per event. Identical entries that are close in time are merged, whether they come from several nodes
@@ -37,10 +37,10 @@ export function renderLog(entries: readonly Entry[], show: readonly string[]): s
   for (const entry of entries) {
     if (HIDDEN.has(entry.code) && !show.includes(entry.code)) continue;
     const { who } = entry;
-    const [machine] = /^vm\d+(?= )/.exec(entry.text) ?? [];
-    const text = machine === undefined ? entry.text : entry.text.slice(machine.length);
+    const [vm] = /^vm\d+(?= )/.exec(entry.text) ?? [];
+    const text = vm === undefined ? entry.text : entry.text.slice(vm.length);
     const nodes = typeof who === "number" ? [who] : [];
-    const machines = machine === undefined ? [] : [machine];
+    const vms = vm === undefined ? [] : [vm];
     const alike = lines.findLast(
       (line) =>
         entry.atUs - line.entry.atUs <= TOGETHER_US &&
@@ -49,19 +49,19 @@ export function renderLog(entries: readonly Entry[], show: readonly string[]): s
         line.text === text &&
         (typeof who === "number" && line.nodes.includes(who)
           ? line.nodes.length === 1
-          : line.machines.join() === machines.join()),
+          : line.vms.join() === vms.join()),
     );
-    if (typeof who !== "number" || alike === undefined) lines.push({ entry, text, nodes, machines });
+    if (typeof who !== "number" || alike === undefined) lines.push({ entry, text, nodes, vms });
     else if (!alike.nodes.includes(who)) alike.nodes.push(who);
-    else if (machine !== undefined && !alike.machines.includes(machine)) alike.machines.push(machine);
+    else if (vm !== undefined && !alike.vms.includes(vm)) alike.vms.push(vm);
   }
   return lines.map((line) => renderLine(line));
 }
 
-function renderLine({ entry, text, nodes, machines }: Line): string {
+function renderLine({ entry, text, nodes, vms }: Line): string {
   const sorted = nodes.toSorted((left, right) => left - right);
   const who =
     typeof entry.who === "string" ? entry.who : `${sorted.length > 1 ? "nodes" : "node"} ${sorted.join(" ")}`;
   const code = entry.code === "" ? "" : `${entry.code}: `;
-  return `${seconds(entry.atUs).padStart(6)}  ${who.padEnd(WHO_WIDTH)} ${code}${machines.join(", ")}${text}`;
+  return `${seconds(entry.atUs).padStart(6)}  ${who.padEnd(WHO_WIDTH)} ${code}${vms.join(", ")}${text}`;
 }

@@ -1,17 +1,17 @@
 import { QuorateError } from "@quorate/contracts";
 import type { Violation } from "../options.ts";
 import { Simulation } from "../simulation.ts";
-import { castOf, doStep } from "./deeds.ts";
+import { resolveTargets, doStep } from "./deeds.ts";
 import type { Scenario } from "./folder.ts";
 import { renderLog } from "./render.ts";
 import type { ScriptStep } from "./script.ts";
 import { sentenceOf } from "./sentences.ts";
-import { seconds, stateOf, Story } from "./story.ts";
+import { seconds, stateOf, ScenarioRecorder } from "./story.ts";
 
 /** A script's time starts after this many tokens, when the cluster has booted and settled. */
-const RISE_TOKENS = 6;
+const BOOT_TOKENS = 6;
 const SETTLE_TOKENS = 10;
-const SETTLE_LEAST_US = 10_000_000;
+const SETTLE_MIN_US = 10_000_000;
 
 export type ScenarioResult = {
   /** The log to compare with log.expect. */
@@ -35,7 +35,7 @@ export async function runScenario(
 ): Promise<ScenarioResult> {
   const { cluster, script } = scenario;
   const tokenUs = cluster.tokenMs * 1000;
-  const beginUs = RISE_TOKENS * tokenUs;
+  const beginUs = BOOT_TOKENS * tokenUs;
   const endUs = beginUs + script.until;
   const waiting = new Set<ScriptStep>();
   const missed: string[] = [];
@@ -51,33 +51,33 @@ export async function runScenario(
     },
     noiseSeed: script.seed,
     faultUs: endUs,
-    healUs: Math.max(SETTLE_LEAST_US, SETTLE_TOKENS * tokenUs),
+    healUs: Math.max(SETTLE_MIN_US, SETTLE_TOKENS * tokenUs),
     trace: options.trace ?? false,
     listen: (line) => listen(line),
   });
   const { world } = simulation;
-  const incident = new Story(world, beginUs, onHeard);
+  const recorder = new ScenarioRecorder(world, beginUs, onHeard);
   listen = (line) => {
-    if (world.faulty) incident.listen(line);
+    if (world.inFaultPhase) recorder.listen(line);
   };
-  incident.watchAddress(endUs);
+  recorder.watchAddress(endUs);
   begin(0);
   world.at(endUs - 1, () => end());
   await simulation.run();
-  if (world.violations.length === 0) missed.push(...[...waiting].map(unheard));
+  if (world.violations.length === 0) missed.push(...[...waiting].map(describeUnfired));
   if (missed.length > 0)
     throw new QuorateError(
       "SCENARIO_INVALID",
-      `${scenario.folder}/script.json: ${missed.join("; ")}`,
+      `${scenario.directory}/script.json: ${missed.join("; ")}`,
       "Mend the script; --trace shows what each node said.",
     );
   return {
-    log: `${renderLog(incident.entries, script.show).join("\n")}\n`,
-    violations: judge(world.violations),
+    log: `${renderLog(recorder.entries, script.show).join("\n")}\n`,
+    violations: describeViolations(world.violations),
     trace: world.trace,
   };
 
-  function judge(found: readonly Violation[]): string[] {
+  function describeViolations(found: readonly Violation[]): string[] {
     const { hole } = script;
     const opened = found.some(({ invariant }) => invariant === hole);
     const broken = found.filter(({ invariant }) => invariant !== hole);
@@ -95,7 +95,7 @@ export async function runScenario(
     const step = script.steps[index];
     if (step === undefined) return;
     if (step.at !== undefined) {
-      world.at(beginUs + step.at, () => strike(step));
+      world.at(beginUs + step.at, () => applyStep(step));
       begin(index + 1);
       return;
     }
@@ -107,7 +107,7 @@ export async function runScenario(
     if (first === undefined || first.after !== code || (first.by !== undefined && first.by !== node)) return;
     waiting.delete(first);
     const next = () => {
-      strike(first);
+      applyStep(first);
       begin(script.steps.indexOf(first) + 1);
     };
     // Without `later`, the step is applied before the effects of the triggering decision have left the process.
@@ -115,32 +115,32 @@ export async function runScenario(
     else world.after(first.later, next);
   }
 
-  function strike(step: ScriptStep): void {
-    const cast = castOf(world, step);
-    const place = `steps[${script.steps.indexOf(step)}] (${step.do})`;
-    if (cast === null) {
-      missed.push(`${place}: there is no such node at that instant`);
+  function applyStep(step: ScriptStep): void {
+    const targets = resolveTargets(world, step);
+    const path = `steps[${script.steps.indexOf(step)}] (${step.do})`;
+    if (targets === null) {
+      missed.push(`${path}: there is no such node at that instant`);
       return;
     }
-    incident.add(">>", "", sentenceOf(cast, step));
-    const why = doStep(world, cast, step);
-    if (why !== null) missed.push(`${place}: ${why}`);
+    recorder.add(">>", "", sentenceOf(targets, step));
+    const why = doStep(world, targets, step);
+    if (why !== null) missed.push(`${path}: ${why}`);
   }
 
-  function unheard(step: ScriptStep): string {
+  function describeUnfired(step: ScriptStep): string {
     const by = step.by === undefined ? "nobody" : `node ${step.by} never`;
     return `steps[${script.steps.indexOf(step)}] (${step.do}): ${by} said ${step.after}`;
   }
 
   function end(): void {
-    incident.finish();
+    recorder.finish();
     const holders = world.holders.map((host) => host.id);
     const who = holders.length === 0 ? "Nobody answers" : `Node ${holders.join(" ")} answers`;
-    incident.add("cluster", "", `${who} at the end. ${stateOf(world)}`);
+    recorder.add("cluster", "", `${who} at the end. ${stateOf(world)}`);
     const without =
-      incident.silentUs === 0
+      recorder.outageUs === 0
         ? "The address was never without an answer."
-        : `The address was without an answer for ${seconds(incident.silentUs)} s, ${seconds(incident.longestSilenceUs)} s at a stretch.`;
-    incident.add("cluster", "", without);
+        : `The address was without an answer for ${seconds(recorder.outageUs)} s, ${seconds(recorder.longestOutageUs)} s at a stretch.`;
+    recorder.add("cluster", "", without);
   }
 }

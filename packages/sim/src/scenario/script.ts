@@ -1,6 +1,6 @@
 import { PRIO_MAXIMUM, QuorateError } from "@quorate/contracts";
 import { z } from "zod";
-import { AILMENTS, PROCESS_NAMES } from "../schedule.ts";
+import { HEALTH_PROBLEM_CODES, PROCESS_NAMES } from "../schedule.ts";
 import { closestNames } from "./closest.ts";
 import { lineOfPath } from "./json-place.ts";
 
@@ -18,7 +18,7 @@ const duration = z
 const node = z.union([z.int().positive(), z.enum(["master", "slave"])], {
   error: 'is no node; write its id, "master" (who answers for the address) or "slave" (the lowest other)',
 });
-export type NodeWord = z.infer<typeof node>;
+export type NodeSelector = z.infer<typeof node>;
 const listed = z.int().positive();
 const process = z.enum(PROCESS_NAMES);
 const rate = z.number().gt(0).lt(1);
@@ -37,17 +37,17 @@ const when = {
   later: duration.optional(),
 };
 
-const deed = <Name extends string, Shape extends z.ZodRawShape>(name: Name, shape: Shape) =>
+const defineStep = <Name extends string, Shape extends z.ZodRawShape>(name: Name, shape: Shape) =>
   z.strictObject({ ...when, do: z.literal(name), ...shape });
 
 const stepSchema = z.discriminatedUnion(
   "do",
   [
-    deed("power-cut", { node: z.union([node, z.literal("all")]), ...lasting }),
-    deed("crash", { node, process: z.union([process, z.literal("all")]), ...lasting }),
-    deed("pause", { node, process: z.union([process, z.literal("all")]), ...lasting }),
-    deed("slow", { node, process: z.union([process, z.literal("all")]), each: duration, ...lasting }),
-    deed("trap", {
+    defineStep("power-cut", { node: z.union([node, z.literal("all")]), ...lasting }),
+    defineStep("crash", { node, process: z.union([process, z.literal("all")]), ...lasting }),
+    defineStep("pause", { node, process: z.union([process, z.literal("all")]), ...lasting }),
+    defineStep("slow", { node, process: z.union([process, z.literal("all")]), each: duration, ...lasting }),
+    defineStep("trap", {
       node,
       process,
       side: z.enum(["before", "after"]),
@@ -55,51 +55,51 @@ const stepSchema = z.discriminatedUnion(
       strike: z.enum(["crash", "pause"]),
       ...lasting,
     }),
-    deed("suspend-host", { node, ...lasting }),
-    deed("cut", {
+    defineStep("suspend-host", { node, ...lasting }),
+    defineStep("cut", {
       node,
       direction: z.enum(["both", "in", "out"]).default("both"),
       peers: z.array(node).min(1).optional(),
       rings: z.array(z.int().min(0)).min(1).optional(),
       ...lasting,
     }),
-    deed("partition", { side: z.array(node).min(1), ...lasting }),
-    deed("switch-down", lasting),
-    deed("loss", { node: node.optional(), rate, ...lasting }),
-    deed("network-delay", { node: node.optional(), upTo: duration, ...lasting }),
-    deed("replay", { node, count: z.int().positive() }),
-    deed("routes-down", { node, ...lasting }),
-    deed("bus-loss", { node, ...lasting }),
-    deed("bus-slow", { node, upTo: duration, ...lasting }),
-    deed("disk-full", { node, ...lasting }),
-    deed("unwell", { node, ailment: z.enum(AILMENTS), ...lasting }),
-    deed("lose-state", { node, what: z.enum(["evaluator", "register", "incarnation"]), ...lasting }),
-    deed("make-anew", lasting),
-    deed("kernel-slow", { node, upTo: duration, ...lasting }),
-    deed("flush-ruleset", { node }),
-    deed("remove-address", { node }),
-    deed("foreign-claim", lasting),
-    deed("no-carrier", { node, ...lasting }),
-    deed("vm-move", { vm, node }),
-    deed("vm-end", { vm }),
-    deed("vm-unprotect", { vm }),
-    deed("vm-protect", { vm }),
-    deed("vm-pause", { vm, ...lasting }),
-    deed("storage-gone", { node: z.union([node, z.literal("all")]), ...lasting }),
-    deed("service-crash", { node }),
-    deed("service-broken", { node, ...lasting }),
-    deed("service-slow", { node, start: duration, ...lasting }),
-    deed("wall-stop", { node, ...lasting }),
-    deed("wall-step", { node, bySeconds: z.int() }),
-    deed("move", { node }),
-    deed("drain", { node, ...lasting }),
-    deed("set-prio", { node, prio: z.int().min(0).max(PRIO_MAXIMUM) }),
-    deed("set-votes", { node, votes: z.int().min(0).max(100) }),
-    deed("set-token", { token: duration }),
-    deed("disarm", {}),
-    deed("arm", {}),
-    deed("add-node", { node: listed, prio: z.int().min(0).max(PRIO_MAXIMUM) }),
-    deed("remove-node", { node }),
+    defineStep("partition", { side: z.array(node).min(1), ...lasting }),
+    defineStep("switch-down", lasting),
+    defineStep("loss", { node: node.optional(), rate, ...lasting }),
+    defineStep("network-delay", { node: node.optional(), upTo: duration, ...lasting }),
+    defineStep("replay", { node, count: z.int().positive() }),
+    defineStep("routes-down", { node, ...lasting }),
+    defineStep("bus-loss", { node, ...lasting }),
+    defineStep("bus-slow", { node, upTo: duration, ...lasting }),
+    defineStep("disk-full", { node, ...lasting }),
+    defineStep("unwell", { node, ailment: z.enum(HEALTH_PROBLEM_CODES), ...lasting }),
+    defineStep("lose-state", { node, what: z.enum(["evaluator", "register", "incarnation"]), ...lasting }),
+    defineStep("make-anew", lasting),
+    defineStep("kernel-slow", { node, upTo: duration, ...lasting }),
+    defineStep("flush-ruleset", { node }),
+    defineStep("remove-address", { node }),
+    defineStep("foreign-claim", lasting),
+    defineStep("no-carrier", { node, ...lasting }),
+    defineStep("vm-move", { vm, node }),
+    defineStep("vm-end", { vm }),
+    defineStep("vm-unprotect", { vm }),
+    defineStep("vm-protect", { vm }),
+    defineStep("vm-pause", { vm, ...lasting }),
+    defineStep("storage-gone", { node: z.union([node, z.literal("all")]), ...lasting }),
+    defineStep("service-crash", { node }),
+    defineStep("service-broken", { node, ...lasting }),
+    defineStep("service-slow", { node, start: duration, ...lasting }),
+    defineStep("wall-stop", { node, ...lasting }),
+    defineStep("wall-step", { node, bySeconds: z.int() }),
+    defineStep("move", { node }),
+    defineStep("drain", { node, ...lasting }),
+    defineStep("set-prio", { node, prio: z.int().min(0).max(PRIO_MAXIMUM) }),
+    defineStep("set-votes", { node, votes: z.int().min(0).max(100) }),
+    defineStep("set-token", { token: duration }),
+    defineStep("disarm", {}),
+    defineStep("arm", {}),
+    defineStep("add-node", { node: listed, prio: z.int().min(0).max(PRIO_MAXIMUM) }),
+    defineStep("remove-node", { node }),
   ],
   {
     error: (issue) => {

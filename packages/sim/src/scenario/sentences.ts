@@ -1,18 +1,18 @@
 import type { NodeId } from "@quorate/contracts";
-import type { NodeWord, ScriptStep } from "./script.ts";
+import type { NodeSelector, ScriptStep } from "./script.ts";
 
 /** The nodes that a step refers to, resolved when the step is applied. */
-export type Cast = {
+export type StepTargets = {
   /** 0 if the step names no node or all nodes. */
   node: NodeId;
   /** The node's label in the log, such as "node 2 (the master)". */
   name: string;
   /** Resolves further references, and omits those for which no node exists. */
-  nodes(words: readonly NodeWord[]): NodeId[];
+  nodes(parts: readonly NodeSelector[]): NodeId[];
 };
 
 /** `span` is the formatted duration of the step. */
-type Words = Cast & { span: string };
+type SentenceParts = StepTargets & { span: string };
 type Steps = { [Step in ScriptStep as Step["do"]]: Step };
 
 const LOST = {
@@ -21,17 +21,17 @@ const LOST = {
   incarnation: "the number of its heartbeats' incarnation",
 };
 
-const SENTENCES: { [Name in keyof Steps]: (words: Words, step: Steps[Name]) => string } = {
+const SENTENCES: { [Name in keyof Steps]: (parts: SentenceParts, step: Steps[Name]) => string } = {
   "power-cut": ({ name, span }, { node }) =>
     `The power of ${node === "all" ? "the whole site" : name} is cut for ${span}.`,
   crash: ({ name, span }, { process }) =>
     `${processesOf(process)} of ${name} killed (SIGKILL), and started again after ${span}.`,
   pause: ({ name, span }, { process }) => `${processesOf(process)} of ${name} frozen (SIGSTOP) for ${span}.`,
   slow: ({ name, span }, { process, each }) =>
-    `${processesOf(process)} of ${name} slow for ${span}: ${said(each)} more for each input.`,
-  trap: ({ name, span }, { process, strike, side, effect }) => {
-    const deed = strike === "crash" ? "killed" : `frozen for ${span}`;
-    return `The ${process} of ${name} will be ${deed} ${side} its next "${effect}".`;
+    `${processesOf(process)} of ${name} slow for ${span}: ${formatDuration(each)} more for each input.`,
+  trap: ({ name, span }, { process, strike: applyStep, side, effect }) => {
+    const outcome = applyStep === "crash" ? "killed" : `frozen for ${span}`;
+    return `The ${process} of ${name} will be ${outcome} ${side} its next "${effect}".`;
   },
   "suspend-host": ({ name, span }) => `The kernel of ${name} is suspended for ${span}.`,
   cut: ({ name, span, nodes }, { direction, peers, rings }) => {
@@ -43,19 +43,21 @@ const SENTENCES: { [Name in keyof Steps]: (words: Words, step: Steps[Name]) => s
   partition: ({ span, nodes }, { side }) =>
     `Nothing passes between ${listOf(nodes(side))} and the others for ${span}.`,
   "switch-down": ({ span }) => `The switch is down for everybody for ${span}.`,
-  loss: (words, { rate }) => `${Math.round(rate * 100)} % of datagrams are lost ${onLinks(words)}.`,
-  "network-delay": (words, { upTo }) => `Datagrams take up to ${said(upTo)} more ${onLinks(words)}.`,
+  loss: (parts, { rate }) => `${Math.round(rate * 100)} % of datagrams are lost ${onLinks(parts)}.`,
+  "network-delay": (parts, { upTo }) =>
+    `Datagrams take up to ${formatDuration(upTo)} more ${onLinks(parts)}.`,
   replay: ({ name }, { count }) => `${count} recorded datagrams of ${name} are sent again to everybody.`,
   "routes-down": ({ name, span }) =>
     `No nats-server of another node reaches that of ${name} for ${span}; heartbeats pass.`,
   "bus-loss": ({ name, span }) => `The nats-server of ${name} is killed and does not start for ${span}.`,
-  "bus-slow": ({ name, span }, { upTo }) => `Local messages of ${name} take up to ${said(upTo)} for ${span}.`,
+  "bus-slow": ({ name, span }, { upTo }) =>
+    `Local messages of ${name} take up to ${formatDuration(upTo)} for ${span}.`,
   "disk-full": ({ name, span }) => `The disk of ${name} takes no writes for ${span}.`,
   "lose-state": ({ name }, { what }) => `The state folder of ${name} loses ${LOST[what]}.`,
   "make-anew": ({ span }) =>
     `Operator: stops Quorate on every node, runs quorate init --force there, and starts it ${span} later.`,
   "kernel-slow": ({ name, span }, { upTo }) =>
-    `The kernel of ${name} takes up to ${said(upTo)} for a command, for ${span}.`,
+    `The kernel of ${name} takes up to ${formatDuration(upTo)} for a command, for ${span}.`,
   "flush-ruleset": ({ name }) => `Somebody flushes the nftables ruleset of ${name}.`,
   "remove-address": ({ name }) => `Somebody removes the cluster address on ${name}.`,
   "foreign-claim": ({ span }) => `A foreign machine claims the cluster address for ${span}.`,
@@ -69,7 +71,8 @@ const SENTENCES: { [Name in keyof Steps]: (words: Words, step: Steps[Name]) => s
     `${node === "all" ? "No node" : `${name} no longer`} reaches the storage for ${span}.`,
   "service-crash": ({ name }) => `The managed service of ${name} ends.`,
   "service-broken": ({ name, span }) => `The managed service cannot be started on ${name} for ${span}.`,
-  "service-slow": ({ name }, { start }) => `The managed service needs ${said(start)} to start on ${name}.`,
+  "service-slow": ({ name }, { start }) =>
+    `The managed service needs ${formatDuration(start)} to start on ${name}.`,
   unwell: ({ name, span }, { ailment }) => `The host of ${name} is unwell (${ailment}) for ${span}.`,
   "wall-stop": ({ name, span }) => `The wall clock of ${name} stands still for ${span}.`,
   "wall-step": ({ name }, { bySeconds }) => `The wall clock of ${name} is stepped by ${bySeconds} s.`,
@@ -87,13 +90,13 @@ const SENTENCES: { [Name in keyof Steps]: (words: Words, step: Steps[Name]) => s
 
 /** Returns the sentence that describes a step in the log. */
 export function sentenceOf<Name extends keyof Steps>(
-  cast: Cast,
+  targets: StepTargets,
   step: Steps[Name] & { do: Name; for?: number },
 ): string {
-  return SENTENCES[step.do]({ ...cast, span: said(step.for ?? 0) }, step);
+  return SENTENCES[step.do]({ ...targets, span: formatDuration(step.for ?? 0) }, step);
 }
 
-function onLinks({ node, name, span }: Words): string {
+function onLinks({ node, name, span }: SentenceParts): string {
   return `${node === 0 ? "everywhere" : `to and from ${name}`} for ${span}`;
 }
 
@@ -106,7 +109,7 @@ function processesOf(process: string): string {
 }
 
 /** Formats 1500000 as "1.5 s". */
-function said(us: number): string {
+function formatDuration(us: number): string {
   if (us >= 60_000_000 && us % 60_000_000 === 0) return `${us / 60_000_000} min`;
   return us >= 1_000_000 ? `${us / 1_000_000} s` : `${us / 1000} ms`;
 }

@@ -12,22 +12,22 @@ export type Entry = {
   text: string;
 };
 
-const LOOK_US = 1000;
-const SPOKEN = /^node (\d+) (\w+) ([\w-]+): (.*)$/s;
-const ORDERED = /^node (\d+) operator (.*)$/;
+const POLL_US = 1000;
+const REASON_LINE = /^node (\d+) (\w+) ([\w-]+): (.*)$/s;
+const OPERATOR_LINE = /^node (\d+) operator (.*)$/;
 
 /**
  * Collects a scenario's log. It parses the nodes' reasons from the trace, and polls every millisecond which node
  * answers for the address.
  */
-export class Story {
+export class ScenarioRecorder {
   readonly entries: Entry[] = [];
   /** The total time for which no node answered for the address, and the longest single outage. */
-  silentUs = 0;
-  longestSilenceUs = 0;
+  outageUs = 0;
+  longestOutageUs = 0;
   private answered = "";
   private holder: NodeId | null = null;
-  private silentSinceUs: number | null = null;
+  private outageSinceUs: number | null = null;
   private readonly world: World;
   private readonly beginUs: number;
   private readonly heard: (code: string, node: NodeId) => void;
@@ -40,7 +40,7 @@ export class Story {
 
   /** Handles one line of the world's trace. */
   listen(line: string): void {
-    const order = ORDERED.exec(line);
+    const order = OPERATOR_LINE.exec(line);
     if (order !== null) {
       const [, node = "", text = ""] = order;
       const answer = text.slice(text.indexOf(": ") + 2);
@@ -51,7 +51,7 @@ export class Story {
       if (!isNoise) this.add(Number(node), "answers the operator", answer);
       return;
     }
-    const [, node, process, code = "", text = ""] = SPOKEN.exec(line) ?? [];
+    const [, node, process, code = "", text = ""] = REASON_LINE.exec(line) ?? [];
     if (node === undefined || process === undefined) return;
     this.add(Number(node), code, text);
     if (this.world.nowUs >= this.beginUs) this.heard(code, Number(node));
@@ -67,50 +67,50 @@ export class Story {
     const { world } = this;
     world.at(this.beginUs, () => {
       this.holder = this.holderNow();
-      this.add("cluster", "", this.greeting());
-      this.look(endUs);
+      this.add("cluster", "", this.initialSummary());
+      this.poll(endUs);
     });
   }
 
   /** Counts an outage that is still in progress at the end. */
   finish(): void {
-    if (this.silentSinceUs !== null) this.count(this.world.nowUs - this.silentSinceUs);
-    this.silentSinceUs = null;
+    if (this.outageSinceUs !== null) this.count(this.world.nowUs - this.outageSinceUs);
+    this.outageSinceUs = null;
   }
 
-  private look(endUs: number): void {
+  private poll(endUs: number): void {
     const { world } = this;
     const holder = this.holderNow();
     if (holder !== this.holder) this.changed(holder);
     this.holder = holder;
-    if (world.nowUs + LOOK_US < endUs) world.after(LOOK_US, () => this.look(endUs));
+    if (world.nowUs + POLL_US < endUs) world.after(POLL_US, () => this.poll(endUs));
   }
 
   private changed(holder: NodeId | null): void {
     const { nowUs } = this.world;
     const { address } = CLUSTER_IP;
     if (holder === null) {
-      this.silentSinceUs = nowUs;
+      this.outageSinceUs = nowUs;
       this.add("address", "", `Nobody answers for ${address} any more; it was node ${this.holder}.`);
       return;
     }
-    const silentUs = this.silentSinceUs === null ? 0 : nowUs - this.silentSinceUs;
-    this.silentSinceUs = null;
-    this.count(silentUs);
-    const after = silentUs > 0 ? `, after ${seconds(silentUs)} s without an answer` : "";
+    const outageUs = this.outageSinceUs === null ? 0 : nowUs - this.outageSinceUs;
+    this.outageSinceUs = null;
+    this.count(outageUs);
+    const after = outageUs > 0 ? `, after ${seconds(outageUs)} s without an answer` : "";
     this.add("address", "", `Node ${holder} answers for ${address}${after}.`);
   }
 
-  private count(silentUs: number): void {
-    this.silentUs += silentUs;
-    this.longestSilenceUs = Math.max(this.longestSilenceUs, silentUs);
+  private count(outageUs: number): void {
+    this.outageUs += outageUs;
+    this.longestOutageUs = Math.max(this.longestOutageUs, outageUs);
   }
 
   private holderNow(): NodeId | null {
     return this.world.holders[0]?.id ?? null;
   }
 
-  private greeting(): string {
+  private initialSummary(): string {
     const who = this.holder === null ? "Nobody answers" : `Node ${this.holder} answers`;
     return `${who} for ${CLUSTER_IP.address}. ${stateOf(this.world)}`;
   }
